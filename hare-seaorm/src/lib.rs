@@ -68,7 +68,7 @@
 //! | Define a custom outbox table with extra columns | [`outbox_event`], [`outbox::OutboxEntity`] |
 //! | Deliver events and route them by topic | [`OutboxRelay`], [`delivery`], [`TopicRouter`] |
 //! | Deliver each event to several consumers | [`Subscription`] |
-//! | Handle changes and custom events with typed functions | [`Subscription::typed`], [`Subscription::once`], [`EntityChange`], [`PartialChange`], [`Event`] |
+//! | Handle changes and custom events with typed functions | [`Subscription::typed`], [`Subscription::once`], [`EntityChange`], [`PartialChange`], [`ReceivedEvent`] |
 //! | Stream events to every process, for server-sent events and caches | [`LiveFeed`], [`feed`] |
 //! | Consume events: verify signatures, parse changes, deduplicate | [`inbox`] |
 //! | Publish JSON Schemas and AsyncAPI documents for consumers | [`contract`] |
@@ -189,7 +189,7 @@ pub use error::{Cause, ConfigError, Error, is_retryable};
 pub use feed::LiveFeed;
 #[cfg(feature = "macros")]
 pub use hare_seaorm_derive::{ChangeCapture, behavior, outbox_event};
-pub use inbox::{EntityChange, Event, PartialChange};
+pub use inbox::{EntityChange, PartialChange, ReceivedEvent};
 pub use outbox::after_commit::signal_after_commit;
 pub use outbox::{Cancellation, CustomEvent, OutboxMessage};
 pub use relay::{

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hare_seaorm::{
-    CustomEvent, EntityChange, Event, OutboxRelay, PartialChange, Retention, Subscription,
+    CustomEvent, EntityChange, OutboxRelay, PartialChange, ReceivedEvent, Retention, Subscription,
     Transaction, outbox,
 };
 use sea_orm::{ConnectionTrait, DatabaseConnection, EntityTrait, Schema, Set};
@@ -112,7 +112,7 @@ impl CustomEvent for Reminder {
     const TOPIC: &'static str = "mail.reminder";
 }
 
-async fn remind(mailer: Mailer, reminder: Event<Reminder>) -> Result<(), BoxError> {
+async fn remind(mailer: Mailer, reminder: ReceivedEvent<Reminder>) -> Result<(), BoxError> {
     mailer.send(&reminder.email, "Your cart is waiting").await
 }
 

@@ -433,11 +433,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
     }
 
     fn skips_without_sending(&self, event: &M) -> bool {
-        let skips = |event: &M| self.delivery.skips_without_sending(event);
-        // The filtered copy decides, but most deliveries skip nothing and need no copy.
-        skips(event)
-            && (self.header_filter.apply_to_event(event))
-                .is_ok_and(|copy| matches!(copy, Cow::Borrowed(_)) || skips(&copy))
+        self.delivery.skips_without_sending(event)
     }
 
     async fn close(&self) -> Result<(), DeliveryError> {

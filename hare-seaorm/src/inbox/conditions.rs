@@ -165,8 +165,28 @@ impl Conditions {
             let resolved = self.transitions.iter().map(|own| subject.resolve(own));
             problems.extend(resolved.filter_map(Result::err));
         }
+        if self.allows(Operation::Update) {
+            let missed = |own| missed_updates(entity, own);
+            problems.extend(self.transitions.iter().filter_map(missed));
+        }
         problems
     }
+}
+
+/// Returns a message if an update can make `transition` without writing an event.
+fn missed_updates(entity: &AnyEntity, transition: &Transition) -> Option<String> {
+    let name = transition.column;
+    let is_compared = entity.compared_columns().any(|column| column.name == name);
+    let fix = if !entity.operations.contains(Operation::Update) {
+        "the entity does not capture updates: add `update` to `operations`, or call `on_insert`"
+    } else if entity.skips_unchanged() && !is_compared {
+        "`skip_unchanged` ignores the column: remove it from `ignore`"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "`when_becomes` would miss updates of `{name}`, because {fix}"
+    ))
 }
 
 fn lacks_side(side: &str) -> String {

@@ -18,7 +18,7 @@ use crate::outbox::{self, CustomEvent, OutboxEvent};
 /// is the model of the outbox.
 ///
 /// ```
-/// use hare_seaorm::{CustomEvent, Event, Subscription};
+/// use hare_seaorm::{CustomEvent, ReceivedEvent, Subscription};
 ///
 /// #[derive(serde::Serialize, serde::Deserialize)]
 /// struct Reminder {
@@ -29,7 +29,7 @@ use crate::outbox::{self, CustomEvent, OutboxEvent};
 ///     const TOPIC: &'static str = "mail.reminder";
 /// }
 ///
-/// async fn remind(reminder: Event<Reminder>) -> std::io::Result<()> {
+/// async fn remind(reminder: ReceivedEvent<Reminder>) -> std::io::Result<()> {
 ///     println!("loan {} is due (event {})", reminder.loan_id, reminder.event().id);
 ///     Ok(())
 /// }
@@ -38,12 +38,12 @@ use crate::outbox::{self, CustomEvent, OutboxEvent};
 /// ```
 #[doc(alias = "job", alias = "typed custom event")]
 #[derive(Clone)]
-pub struct Event<T, M = outbox::Model> {
+pub struct ReceivedEvent<T, M = outbox::Model> {
     payload: T,
     event: M,
 }
 
-impl<T: CustomEvent + DeserializeOwned, M: OutboxEvent> Event<T, M> {
+impl<T: CustomEvent + DeserializeOwned, M: OutboxEvent> ReceivedEvent<T, M> {
     /// Decodes an outbox row, such as one from a [`LiveFeed`](crate::LiveFeed).
     ///
     /// # Errors
@@ -77,7 +77,7 @@ impl<T: CustomEvent + DeserializeOwned, M: OutboxEvent> Event<T, M> {
     }
 }
 
-impl<T, M> Event<T, M> {
+impl<T, M> ReceivedEvent<T, M> {
     /// Returns the outbox row, with the event's id, topic and headers.
     pub fn event(&self) -> &M {
         &self.event
@@ -89,7 +89,7 @@ impl<T, M> Event<T, M> {
     }
 }
 
-impl<T, M> Deref for Event<T, M> {
+impl<T, M> Deref for ReceivedEvent<T, M> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -98,9 +98,9 @@ impl<T, M> Deref for Event<T, M> {
 }
 
 /// Omits the payload, to keep it out of logs.
-impl<T, M: OutboxEvent> fmt::Debug for Event<T, M> {
+impl<T, M: OutboxEvent> fmt::Debug for ReceivedEvent<T, M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Event")
+        f.debug_struct("ReceivedEvent")
             .field("id", &self.event.id())
             .field("topic", &self.event.topic())
             .finish_non_exhaustive()

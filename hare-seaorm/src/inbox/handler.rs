@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 
 use self::sealed::{Decode, IntoReceipt, Invoke};
 use super::change_delivery::{Call, ChangeDelivery, Rows};
-use super::custom_event::Event;
+use super::custom_event::ReceivedEvent;
 use super::decode::EventOf;
 use super::entity_change::EntityChange;
 use super::event_delivery::EventDelivery;
@@ -37,11 +37,11 @@ use crate::outbox::{CustomEvent, OutboxEvent};
             `async fn(State, &Transaction, Input)`",
     note = "for a delivery, use `Subscription::new`"
 )]
-pub trait Handler<Args>: Invoke<Args> + Clone + Send + Sync + 'static {}
+pub trait TypedHandler<Args>: Invoke<Args> + Clone + Send + Sync + 'static {}
 
 macro_rules! impl_handler {
     ($($argument:ident: $Argument:ident),+) => {
-        impl<F, Called, $($Argument),+> Handler<($($Argument,)+)> for F
+        impl<F, Called, $($Argument),+> TypedHandler<($($Argument,)+)> for F
         where
             F: FnOnce($($Argument),+) -> Called + Clone + Send + Sync + 'static,
             Called: Future<Output: HandlerResult> + Send,
@@ -66,7 +66,7 @@ impl_handler!(input: I);
 impl_handler!(first: A, input: I);
 impl_handler!(first: A, second: B, input: I);
 
-/// The return type of a [`Handler`]: a `Result` whose error converts to a boxed error.
+/// The return type of a [`TypedHandler`]: a `Result` whose error converts to a boxed error.
 ///
 /// The relay treats it as the result of a [`CallableDelivery`](crate::CallableDelivery). This trait
 /// is sealed.
@@ -85,20 +85,20 @@ impl<T: Any, X: Into<Box<dyn StdError + Send + Sync>> + 'static> IntoReceipt for
     }
 }
 
-/// The last argument of a [`Handler`], which selects its topics and how events are decoded.
+/// The last argument of a [`TypedHandler`], which selects its topics and how events are decoded.
 ///
 /// | Type | Topics |
 /// |---|---|
 /// | [`EntityChange<E>`], [`PartialChange<E>`] | Those of the entity `E` |
-/// | [`Event<T>`] | [`T::TOPIC`](CustomEvent::TOPIC) |
+/// | [`ReceivedEvent<T>`] | [`T::TOPIC`](CustomEvent::TOPIC) |
 /// | The outbox's model `M` | All |
 ///
 /// This trait is sealed.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the last argument of a handler",
     note = "take `EntityChange<my::Entity>`, `PartialChange<my::Entity>`, `outbox::Model`, or \
-            `Event<T>` with `T: CustomEvent + Deserialize`",
-    note = "for a custom outbox, take its model or `Event<T, my_outbox::Model>`"
+            `ReceivedEvent<T>` with `T: CustomEvent + Deserialize`",
+    note = "for a custom outbox, take its model or `ReceivedEvent<T, my_outbox::Model>`"
 )]
 pub trait HandlerInput<M>: Decode<M> + Send + 'static {}
 
@@ -136,14 +136,14 @@ impl<E: CapturedEntity> Decode<EventOf<E>> for PartialChange<E> {
     }
 }
 
-impl<T, M> HandlerInput<M> for Event<T, M>
+impl<T, M> HandlerInput<M> for ReceivedEvent<T, M>
 where
     T: CustomEvent + DeserializeOwned + Send + 'static,
     M: OutboxEvent,
 {
 }
 
-impl<T: CustomEvent + DeserializeOwned, M: OutboxEvent> Decode<M> for Event<T, M> {
+impl<T: CustomEvent + DeserializeOwned, M: OutboxEvent> Decode<M> for ReceivedEvent<T, M> {
     fn decode(event: M, upcasts: &Upcasts) -> Result<Self, Error> {
         Self::with_upcasts(event, upcasts)
     }
@@ -193,7 +193,7 @@ pub(crate) type Handled<'a> = BoxFuture<'a, Result<Receipt, DeliveryError>>;
 
 /// Calls a clone of `handler`.
 pub(crate) fn call_handler<'a, Args: 'a>(
-    handler: &impl Handler<Args>,
+    handler: &impl TypedHandler<Args>,
     arguments: Args,
 ) -> Handled<'a> {
     let called = handler.clone().invoke(arguments);

@@ -81,9 +81,12 @@ async fn cancel_on<E: OutboxEntity>(conn: Conn<'_>, key: &str) -> Result<Cancell
             Box::pin(async move {
                 let schedule = Schedule::new(conn, &names).await;
                 let event = schedule.lock(&key).await?;
-                let (value, has_freed_key) = schedule.cancel_and_remove(&key, event).await?;
-                let signals = wake_all(wakeup.filter(|_| has_freed_key));
-                Ok(Written { value, signals })
+                let outcome = schedule.cancel_and_remove(&key, event).await?;
+                let signals = wake_all(wakeup.filter(|_| outcome.has_freed_key));
+                Ok(Written {
+                    value: outcome.cancellation,
+                    signals,
+                })
             })
         })
         .map_err(|source| Error::database("cancelling a scheduled event", source))
@@ -120,7 +123,7 @@ pub(super) async fn write<E: OutboxEntity>(
         if let Some(key) = key.as_ref().filter(|_| enqueued.is_new) {
             let event = EventRef::of(&enqueued.event);
             let previous = current.insert(key, Some(event)).flatten();
-            enqueued.replaced = schedule.cancel(key, previous).await?.0;
+            enqueued.replaced = schedule.cancel(key, previous).await?.cancellation;
             schedule.assign(key, event).await?;
         }
     }

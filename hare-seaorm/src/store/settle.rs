@@ -25,6 +25,7 @@ use super::sql::{
     table_sql, unindexed,
 };
 use super::table::TableNames;
+use super::waiting::is_scheduled;
 use crate::error::Error;
 
 /// A failed delivery to record.
@@ -51,11 +52,6 @@ pub(crate) struct Deferral {
 
 /// The `SET` assignment that undoes a claim's increment of `claims`.
 const UNCOUNT_CLAIM: &str = "claims = CASE WHEN claims > 0 THEN claims - 1 ELSE 0 END, ";
-
-/// Like [`UNCOUNT_CLAIM`], but a scheduled event without an outcome keeps a count of one. A released
-/// event may have been sent, and a [cancellation](super::schedule) has no other sign of that.
-const UNCOUNT_LATER_CLAIM: &str = "claims = CASE WHEN claims > 1 THEN claims - 1\
-    \n  WHEN next_attempt_at IS NOT NULL AND last_error IS NULL THEN claims ELSE 0 END, ";
 
 /// The `SET` assignments that clear an event's lease.
 pub(super) const CLEAR_LEASE: &str = "lease_token = NULL, lease_until = NULL, leased_by = NULL";
@@ -305,14 +301,20 @@ fn release_statement(
     claim_count: ClaimCount,
 ) -> Statement {
     let claims = match claim_count {
-        ClaimCount::Decrement => UNCOUNT_LATER_CLAIM,
-        ClaimCount::Keep => "",
+        // A scheduled event keeps a count of one. It may have been sent, and a cancellation has no
+        // other evidence of that.
+        ClaimCount::Decrement => sql!(
+            "claims = CASE WHEN claims > 1 THEN claims - 1\
+             \n  WHEN {is_scheduled} THEN claims ELSE 0 END, ",
+            is_scheduled = is_scheduled(""),
+        ),
+        ClaimCount::Keep => Fragment::default(),
     };
     statement!(
         names,
         "UPDATE {table}{by_primary} SET {claims}{clear_lease}\
          \nWHERE {scope}{is_held}",
-        claims = Fragment::text(claims),
+        claims,
         clear_lease = Fragment::text(CLEAR_LEASE),
         is_held = is_held(names.backend, token, sequences),
     )

@@ -27,8 +27,8 @@ use sea_orm::{DbBackend, FromQueryResult, QueryResult, Statement};
 use super::conventions::last_error::postponed_condition;
 use super::run::{Store, model};
 use super::sql::{
-    Fragment, MAX_CHUNK_ROWS, and_from_sequence, in_sequences, inline_number, number, pad,
-    selective, sql, statement, table_sql, unindexed,
+    Fragment, MAX_CHUNK_ROWS, and_from_sequence, in_sequences, inline_number, max_list_len, number,
+    pad, selective, sql, statement, table_sql, unindexed,
 };
 use super::table::TableNames;
 use super::topics::and_topics;
@@ -43,6 +43,15 @@ const MAX_KEYS_WITHOUT_PROBE: usize = 4;
 
 const DURING_PARKING: &str = "parking blocked events";
 const DURING_UNPARKING: &str = "checking parked events";
+
+/// Returns the condition that a row has a due time and no error, as a scheduled or unparked event
+/// has before its first outcome. `prefix` is a table alias with a dot, or empty.
+pub(super) fn is_scheduled(prefix: &str) -> Fragment {
+    sql!(
+        "{of}next_attempt_at IS NOT NULL AND {of}last_error IS NULL",
+        of = Fragment::text(prefix),
+    )
+}
 
 /// Returns the condition that the pending row `alias` has been due at some point, that is, it was
 /// never delayed or its delay has elapsed. Events that are parked, deferred or await a retry count
@@ -381,12 +390,46 @@ fn park_statement(names: &TableNames, sequences: &[i64]) -> Statement {
         names,
         "(o.next_attempt_at IS NULL OR o.next_attempt_at <= {now})"
     );
+    let is_due = is_unleased_and(names, &is_due);
+    set_due_time(names, sequences, &is_due, table_sql!(names, "{parked}"))
+}
+
+/// Builds the `UPDATE` that sets the due time of those of these events that match `condition`.
+///
+/// It skips locked rows, because an open [cancellation](super::schedule) would otherwise keep the
+/// pipeline from claiming. A later pass parks or unparks them.
+fn set_due_time(
+    names: &TableNames,
+    sequences: &[i64],
+    condition: &Fragment,
+    time: Fragment,
+) -> Statement {
+    let template = match names.backend {
+        DbBackend::Postgres => {
+            "UPDATE {table} AS o SET next_attempt_at = {time}\
+             \nWHERE {o_scope}o.sequence = ANY (ARRAY(\
+             \n  SELECT o.sequence FROM {table} AS o WHERE {o_scope}{is_one} AND {condition}\
+             \n  FOR NO KEY UPDATE OF o SKIP LOCKED)){without_scan}"
+        }
+        // The limit cannot remove a row. It keeps the subquery from being merged.
+        DbBackend::MySql => {
+            "{by_key_is_safe}UPDATE (\
+             \n  SELECT o.sequence FROM {table} AS o{by_primary} WHERE {o_scope}{is_one} AND {condition}\
+             \n  LIMIT {limit} FOR UPDATE SKIP LOCKED\
+             \n) AS l STRAIGHT_JOIN {table} AS o{by_primary} ON {o_scope}o.sequence = l.sequence\
+             \nSET o.next_attempt_at = {time}"
+        }
+        _ => {
+            "UPDATE {table} AS o SET next_attempt_at = {time}\nWHERE {o_scope}{is_one} AND {condition}"
+        }
+    };
     statement!(
         names,
-        "UPDATE {table} AS o{by_primary} SET next_attempt_at = {parked}\
-         \nWHERE {o_scope}{is_one} AND {is_due}",
+        template,
+        time,
         is_one = in_sequences(names.backend, "o.sequence", sequences),
-        is_due = unindexed(names.backend, &is_unleased_and(names, &is_due)),
+        condition = unindexed(names.backend, condition),
+        limit = inline_number(max_list_len(names.backend)),
     )
 }
 
@@ -475,11 +518,11 @@ fn parked_page_statement(names: &TableNames, after: i64, limit: usize) -> Statem
 }
 
 fn unpark_statement(names: &TableNames, sequences: &[i64]) -> Statement {
-    statement!(
+    set_due_time(
         names,
-        "UPDATE {table} AS o{by_primary} SET next_attempt_at = {now}\nWHERE {o_scope}{is_one} AND {is_parked}",
-        is_one = in_sequences(names.backend, "o.sequence", sequences),
-        is_parked = unindexed(names.backend, &is_parked(names)),
+        sequences,
+        &is_parked(names),
+        table_sql!(names, "{now}"),
     )
 }
 

@@ -71,6 +71,19 @@ async fn a_backlog_of_skipped_events_needs_no_token_and_few_claims(t: Migrated) 
 }
 
 #[on_backends(sqlite)]
+async fn a_large_claim_after_skipped_events_keeps_only_the_sends_of_one_second(t: Migrated) {
+    write_bulk(&t, 200, 200).await;
+    write_messages(&t, (0..100).map(|_| message("mail"))).await;
+    let sent = MemoryDelivery::new();
+    let receiver = Receiver::new("mail", selective(&sent, false)).rate_limit(20, MINUTE / 60);
+    let relay = relay(&t.db, receiver);
+    while sent.events().is_empty() {
+        assert_ne!(within(relay.poll_once()).await.unwrap().claimed, 0);
+    }
+    assert!(sent.events().len() <= 20, "{}", sent.events().len());
+}
+
+#[on_backends(sqlite)]
 async fn sends_between_skipped_events_obey_the_limit_and_the_order_of_their_key(t: Migrated) {
     for sends_individually in [true, false] {
         t.execute("DELETE FROM hare_outbox; DELETE FROM hare_rate_limit")

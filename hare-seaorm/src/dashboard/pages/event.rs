@@ -6,8 +6,8 @@ use chrono::Utc;
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
-use super::event_cancellation;
 use super::delivery_status::{UndeliveredEvent, explain_status};
+use super::event_cancellation;
 use super::events::{dispatched_chip, event_row, status_chip};
 use super::{event_cause, event_subscriptions};
 use crate::admin::logins::without_logins;

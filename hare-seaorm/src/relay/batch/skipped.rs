@@ -10,6 +10,7 @@ use std::collections::HashSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::lane::Lane;
+use super::outcomes::Outcomes;
 use crate::delivery::OutboxDelivery;
 use crate::outbox::OutboxEvent;
 
@@ -36,6 +37,31 @@ impl Skipped {
         let events = lanes.iter().flatten();
         let skipped = events.filter(|event| is_skipped(delivery, event));
         Self(skipped.map(M::sequence).collect())
+    }
+
+    /// Keeps at most `sends` events that are not skipped, and releases the rest of their lanes.
+    pub(in crate::relay) fn limit_sends<M: OutboxEvent>(
+        &mut self,
+        mut sends: usize,
+        lanes: &mut [Lane<M>],
+        outcomes: &mut Outcomes<M>,
+    ) {
+        for lane in lanes {
+            let mut kept = 0;
+            for event in &*lane {
+                let needed = usize::from(!self.contains(event.sequence()));
+                if needed > sends {
+                    break;
+                }
+                sends -= needed;
+                kept += 1;
+            }
+            let rest = lane.split_off(kept);
+            for event in &rest {
+                self.0.remove(&event.sequence());
+            }
+            outcomes.release(rest);
+        }
     }
 
     pub(in crate::relay) fn count(&self) -> usize {

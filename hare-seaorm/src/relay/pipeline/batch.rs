@@ -33,6 +33,7 @@ use crate::relay::batch::skipped::Skipped;
 use crate::relay::batch::suspects::Isolation;
 use crate::relay::limits::breaker::Destination;
 use crate::relay::limits::memory::BatchMemory;
+use crate::relay::limits::rate_limit::max_batch_size;
 use crate::relay::shared::queue::Queue;
 use crate::relay::shared::state::PipelineState;
 use crate::store::claim::{Claimed, ClaimedRow};
@@ -280,7 +281,11 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         outcomes: &mut Outcomes<E::Model>,
     ) -> Arc<BatchControl> {
         let Queue { store, options, .. } = self.queue;
-        let skipped = Skipped::find(&*self.queue.delivery, lanes);
+        let mut skipped = Skipped::find(&*self.queue.delivery, lanes);
+        // A claim that expected skipped events can have more sends than the rate limit allows soon.
+        if let Some(limit) = self.state.receiver.rate_limit {
+            skipped.limit_sends(max_batch_size(limit, 0), lanes, outcomes);
+        }
         let last_skipped = &self.state.last_skipped;
         last_skipped.store(skipped.count(), Ordering::Relaxed);
         if let Some(max_depth) = options.max_depth {

@@ -106,8 +106,8 @@ impl<M: OutboxEvent> Subscription<M> {
         })
     }
 
-    /// Rewrites the JSON of each row, or the payload of an [`Event`](crate::Event), before it is
-    /// decoded for the handler.
+    /// Rewrites the JSON of each row, or the payload of a [`ReceivedEvent`](crate::ReceivedEvent),
+    /// before it is decoded for the handler.
     ///
     /// ```
     /// # use hare_seaorm::Subscription;

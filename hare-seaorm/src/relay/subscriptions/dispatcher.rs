@@ -31,6 +31,9 @@ use crate::wakeup::Signals;
 /// The most subscriptions that a relay starts at once.
 const MAX_STARTS: usize = 4;
 
+/// The wait after a round that has skipped locked events. No signal reports the end of a lock.
+const SKIP_DELAY: Duration = Duration::from_millis(200);
+
 /// The wait after a failed round.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
@@ -146,9 +149,15 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
                 self.start(stored);
             }
         }
-        let continues_after = dispatched?.continues_after;
+        let dispatched = dispatched?;
         self.needs_search = false;
-        Ok(continues_after.map_or(NextClaim::OnDemand, |_| NextClaim::Now))
+        Ok(if dispatched.continues_after.is_some() {
+            NextClaim::Now
+        } else if dispatched.first_skipped.is_some() {
+            NextClaim::At(context.store.clock().monotonic() + SKIP_DELAY)
+        } else {
+            NextClaim::OnDemand
+        })
     }
 
     /// Wakes the pipeline of a subscription, or starts one.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::subscription::Subscription;
 use crate::connection::{Connection, Transaction};
 use crate::inbox::{
-    Handled, Handler, HandlerDelivery, HandlerInput, SubscriptionInbox, call_handler,
+    Handled, HandlerDelivery, HandlerInput, SubscriptionInbox, TypedHandler, call_handler,
 };
 use crate::outbox::OutboxEvent;
 
@@ -14,7 +14,7 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// The function's [argument](HandlerInput) selects the topics and the decoding:
     /// [`EntityChange<E>`](crate::EntityChange), [`PartialChange<E>`](crate::PartialChange),
-    /// [`Event<T>`](crate::Event) or the outbox's model.
+    /// [`ReceivedEvent<T>`](crate::ReceivedEvent) or the outbox's model.
     ///
     /// ```
     /// # mod ticket {
@@ -46,9 +46,13 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// A handler of changes skips custom events and the changes of other entities on its topics,
     /// and is [`strict`](Self::strict). It has all topics if its entity uses `topic_with`. A
-    /// handler of `Event<T>` also decodes the [`topics`](Self::topics) that you list as `T`.
+    /// handler of `ReceivedEvent<T>` also decodes the [`topics`](Self::topics) that you list as
+    /// `T`.
     #[doc(alias = "handler", alias = "worker")]
-    pub fn typed<I: HandlerInput<M>>(name: impl Into<String>, handler: impl Handler<(I,)>) -> Self {
+    pub fn typed<I: HandlerInput<M>>(
+        name: impl Into<String>,
+        handler: impl TypedHandler<(I,)>,
+    ) -> Self {
         let delivery = HandlerDelivery::new(move |input, _| call_handler(&handler, (input,)));
         Self::with_handler(name.into(), delivery).strict()
     }
@@ -70,7 +74,7 @@ impl<M: OutboxEvent> Subscription<M> {
     pub fn with_state<S, I>(
         name: impl Into<String>,
         state: S,
-        handler: impl Handler<(S, I)>,
+        handler: impl TypedHandler<(S, I)>,
     ) -> Self
     where
         S: Clone + Send + Sync + 'static,
@@ -112,7 +116,7 @@ impl<M: OutboxEvent> Subscription<M> {
     pub fn once<I: HandlerInput<M>>(
         name: impl Into<String>,
         db: impl Into<Connection>,
-        handler: impl for<'t> Handler<(&'t Transaction, I)>,
+        handler: impl for<'t> TypedHandler<(&'t Transaction, I)>,
     ) -> Self {
         Self::with_inbox(name.into(), db.into(), move |transaction, input| {
             call_handler(&handler, (transaction, input))
@@ -124,7 +128,7 @@ impl<M: OutboxEvent> Subscription<M> {
         name: impl Into<String>,
         db: impl Into<Connection>,
         state: S,
-        handler: impl for<'t> Handler<(S, &'t Transaction, I)>,
+        handler: impl for<'t> TypedHandler<(S, &'t Transaction, I)>,
     ) -> Self
     where
         S: Clone + Send + Sync + 'static,

@@ -14,7 +14,7 @@ use sea_orm::{DbErr, QueryResult, Statement};
 use super::claimed::Claimed;
 use super::parts::Parts;
 use crate::store::sql::{Fragment, inline_number, sql, statement, table_sql, unindexed};
-use crate::store::waiting::DueRange;
+use crate::store::waiting::{DueRange, is_scheduled};
 
 /// Decodes the rows that the claim statement returned.
 pub(super) fn read(rows: Vec<QueryResult>) -> Result<Claimed, DbErr> {
@@ -85,9 +85,10 @@ fn leasing(parts: &Parts<'_>) -> Fragment {
         "{columns},\
          \n  (SELECT COUNT(*) FROM heads AS h) AS hare_heads,\
          \n  (SELECT CASE WHEN COUNT(*) = {heads} THEN MAX(r.sequence) END FROM ready AS r) AS hare_reached,\
-         \n  CASE WHEN o.next_attempt_at IS NOT NULL AND o.last_error IS NULL\
+         \n  CASE WHEN {is_scheduled}\
          \n    THEN set_config('synchronous_commit', NULL, true) END AS hare_flush",
         columns = parts.claimed_columns(),
+        is_scheduled = is_scheduled("o."),
         heads = inline_number(parts.request.scan.heads),
     );
     let template = match names.subscription {

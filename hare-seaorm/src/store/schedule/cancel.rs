@@ -31,8 +31,8 @@ pub enum Cancellation {
     /// No event has the key. It was never used, its event was already cancelled, or a cleanup has
     /// removed it after the delivery.
     NotFound,
-    /// A relay has claimed the event, so some receiver or subscription may have it. The event is
-    /// unchanged, and is delivered and retried as usual.
+    /// A relay may have claimed the event, so some receiver or subscription may have it. The event
+    /// is unchanged, and is delivered and retried as usual.
     TooLate,
 }
 
@@ -43,30 +43,44 @@ struct Unclaimed {
     deliveries: Option<usize>,
 }
 
+/// The result of [`Schedule::cancel`].
+pub(crate) struct Outcome {
+    pub(crate) cancellation: Cancellation,
+    /// Whether the cancelled event held an ordering key.
+    pub(crate) has_freed_key: bool,
+}
+
+impl From<Cancellation> for Outcome {
+    fn from(cancellation: Cancellation) -> Self {
+        Self {
+            cancellation,
+            has_freed_key: false,
+        }
+    }
+}
+
 impl Schedule<'_> {
     /// Like [`cancel`](Self::cancel), but also removes the key unless it is too late.
     pub(crate) async fn cancel_and_remove(
         &self,
         key: &str,
         event: Option<EventRef>,
-    ) -> Result<(Cancellation, bool), DbErr> {
+    ) -> Result<Outcome, DbErr> {
         let result = self.cancel(key, event).await?;
-        if result.0 != Cancellation::TooLate {
+        if result.cancellation != Cancellation::TooLate {
             self.remove(key).await?;
         }
         Ok(result)
     }
 
     /// Cancels `event`, which the locked `key` refers to. The key stays unchanged.
-    ///
-    /// Also returns whether that has freed an ordering key.
     pub(crate) async fn cancel(
         &self,
         key: &str,
         event: Option<EventRef>,
-    ) -> Result<(Cancellation, bool), DbErr> {
+    ) -> Result<Outcome, DbErr> {
         let Some(event) = event else {
-            return Ok((Cancellation::NotFound, false));
+            return Ok(Cancellation::NotFound.into());
         };
         let deleted = match self.inspect(key, event).await? {
             None => None,
@@ -76,10 +90,13 @@ impl Schedule<'_> {
             Some(unclaimed) => self.delete(event, &unclaimed).await?,
         };
         let Some(row) = deleted else {
-            return Ok((Cancellation::TooLate, false));
+            return Ok(Cancellation::TooLate.into());
         };
         let ordering_key: Option<String> = row.try_get("", "ordering_key")?;
-        Ok((Cancellation::Cancelled, ordering_key.is_some()))
+        Ok(Outcome {
+            cancellation: Cancellation::Cancelled,
+            has_freed_key: ordering_key.is_some(),
+        })
     }
 
     /// Reads the event's state without locks. Returns `None` if it is too late.
@@ -234,8 +251,8 @@ fn unclaimed_subscriptions(rows: &[QueryResult]) -> Result<Option<Vec<i64>>, DbE
     rows.iter().map(id).collect()
 }
 
-/// Returns the condition that the row `alias` of a scheduled event shows no sign of a claim, apart
-/// from its `published_at`. Only a claim clears the due time.
+/// Returns the condition that the row `alias` of a scheduled event has no evidence of a claim,
+/// apart from its `published_at`. Only a claim clears the due time.
 pub(super) fn has_no_claim(alias: &str) -> Fragment {
     sql!(
         "{of}.claims = 0 AND {of}.attempts = 0 AND {of}.lease_token IS NULL AND {of}.last_error IS NULL\
@@ -265,12 +282,17 @@ fn event_query(names: &TableNames, event: EventRef) -> Fragment {
         names,
         "SELECT {columns}, o.ordering_key, o.published_at IS NOT NULL AS is_published,\
          \n  ((o.published_at IS NULL OR {is_dispatched}) AND {has_no_claim}) IS TRUE AS is_unclaimed,\
-         \n  (o.next_attempt_at <= {now} OR o.next_attempt_at = {parked}) IS TRUE AS is_due,\
+         \n  (o.next_attempt_at <= {now}{elapsed} OR o.next_attempt_at = {parked}) IS TRUE AS is_due,\
          \n  ({has_members}) IS TRUE AS may_be_change\
          \nFROM {outbox_table} AS o{by_primary} WHERE o.sequence = {sequence} AND o.id = {id}",
         columns = event_columns(names.backend),
         is_dispatched = dispatched::condition(),
         has_no_claim = has_no_claim("o"),
+        // On PostgreSQL, `now()` is the start of the caller's transaction.
+        elapsed = Fragment::text(match names.backend {
+            DbBackend::Postgres => " + (statement_timestamp() - now())",
+            _ => "",
+        }),
         has_members = Fragment::joined(" AND ", ["model", "operation"].map(has_member)),
         sequence = event.sequence,
         id = event.id,

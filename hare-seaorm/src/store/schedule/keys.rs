@@ -1,7 +1,7 @@
 //! Locks, assigns and removes schedule keys in the caller's transaction.
 //!
-//! Invariant: transactions that use the same key take turns, even if the key has no row yet. Those
-//! that use different keys do not wait for each other.
+//! Invariant: transactions that use the same key are serialised, even if the key has no row yet.
+//! Those that use different keys do not wait for each other.
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult};
 use uuid::Uuid;

@@ -47,7 +47,7 @@ impl Store {
                 if event.is_some_and(|event| event.id != id) {
                     return Ok(Cancellation::NotFound);
                 }
-                Ok(schedule.cancel_and_remove(&key, event).await?.0)
+                Ok(schedule.cancel_and_remove(&key, event).await?.cancellation)
             })
         })
         .await
@@ -56,7 +56,7 @@ impl Store {
     /// Returns the schedule key that refers to `event`, if this role can read one.
     #[cfg(feature = "dashboard")]
     pub(crate) async fn schedule_key_of(&self, event: EventRef) -> Result<Option<String>, Error> {
-        if !self.has_schedule_table().await? {
+        if !self.holds(can_use(&self.names, "SELECT")).await? {
             return Ok(None);
         }
         let statement = key_statement(&self.names, event);
@@ -64,27 +64,49 @@ impl Store {
             .await
     }
 
-    /// Returns those of the dispatched events `sequences` that a cancellation can still delete.
+    /// Returns those of the dispatched events `sequences` that a cancellation can still delete, or
+    /// has deleted since the caller read them.
     pub(crate) async fn cancellable(&self, sequences: &[i64]) -> Result<HashSet<i64>, Error> {
-        let mut found = HashSet::new();
-        if !sequences.is_empty()
-            && self.has_schedule_table().await?
-            && self.has_subscription_tables().await?
+        if sequences.is_empty()
+            || !self.holds(is_in_use(&self.names)).await?
+            || !self.has_subscription_tables().await?
         {
-            for chunk in sequences.chunks(max_list_len(self.backend())) {
-                let statement = cancellable_statement(&self.names, chunk);
-                found.extend(self.all(DURING, statement, sequence).await?);
+            return Ok(HashSet::new());
+        }
+        let mut cancellable = HashSet::from_iter(sequences.iter().copied());
+        for chunk in sequences.chunks(max_list_len(self.backend())) {
+            let statement = uncancellable_statement(&self.names, chunk);
+            for sequence in self.all(DURING, statement, sequence).await? {
+                cancellable.remove(&sequence);
             }
         }
-        Ok(found)
+        Ok(cancellable)
     }
 
-    async fn has_schedule_table(&self) -> Result<bool, Error> {
-        let can_read = can_use(&self.names, "SELECT");
-        let statement = statement!(self.names, "SELECT ({can_read}) AS found", can_read);
+    async fn holds(&self, condition: Fragment) -> Result<bool, Error> {
+        let statement = statement!(
+            self.names,
+            "SELECT ({condition}) IS TRUE AS found",
+            condition
+        );
         self.one(DURING, statement, |row| row.try_get("", "found"))
             .await
     }
+}
+
+/// Returns the condition that the outbox's schema has `hare_schedule`. On PostgreSQL, the table
+/// must also have had rows, so that a role needs no privilege on an unused one.
+fn is_in_use(names: &TableNames) -> Fragment {
+    let template = match names.backend {
+        DbBackend::Postgres => "{has_table} = 1 AND pg_relation_size(to_regclass({name})) > 0",
+        _ => "{has_table} = 1",
+    };
+    table_sql!(
+        names,
+        template,
+        has_table = names.sibling_marker(SCHEDULE_TABLE),
+        name = names.sibling_name(SCHEDULE_TABLE),
+    )
 }
 
 /// Returns the condition that the outbox's schema has `hare_schedule`, and that the role has
@@ -133,14 +155,17 @@ fn key_statement(names: &TableNames, event: EventRef) -> Statement {
     )
 }
 
-/// Builds the query for the events with a key whose rows in `hare_delivery` are all unclaimed.
-fn cancellable_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+/// Builds the query for the existing events that lack a key or rows in `hare_delivery`, or have a
+/// claimed row.
+fn uncancellable_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     statement!(
         names,
-        "SELECT k.sequence FROM {schedule_table} AS k WHERE k.outbox = {outbox_key} AND {is_listed}\
-         \n  AND (SELECT MIN(CASE WHEN d.published_at IS NULL AND {has_no_claim} THEN 1 ELSE 0 END)\
-         \n    FROM {delivery_table} AS d WHERE d.sequence = k.sequence AND d.id = k.event_id) = 1",
-        is_listed = in_sequences(names.backend, "k.sequence", sequences),
+        "SELECT o.sequence FROM {outbox_table} AS o{by_primary} WHERE {is_listed} AND (\
+         \n  (SELECT 1 FROM {schedule_table} AS k\
+         \n    WHERE k.outbox = {outbox_key} AND k.sequence = o.sequence AND k.event_id = o.id) IS NULL\
+         \n  OR (SELECT COALESCE(MIN(CASE WHEN d.published_at IS NULL AND {has_no_claim} THEN 1 ELSE 0 END), 0)\
+         \n    FROM {delivery_table} AS d WHERE d.sequence = o.sequence AND d.id = o.id) = 0)",
+        is_listed = in_sequences(names.backend, "o.sequence", sequences),
         has_no_claim = has_no_claim("d"),
     )
 }
@@ -157,6 +182,6 @@ mod tests {
     reviewed_sql!(|names| vec![
         event_statement(names, "a"),
         key_statement(names, EVENT),
-        cancellable_statement(names, &[1, 3]),
+        uncancellable_statement(names, &[1, 3]),
     ]);
 }

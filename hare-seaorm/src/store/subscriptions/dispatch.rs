@@ -83,7 +83,7 @@ pub(crate) struct Dispatched {
     /// The sequences of the first and the last event.
     range: Option<(i64, i64)>,
     /// The sequence of the first event that was left for a later dispatch.
-    first_skipped: Option<i64>,
+    pub(crate) first_skipped: Option<i64>,
 }
 
 impl Store {
@@ -181,13 +181,15 @@ impl Store {
             starts_at_floor: false,
             idle_timeout,
         };
-        let mut skipped_since = None;
+        let mut stuck = (None, Instant::now());
         while let Some(dispatched) = self.dispatch(set, options).await? {
             if dispatched.first_skipped.is_some_and(|first| first <= last) {
-                if skipped_since.get_or_insert_with(Instant::now).elapsed() > idle_timeout {
+                if stuck.0 != dispatched.first_skipped {
+                    stuck = (dispatched.first_skipped, Instant::now());
+                } else if stuck.1.elapsed() > idle_timeout {
                     return Err(Error::Retryable {
                         what: DURING,
-                        reason: "an open transaction is cancelling a scheduled event".to_owned(),
+                        reason: "another transaction has locked a scheduled event".to_owned(),
                         source: None,
                     });
                 }

@@ -13,6 +13,7 @@ use crate::store::conventions::last_error::postponed_condition;
 use crate::store::run::{all, model, sequence, with_label};
 use crate::store::sql::{Fragment, in_sequences, max_list_len, sql, table_sql, unindexed};
 use crate::store::table::TableNames;
+use crate::store::waiting::is_scheduled;
 
 /// The maximum number of events in one transaction.
 const MAX_EVENTS: usize = 1_000;
@@ -294,14 +295,13 @@ pub(super) fn insert_statement(
     // A cancellation above READ COMMITTED cannot see the new rows. This update makes it fail
     // instead of missing them.
     let sequences = Vec::from_iter(rows.iter().map(|row| row.1));
-    let is_scheduled = Fragment::text("o.next_attempt_at IS NOT NULL AND o.last_error IS NULL");
     let statement = table_sql!(
         names,
         "WITH touched AS (\
          \n  UPDATE {outbox_table} AS o SET claims = claims WHERE {is_listed} AND {is_scheduled}\
          \n)\n{insert}",
         is_listed = in_sequences(names.backend, "o.sequence", &sequences),
-        is_scheduled = unindexed(names.backend, &is_scheduled),
+        is_scheduled = unindexed(names.backend, &is_scheduled("o.")),
         insert,
     );
     statement.into_statement(names.backend)

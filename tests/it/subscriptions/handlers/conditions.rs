@@ -14,6 +14,25 @@ use super::fixtures::{
 };
 use crate::subscriptions::fixtures::{HOUR, assert_error, empty_relay, flush};
 
+mod quiet {
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
+    #[sea_orm(table_name = "quiet_member")]
+    #[hare(capture(
+        app = "club",
+        payload = "before_and_after",
+        skip_unchanged(ignore(visits))
+    ))]
+    pub struct Model {
+        #[sea_orm(primary_key)]
+        pub id: i32,
+        pub name: String,
+        pub visits: i32,
+    }
+}
+
 fn paid(subscription: Subscription) -> Subscription {
     subscription.when_becomes(member::Column::Plan, Plan::Paid)
 }
@@ -181,6 +200,14 @@ async fn a_condition_that_cannot_work_is_refused_at_the_start(t: Club) {
                 .on_insert()
                 .when_becomes(widget::keys::Column::Id, 1),
             "before_and_after",
+        ),
+        (
+            of::<quiet::Entity>().when_becomes(quiet::Column::Visits, 10),
+            "`skip_unchanged` ignores",
+        ),
+        (
+            of::<widget::deletes::Entity>().when_becomes(widget::deletes::Column::Id, 1),
+            "does not capture updates",
         ),
         (
             member().when_becomes(member::Column::Password, "secret"),

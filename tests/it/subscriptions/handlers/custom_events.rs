@@ -1,8 +1,8 @@
-//! Handlers of `Event<T>` and of the outbox row.
+//! Handlers of `ReceivedEvent<T>` and of the outbox row.
 
 use hare_seaorm::{
-    CustomEvent, DeliveryError, Event, OutboxMessage, OutboxRelay, Subscription, Transaction,
-    outbox,
+    CustomEvent, DeliveryError, OutboxMessage, OutboxRelay, ReceivedEvent, Subscription,
+    Transaction, outbox,
 };
 use hare_seaorm_tests::shop::outbox::billing;
 use hare_seaorm_tests::shop::widget;
@@ -23,7 +23,7 @@ impl CustomEvent for Reminder {
     const TOPIC: &'static str = "mail.reminder";
 }
 
-fn reminders(name: &str) -> (Subscription, Calls<Event<Reminder>>) {
+fn reminders(name: &str) -> (Subscription, Calls<ReceivedEvent<Reminder>>) {
     let calls = Calls::new();
     (Subscription::with_state(name, calls.clone(), record), calls)
 }
@@ -53,11 +53,13 @@ async fn the_argument_selects_the_topics(t: Club) {
     assert_eq!((reminder.member_id, reminder.event().id), (7, stored.id));
     assert!(!format!("{reminder:?}").contains("member_id"));
     assert_eq!(
-        Event::<Reminder>::from_event(stored).unwrap().into_inner(),
+        ReceivedEvent::<Reminder>::from_event(stored)
+            .unwrap()
+            .into_inner(),
         *reminder
     );
     assert_error(
-        Event::<Reminder>::from_event(other),
+        ReceivedEvent::<Reminder>::from_event(other),
         &["has the topic `mail.reminders`"],
     );
 }
@@ -115,7 +117,7 @@ async fn a_topic_with_a_wildcard_is_refused(t: Club) {
         const TOPIC: &'static str = "mail.*";
     }
 
-    let wild = Subscription::with_state("wild", Calls::<Event<Wild>>::new(), record);
+    let wild = Subscription::with_state("wild", Calls::<ReceivedEvent<Wild>>::new(), record);
     assert_error(
         relay(&t, wild).register_subscriptions().await,
         &["the `TOPIC` `mail.*`"],
@@ -140,7 +142,7 @@ async fn each_argument_works_with_a_custom_outbox(t: Club) {
         ..Default::default()
     };
     let nut = nut.insert(&t.db).await.unwrap();
-    let events = Calls::<Event<Sold, billing::Model>>::new();
+    let events = Calls::<ReceivedEvent<Sold, billing::Model>>::new();
     let rows = Calls::<billing::Model>::new();
     let changes = Calls::<hare_seaorm::PartialChange<widget::billed::Entity>>::new();
     let once = async |calls, _: &Transaction, change| record(calls, change).await;

@@ -1,4 +1,4 @@
-//! An open cancellation beside relays and other writers. SQLite has only one writer at a time.
+//! A cancellation that is concurrent with relays and other writers. SQLite has only one writer.
 
 use std::time::Duration;
 
@@ -57,6 +57,19 @@ async fn a_dispatch_passes_more_than_a_batch_of_blocked_events(t: Migrated) {
     setup.assert_sends(NOW, &[free]).await;
     assert_eq!(t.count("hare_delivery").await, 2);
     txn.rollback().await.unwrap();
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn unparking_does_not_wait_for_a_cancellation(t: Migrated) {
+    let setup = Setup::new(&t, Mode::Direct).await;
+    schedule(&t.db, overdue("a").ordering_key("k")).await;
+    let free = write(&t, "other", Some("free")).await;
+    t.execute("UPDATE hare_outbox SET next_attempt_at = '9999-01-01 00:00:00.000001'")
+        .await;
+    let txn = t.db.begin().await.unwrap();
+    assert_eq!(cancel(&txn, "a").await, Cancelled);
+    setup.assert_sends(NOW, &[free]).await;
+    txn.commit().await.unwrap();
 }
 
 #[on_backends(postgres, mariadb, mysql)]

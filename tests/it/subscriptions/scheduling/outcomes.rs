@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Cancellation::{Cancelled, NotFound, TooLate};
 use hare_seaorm::{MemoryDelivery, OutboxMessage, Subscription, outbox};
@@ -11,7 +12,9 @@ use sea_orm_migration::SchemaManager;
 use serde_json::json;
 
 use super::{MODES, Mode, Setup, cancel, overdue, reminder, schedule};
-use crate::relay::bench::{Seen, manual_delivery, message, relay, write, write_messages};
+use crate::relay::bench::{
+    Seen, manual_delivery, message, relay, run_after, write, write_messages,
+};
 use crate::subscriptions::fixtures::{
     HOUR, Migrated, admin, assert_error, clean_up, empty_relay, flush, taken,
 };
@@ -156,6 +159,26 @@ async fn a_replay_leaves_out_an_event_that_can_still_be_cancelled(t: Migrated) {
     admin(&t).relay_to(receiver.clone()).replay().await.unwrap();
     assert_eq!(taken(&receiver), [sent]);
     assert_eq!(cancel(&t.db, "waiting").await, Cancelled);
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_replay_leaves_out_an_event_that_is_cancelled_after_it_was_read(t: Migrated) {
+    let setup = Setup::new(&t, Mode::Subscriptions).await;
+    admin(&t).pause("*").await.unwrap();
+    schedule(&t.db, overdue("a")).await;
+    setup.assert_sends(NOW, &[]).await;
+    let (mut db, url) = (t.another_pool(2).await, t.url.clone());
+    run_after(&mut db, "looking for scheduled events", async move || {
+        let other = sea_orm::Database::connect(url).await.unwrap();
+        assert_eq!(cancel(&other, "a").await, Cancelled);
+    });
+    let receiver = MemoryDelivery::new();
+    let replaying = OutboxAdmin::new(db).relay_to(receiver.clone());
+    replaying.replay().await.unwrap();
+    assert_eq!(
+        (t.count("hare_outbox").await, receiver.take().len()),
+        (0, 0)
+    );
 }
 
 #[on_every_backend]
