@@ -170,8 +170,8 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     /// Sets the key by which this event can be [cancelled](super::cancel()) or replaced.
     ///
     /// Enqueueing the message cancels the previous event with this key, unless a relay has claimed
-    /// that event. The new event is written in either case, with an id of its own. A duplicate of an
-    /// [idempotency key](Self::idempotency_key) is not written, and replaces nothing.
+    /// that event. The new event is written in either case, with an id of its own. A duplicate of
+    /// an [idempotency key](Self::idempotency_key) is not written, and replaces nothing.
     ///
     /// The message needs [`not_before`](Self::not_before). The key must have 1 to 255 characters,
     /// and is stored in the table `hare_schedule` of `hare_seaorm_migration::all_migrations()`.

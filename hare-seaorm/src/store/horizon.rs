@@ -5,7 +5,7 @@
 //!
 //! Invariant: the horizon of an event's topic is raised to the event's `created_at` before the
 //! event is deleted, and a horizon never moves back. Tested in `tests/history/horizon.rs`. The
-//! [cancellation](super::schedule) of a scheduled event raises it only if the event may be a change.
+//! [cancellation](super::schedule) of a scheduled event raises it only if it may be a change.
 //!
 //! Each write is one autocommit upsert with sorted keys, so concurrent writes cannot deadlock and
 //! a relay that hangs holds no lock.

@@ -32,7 +32,7 @@ mod payslip {
     pub enum Relation {}
 }
 
-const TABLES: [&str; 9] = [
+const TABLES: [&str; 10] = [
     "hare_outbox",
     "hare_history",
     "hare_subscription",
@@ -42,6 +42,7 @@ const TABLES: [&str; 9] = [
     "hare_attempt",
     "hare_rate_limit",
     "hare_inbox",
+    "hare_schedule",
 ];
 
 /// A database with all of the library's tables, and `payslip`.

@@ -33,9 +33,9 @@ impl<M: OutboxEvent> Subscription<M> {
     /// Stops loops: an event whose [depth](crate::relay::CAUSE_DEPTH_HEADER) exceeds `depth`
     /// becomes a dead letter without a call of the handler.
     ///
-    /// An event that no handler wrote has depth 0, so a handler that triggers itself runs at most
-    /// `depth` + 1 times. By default there is no limit, and the relay logs `hare.possible_loop` if
-    /// the handler writes an event deeper than 16. A limit replaces that warning.
+    /// An event that no handler wrote has depth 0, so one chain of events has at most `depth` + 1
+    /// calls. By default there is no limit, and the relay logs `hare.possible_loop` if the handler
+    /// writes an event deeper than 16. A limit replaces that warning.
     ///
     /// The dead letter blocks its ordering key, subject to the
     /// [policy](Self::dead_letter_policy). If you retry it, it becomes a dead letter again unless

@@ -340,9 +340,13 @@ impl<M: OutboxEvent> Definition<M> {
             )
         }));
         own.extend(self.misplaced_option.map(|option| {
+            let types = match option {
+                "upcast" => "`EntityChange`, `PartialChange` or `ReceivedEvent`",
+                _ => "`EntityChange` or `PartialChange`",
+            };
             format!(
-                "`{option}` applies only to a handler of `EntityChange` or `PartialChange`: remove \
-                 it, or create the subscription with `Subscription::typed` and such a handler"
+                "`{option}` applies only to a handler of {types}: remove it, or create the \
+                 subscription with `Subscription::typed` and such a handler"
             )
         }));
         if self.has_conditions && self.start == Some(Start::Backfill) {
