@@ -13,6 +13,8 @@
 mod backlog;
 mod by_hand;
 mod capture;
+#[cfg(feature = "capture-citus")]
+mod citus;
 mod comparison;
 mod deliveries;
 mod delivery_kind;
@@ -67,6 +69,11 @@ enum Scenario {
     /// Captured and raw writes with and without `capture(triggers)`, on PostgreSQL.
     #[value(name = "capture-triggers")]
     Triggers,
+    /// Captured and plain writes on a distributed table. `--url` must name a database of a Citus
+    /// coordinator, in which the benchmark creates a schema.
+    #[cfg(feature = "capture-citus")]
+    #[value(name = "capture-citus")]
+    Citus,
     /// A relay draining a queue of `--events`.
     Relay,
     /// A relay draining a queue in a table that holds up to a million other events.
@@ -282,6 +289,8 @@ fn pool_size(scenario: Scenario, backend: DbBackend) -> u32 {
         | Scenario::Steady
         | Scenario::Handlers => 1,
         Scenario::Import => import::TASKS,
+        #[cfg(feature = "capture-citus")]
+        Scenario::Citus => 1,
         // Sequential writes share one connection, so that its statement cache stays warm.
         Scenario::Single
         | Scenario::Many
@@ -356,6 +365,8 @@ async fn run_scenario(
         Scenario::Triggers => Err(error::to_db_err(
             "this scenario needs the feature `capture-triggers`",
         )),
+        #[cfg(feature = "capture-citus")]
+        Scenario::Citus => citus::run(&arguments.url, rounds).await,
         Scenario::Import => import::run(db, rounds).await,
         Scenario::Relay => relay::drain(db, rounds, events, batch_size, selection, delivery).await,
         Scenario::LongTable => relay::long_table(db, rounds, events, batch_size, selection).await,
@@ -396,7 +407,11 @@ async fn main() -> Result<(), DbErr> {
     }
     let server = Database::connect(&arguments.url).await?;
     check_supported(arguments.scenario, server.get_database_backend())?;
-    let db = prepare_database(&arguments, &server).await?;
+    let db = match arguments.scenario {
+        #[cfg(feature = "capture-citus")]
+        Scenario::Citus => Database::connect(&arguments.url).await?,
+        _ => prepare_database(&arguments, &server).await?,
+    };
     let comparisons = run_scenario(&db, &arguments).await?;
     for comparison in &comparisons {
         if arguments.json {

@@ -16,7 +16,8 @@
 //! }
 //! ```
 //!
-//! To create the table of a custom outbox, use [`OutboxTable`] in one of your own migrations.
+//! To create the table of a custom outbox, use [`OutboxTable`] in one of your own migrations. On
+//! Citus, also call [`enable_two_phase_commit`].
 //!
 //! # Partial lists
 //!
@@ -42,6 +43,7 @@
 //! Every migration is idempotent in both directions. If a process dies during one, run the
 //! `Migrator` again.
 
+mod citus;
 mod ddl;
 mod dialect;
 mod horizon_table;
@@ -62,6 +64,7 @@ mod outbox_table;
 
 use sea_orm_migration::MigrationTrait;
 
+pub use citus::{disable_two_phase_commit, enable_two_phase_commit};
 pub use outbox_table::OutboxTable;
 
 /// Returns every migration of this crate. Put the list before your application's migrations.

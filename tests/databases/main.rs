@@ -17,6 +17,7 @@ mod collations;
 mod column_types;
 mod contract;
 mod declarations;
+mod engines;
 mod entities;
 mod fixture;
 mod imports;

@@ -23,7 +23,7 @@ use crate::replaying::Replaying;
 use crate::retention::Cleaner;
 use crate::subscribers::Subscriber;
 use crate::topology::{Topology, on_server};
-use crate::writers::Writers;
+use crate::writers::{Writers, create_accounts};
 
 /// How long the remaining events may take to arrive after the last fault.
 const DRAIN: Duration = Duration::from_secs(90);
@@ -113,6 +113,8 @@ impl<T: Topology> Campaign<T> {
         let endpoints = servers.endpoints();
         let t = TestDb::on_server(backend, client_url(backend, &endpoints[0].application)).await;
         consumers.prepare(&t).await;
+        create_accounts(&t).await;
+        servers.prepare(&t).await;
         let relay_urls = endpoints.iter().map(|endpoint| url(&t, &endpoint.relays));
         let receiver = Receiver::start().await;
         Self {
@@ -135,7 +137,7 @@ impl<T: Topology> Campaign<T> {
     pub(crate) async fn run(mut self) {
         println!("{:?}: HARE_TEST_SEED={}", self.t.backend, self.seed);
         let pools = self.writer_pools().await;
-        let writers = Writers::start(&self.t, &pools, self.seed, Arc::clone(&self.backlog)).await;
+        let writers = Writers::start(&self.t, &pools, self.seed, Arc::clone(&self.backlog));
         let replaying = Replaying::start(self.replayed_queue().await);
         let cleaner =
             (self.consumers == Consumers::Subscriptions).then(|| Cleaner::start(self.t.db.clone()));

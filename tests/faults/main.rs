@@ -15,8 +15,8 @@
 //! A second campaign has the same faults, but delivers to three subscriptions, and adds a fourth
 //! halfway. No relay declares all four, and a cleanup deletes events throughout.
 //!
-//! On Galera and Group Replication clusters, nodes die and rejoin instead, and no event may be
-//! lost.
+//! On Galera, Group Replication and Citus clusters, nodes die and rejoin instead, and no event may
+//! be lost.
 //!
 //! `HARE_TEST_FAULT_SECONDS` sets the duration on each database; the campaign runs longer if a
 //! fault has not happened yet. `HARE_TEST_SEED` sets the order of the faults, not what they hit.
@@ -70,6 +70,32 @@ async fn no_subscription_loses_invents_or_reorders_an_event(backend: Private) {
         .await
         .run()
         .await;
+}
+
+mod citus {
+    use hare_seaorm_tests::Backend;
+
+    use crate::campaign::Campaign;
+    use crate::consumers::Consumers;
+    use crate::topology::Citus;
+
+    async fn run(consumers: Consumers) {
+        let cluster = Citus::start().await;
+        let campaign = Campaign::new(Backend::Postgres, cluster, consumers).await;
+        campaign.run().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by `scripts/soak citus`"]
+    async fn router() {
+        run(Consumers::Router).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "run by `scripts/soak citus`"]
+    async fn subscriptions() {
+        run(Consumers::Subscriptions).await;
+    }
 }
 
 mod clusters {

@@ -11,9 +11,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use hare_seaorm::capture::backfill;
+use hare_seaorm::capture::{CaptureProfile, Strategy, backfill};
 use hare_seaorm::{Error, OutboxMessage, outbox};
-use hare_seaorm_tests::TestDb;
+use hare_seaorm_tests::{TestDb, citus};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use sea_orm::sea_query::{Expr, ExprTrait};
@@ -24,6 +24,15 @@ use uuid::Uuid;
 use crate::backlog::Backlog;
 use crate::routes::{HANGING_TOPIC, QUOTA, THROTTLING_TOPIC};
 
+pub struct Profile;
+
+impl CaptureProfile for Profile {
+    type Outbox = outbox::Entity;
+    type Functions = ();
+
+    const STRATEGY: Strategy = citus::strategy(option_env!("HARE_TEST_CITUS"));
+}
+
 pub(crate) mod account {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -31,6 +40,7 @@ pub(crate) mod account {
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture, serde::Deserialize)]
     #[sea_orm(table_name = "account")]
     #[hare(capture(app = "shop", ordering_key = "{pk}", payload = "before_and_after"))]
+    #[hare(capture(profile = super::Profile))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub name: String,
@@ -81,18 +91,12 @@ pub(crate) struct Writers {
 impl Writers {
     /// Spreads the writers over `pools`, one for each node. A backfill runs only with a single
     /// node, because its row locks do not reach others.
-    pub(crate) async fn start(
+    pub(crate) fn start(
         t: &TestDb,
         pools: &[DatabaseConnection],
         seed: u64,
         backlog: Arc<Backlog>,
     ) -> Self {
-        t.execute("CREATE TABLE account (name VARCHAR(20) PRIMARY KEY, events BIGINT NOT NULL)")
-            .await;
-        for key in 0..KEYS {
-            t.execute(&format!("INSERT INTO account VALUES ('{}', 0)", name(key)))
-                .await;
-        }
         let should_stop = Arc::new(AtomicBool::new(false));
         let tasks = (0..WRITERS)
             .zip(pools.iter().cycle())
@@ -132,6 +136,15 @@ impl Writers {
             backfill_task.await.unwrap();
         }
         transactions
+    }
+}
+
+pub(crate) async fn create_accounts(t: &TestDb) {
+    t.execute("CREATE TABLE account (name VARCHAR(20) PRIMARY KEY, events BIGINT NOT NULL)")
+        .await;
+    for key in 0..KEYS {
+        t.execute(&format!("INSERT INTO account VALUES ('{}', 0)", name(key)))
+            .await;
     }
 }
 

@@ -8,6 +8,7 @@
 
 pub mod admin;
 pub mod chromium;
+pub mod citus;
 pub mod database;
 pub mod events;
 pub mod freeze;

@@ -13,6 +13,7 @@ mod catalog;
 mod conn;
 mod downcast;
 mod exclusive;
+mod extensions;
 mod indexes;
 mod kind;
 #[cfg(any(feature = "sqlx-postgres", feature = "sqlx-sqlite"))]
@@ -42,6 +43,7 @@ pub(crate) use conn::{CallbackConn, Conn, unknown_connection};
 pub use downcast::{ConnectionRef, register, register_wrapper};
 pub(crate) use downcast::{DataStatement, downcast_statement};
 pub(crate) use exclusive::ExclusiveConn;
+pub(crate) use extensions::Extension;
 #[cfg(feature = "macros")]
 pub use hare_seaorm_derive::ConnectionWrapper;
 pub(crate) use indexes::MysqlIndex;

@@ -252,6 +252,54 @@ pub(crate) fn is_unlockable_relation(error: &DbErr) -> bool {
     details.postgres_code == "42809" && details.routine == Some("RangeVarCallbackForLockTable")
 }
 
+/// Returns true for the errors of a statement that does not suit the layout of a Citus table:
+/// `feature_not_supported`, the `syntax_error` of a worker, or the `undefined_column` of a former
+/// distribution column.
+pub(crate) fn may_be_citus_rejection(error: &DbErr) -> bool {
+    let code = driver_details(error).postgres_code;
+    matches!(code, "0A000" | "42601" | "42703")
+}
+
+/// Returns true for the errors that Citus and TimescaleDB report for a write inside a `WITH` clause
+/// that they accept as a plain statement. They have no specific codes.
+pub(crate) fn is_rejected_by_extension(error: &DbErr) -> bool {
+    let details = driver_details(error);
+    let mentions = |texts: &[&str]| texts.iter().any(|text| details.message.contains(text));
+    match details.postgres_code {
+        "0A000" => mentions(&[
+            "distributed",
+            "non-IMMUTABLE",
+            "subqueries are not supported",
+        ]),
+        "XX000" => mentions(&["unrecognized node type", "not found in subplan target list"]),
+        // A Citus worker cannot parse what the coordinator has sent.
+        "42601" => details.routine == Some("ReportResultError"),
+        _ => false,
+    }
+}
+
+/// Something that a captured write needs and Citus cannot do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CitusLimit {
+    /// Locking rows in several shards or replicas.
+    RowLocks,
+    /// Returning `xmax` from a partitioned table.
+    SystemColumn,
+}
+
+impl CitusLimit {
+    /// Recognises a limit by its message, because all have the same code.
+    pub(crate) fn of(error: &DbErr) -> Option<Self> {
+        let details = driver_details(error);
+        let mentions = |text| details.postgres_code == "0A000" && details.message.contains(text);
+        if mentions("distributed query with FOR UPDATE") || mentions("FOR UPDATE with table") {
+            Some(Self::RowLocks)
+        } else {
+            mentions("retrieve a system column").then_some(Self::SystemColumn)
+        }
+    }
+}
+
 /// The part of a statement that caused a PostgreSQL error.
 #[cfg_attr(
     not(feature = "sqlx-postgres"),

@@ -22,7 +22,7 @@ use super::step_order::sort_steps;
 use super::undo_errors::{REVERT_MANUALLY, undo_error};
 use crate::capture::{
     Action, AnyEntity, ForeignKey, Key, Operation, ParentChange, lock_and_count, matches_keys,
-    resolve_stored_keys, table_ref,
+    resolve_stored_keys,
 };
 use crate::connection::Conn;
 use crate::error::{Error, ErrorClass};
@@ -480,5 +480,5 @@ async fn is_referenced(
     if key.child.is(&entity.table, backend) {
         condition = condition.add(matches_keys(backend, entity, stored_keys).not());
     }
-    Ok(lock_and_count(conn, table_ref(&key.child.name), condition).await? > 0)
+    Ok(lock_and_count(conn, &key.child.name, condition).await? > 0)
 }

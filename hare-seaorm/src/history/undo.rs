@@ -30,7 +30,7 @@ use super::step::Step;
 use super::undo_errors::undo_error;
 use super::unwritable::UnwritableColumns;
 use super::warnings::UndoWarnings;
-use crate::capture::{Key, all_foreign_keys, check_capture, route};
+use crate::capture::{Key, adapt_to_citus, all_foreign_keys, check_capture, route};
 use crate::connection::{Conn, Kind, begin, log_rollback_failure};
 use crate::error::Error;
 use crate::transaction::{Written, atomic};
@@ -96,7 +96,10 @@ use crate::transaction::{Written, atomic};
 /// rolled back.
 #[doc(alias = "revert", alias = "restore", alias = "undelete")]
 pub async fn undo<C: ConnectionTrait>(changes: &[Change], db: &C) -> Result<(), DbErr> {
-    undo_on(Conn::new(db), changes).boxed().await
+    let conn = Conn::new(db);
+    adapt_to_citus(conn, || undo_on(conn, changes).boxed())
+        .boxed()
+        .await
 }
 
 /// Implements [`undo`].

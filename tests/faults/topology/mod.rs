@@ -1,5 +1,6 @@
 //! The database servers of a campaign, and the faults that hit them.
 
+mod citus;
 mod galera;
 mod group;
 mod promotion;
@@ -9,8 +10,9 @@ use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
 use hare_seaorm_tests::admin::{admin, execute, row, until};
-use hare_seaorm_tests::{Proxy, Server};
+use hare_seaorm_tests::{Proxy, Server, TestDb};
 
+pub(crate) use self::citus::Citus;
 pub(crate) use self::galera::Galera;
 pub(crate) use self::group::Group;
 pub(crate) use self::replicated::Replicated;
@@ -36,6 +38,9 @@ pub(crate) trait Topology: Debug + Sized {
 
     /// Returns one endpoint for each server that accepts writes. The test itself uses the first.
     fn endpoints(&self) -> &[Endpoint];
+
+    /// Adapts the new database `t` to the topology.
+    async fn prepare(&self, _t: &TestDb) {}
 
     /// Injects a fault, and returns once every endpoint accepts writes again.
     async fn inject(campaign: &mut Campaign<Self>, fault: Self::Fault);

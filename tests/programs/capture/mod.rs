@@ -1,6 +1,7 @@
 //! Compares each program's events with a log that triggers write. Both must have the same changes
 //! to the same rows, in the same order per row.
 
+mod citus;
 mod compare;
 mod program;
 mod run;
@@ -54,19 +55,20 @@ async fn shrink(
 #[on_every_backend]
 async fn events_match_the_trigger_log(t: TestDb) {
     schema::create(&t).await;
-    let runner = Runner::new(&t).await;
-    let mut run = Run::on(format!("{:?}", t.backend), 100);
+    run_programs(&t, &format!("{:?}", t.backend)).await;
+}
+
+async fn run_programs(t: &TestDb, database: &str) {
+    let runner = Runner::new(t).await;
+    let mut run = Run::on(database, 100);
     for seed in run.seeds.clone() {
-        vacuum(&t, seed).await;
+        vacuum(t, seed).await;
         let program = Program::from_seed(seed);
-        match check(&t, &runner, &program).await {
+        match check(t, &runner, &program).await {
             Ok(events) => run.passed(seed, events),
             Err(failure) => {
-                let (program, failure) = shrink(&t, &runner, program, failure).await;
-                panic!(
-                    "HARE_TEST_SEED={seed} on {:?}\n{program}\n{failure}",
-                    t.backend
-                );
+                let (program, failure) = shrink(t, &runner, program, failure).await;
+                panic!("HARE_TEST_SEED={seed} on {database}\n{program}\n{failure}");
             }
         }
     }

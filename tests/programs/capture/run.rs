@@ -79,6 +79,12 @@ impl TransactionState {
     }
 }
 
+/// Parts of the errors that Citus also returns without capture.
+const CITUS_LIMITS: [&str; 2] = [
+    "modifying the partition value",
+    "there was a parallel operation",
+];
+
 enum Cause {
     /// The database or the library rejected the write.
     Refused,
@@ -115,6 +121,12 @@ impl Cause {
             (_, "40001" | "40P01") => Self::Retryable,
             // An upsert affected a row twice (21000), or a constraint was violated (class 23).
             (_, "21000") => Self::Refused,
+            _ if CITUS_LIMITS
+                .iter()
+                .any(|text| driver.to_string().contains(text)) =>
+            {
+                Self::Refused
+            }
             (_, code) if code.len() == 5 && code.starts_with("23") => Self::Refused,
             (Ok(5 | 6), _) => Self::Retryable,
             (Ok(19), _) => Self::Refused,

@@ -1,9 +1,19 @@
 //! The tables that the programs write to, and the triggers that log their changes.
 
-use hare_seaorm_tests::{Backend, TestDb};
+use hare_seaorm::capture::{CaptureProfile, Strategy};
+use hare_seaorm_tests::{Backend, TestDb, citus};
 use sea_orm::DbErr;
 
 use crate::set;
+
+pub struct Profile;
+
+impl CaptureProfile for Profile {
+    type Outbox = hare_seaorm::outbox::Entity;
+    type Functions = ();
+
+    const STRATEGY: Strategy = citus::strategy(option_env!("HARE_TEST_CITUS"));
+}
 
 /// Declares a captured entity with the given key and relations, and the columns common to all
 /// tables.
@@ -16,6 +26,7 @@ macro_rules! table {
             #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
             #[sea_orm(table_name = $table)]
             #[hare(capture(app = "press", topic = "{table}", payload = "before_and_after"))]
+            #[hare(capture(profile = super::Profile))]
             pub struct Model {
                 $($fields)*
                 pub title: String,
@@ -264,7 +275,12 @@ pub async fn clear(t: &TestDb) {
         .collect();
     let label = Table::Label.name();
     t.execute(&match t.backend {
-        Backend::Postgres => format!("{deletes} SELECT setval('{label}_id_seq', 1, false)"),
+        // Citus cannot change a reference table after a parallel statement. Its workers' logs are
+        // cleared in other transactions, which see the deletes only after the commit.
+        Backend::Postgres => format!(
+            "BEGIN; SET LOCAL citus.multi_shard_modify_mode = sequential; {deletes} COMMIT; \
+             DELETE FROM shadow_log; SELECT setval('{label}_id_seq', 1, false)"
+        ),
         // Foreign key checks are off because a parent folder and its children may be deleted in any
         // order.
         Backend::MariaDb | Backend::MySql => format!(

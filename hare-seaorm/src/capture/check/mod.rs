@@ -2,9 +2,10 @@
 //!
 //! The startup check verifies that the database has everything that the captured entities and their
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
-//! in [`entities`], [`coverage`], [`deploys`], [`exposure`], [`field_types`], [`outbox_table`],
-//! [`server_writes`], [`mysql_keys`], [`plain_connection`], [`triggers`], [`nested_writes`],
-//! [`stored_values`] and [`settings`], and their catalog queries are in [`catalog`].
+//! in [`entities`], [`coverage`], [`deploys`], [`exposure`], [`extensions`], [`field_types`],
+//! [`outbox_table`], [`server_writes`], [`mysql_keys`], [`plain_connection`], [`triggers`],
+//! [`nested_writes`], [`stored_values`] and [`settings`], and their catalog queries are in
+//! [`catalog`].
 
 pub(super) mod bypass;
 pub(super) mod catalog;
@@ -13,6 +14,7 @@ mod coverage;
 pub(super) mod deploys;
 mod entities;
 mod exposure;
+mod extensions;
 mod field_types;
 mod mysql_keys;
 mod nested_writes;
@@ -55,6 +57,9 @@ use crate::store::Store;
 /// - `hare_history` meets the same requirements, if an entity uses the `history` option;
 /// - each outbox's wakeup works with this database;
 /// - each outbox numbers its events in increasing order;
+/// - the database is not an untested engine, such as CockroachDB;
+/// - entities on Citus tables and TimescaleDB hypertables use the portable strategy;
+/// - on Citus, each outbox is on the coordinator and commits in two phases;
 /// - row-level security hides none of the library's rows from this role;
 /// - the library's tables are not open to a role that an entity's row-level security restricts;
 /// - entities of different tables that share an outbox have different names;
@@ -121,10 +126,18 @@ pub async fn check_only<C: ConnectionTrait>(
     for entity in entities.extract_if(.., |entity| entity.is_library_table) {
         checker.warn_of_library_table(entity);
     }
-    run_all_checks(&mut checker, &entities)
+    let is_untested = checker
+        .check_engine()
         .boxed()
         .await
         .map_err(catalog_error)?;
+    match run_all_checks(&mut checker, &entities).boxed().await {
+        // An error would hide the warning that explains it.
+        Err(error) if is_untested => checker.report.add_problem(format!(
+            "the check could not read the catalogue of this untested database: {error}"
+        )),
+        result => result.map_err(catalog_error)?,
+    }
     Ok(checker.report)
 }
 
@@ -135,6 +148,7 @@ pub(crate) async fn check_outbox(
     table: &TableName,
 ) -> Result<Report, Error> {
     let mut checker = Checker::new(Conn::new(db));
+    checker.check_engine().await.map_err(catalog_error)?;
     checker.check_binlog_format().await.map_err(catalog_error)?;
     checker
         .check_outbox_by_name(table)
@@ -192,6 +206,8 @@ async fn run_all_checks(
     checker.note_unfinished_writes(&covered);
     checker.check_deferred_transactions();
     checker.check_cascades(&uncovered, &keys);
+    checker.check_strategies(entities).await?;
+    checker.check_citus_cascades(&keys).await?;
     checker.check_mysql_keys(entities, &keys).await?;
     let definitions = checker.definitions(entities).await?;
     checker

@@ -17,7 +17,7 @@ use crate::outbox;
 use crate::store::layout::{NeededIndex, needed_indexes};
 use crate::store::row_security::{self, Finding};
 use crate::store::table::{TableNames, table_ref};
-use crate::store::{format, sequence};
+use crate::store::{citus, format, sequence};
 
 /// The suggested fix for an outbox table that is incomplete.
 const MIGRATE_HINT: &str = "run `hare_seaorm_migration::all_migrations()` (for a custom outbox, \
@@ -224,7 +224,8 @@ impl Checker<'_> {
         TableNames::of::<outbox::Entity>(self.conn.backend()).in_table(table)
     }
 
-    /// Checks that the database assigns the table's `sequence` values in increasing order.
+    /// Checks that the database assigns the table's `sequence` values in increasing order, and
+    /// its setup on Citus.
     async fn check_sequence(&mut self, table: &TableName) -> Result<(), DbErr> {
         let conn = self.conn;
         let names = self.names_of(table);
@@ -233,7 +234,8 @@ impl Checker<'_> {
         for problem in findings.problems {
             self.report.add_problem(problem);
         }
-        for warning in findings.warnings {
+        let on_citus = citus::warnings(conn, &names).await?;
+        for warning in findings.warnings.into_iter().chain(on_citus) {
             self.report.add_warning(warning);
         }
         for note in findings.notes {

@@ -8,6 +8,7 @@ use crate::connection::reservation::{
     IMMEDIATE_TRANSACTIONS, MAX_RESERVED_CONNECTIONS, sqlite_pool_size,
 };
 use crate::connection::{self, Kind};
+use crate::store::engines;
 
 impl Checker<'_> {
     /// Reports a problem if this crate's Cargo feature for the connection's database is disabled.
@@ -15,6 +16,15 @@ impl Checker<'_> {
         if let Err(error) = connection::check_driver(self.conn.backend()) {
             self.report.add_problem(error.to_string());
         }
+    }
+
+    /// Warns and returns true if the database is an engine that the library is not tested on.
+    pub(super) async fn check_engine(&mut self) -> Result<bool, DbErr> {
+        let Some(warning) = engines::warning(self.conn).await? else {
+            return Ok(false);
+        };
+        self.report.add_warning(warning);
+        Ok(true)
     }
 
     /// Reports a problem if MariaDB or MySQL uses statement-based binary logging.

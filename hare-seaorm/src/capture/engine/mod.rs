@@ -29,7 +29,8 @@
 //! 3. *Write*: runs the statement on exactly the locked rows and reads their after images.
 //! 4. *Emit*: builds the events and inserts them into the outbox ([`emit`]).
 //!
-//! With the `triggers` option, both strategies add a [`mark`] to the write.
+//! With the `triggers` option, both strategies add a [`mark`] to the write. On Citus, only the
+//! multi-statement strategy works, and [`citus`] makes it use other forms of some statements.
 //!
 //! # Other entry points
 //!
@@ -45,6 +46,7 @@
 mod assignments;
 pub(super) mod batches;
 pub(super) mod cascade;
+pub(super) mod citus;
 pub(super) mod emit;
 pub(super) mod find;
 pub(super) mod mark;
@@ -62,4 +64,4 @@ pub(super) mod write;
 pub(super) mod written_tables;
 pub(super) mod zero_key;
 
-pub(super) use single_statement::trigger_event;
+pub(super) use single_statement::{PORTABLE_HINT, supports_single_statement, trigger_event};

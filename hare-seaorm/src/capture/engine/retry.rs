@@ -3,6 +3,7 @@
 use futures_util::future::BoxFuture;
 use sea_orm::{DbBackend, DbErr};
 
+use super::citus::adapt;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::options::Code;
 use crate::connection::{Conn, Kind};
@@ -56,7 +57,8 @@ where
 {
     let mut attempt = 1;
     loop {
-        match atomic(conn, write.clone()).await {
+        let write = write.clone();
+        match adapt(conn, move || atomic(conn, write.clone())).await {
             Err(error)
                 if attempt < MAX_ATTEMPTS
                     && matches!(conn.kind(), Kind::Pool(_))

@@ -16,9 +16,9 @@ use sea_orm::sea_query::LockBehavior;
 use sea_orm::{Condition, DbBackend, DbErr};
 
 use super::emit::{build_events, emit};
-use super::find::keys::{matches_keys, order_by_key};
+use super::find::keys::order_by_key;
 use super::find::mysql::Index;
-use super::find::{LockFor, Reader, RowOrKey, select_for_update};
+use super::find::{LockFor, Reader, RowOrKey, select_for_update, shards};
 use super::retry::retry_deadlocks;
 use super::write::ResultMode;
 use crate::capture::data::any_entity::AnyEntity;
@@ -111,34 +111,19 @@ async fn lock_and_emit(
     on_locked: OnLocked,
 ) -> Result<Written<Vec<Key>>, DbErr> {
     let entity = spec.entity;
-    let backend = conn.backend();
     // A backfill returns no rows to its caller, hence `Count`. Whole rows are read only if the
     // events contain them.
     let whole_rows = ResultMode::Count.needs_whole_rows(entity);
-    let condition = matches_keys(backend, entity, keys).add(spec.condition.clone());
-    let mut select =
-        select_for_update(conn, entity, condition, LockFor::Update, whole_rows).await?;
-    if on_locked == OnLocked::Skip
-        && let Some(lock) = LockFor::Update.lock(backend)
-    {
-        select.lock_with_behavior(lock, LockBehavior::SkipLocked);
-    }
-    order_by_key(entity, &mut select);
-
     let reader = Reader {
         conn,
         entity,
         whole_rows,
     };
-    // Force the primary key index on MySQL, which would otherwise scan a small table and lock all
-    // of its rows. A view has no index, and gets the plain SELECT.
-    let rows = if backend == DbBackend::MySql
-        && let Some(rows) = reader.select_by_index(&select, Index::PRIMARY).await?
-    {
-        rows
-    } else {
-        reader.select(&select).await?
-    };
+    let mut rows = Vec::new();
+    for has_key in shards::split_for_keys(conn, entity, keys).await? {
+        let condition = has_key.add(spec.condition.clone());
+        rows.extend(lock_rows(reader, condition, on_locked).await?);
+    }
 
     let changes = rows.iter().map(|row| RowChange {
         snapshot: Some(&spec.snapshot),
@@ -149,4 +134,34 @@ async fn lock_and_emit(
     // Free the rows before the events are written.
     drop(rows);
     emit(conn, events, emitted_keys).await
+}
+
+/// Locks and reads the rows that match `condition`, in primary key order.
+async fn lock_rows(
+    reader: Reader<'_>,
+    condition: Condition,
+    on_locked: OnLocked,
+) -> Result<Vec<RowOrKey>, DbErr> {
+    let Reader {
+        conn,
+        entity,
+        whole_rows,
+    } = reader;
+    let mut select =
+        select_for_update(conn, entity, condition, LockFor::Update, whole_rows).await?;
+    if on_locked == OnLocked::Skip
+        && let Some(lock) = LockFor::Update.lock(conn.backend())
+    {
+        select.lock_with_behavior(lock, LockBehavior::SkipLocked);
+    }
+    order_by_key(entity, &mut select);
+
+    // Force the primary key index on MySQL, which would otherwise scan a small table and lock all
+    // of its rows. A view has no index, and gets the plain SELECT.
+    if conn.backend() == DbBackend::MySql
+        && let Some(rows) = reader.select_by_index(&select, Index::PRIMARY).await?
+    {
+        return Ok(rows);
+    }
+    reader.select(&select).await
 }

@@ -149,7 +149,7 @@ async fn attempt(
         returns_rows,
     } = &*request;
     let condition = where_condition(conn, table, write)?;
-    let locked_count = lock_and_count(conn, table_ref(table), condition.clone()).await?;
+    let locked_count = lock_and_count(conn, table, condition.clone()).await?;
     let mut cascade = cascades.find_dependent_rows_where(conn, condition).await?;
     let mut write = write.clone();
     write.and_where(mark::expr(conn, cascade.entities()));

@@ -51,9 +51,9 @@ use crate::capture::declaration::CapturedEntity;
 use crate::capture::declaration::behavior::CaptureBehavior;
 use crate::capture::engine::cascade::find_dependent_rows;
 use crate::capture::engine::cascade::reached::existing_keys;
+use crate::capture::engine::citus::adapt;
 use crate::capture::engine::emit::{EventBatch, build_events, write_events};
-use crate::capture::engine::find::keys::matches_keys;
-use crate::capture::engine::find::{LockFor, select_for_update, with_stored_values};
+use crate::capture::engine::find::{LockFor, select_for_update, shards, with_stored_values};
 use crate::capture::engine::mark;
 use crate::capture::engine::route::{Route, route};
 use crate::capture::engine::run::{Handled, capture};
@@ -183,7 +183,7 @@ where
         if !mode.emits() {
             return Ok(active_model);
         }
-        let active_model = match begin_delete(conn, entity, mode, &key).await? {
+        let active_model = match adapt(conn, || begin_delete(conn, entity, mode, &key)).await? {
             Some(row) => {
                 keep_stored_row(&row);
                 row.into_model::<A::Entity>()?.into_active_model()
@@ -306,7 +306,10 @@ async fn reject_cascading_delete(
     key: &Key,
 ) -> Result<(), DbErr> {
     let would_cascade = if lookup_needs_transaction(conn) {
-        would_delete_cascade_on_pool(conn, entity, key.clone()).await?
+        adapt(conn, || {
+            would_delete_cascade_on_pool(conn, entity, key.clone())
+        })
+        .await?
     } else {
         would_delete_cascade(conn, entity, key).await?
     };
@@ -427,10 +430,13 @@ async fn lock_row(
     entity: &'static AnyEntity,
     key: &Key,
 ) -> Result<Option<Row>, DbErr> {
-    let condition = matches_keys(conn.backend(), entity, std::slice::from_ref(key));
-    let select = select_for_update(conn, entity, condition, LockFor::Delete, true).await?;
-    let row = conn.query_one(&select).await?;
-    row.map(|row| Row::read(entity, &row)).transpose()
+    for condition in shards::split_for_keys(conn, entity, std::slice::from_ref(key)).await? {
+        let select = select_for_update(conn, entity, condition, LockFor::Delete, true).await?;
+        if let Some(row) = conn.query_one(&select).await? {
+            return Row::read(entity, &row).map(Some);
+        }
+    }
+    Ok(None)
 }
 
 /// Emits the event for the statement that SeaORM ran between the hooks. `mode` must be one that

@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 use futures_util::future::BoxFuture;
 use itertools::Itertools;
 use parking_lot::Mutex;
-use sea_orm::{Condition, DbErr};
+use sea_orm::{Condition, ConnectionTrait, DbErr};
 
 use super::backfill::TableScan;
 use super::backfill_position::{Emitted, Position, entity_id};
@@ -21,12 +21,16 @@ use crate::capture::data::table_name::TableName;
 use crate::capture::engine::find::paging::Pager;
 use crate::capture::engine::snapshot::snapshot_topic;
 use crate::capture::schema::registry;
-use crate::connection::Conn;
+use crate::connection::{Conn, Extension};
 use crate::error::{ConfigError, Error, is_unknown_table};
 use crate::event::topics::TopicFilter;
+use crate::store::citus::prepared_transactions;
 
 /// The maximum number of snapshot topics that an error message lists.
 const MAX_LISTED_TOPICS: usize = 10;
+
+/// How often a backfill looks for the end of a two-phase commit before it fails.
+const PREPARED_POLLS: usize = 20;
 
 /// Returns a message if no entity of this process writes snapshots of `topics` to `outbox`.
 pub(crate) fn problem(outbox: &TableName, topics: &TopicFilter) -> Option<String> {
@@ -60,6 +64,7 @@ pub(crate) async fn run<'f>(
     if entities.is_empty() {
         return Err(ConfigError::new(no_match_message(outbox)).into());
     }
+    wait_for_prepared_rows(conn).await?;
     let mut progress = Position::parse(position.lock().as_deref());
     let mut missing = Vec::new();
     for &entity in &entities {
@@ -87,6 +92,32 @@ pub(crate) async fn run<'f>(
         *position.lock() = progress.to_text();
     }
     report_missing_tables(&missing, entities.len())
+}
+
+/// Waits until the workers of a Citus cluster have committed the transactions that are prepared
+/// now. The backfill would not see their inserts, whose events may predate the subscription.
+async fn wait_for_prepared_rows(conn: Conn<'_>) -> Result<(), Error> {
+    let database_error = |source| Error::database("reading prepared transactions", source);
+    let is_citus = Extension::Citus.is_installed(conn).await;
+    if !is_citus.map_err(database_error)? {
+        return Ok(());
+    }
+    let read = async || prepared_transactions(conn).await.map_err(database_error);
+    let awaited = read().await?;
+    for _ in 0..PREPARED_POLLS {
+        if read().await?.is_disjoint(&awaited) {
+            return Ok(());
+        }
+        let pause = conn.execute_unprepared("SELECT pg_catalog.pg_sleep(0.1)");
+        pause.await.map_err(database_error)?;
+    }
+    Err(Error::Retryable {
+        what: "backfilling a subscription",
+        reason: "Citus has not finished a two-phase commit; wait for its recovery, or run \
+                 `SELECT recover_prepared_transactions()`"
+            .to_owned(),
+        source: None,
+    })
 }
 
 /// Returns the entities that write events to `outbox`.

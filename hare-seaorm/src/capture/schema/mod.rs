@@ -6,8 +6,10 @@
 //! - [`foreign_keys`] describes foreign keys as plain data, and computes their effects.
 //! - [`catalog`] reads foreign keys from the database, and caches them.
 //! - [`lookup`] determines whether a write cascades to captured rows.
+//! - [`citus`] remembers which tables Citus manages.
 
 pub(crate) mod catalog;
+pub(crate) mod citus;
 pub(crate) mod foreign_keys;
 pub(crate) mod labels;
 pub(crate) mod lookup;

@@ -1,6 +1,6 @@
 //! Reads an entity's table, outboxes and installed triggers from the catalog.
 //!
-//! It takes one query, unless the table has been replaced.
+//! It takes one query, unless the table has been replaced or the database has an extension.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::capture::data::coverage::OUTBOX_SIGNATURE;
 use crate::capture::engine::trigger_event::Target;
 use crate::capture::schema::registry;
 use crate::capture::sql::{MAX_IDENTIFIER_LEN, literal, quoted, quoted_table};
-use crate::connection::Conn;
+use crate::connection::{Conn, Extension};
 
 /// The name of the row trigger.
 pub(super) const ROW_TRIGGER: &str = "0_hare";
@@ -30,6 +30,8 @@ pub(super) struct Table {
     /// The schemas on which the owner lacks `USAGE`, among those of the table and all column types.
     pub(super) denied_schemas: Vec<String>,
     is_view: bool,
+    /// Whether the database has an [`Extension`].
+    has_extensions: bool,
     /// Why triggers cannot see all writes, as the predicate of a sentence.
     pub(super) obstacle: Option<String>,
     /// The outbox and then the history table, if they exist.
@@ -173,6 +175,18 @@ impl Table {
             .map_err(|error| DbErr::Json(error.to_string()))?;
         if table.is_view {
             table.viewed = ViewedTable::read(conn, &table).await?;
+        }
+        if table.has_extensions {
+            for extension in Extension::installed(conn).await? {
+                if extension.manages(conn, &table.name).await? {
+                    let kind = extension.table_kind();
+                    let mut obstacle = format!("is {kind}, whose rows are in other tables");
+                    if table.was_installed() {
+                        obstacle += " (`capture::triggers::remove` drops the installed triggers)";
+                    }
+                    table.obstacle = Some(obstacle);
+                }
+            }
         }
         let function = table.qualified_function(entity);
         let calls_function = |trigger: &InstalledTrigger| trigger.qualified_function() == function;

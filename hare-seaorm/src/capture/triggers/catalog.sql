@@ -35,6 +35,8 @@ SELECT CAST(json_build_object(
       AND NOT has_schema_privilege(r.relowner, n.oid, 'USAGE')
     ORDER BY 1),
   'is_view', r.relkind = 'v',
+  'has_extensions', EXISTS (SELECT FROM pg_catalog.pg_extension
+    WHERE extname IN ('citus', 'timescaledb')),
   'obstacle', CASE
     WHEN r.relkind NOT IN ('r', 'p') THEN 'is a view or a foreign table'
     WHEN r.relispartition THEN 'is a partition of another table'

@@ -127,8 +127,9 @@ pub(super) fn install(
 /// frees the name of its function.
 ///
 /// Their functions are dropped too, such as the one that a renamed table had under its former name.
-/// That also removes the trigger that a detached partition has kept. The script looks the functions
-/// up when it runs, because an earlier script may have renamed one.
+/// That also removes the trigger that a detached partition has kept, and the copies on the chunks of
+/// a hypertable. The script looks the functions up when it runs, because an earlier script may have
+/// renamed one.
 ///
 /// A function stays if another table calls it, as in a cloned schema, because `CASCADE` would
 /// silently end that table's capture. It also stays if it is named after another table, whose
@@ -150,7 +151,9 @@ FOR hare_name IN SELECT id FROM (SELECT to_regprocedure({function})
         AND relname = substr(proname, length('hare_capture_') + 1) AND relkind IN ('r', 'p')
         AND c.oid <> ALL (hare_tables))) AS candidate (id)
   WHERE id IS NOT NULL AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgfoid = id
-    AND tgtype & {ROW} <> 0 AND tgparentid = 0 AND tgrelid <> ALL (hare_tables))
+    AND tgtype & {ROW} <> 0 AND tgparentid = 0 AND tgrelid <> ALL (hare_tables)
+    AND NOT EXISTS (SELECT FROM pg_inherits JOIN pg_class c ON c.oid = inhrelid
+      WHERE inhrelid = tgrelid AND inhparent = ANY (hare_tables) AND NOT relispartition))
 LOOP
   EXECUTE format('DROP FUNCTION %s CASCADE', hare_name);
 END LOOP;

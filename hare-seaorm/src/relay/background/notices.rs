@@ -1,6 +1,6 @@
 //! Log messages about the state of the outbox: leases of other relays, a misconfigured sequence,
-//! capture triggers that do not work, unfinished renames, misspelled topics, rules that can never
-//! match and unbounded growth.
+//! an unsafe database, capture triggers that do not work, unfinished renames, misspelled topics,
+//! rules that can never match and unbounded growth.
 //!
 //! Invariant: only a relay's first poll waits for a notice. It must wait, or the relay would report
 //! its own leases as those of other relays. A notice whose query fails is skipped.
@@ -42,6 +42,7 @@ pub(in crate::relay) async fn log_startup_notices(
     if let Ok(held) = context.store.leases_by_relay(&context.topics).await {
         log_leases(context, &held);
         log_sequence_findings(context).await;
+        log_database_findings(context).await;
         log_trigger_findings(context, outbox).await;
         let writers = Writers::of(&table);
         warn_of_renames(context, &writers).await;
@@ -109,6 +110,19 @@ async fn log_sequence_findings(context: &RunContext) {
             name: "hare.sequence_misconfigured", target: "hare_seaorm::relay::notices",
             outbox, problem,
             "events can be delivered out of order"
+        );
+    }
+}
+
+/// Warns about an untested engine, and about a setup of Citus that can lose or reorder events.
+async fn log_database_findings(context: &RunContext) {
+    let store = &context.store;
+    let findings = store.database_warnings().await;
+    for problem in findings.unwrap_or_default() {
+        tracing::warn!(
+            name: "hare.database_unsafe", target: "hare_seaorm::relay::notices",
+            outbox = store.outbox(), problem,
+            "this database can lose or reorder events"
         );
     }
 }

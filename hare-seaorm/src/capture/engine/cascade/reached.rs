@@ -16,7 +16,8 @@ use crate::capture::data::row_change::RowChange;
 use crate::capture::data::table_name::same_name;
 use crate::capture::engine::emit::{EventBatch, build_events};
 use crate::capture::engine::find::keys::reject_duplicate_keys;
-use crate::capture::engine::find::{LockFor, RowOrKey, read_by_keys, select_for_update};
+use crate::capture::engine::find::{LockFor, RowOrKey, read_by_keys, select_for_update, shards};
+use crate::capture::schema::citus::known_layout;
 use crate::capture::schema::foreign_keys::{AssignedColumn, ParentChange};
 use crate::connection::Conn;
 use crate::error::Error;
@@ -67,15 +68,21 @@ impl ReachedBatch {
     ) -> Result<Self, DbErr> {
         let backend = conn.backend();
         let lock_for = required_lock(entity, &change, backend)?;
-        let mut select = select_for_update(conn, entity, condition, lock_for, true).await?;
-        let checks_triggers = backend == DbBackend::Postgres && change == ParentChange::Delete;
-        if checks_triggers {
-            select.expr_as(Expr::cust(HAS_BEFORE_DELETE_TRIGGER), TRIGGER_CHECK_ALIAS);
+        let can_be_skipped = backend == DbBackend::Postgres && change == ParentChange::Delete;
+        // Citus rejects the check for triggers, so assume that there is one.
+        let checks_triggers = can_be_skipped && known_layout(conn, &entity.table).is_none();
+        let mut results = Vec::new();
+        for condition in shards::split(conn, &entity.table, condition).await? {
+            let mut select = select_for_update(conn, entity, condition, lock_for, true).await?;
+            if checks_triggers {
+                select.expr_as(Expr::cust(HAS_BEFORE_DELETE_TRIGGER), TRIGGER_CHECK_ALIAS);
+            }
+            results.extend(conn.query_all(&select).await?);
         }
-        let results = conn.query_all(&select).await?;
         let may_survive = match results.first() {
             Some(result) if checks_triggers => result.try_get("", TRIGGER_CHECK_ALIAS)?,
-            _ => false,
+            Some(_) => can_be_skipped,
+            None => false,
         };
         let rows = results
             .iter()

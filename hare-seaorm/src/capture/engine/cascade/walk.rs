@@ -4,7 +4,7 @@
 //! This traversal is the *walk*. The [parent module](super) explains it with an example.
 
 use futures_util::future::BoxFuture;
-use sea_orm::sea_query::{Expr, ExprTrait, LockType, Query, TableRef};
+use sea_orm::sea_query::{Expr, ExprTrait, LockType, Query};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
 
 use super::dependent_rows::DependentRows;
@@ -14,6 +14,8 @@ use super::visited::VisitedRows;
 use crate::capture::data::row::Row;
 use crate::capture::data::table_name::{TableName, table_ref};
 use crate::capture::engine::find::keys::{MAX_CHUNK_ROWS, matches_any, scalar_or_tuple};
+use crate::capture::engine::find::shards;
+use crate::capture::schema::citus;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys, ParentChange};
 use crate::capture::schema::lookup::Cascades;
 use crate::connection::Conn;
@@ -106,6 +108,7 @@ impl Walk<'_> {
                 if !keys.may_emit_through(key, &effect) {
                     continue;
                 }
+                reject_unlockable(self.conn, key).await?;
                 let is_captured = key.child.is_captured(keys.backend);
                 for condition in parents.child_conditions(key, keys.backend) {
                     if is_captured {
@@ -170,7 +173,7 @@ impl Walk<'_> {
         parent_depth: usize,
     ) -> Result<(), DbErr> {
         let table = &key.child.name;
-        let locked_count = lock_and_count(self.conn, table_ref(table), condition.clone()).await?;
+        let locked_count = lock_and_count(self.conn, table, condition.clone()).await?;
         if locked_count == 0 {
             return Ok(());
         }
@@ -244,15 +247,34 @@ impl Parents {
 /// locks, so there the rows are only counted.
 pub(crate) async fn lock_and_count(
     conn: Conn<'_>,
-    table: TableRef,
+    table: &TableName,
     condition: Condition,
 ) -> Result<usize, DbErr> {
-    let mut select = Query::select();
-    select.expr(Expr::val(1)).from(table).cond_where(condition);
-    if conn.backend() != DbBackend::Sqlite {
-        select.lock(LockType::Update);
+    let mut count = 0;
+    for condition in shards::split(conn, table, condition).await? {
+        let mut select = Query::select();
+        select.expr(Expr::val(1)).from(table_ref(table));
+        select.cond_where(condition);
+        if conn.backend() != DbBackend::Sqlite {
+            select.lock(LockType::Update);
+        }
+        count += conn.query_all(&select).await?.len();
     }
-    Ok(conn.query_all(&select).await?.len())
+    Ok(count)
+}
+
+/// Rejects a cascade through `key` if Citus cannot keep its children from changing.
+async fn reject_unlockable(conn: Conn<'_>, key: &ForeignKey) -> Result<(), DbErr> {
+    if !citus::is_unlockable(key, |table| citus::known_layout(conn, table)) {
+        return Ok(());
+    }
+    let current = citus::read_layouts(conn).await?;
+    if !citus::is_unlockable(key, |table| current.get(table).cloned()) {
+        return Ok(());
+    }
+    let (parent, child) = (&key.parent.name, &key.child.name);
+    let what = format!("a cascade from `{parent}` to `{child}`");
+    Err(Error::unsupported(what, citus::UNLOCKABLE_REASON).into())
 }
 
 fn too_deep_error(table: &TableName) -> Error {

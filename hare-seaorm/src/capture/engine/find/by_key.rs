@@ -9,6 +9,7 @@ use super::lock::{LockFor, select_for_update};
 use super::mysql::Index;
 use super::paging::Pager;
 use super::reader::{Reader, RowOrKey};
+use super::shards;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::data::row::select_rows;
@@ -41,16 +42,17 @@ pub(crate) async fn read_by_keys(
             reader
                 .read_by_unique_key(Index::PRIMARY, chunk, condition)
                 .await?
+        } else if let Some(lock_for) = lock_for {
+            let mut rows = Vec::new();
+            for condition in shards::split_for_keys(conn, entity, chunk).await? {
+                let select =
+                    select_for_update(conn, entity, condition, lock_for, whole_rows).await?;
+                rows.extend(reader.select(&select).await?);
+            }
+            rows
         } else {
-            let condition = matches_keys(backend, entity, chunk);
-            let select = match lock_for {
-                Some(lock_for) => {
-                    select_for_update(conn, entity, condition, lock_for, whole_rows).await?
-                }
-                None => select_rows(entity, backend, whole_rows)
-                    .cond_where(condition)
-                    .take(),
-            };
+            let mut select = select_rows(entity, backend, whole_rows);
+            select.cond_where(matches_keys(backend, entity, chunk));
             reader.select(&select).await?
         };
         found.extend(rows.into_iter().map(|row| (row.key(), row)));

@@ -11,6 +11,7 @@
 //! - [`inserted`] finds the row of a generic insert.
 //! - [`paging`] pages through a table in primary key order, which [`index_order`] reads.
 //! - [`mysql`] keeps InnoDB from locking more rows than were requested.
+//! - [`shards`] splits a locking read for Citus.
 //!
 //! Invariant: only rows that the caller's statement would lock are locked. If there are more than a
 //! chunk of them, only their keys stay in memory. Tested in `tests/it/capture/bulk/concurrency.rs`
@@ -24,6 +25,7 @@ mod lock;
 pub(super) mod mysql;
 pub(crate) mod paging;
 mod reader;
+pub(crate) mod shards;
 
 use sea_orm::sea_query::Expr;
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
@@ -31,12 +33,13 @@ use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
 pub(crate) use self::by_key::{read_by_keys, resolve_stored_keys};
 use self::index_order::differing_index_order;
 pub(crate) use self::inserted::with_stored_values;
-use self::keys::{keys_per_chunk, order_by_key, reject_duplicate_keys};
+use self::keys::{is_key_condition, keys_per_chunk, order_by_key, reject_duplicate_keys};
 pub(crate) use self::lock::{LockFor, select_for_update};
 use self::paging::{Cursor, Pager};
 pub(crate) use self::reader::{Reader, RowOrKey};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
+use crate::capture::schema::citus::known_layout;
 use crate::capture::sql::{RowFilter, SqlFragment};
 use crate::connection::Conn;
 use crate::store::insert::bind_limit;
@@ -67,22 +70,38 @@ pub(super) async fn find(
         chunk_size: keys_per_chunk(entity),
         has_order_or_limit: filter.order.is_some() || filter.limit.is_some(),
     };
-    let condition = if locker.has_order_or_limit {
-        Condition::all().add(condition_with_order_and_limit(filter, backend))
+    let conditions = if locker.has_order_or_limit {
+        vec![Condition::all().add(condition_with_order_and_limit(filter, backend))]
+    } else if known_layout(conn, &entity.table).is_some()
+        && is_key_condition(entity, filter.condition.as_ref(), backend)
+    {
+        shards::split_for_key(conn, entity, filter.to_condition(backend)).await?
     } else {
-        filter.to_condition(backend)
+        shards::split(conn, &entity.table, filter.to_condition(backend)).await?
     };
 
-    let keys = if locker.has_order_or_limit || can_bind_paging_values(conn, entity, filter) {
-        let rows = locker.lock_first_rows(condition.clone()).await?;
-        if rows.len() <= locker.chunk_size {
-            reject_duplicate_keys(backend, entity, rows.iter().map(RowOrKey::key))?;
-            return Ok(LockedRows::Few(rows));
+    let can_page = locker.has_order_or_limit || can_bind_paging_values(conn, entity, filter);
+    // `rows` holds the locked rows until there are too many, and `keys` from then on.
+    let (mut rows, mut keys) = (Vec::new(), Vec::new());
+    for condition in conditions {
+        if can_page {
+            let first_rows = locker.lock_first_rows(condition.clone()).await?;
+            if first_rows.len() <= locker.chunk_size {
+                rows.extend(first_rows);
+            } else {
+                keys.extend(locker.lock_remaining_keys(condition, first_rows).await?);
+            }
+        } else {
+            keys.extend(locker.lock_all_keys(condition).await?);
         }
-        locker.lock_remaining_keys(condition, rows).await?
-    } else {
-        locker.lock_all_keys(condition).await?
-    };
+        if !keys.is_empty() || rows.len() > locker.chunk_size {
+            keys.extend(into_keys(std::mem::take(&mut rows)));
+        }
+    }
+    if keys.is_empty() {
+        reject_duplicate_keys(backend, entity, rows.iter().map(RowOrKey::key))?;
+        return Ok(LockedRows::Few(rows));
+    }
 
     reject_duplicate_keys(backend, entity, keys.iter().cloned())?;
     if keys.len() <= locker.chunk_size {

@@ -33,6 +33,9 @@ pub(super) async fn run(
         _ if writer.needs_result() => {
             upsert::sqlite::run_with_exec_result(writer, statement, parts).await
         }
+        (_, Conflict::Updates(assignments)) if insert.is_on_citus => {
+            upsert::citus::run(writer, statement, assignments).await
+        }
         (DbBackend::Postgres, Conflict::Updates(assignments)) => {
             upsert::postgres::run(writer, statement, assignments).await
         }

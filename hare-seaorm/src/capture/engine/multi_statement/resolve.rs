@@ -20,6 +20,7 @@ use crate::capture::engine::find::LockedRows;
 use crate::capture::engine::plan::{CascadeLookup, Plan};
 use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::schema::catalog::{columns_changed_by_upsert, may_be_referenced};
+use crate::capture::schema::citus::known_layout;
 use crate::capture::schema::lookup::{
     Cascades, acquire_sqlite_write_lock, block_new_foreign_keys, cascades_of_locked,
     check_upsert_and_read_indexes, reject_cascading_upsert,
@@ -54,6 +55,8 @@ pub(super) struct ResolvedInsert<'p> {
     pub(super) parts: InsertParts,
     /// The table's indexes. They are only read for an upsert of several rows on MariaDB or MySQL.
     pub(super) indexes: Option<Vec<MysqlIndex>>,
+    /// Whether the table is known to be managed by Citus.
+    pub(super) is_on_citus: bool,
 }
 
 /// Looks up what the attempt needs to know about the schema, in the transaction of `conn`.
@@ -136,14 +139,22 @@ async fn resolve_insert<'p>(
         check_mysql_insert(entity, statement, &parts)?;
     }
     let is_refusal = |error: &DbErr| matches!(Error::find(error), Some(Error::Unsupported { .. }));
-    let indexes = match check_upsert(conn, entity, &parts, &parts.changed_columns).await {
+    let is_on_citus = known_layout(conn, &entity.table).is_some();
+    let check = async |changed: &[String]| {
+        // Only PostgreSQL itself can identify the old row after an upsert has changed its key.
+        if conn.backend() != DbBackend::Postgres || is_on_citus {
+            reject_key_change(entity, changed, is_on_citus)?;
+        }
+        check_upsert(conn, entity, &parts, changed).await
+    };
+    let indexes = match check(&parts.changed_columns).await {
         // The catalog may show that the offending column keeps its value.
         Err(error) if is_refusal(&error) => {
             // These locks also block new unique indexes.
             acquire_sqlite_write_lock(conn, entity).await?;
             block_new_foreign_keys(conn, entity).await?;
             let changed = columns_changed_by_upsert(conn, &entity.table, &parts).await?;
-            check_upsert(conn, entity, &parts, &changed).await?
+            check(&changed).await?
         }
         result => result?,
     };
@@ -151,6 +162,7 @@ async fn resolve_insert<'p>(
         statement,
         parts,
         indexes,
+        is_on_citus,
     })
 }
 
@@ -162,10 +174,6 @@ async fn check_upsert(
     parts: &InsertParts,
     changed: &[String],
 ) -> Result<Option<Vec<MysqlIndex>>, DbErr> {
-    // Only PostgreSQL can identify the old row after an upsert has changed its key.
-    if conn.backend() != DbBackend::Postgres {
-        reject_key_change(entity, changed)?;
-    }
     let has_several_rows = parts.rows.as_ref().is_some_and(|rows| rows.len() > 1);
     if conn.backend() == DbBackend::MySql && has_several_rows && parts.conflict != Conflict::Fails {
         return check_upsert_and_read_indexes(conn, entity, changed)
@@ -215,12 +223,17 @@ fn targets_entity_table(entity: &AnyEntity, statement: &InsertStatement) -> bool
 }
 
 /// Rejects an upsert that changes a primary key column, because the row could not be found again.
-fn reject_key_change(entity: &AnyEntity, changed: &[String]) -> Result<(), Error> {
+fn reject_key_change(
+    entity: &AnyEntity,
+    changed: &[String],
+    is_on_citus: bool,
+) -> Result<(), Error> {
+    let place = if is_on_citus { " on Citus" } else { "" };
     let is_changed = |name| changed.iter().any(|column| column == name);
     match entity.key().find(|column| is_changed(column.name)) {
         Some(column) => Err(Error::unsupported(
             format!(
-                "an upsert of `{}` that changes the primary key column `{}`",
+                "an upsert of `{}`{place} that changes the primary key column `{}`",
                 entity.label, column.name
             ),
             "the original row cannot be identified afterwards; remove the key from the columns to update",

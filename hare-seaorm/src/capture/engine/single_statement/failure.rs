@@ -14,8 +14,13 @@ use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::engine::emit::WRITING_EVENT;
 use crate::connection::{Conn, Kind};
 use crate::error::{
-    Error, ErrorLocation, error_location, is_unknown_setting, is_unsupported_in_cte,
+    Error, ErrorLocation, error_location, is_rejected_by_extension, is_unknown_setting,
+    is_unsupported_in_cte,
 };
+
+/// The fix for a table that an extension manages.
+pub(crate) const PORTABLE_HINT: &str = "set `strategy = \"portable\"` in `#[hare(capture(...))]`, \
+    or `STRATEGY` in the entity's profile";
 
 /// Handles the `error` of the statement `sql`.
 ///
@@ -26,6 +31,7 @@ use crate::error::{
 /// # Errors
 /// - If the multi-statement strategy avoids the error but `conn` is a transaction, returns
 ///   [`Error::Retryable`].
+/// - If Citus or TimescaleDB rejected the statement, returns [`Error::Unsupported`].
 /// - If inserting the events failed, returns an error about the outbox.
 /// - Otherwise the caller's write failed, and `error` is returned unchanged.
 pub(super) fn fall_back_or_fail(
@@ -43,6 +49,12 @@ pub(super) fn fall_back_or_fail(
     if is_unknown_setting(&error, KEY_CHANGED) {
         let reason = "another transaction changed the key of a matching row";
         return fall_back_on_pool(conn, "an update", reason, error);
+    }
+    if is_rejected_by_extension(&error) {
+        let what = format!("this write of `{}` in one statement", entity.label);
+        let reason =
+            format!("on a Citus table or a TimescaleDB hypertable, {PORTABLE_HINT} ({error})");
+        return Err(Error::unsupported(what, reason).into());
     }
     match failed_outbox(entity, &error, sql) {
         Some(outbox) => Err(Error::writing_to(&outbox.table.table, WRITING_EVENT, error).into()),

@@ -1,0 +1,62 @@
+//! Checks the entities whose tables Citus or TimescaleDB manages.
+//!
+//! All findings are warnings, because some writes work in each of these setups.
+//!
+//! Tested in `tests/extensions/`.
+
+use sea_orm::DbErr;
+
+use super::checker::Checker;
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::engine::{PORTABLE_HINT, supports_single_statement};
+use crate::capture::schema::citus;
+use crate::capture::schema::foreign_keys::{ForeignKeys, ParentChange};
+use crate::capture::sql::quoted_table;
+use crate::connection::Extension;
+
+impl Checker<'_> {
+    /// Warns about each entity that needs the portable strategy and lacks it.
+    pub(super) async fn check_strategies(&mut self, entities: &[&AnyEntity]) -> Result<(), DbErr> {
+        for extension in Extension::installed(self.conn).await? {
+            for entity in entities {
+                if supports_single_statement(entity)
+                    && extension.manages(self.conn, &quoted_table(entity)).await?
+                {
+                    self.report.add_warning(format!(
+                        "the table `{}` of `{}` is {}, on which some captured writes fail: \
+                         {PORTABLE_HINT}",
+                        entity.table,
+                        entity.label,
+                        extension.table_kind()
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Warns about the cascades that are rejected on Citus. It also remembers the layouts of the
+    /// tables, so that no write has to find them out by failing.
+    pub(super) async fn check_citus_cascades(&mut self, keys: &ForeignKeys) -> Result<(), DbErr> {
+        let layouts = citus::read_layouts(self.conn).await?;
+        for key in layouts.keys().flat_map(|table| keys.referencing(table)) {
+            let changes = [
+                ParentChange::Delete,
+                ParentChange::update_of(&key.referenced),
+            ];
+            let may_emit = changes
+                .iter()
+                .filter_map(|change| change.effect_on_children(key, keys.backend))
+                .any(|effect| keys.may_emit_through(key, &effect));
+            if may_emit && citus::is_unlockable(key, |table| layouts.get(table).cloned()) {
+                self.report.add_warning(format!(
+                    "a write that cascades from `{}` to `{}` is rejected: {}",
+                    key.parent.name,
+                    key.child.name,
+                    citus::UNLOCKABLE_REASON
+                ));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,77 @@
+//! Runs an upsert on a table that Citus manages.
+//!
+//! Citus allows only immutable functions in an upsert, so the statement cannot save the old rows.
+//! It returns `xmax` instead, which is zero in an inserted row. An updated row keeps there the lock
+//! that `ON CONFLICT` took on its old version.
+//!
+//! If the events need before images and the statement has updated rows, it is rolled back. These
+//! rows are locked and read, and the statement runs again. That repeats if it then updates a row
+//! that another transaction has inserted in between.
+//!
+//! Tested in `tests/extensions/citus/writes.rs`.
+
+use sea_orm::sea_query::{Expr, InsertStatement, Query};
+use sea_orm::{ConnectionTrait, DbErr};
+
+use super::events::{BeforeImages, UpsertedRow, upsert_events};
+use crate::capture::engine::emit::emit;
+use crate::capture::engine::find::{LockFor, read_by_keys};
+use crate::capture::engine::multi_statement::errors::concurrent_change_error;
+use crate::capture::engine::multi_statement::writer::Writer;
+use crate::capture::engine::outcome::Outcome;
+use crate::capture::engine::postgres::old_row::upsert_table;
+use crate::capture::sql::Assignment;
+use crate::transaction::Written;
+
+const SAVEPOINT: &str = "hare_upsert";
+
+/// How often the statement may run. Each concurrent insert of one of its rows can cost one run.
+const MAX_RUNS: usize = 20;
+
+/// Runs an `INSERT ... ON CONFLICT DO UPDATE` that changes no primary key, and emits its events.
+pub(crate) async fn run(
+    writer: &Writer<'_>,
+    statement: &InsertStatement,
+    assignments: &[Assignment],
+) -> Result<Written<Outcome>, DbErr> {
+    let Writer { conn, entity, .. } = *writer;
+    let mut columns: Vec<Expr> = writer.inserted_columns().collect();
+    let is_new_index = columns.len();
+    let table = upsert_table(entity, statement);
+    columns.push(Expr::cust(format!("{table}.xmax = 0")));
+    let mut statement = statement.clone();
+    statement.returning(Query::returning().exprs(columns));
+
+    let needs_before_images = entity.needs_old_rows();
+    let mut before_images = BeforeImages::new();
+    for _ in 0..MAX_RUNS {
+        if needs_before_images {
+            conn.execute_unprepared(&format!("SAVEPOINT {SAVEPOINT}"))
+                .await?;
+        }
+        let returned = conn.query_all(&statement).await?;
+        let mut upserted = Vec::with_capacity(returned.len());
+        for row in &returned {
+            upserted.push(UpsertedRow {
+                row: writer.reader().read(row)?,
+                is_new: row.try_get_by_index(is_new_index)?,
+            });
+        }
+        let updated = upserted.iter().filter(|upserted| !upserted.is_new);
+        let unread: Vec<_> = updated
+            .map(|upserted| upserted.row.key())
+            .filter(|key| needs_before_images && !before_images.contains_key(key))
+            .collect();
+        if unread.is_empty() {
+            // The savepoint ends with the enclosing transaction or savepoint.
+            let events = upsert_events(entity, upserted, before_images, assignments);
+            return emit(conn, events, Outcome::from_rows(returned, writer.mode)).await;
+        }
+        drop((upserted, returned));
+        let rollback = format!("ROLLBACK TO SAVEPOINT {SAVEPOINT}; RELEASE SAVEPOINT {SAVEPOINT}");
+        conn.execute_unprepared(&rollback).await?;
+        let lock = Some(LockFor::Update);
+        before_images.extend(read_by_keys(conn, entity, &unread, true, lock).await?);
+    }
+    Err(concurrent_change_error(entity, "an upsert").into())
+}

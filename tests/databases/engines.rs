@@ -1,0 +1,62 @@
+//! Warnings about untested engines. The servers only report those engines' versions.
+
+use hare_seaorm::capture::check_only;
+use hare_seaorm::{MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::{Backend, Private, Server, TestDb, on_backends};
+use sea_orm::DatabaseConnection;
+
+use crate::logs;
+
+async fn assert_reported(db: &DatabaseConnection, text: &str) {
+    let report = check_only(db, |_| false).await.unwrap();
+    assert_eq!(report.problems(), [""; 0]);
+    assert!(report.warnings().concat().contains(text), "{report}");
+
+    logs::listen();
+    let relay = OutboxRelay::new(db.clone(), MemoryDelivery::new());
+    let _running = relay.start().unwrap();
+    logs::named("hare.database_unsafe", &text).await;
+}
+
+#[on_backends(postgres)]
+async fn engines_that_speak_the_postgres_protocol_are_reported(t: TestDb) {
+    assert_eq!(
+        check_only(&t.db, |_| false).await.unwrap().warnings(),
+        [""; 0]
+    );
+    let (_, name) = t.url.rsplit_once('/').unwrap();
+    t.execute(&format!(
+        "ALTER DATABASE {name} SET search_path = public, pg_catalog"
+    ))
+    .await;
+    for (version, text) in [
+        (
+            "CockroachDB CCL v25.2.0 (x86_64-pc-linux-gnu)",
+            "not tested on CockroachDB, and its nodes",
+        ),
+        (
+            "PostgreSQL 15.2-YB-2.25.1.0-b0 on x86_64-pc-linux-gnu",
+            "not tested on YugabyteDB, and its connections",
+        ),
+    ] {
+        t.execute(&format!(
+            "CREATE OR REPLACE FUNCTION public.version() RETURNS text LANGUAGE sql \
+             AS $$SELECT '{version}'$$"
+        ))
+        .await;
+        assert_reported(&t.another_pool(2).await, text).await;
+    }
+}
+
+#[on_backends(mariadb)]
+async fn engines_that_speak_the_mysql_protocol_are_reported(backend: Private) {
+    for (suffix, text) in [
+        ("Vitess", "so a row can commit without its event"),
+        ("TiDB-v8.5.0", "not tested on TiDB, and its servers"),
+    ] {
+        let version = format!("--version=10.11.0-MariaDB-{suffix}");
+        let server = Server::start_with(backend, &[&version]).await;
+        let t = TestDb::on_server(Backend::MariaDb, server.url()).await;
+        assert_reported(&t.db, text).await;
+    }
+}

@@ -1,0 +1,89 @@
+//! A Citus coordinator with two workers. The accounts are distributed by their names.
+
+use hare_seaorm::capture::{CaptureProfile, Strategy};
+use hare_seaorm_tests::TestDb;
+use hare_seaorm_tests::citus::{Cluster, enable_two_phase_commit};
+
+use super::{Endpoint, Topology};
+use crate::campaign::Campaign;
+use crate::writers::Profile;
+
+#[derive(Debug)]
+pub(crate) struct Citus {
+    endpoint: Endpoint,
+    cluster: Cluster,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Fault {
+    KillCoordinator,
+    CrashCoordinator,
+    KillWorker(usize),
+    CrashWorker(usize),
+    MoveShard,
+}
+
+impl Topology for Citus {
+    type Fault = Fault;
+
+    const FAULTS: &[Fault] = &[
+        Fault::KillCoordinator,
+        Fault::CrashCoordinator,
+        Fault::KillWorker(0),
+        Fault::CrashWorker(1),
+        Fault::MoveShard,
+    ];
+
+    fn endpoints(&self) -> &[Endpoint] {
+        std::slice::from_ref(&self.endpoint)
+    }
+
+    async fn prepare(&self, t: &TestDb) {
+        self.cluster.join(t).await;
+        t.execute("SELECT create_distributed_table('account', 'name')")
+            .await;
+        enable_two_phase_commit(t).await;
+    }
+
+    async fn inject(campaign: &mut Campaign<Self>, fault: Fault) {
+        let cluster = &mut campaign.servers.cluster;
+        let node = match fault {
+            Fault::KillCoordinator | Fault::CrashCoordinator => &mut cluster.coordinator,
+            Fault::KillWorker(index) | Fault::CrashWorker(index) => &mut cluster.workers[index],
+            Fault::MoveShard => return campaign.t.execute(MOVE_SHARD).await,
+        };
+        // After a kill, the sessions can still finish their statements.
+        match fault {
+            Fault::KillCoordinator | Fault::KillWorker(_) => node.kill(),
+            _ => node.stop_immediately(),
+        }
+        node.start_again().await;
+        campaign.tally.restarts += 1;
+    }
+
+    async fn catch_up(&self) {
+        self.cluster.until_recovered().await;
+    }
+}
+
+/// Moves the shard of a hot key to the other worker, without blocking its writers.
+const MOVE_SHARD: &str = "SELECT citus_move_shard_placement(p.shardid, source.nodeid, \
+      target.nodeid, 'force_logical') \
+    FROM pg_dist_placement p JOIN pg_dist_node source USING (groupid) \
+    JOIN pg_dist_node target ON target.groupid NOT IN (0, source.groupid) \
+    WHERE p.shardid = get_shard_id_for_distribution_column('account', 'key-0')";
+
+impl Citus {
+    pub(crate) async fn start() -> Self {
+        assert_eq!(Profile::STRATEGY, Strategy::Portable, "set HARE_TEST_CITUS");
+        let settings = [
+            "--citus.recover_2pc_interval=500",
+            "--citus.defer_shard_delete_interval=500",
+        ];
+        let cluster = Cluster::start(&settings).await;
+        Self {
+            endpoint: Endpoint::new(&cluster.coordinator),
+            cluster,
+        }
+    }
+}
