@@ -29,7 +29,7 @@ pub async fn enable_two_phase_commit(manager: &SchemaManager<'_>) -> Result<(), 
     run_on_postgres(manager, include_str!("citus.sql")).await
 }
 
-/// Reverts [`enable_two_phase_commit`].
+/// Reverts [`enable_two_phase_commit`] for the tables of the current schema.
 ///
 /// # Errors
 /// Fails if the role does not own the trigger's function and table.

@@ -1,23 +1,13 @@
 DO $$
 DECLARE
-  marker text := format('%I.hare_two_phase_commit', current_schema());
   target record;
+  marker text;
 BEGIN
   IF NOT EXISTS (SELECT FROM pg_catalog.pg_extension WHERE extname = 'citus') THEN
     RETURN;
   END IF;
-  EXECUTE format('CREATE TABLE IF NOT EXISTS %s ()', marker);
-  -- A restored dump has the table, but not the metadata.
-  IF NOT EXISTS (SELECT FROM pg_catalog.pg_dist_partition WHERE logicalrelid = marker::regclass)
-  THEN
-    PERFORM pg_catalog.citus_add_local_table_to_metadata(marker::regclass);
-  END IF;
-  -- `SECURITY DEFINER` saves writers a privilege on the table.
-  EXECUTE format('CREATE OR REPLACE FUNCTION %s() RETURNS trigger LANGUAGE plpgsql
-    SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS %L',
-    marker, format('BEGIN DELETE FROM %s; RETURN NULL; END', marker));
   FOR target IN
-    SELECT c.oid::regclass AS name,
+    SELECT c.oid::regclass AS name, c.relnamespace::regnamespace AS schema,
       CASE c.relname WHEN 'hare_schedule' THEN 'INSERT OR UPDATE OR DELETE' ELSE 'INSERT' END
         AS operations
     FROM pg_catalog.pg_class c
@@ -28,11 +18,31 @@ BEGIN
       AND (c.relname IN ('hare_inbox', 'hare_schedule') OR 4 = (
         SELECT count(*) FROM pg_catalog.pg_attribute WHERE attrelid = c.oid
           AND attname IN ('sequence', 'attempts', 'claims', 'releases_key')))
-      AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = c.oid
-        AND tgname = 'hare_two_phase_commit' AND tgenabled IN ('O', 'A'))
   LOOP
-    EXECUTE format('CREATE OR REPLACE TRIGGER hare_two_phase_commit AFTER %s ON %s
-      EXECUTE FUNCTION %s()', target.operations, target.name, marker);
+    -- Each schema has its own table and function, so that dropping it affects no other.
+    marker := format('%s.hare_two_phase_commit', target.schema);
+    IF to_regclass(marker) IS NULL THEN
+      EXECUTE format('CREATE TABLE %s ()', marker);
+    END IF;
+    -- A restored dump has the table, but not the metadata.
+    IF NOT EXISTS (SELECT FROM pg_catalog.pg_dist_partition WHERE logicalrelid = marker::regclass)
+    THEN
+      PERFORM pg_catalog.citus_add_local_table_to_metadata(marker::regclass);
+    END IF;
+    -- `SECURITY DEFINER` saves writers a privilege on the table.
+    IF to_regprocedure(marker || '()') IS NULL THEN
+      EXECUTE format('CREATE FUNCTION %s() RETURNS trigger LANGUAGE plpgsql
+        SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS %L',
+        marker, format('BEGIN DELETE FROM %s; RETURN NULL; END', marker));
+    END IF;
+    -- `ALWAYS` also covers sessions with `session_replication_role = replica`.
+    IF NOT EXISTS (SELECT FROM pg_catalog.pg_trigger
+      WHERE tgrelid = target.name AND tgname = 'hare_two_phase_commit' AND tgenabled = 'A')
+    THEN
+      EXECUTE format('CREATE OR REPLACE TRIGGER hare_two_phase_commit AFTER %s ON %s
+        EXECUTE FUNCTION %s()', target.operations, target.name, marker);
+      EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER hare_two_phase_commit', target.name);
+    END IF;
   END LOOP;
 END
 $$

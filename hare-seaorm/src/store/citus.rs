@@ -85,7 +85,7 @@ fn setup_statement(names: &TableNames) -> Statement {
          \n        JOIN pg_catalog.pg_class AS m\
          \n          ON m.relname = f.proname AND m.relnamespace = f.pronamespace\
          \n        JOIN pg_catalog.pg_dist_partition AS p ON p.logicalrelid = m.oid\
-         \n        WHERE t.tgrelid = w.oid AND t.tgenabled IN ('O', 'A')\
+         \n        WHERE t.tgrelid = w.oid AND t.tgenabled = 'A'\
          \n          AND f.proname = 'hare_two_phase_commit')) AS one_phase_tables\
          \nFROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace\
          \nWHERE c.relname = {table_name}\

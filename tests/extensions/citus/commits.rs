@@ -7,6 +7,7 @@ use hare_seaorm::inbox::Inbox;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Start, Subscription, outbox};
 use hare_seaorm_tests::Server;
 use hare_seaorm_tests::admin::{admin, execute, until};
+use hare_seaorm_tests::citus::enable_two_phase_commit;
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::waiting::eventually;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr, TransactionTrait};
@@ -171,4 +172,25 @@ async fn a_writer_needs_no_privilege_for_two_phase_commit() {
     captured_insert(role.db.clone()).await.unwrap();
     assert_eq!(t.count("pg_dist_transaction").await, two_phase_commits + 1);
     role.drop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by `scripts/soak citus`"]
+async fn two_phase_commit_survives_the_replica_role_and_the_end_of_another_schema() {
+    let t = Citus::start().await;
+    t.execute(
+        "CREATE SCHEMA tenant; CREATE TABLE tenant.hare_outbox (LIKE hare_outbox INCLUDING ALL)",
+    )
+    .await;
+    enable_two_phase_commit(&t).await;
+    t.execute("DROP FUNCTION public.hare_two_phase_commit() CASCADE")
+        .await;
+    let two_phase_commits = t.count("pg_dist_transaction").await;
+    t.execute(&format!(
+        "SET LOCAL session_replication_role = replica; {INSERT}; \
+         INSERT INTO tenant.hare_outbox (id, topic, payload, headers) \
+         VALUES (gen_random_uuid(), 't', '1', '{{}}')"
+    ))
+    .await;
+    assert_eq!(t.count("pg_dist_transaction").await, two_phase_commits + 1);
 }

@@ -50,8 +50,11 @@ impl Citus {
     /// Creates a table that is distributed by `tenant`. `constraints` is empty or starts with `,`.
     async fn distribute(&self, table: &str, constraints: &str) {
         self.execute(&format!(
-            "CREATE TABLE {table} ({COLUMNS}, PRIMARY KEY (tenant, id){constraints}); \
-             SELECT create_distributed_table('{table}', 'tenant')"
+            "CREATE TABLE {table} ({COLUMNS}, PRIMARY KEY (tenant, id){constraints})"
+        ))
+        .await;
+        self.execute(&format!(
+            "SELECT create_distributed_table('{table}', 'tenant')"
         ))
         .await;
     }

@@ -94,20 +94,28 @@ async fn an_entity_may_omit_the_distribution_column_from_its_key() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run by `scripts/soak citus`"]
-async fn distribution_values_stay_text() {
+async fn distribution_values_stay_text_and_are_bound_if_possible() {
     let t = Citus::start().await;
-    t.execute(&format!(
-        "CREATE TABLE sale_by_text ({COLUMNS}); DROP TABLE sale; \
-         ALTER TABLE sale_by_text RENAME TO sale; \
-         SELECT create_distributed_table('sale', 'text')"
-    ))
-    .await;
-    let texts = ["it's", "back\\slash", "$1 ?", "line\nbreak", "", "é"];
-    let rows = (1..).zip(texts).map(|(id, text)| row!(sale, 1, id, text));
-    sale::Entity::insert_many(rows).exec(&t.db).await.unwrap();
-    let update = sale::Entity::update_many().col_expr(sale::Column::Parent, Expr::val(1));
-    assert_eq!(update.exec(&t.db).await.unwrap().rows_affected, 6);
-    assert_eq!(assert_mirrored(&t, "sale").await, 12);
+    let texts = ["it's", "back\\slash", "$1 ?", "line\nbreak", "", "secret"];
+    // The cast from text to a domain is not immutable.
+    t.execute("CREATE DOMAIN wrapped AS text").await;
+    for (column_type, is_bound) in [("text", true), ("wrapped", false)] {
+        t.execute(&format!(
+            "DROP TABLE sale; \
+             CREATE TABLE sale (tenant bigint, id int, parent int, text {column_type}); \
+             SELECT create_distributed_table('sale', 'text')"
+        ))
+        .await;
+        let mut db = t.another_pool(1).await;
+        let statements = Statements::watch(&mut db);
+        let rows = (1..).zip(texts).map(|(id, text)| row!(sale, 1, id, text));
+        sale::Entity::insert_many(rows).exec(&db).await.unwrap();
+        let update = sale::Entity::update_many().col_expr(sale::Column::Parent, Expr::val(1));
+        assert_eq!(update.exec(&db).await.unwrap().rows_affected, 6);
+        assert_eq!(assert_mirrored(&t, "sale").await, 12);
+        assert_eq!(statements.take().concat().contains("secret"), !is_bound);
+        t.take_events().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -375,4 +383,54 @@ async fn tables_in_a_distributed_schema_can_share_the_coordinators_outbox() {
     sale::Entity::delete_many().exec(&t.db).await.unwrap();
     assert_eq!(assert_mirrored(&t, "sale").await, 13);
     assert_eq!(assert_mirrored(&t, "line").await, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by `scripts/soak citus`"]
+async fn a_cascade_from_a_reference_table_is_refused_although_citus_accepts_its_locks() {
+    let t = Citus::start().await;
+    t.execute(&format!(
+        "CREATE TABLE region ({COLUMNS}, PRIMARY KEY (id), UNIQUE (tenant)); \
+         SELECT create_reference_table('region')"
+    ))
+    .await;
+    let key = ", FOREIGN KEY (tenant) REFERENCES region (tenant) ON DELETE CASCADE";
+    t.distribute("parcel", key).await;
+    t.distribute_child("label", "parcel").await;
+    row!(region, 1, 1, "new").insert(&t.db).await.unwrap();
+    let delete = region::Entity::delete_by_id(1).exec(&t.db).await;
+    assert_refused(delete, &["`public.region` to `public.parcel`"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by `scripts/soak citus`"]
+async fn a_generic_delete_in_a_plain_transaction_finds_that_it_has_no_children() {
+    let t = Citus::start().await;
+    t.distribute_child("line", "sale").await;
+    t.insert_sales(1..=1, 1..=1).await;
+    let txn = t.db.begin().await.unwrap();
+    let deleted = ActiveModelTrait::delete(row!(sale, 1, 1, ""), &txn).await;
+    deleted.unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(assert_mirrored(&t, "sale").await, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by `scripts/soak citus`"]
+async fn a_table_that_is_no_longer_distributed_gets_the_usual_statements() {
+    let t = Citus::start().await;
+    t.insert_sales(1..=9, 1..=1).await;
+    set_text!(sale, "distributed").exec(&t.db).await.unwrap();
+    t.execute("SELECT undistribute_table('sale')").await;
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    set_text!(sale, "local").exec(&db).await.unwrap();
+    let upsert = upsert!(sale, [row!(sale, 1, 1, "upserted")]);
+    upsert.exec(&db).await.unwrap();
+    let sql = statements.take().concat();
+    assert!(
+        !sql.contains("hare_values") && !sql.contains("xmax"),
+        "{sql}"
+    );
+    assert_eq!(assert_mirrored(&t, "sale").await, 28);
 }

@@ -1,6 +1,6 @@
 //! Checks the entities whose tables Citus or TimescaleDB manages.
 //!
-//! All findings are warnings, because some writes work in each of these setups.
+//! No finding is a problem, because some writes work in each of these setups.
 //!
 //! Tested in `tests/extensions/`.
 
@@ -8,6 +8,7 @@ use sea_orm::DbErr;
 
 use super::checker::Checker;
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::options::Code;
 use crate::capture::engine::{PORTABLE_HINT, supports_single_statement};
 use crate::capture::schema::citus;
 use crate::capture::schema::foreign_keys::{ForeignKeys, ParentChange};
@@ -15,19 +16,30 @@ use crate::capture::sql::quoted_table;
 use crate::connection::Extension;
 
 impl Checker<'_> {
-    /// Warns about each entity that needs the portable strategy and lacks it.
-    pub(super) async fn check_strategies(&mut self, entities: &[&AnyEntity]) -> Result<(), DbErr> {
+    /// Warns about each entity that needs the portable strategy and lacks it, and notes the sinks
+    /// of Citus tables.
+    pub(super) async fn check_managed_tables(
+        &mut self,
+        entities: &[&AnyEntity],
+    ) -> Result<(), DbErr> {
         for extension in Extension::installed(self.conn).await? {
             for entity in entities {
-                if supports_single_statement(entity)
-                    && extension.manages(self.conn, &quoted_table(entity)).await?
-                {
+                if !extension.manages(self.conn, &quoted_table(entity)).await? {
+                    continue;
+                }
+                let AnyEntity { table, label, .. } = entity;
+                if supports_single_statement(entity) {
                     self.report.add_warning(format!(
-                        "the table `{}` of `{}` is {}, on which some captured writes fail: \
-                         {PORTABLE_HINT}",
-                        entity.table,
-                        entity.label,
+                        "the table `{table}` of `{label}` is {}, on which some captured writes \
+                         fail: {PORTABLE_HINT}",
                         extension.table_kind()
+                    ));
+                }
+                if extension == Extension::Citus && entity.code == Code::Sink {
+                    self.report.add_note(format!(
+                        "if the sink of `{label}` writes an ordinary table on the coordinator, \
+                         Citus can commit a row without that write: give the table an `AFTER \
+                         INSERT` trigger that executes `hare_two_phase_commit()`"
                     ));
                 }
             }
@@ -48,7 +60,8 @@ impl Checker<'_> {
                 .iter()
                 .filter_map(|change| change.effect_on_children(key, keys.backend))
                 .any(|effect| keys.may_emit_through(key, &effect));
-            if may_emit && citus::is_unlockable(key, |table| layouts.get(table).cloned()) {
+            let (parent, child) = (layouts.get(&key.parent.name), layouts.get(&key.child.name));
+            if may_emit && citus::is_unlockable(parent, child) {
                 self.report.add_warning(format!(
                     "a write that cascades from `{}` to `{}` is rejected: {}",
                     key.parent.name,

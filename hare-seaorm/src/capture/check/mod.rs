@@ -206,7 +206,7 @@ async fn run_all_checks(
     checker.note_unfinished_writes(&covered);
     checker.check_deferred_transactions();
     checker.check_cascades(&uncovered, &keys);
-    checker.check_strategies(entities).await?;
+    checker.check_managed_tables(entities).await?;
     checker.check_citus_cascades(&keys).await?;
     checker.check_mysql_keys(entities, &keys).await?;
     let definitions = checker.definitions(entities).await?;

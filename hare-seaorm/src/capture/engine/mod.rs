@@ -29,8 +29,8 @@
 //! 3. *Write*: runs the statement on exactly the locked rows and reads their after images.
 //! 4. *Emit*: builds the events and inserts them into the outbox ([`emit`]).
 //!
-//! With the `triggers` option, both strategies add a [`mark`] to the write. On Citus, only the
-//! multi-statement strategy works, and [`citus`] makes it use other forms of some statements.
+//! With the `triggers` option, both strategies add a [`mark`] to the write. On Citus, most writes
+//! need the multi-statement strategy, and [`citus`] makes it use other forms of some statements.
 //!
 //! # Other entry points
 //!

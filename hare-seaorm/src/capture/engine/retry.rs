@@ -42,7 +42,8 @@ where
 /// Runs `write` atomically, and on a pool retries it while `is_retryable` accepts its error.
 ///
 /// Makes at most [`MAX_ATTEMPTS`] attempts. Inside the caller's transaction it makes only one,
-/// because only the caller can run that transaction again.
+/// because only the caller can run that transaction again. An attempt that Citus rejects is always
+/// [repeated](adapt), normally before it has run any user code.
 pub(super) async fn retry_if<T, W>(
     conn: Conn<'_>,
     is_retryable: impl Fn(&DbErr) -> bool,

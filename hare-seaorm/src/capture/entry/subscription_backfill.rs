@@ -29,7 +29,7 @@ use crate::store::citus::prepared_transactions;
 /// The maximum number of snapshot topics that an error message lists.
 const MAX_LISTED_TOPICS: usize = 10;
 
-/// How often a backfill looks for the end of a two-phase commit before it fails.
+/// The maximum number of times that a backfill looks for the end of a two-phase commit.
 const PREPARED_POLLS: usize = 20;
 
 /// Returns a message if no entity of this process writes snapshots of `topics` to `outbox`.

@@ -1,28 +1,34 @@
 //! Remembers which tables Citus manages.
 //!
 //! Citus rejects some statements of the multi-statement strategy, which has other forms for them.
-//! Writes on plain PostgreSQL must not pay for a lookup, so the [`Layout`] of a table is only read
-//! by the startup check, and after Citus has rejected a statement.
+//! Writes on plain PostgreSQL must not pay for a lookup, so a table becomes *known* only through
+//! the startup check, a cascade, or a statement that Citus has rejected.
 //!
-//! Invariant: a layout is only a hint. The process shares it between all databases, so the forms
-//! for Citus must be correct on any table. Tested in `tests/extensions/citus/`.
+//! Invariant: a known layout is only a hint, because it may be stale or belong to another database.
+//! A write reads the [`current_layout`] before it relies on one. Tested in
+//! `tests/extensions/citus/`.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::RwLock;
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany, Value};
 
-use super::foreign_keys::ForeignKey;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::table_name::{TableName, table_ref};
 use crate::connection::{Conn, Extension, attribution};
+use crate::store::table::quoted;
 
 /// How Citus stores a table
 /// (<https://docs.citusdata.com/en/stable/get_started/concepts.html#table-types>).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Layout {
     /// The value of `column` determines the shard of a row.
-    Distributed { column: String },
+    Distributed {
+        column: String,
+        /// The column's type, if Citus can choose a shard by text that is cast to it. That needs
+        /// an immutable cast.
+        cast_type: Option<String>,
+    },
     /// Every node has a copy of the table.
     Reference,
     /// The table is the only shard, on a worker. Schema-based sharding creates such tables.
@@ -52,26 +58,63 @@ pub(crate) fn known_layout(conn: Conn<'_>, table: &TableName) -> Option<Layout> 
     KNOWN.read().get(table).cloned()
 }
 
+/// Returns the layout that a known table has in the database of `conn`. For any other table, it
+/// returns `None` and runs no statement.
+pub(crate) async fn current_layout(
+    conn: Conn<'_>,
+    table: &TableName,
+) -> Result<Option<Layout>, DbErr> {
+    if known_layout(conn, table).is_none() || !Extension::Citus.is_installed(conn).await? {
+        return Ok(None);
+    }
+    read_layout(conn, table).await
+}
+
+/// Reads and remembers the layout of `table`. Citus must be installed.
+pub(crate) async fn read_layout(
+    conn: Conn<'_>,
+    table: &TableName,
+) -> Result<Option<Layout>, DbErr> {
+    let name = quoted(DbBackend::Postgres, table_ref(table));
+    let layouts = read(
+        conn,
+        "WHERE p.logicalrelid = to_regclass($1)",
+        vec![name.into()],
+    )
+    .await?;
+    Ok(layouts.into_values().next())
+}
+
 /// Reads and remembers the layouts of all tables that Citus manages. There are none without Citus.
 pub(crate) async fn read_layouts(conn: Conn<'_>) -> Result<Layouts, DbErr> {
-    let mut layouts = Layouts::new();
     if !Extension::Citus.is_installed(conn).await? {
-        return Ok(layouts);
+        return Ok(Layouts::new());
     }
-    // <https://docs.citusdata.com/en/stable/develop/api_metadata.html#partition-table>
-    let sql = "SELECT CAST(n.nspname AS text), CAST(c.relname AS text), \
-                 pg_catalog.pg_table_is_visible(c.oid), \
-                 pg_catalog.column_to_column_name(p.logicalrelid, p.partkey), \
-                 p.repmodel = 't', p.colocationid = 0 \
-               FROM pg_catalog.pg_dist_partition p \
-               JOIN pg_catalog.pg_class c ON c.oid = p.logicalrelid \
-               JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace";
-    let query = Statement::from_string(DbBackend::Postgres, sql);
+    read(conn, "", Vec::new()).await
+}
+
+/// See <https://docs.citusdata.com/en/stable/develop/api_metadata.html#partition-table>.
+async fn read(conn: Conn<'_>, filter: &str, values: Vec<Value>) -> Result<Layouts, DbErr> {
+    let sql = format!(
+        "SELECT CAST(n.nspname AS text), CAST(c.relname AS text), \
+           pg_catalog.pg_table_is_visible(c.oid), key.name, \
+           (SELECT pg_catalog.format_type(t.oid, -1) FROM pg_catalog.pg_attribute a \
+             JOIN pg_catalog.pg_type t ON t.oid = a.atttypid \
+             JOIN pg_catalog.pg_proc f ON f.oid = t.typinput AND f.provolatile = 'i' \
+             WHERE a.attrelid = c.oid AND a.attname = CAST(key.name AS name)), \
+           p.repmodel = 't', p.colocationid = 0 \
+         FROM pg_catalog.pg_dist_partition p \
+         JOIN pg_catalog.pg_class c ON c.oid = p.logicalrelid \
+         JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace, \
+           pg_catalog.column_to_column_name(p.logicalrelid, p.partkey) AS key (name) {filter}"
+    );
+    let query = Statement::from_sql_and_values(DbBackend::Postgres, sql, values);
+    let mut layouts = Layouts::new();
     for row in attribution::as_library(conn.query_all_raw(query)).await? {
-        let (schema, table, is_visible, column, is_reference, is_local) =
-            <(String, String, bool, Option<String>, bool, bool)>::try_get_many_by_index(&row)?;
+        let (schema, table, is_visible, column, cast_type, is_reference, is_local) =
+            <(String, String, bool, _, _, bool, bool)>::try_get_many_by_index(&row)?;
         let layout = match column {
-            Some(column) => Layout::Distributed { column },
+            Some(column) => Layout::Distributed { column, cast_type },
             None if is_reference => Layout::Reference,
             None if is_local => Layout::Local,
             None => Layout::SingleShard,
@@ -90,18 +133,14 @@ pub(crate) async fn read_layouts(conn: Conn<'_>) -> Result<Layouts, DbErr> {
     Ok(layouts)
 }
 
-/// Returns true if `key` leads from a reference table to a table on the workers. `layout_of` looks
-/// a table up.
+/// Returns true if a foreign key leads from a reference table to a table on the workers.
 ///
 /// Citus locks a row of a reference table on only one node. Another transaction can still insert a
 /// child on another node, and a cascade would change that child without an event.
-pub(crate) fn is_unlockable(
-    key: &ForeignKey,
-    layout_of: impl Fn(&TableName) -> Option<Layout>,
-) -> bool {
-    layout_of(&key.parent.name) == Some(Layout::Reference)
+pub(crate) fn is_unlockable(parent: Option<&Layout>, child: Option<&Layout>) -> bool {
+    parent == Some(&Layout::Reference)
         && matches!(
-            layout_of(&key.child.name),
+            child,
             Some(Layout::Distributed { .. } | Layout::SingleShard)
         )
 }

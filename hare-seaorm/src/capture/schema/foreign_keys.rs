@@ -155,6 +155,8 @@ pub(crate) struct ForeignKey {
     /// The `columns` that `ON DELETE SET NULL (column, ...)` does not list, and so does not change
     /// (<https://www.postgresql.org/docs/current/ddl-constraints.html#DDL-CONSTRAINTS-FK>).
     pub(crate) kept_on_delete: Vec<String>,
+    /// Whether the key's database has Citus.
+    pub(crate) has_citus: bool,
 }
 
 impl ForeignKey {

@@ -263,13 +263,15 @@ pub(crate) async fn lock_and_count(
     Ok(count)
 }
 
-/// Rejects a cascade through `key` if Citus cannot keep its children from changing.
+/// Rejects a cascade through `key` if Citus cannot keep its children from changing. It also makes
+/// both tables known, so that their rows are locked in the form that Citus needs.
 async fn reject_unlockable(conn: Conn<'_>, key: &ForeignKey) -> Result<(), DbErr> {
-    if !citus::is_unlockable(key, |table| citus::known_layout(conn, table)) {
+    if !key.has_citus {
         return Ok(());
     }
-    let current = citus::read_layouts(conn).await?;
-    if !citus::is_unlockable(key, |table| current.get(table).cloned()) {
+    let parent = citus::read_layout(conn, &key.parent.name).await?;
+    let child = citus::read_layout(conn, &key.child.name).await?;
+    if !citus::is_unlockable(parent.as_ref(), child.as_ref()) {
         return Ok(());
     }
     let (parent, child) = (&key.parent.name, &key.child.name);

@@ -8,18 +8,15 @@
 //!
 //! Tested in `tests/extensions/citus/writes.rs`.
 
-use itertools::Itertools;
-use sea_orm::sea_query::{
-    CommonTableExpression, Expr, ExprTrait, Func, Order, Query, SelectStatement, WithClause,
-};
-use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, TryGetableMany, Value};
+use sea_orm::sea_query::{CommonTableExpression, Expr, ExprTrait, Func, Order, Query, WithClause};
+use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, TryGetableMany};
 
-use super::keys::matches_keys;
+use super::keys::{MAX_CHUNK_ROWS, matches_keys};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::data::table_name::{TableName, table_ref};
-use crate::capture::schema::citus::{Layout, known_layout};
-use crate::connection::{Conn, Extension};
+use crate::capture::schema::citus::{Layout, current_layout, known_layout};
+use crate::connection::Conn;
 use crate::store::table;
 
 /// Up to this many values get a statement each. More are grouped by shard, which takes fewer
@@ -35,41 +32,33 @@ pub(crate) async fn split(
     table: &TableName,
     condition: Condition,
 ) -> Result<Vec<Condition>, DbErr> {
-    let Some(Layout::Distributed { column }) = known_layout(conn, table) else {
+    let Some(Layout::Distributed { column, cast_type }) = current_layout(conn, table).await? else {
         return Ok(vec![condition]);
     };
-    let distinct_values = Query::select()
-        .distinct()
-        .expr_as(Expr::col(column.clone()), "value")
-        .from(table_ref(table))
-        .cond_where(condition.clone())
-        .take();
-    let mut values = read_values(conn, distinct_values.clone(), Expr::cust("0::bigint")).await?;
-    let quoted = table::quoted(DbBackend::Postgres, table_ref(table));
-    if values.len() > MAX_SEPARATE_VALUES && is_citus_table(conn, &quoted).await? {
-        let shard = Func::cust("get_shard_id_for_distribution_column")
-            .args([constant(quoted), Expr::col("value")]);
-        values = read_values(conn, distinct_values, shard.into()).await?;
-        let shards = values.into_iter().chunk_by(|(shard, _)| *shard);
-        let parts = shards.into_iter().map(|(_, values)| {
-            let values = values.filter_map(|(_, value)| value.map(constant));
-            // Citus does not intersect two lists of values when it chooses the shards. `COALESCE`
-            // hides any list in the original condition from it.
-            let hidden =
-                Func::cust("COALESCE").args([condition.clone().into(), Expr::cust("FALSE")]);
-            Condition::all()
-                .add(Expr::col(column.clone()).is_in(values))
-                .add(Expr::from(hidden))
-        });
+    let values = read_values(conn, table, &column, condition.clone()).await?;
+    // A literal takes the type of the column, but appears in logs. It is used only for types such
+    // as `date`, for which Citus cannot choose a shard by a parameter.
+    let operand = |text: String| match &cast_type {
+        Some(cast_type) => Expr::val(text).cast_as(cast_type.clone()),
+        None => Expr::Constant(text.into()),
+    };
+    let column = Expr::col(column);
+    let part = |has_value: Expr, rest: Expr| Condition::all().add(has_value).add(rest);
+    if values.len() <= MAX_SEPARATE_VALUES {
+        let parts = values
+            .into_iter()
+            .map(|(_, value)| part(column.clone().eq(operand(value)), condition.clone().into()));
         return Ok(parts.collect());
     }
-    let parts = values.into_iter().map(|(_, value)| {
-        let column = Expr::col(column.clone());
-        let has_value = match value {
-            Some(value) => column.eq(constant(value)),
-            None => column.is_null(),
-        };
-        Condition::all().add(has_value).add(condition.clone())
+    // Citus does not intersect two lists of values when it chooses the shards. `COALESCE` hides any
+    // list in the original condition from it.
+    let hidden = Func::cust("COALESCE").args([condition.into(), Expr::cust("FALSE")]);
+    let groups = values
+        .chunk_by(|(a, _), (b, _)| a == b)
+        .flat_map(|shard| shard.chunks(MAX_CHUNK_ROWS));
+    let parts = groups.map(|group| {
+        let operands = group.iter().map(|(_, value)| operand(value.clone()));
+        part(column.clone().is_in(operands), hidden.clone().into())
     });
     Ok(parts.collect())
 }
@@ -82,7 +71,7 @@ pub(super) async fn split_for_key(
     condition: Condition,
 ) -> Result<Vec<Condition>, DbErr> {
     match known_layout(conn, &entity.table) {
-        Some(Layout::Distributed { column }) if entity.key().all(|key| key.name != column) => {
+        Some(Layout::Distributed { column, .. }) if entity.key().all(|key| key.name != column) => {
             split(conn, &entity.table, condition).await
         }
         _ => Ok(vec![condition]),
@@ -102,26 +91,29 @@ pub(crate) async fn split_for_keys(
     }
 }
 
-async fn is_citus_table(conn: Conn<'_>, quoted: &str) -> Result<bool, DbErr> {
-    Ok(
-        Extension::Citus.is_installed(conn).await?
-            && Extension::Citus.manages(conn, quoted).await?,
-    )
-}
-
-/// Returns `shard` and the text of the column `value` for each row of `select`, in that order.
+/// Returns the distinct values of `column` in the matching rows, as text. Each comes after the id
+/// of its shard, by which they are sorted.
 async fn read_values(
     conn: Conn<'_>,
-    select: SelectStatement,
-    shard: Expr,
-) -> Result<Vec<(i64, Option<String>)>, DbErr> {
+    table: &TableName,
+    column: &str,
+    condition: Condition,
+) -> Result<Vec<(i64, String)>, DbErr> {
+    let distinct_values = Query::select()
+        .distinct()
+        .expr_as(Expr::col(column.to_owned()), "value")
+        .from(table_ref(table))
+        .cond_where(condition)
+        .take();
     // The coordinator evaluates the outer query, because the inner one is materialised. The text
     // therefore depends on the settings of the session that parses it again.
     let values = CommonTableExpression::new()
         .table_name("hare_values")
         .materialized(true)
-        .query(select)
+        .query(distinct_values)
         .to_owned();
+    let name = Expr::Constant(table::quoted(DbBackend::Postgres, table_ref(table)).into());
+    let shard = Func::cust("get_shard_id_for_distribution_column").args([name, Expr::col("value")]);
     let query = Query::select()
         .expr_as(shard, "shard")
         .expr_as(Expr::col("value").cast_as("text"), "text")
@@ -134,10 +126,4 @@ async fn read_values(
     rows.iter()
         .map(|row| Ok(TryGetableMany::try_get_many_by_index(row)?))
         .collect()
-}
-
-/// Returns a literal, which takes the type of the column that it is compared with. Citus cannot
-/// choose a shard by a text parameter that is cast to a type such as `date`.
-fn constant(text: String) -> Expr {
-    Expr::Constant(Value::String(Some(text)))
 }

@@ -20,7 +20,7 @@ use crate::capture::engine::find::LockedRows;
 use crate::capture::engine::plan::{CascadeLookup, Plan};
 use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::schema::catalog::{columns_changed_by_upsert, may_be_referenced};
-use crate::capture::schema::citus::known_layout;
+use crate::capture::schema::citus::current_layout;
 use crate::capture::schema::lookup::{
     Cascades, acquire_sqlite_write_lock, block_new_foreign_keys, cascades_of_locked,
     check_upsert_and_read_indexes, reject_cascading_upsert,
@@ -55,7 +55,7 @@ pub(super) struct ResolvedInsert<'p> {
     pub(super) parts: InsertParts,
     /// The table's indexes. They are only read for an upsert of several rows on MariaDB or MySQL.
     pub(super) indexes: Option<Vec<MysqlIndex>>,
-    /// Whether the table is known to be managed by Citus.
+    /// Whether this is an upsert of a table that Citus is known to manage.
     pub(super) is_on_citus: bool,
 }
 
@@ -139,7 +139,7 @@ async fn resolve_insert<'p>(
         check_mysql_insert(entity, statement, &parts)?;
     }
     let is_refusal = |error: &DbErr| matches!(Error::find(error), Some(Error::Unsupported { .. }));
-    let is_on_citus = known_layout(conn, &entity.table).is_some();
+    let is_on_citus = parts.may_update() && current_layout(conn, &entity.table).await?.is_some();
     let check = async |changed: &[String]| {
         // Only PostgreSQL itself can identify the old row after an upsert has changed its key.
         if conn.backend() != DbBackend::Postgres || is_on_citus {

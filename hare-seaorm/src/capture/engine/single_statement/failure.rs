@@ -52,8 +52,10 @@ pub(super) fn fall_back_or_fail(
     }
     if is_rejected_by_extension(&error) {
         let what = format!("this write of `{}` in one statement", entity.label);
-        let reason =
-            format!("on a Citus table or a TimescaleDB hypertable, {PORTABLE_HINT} ({error})");
+        let reason = format!(
+            "if it works without capture on a Citus table or a TimescaleDB hypertable, \
+             {PORTABLE_HINT} ({error})"
+        );
         return Err(Error::unsupported(what, reason).into());
     }
     match failed_outbox(entity, &error, sql) {

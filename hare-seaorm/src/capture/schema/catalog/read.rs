@@ -102,7 +102,8 @@ async fn read_postgres(conn: Conn<'_>, filter: &str) -> Result<Vec<ForeignKey>, 
                 WHEN 'bpchar'::regtype THEN 'bpchar' \
                 WHEN 'text'::regtype THEN (SELECT 'text' FROM pg_catalog.pg_attribute \
                     WHERE attrelid = k.conrelid AND attnum = x.own \
-                        AND atttypid NOT IN ('text'::regtype, 'varchar'::regtype)) END \
+                        AND atttypid NOT IN ('text'::regtype, 'varchar'::regtype)) END, \
+            EXISTS (SELECT FROM pg_catalog.pg_extension WHERE extname = 'citus') \
         FROM pg_catalog.pg_constraint k \
         JOIN named cx ON cx.base = k.conrelid \
         JOIN named px ON px.base = k.confrelid \
@@ -124,6 +125,7 @@ async fn read_postgres(conn: Conn<'_>, filter: &str) -> Result<Vec<ForeignKey>, 
         if is_kept_on_delete {
             column.key.kept_on_delete = column.key.columns.clone();
         }
+        column.key.has_citus = row.try_get_by_index(16)?;
         column.key.comparisons = vec![decode_postgres_comparison(row)?];
         // The query returns a key once for its child table and again for each view of that table.
         // Keep a view's copy only if an entity captures the view. The table's copy is always kept,
@@ -135,7 +137,7 @@ async fn read_postgres(conn: Conn<'_>, filter: &str) -> Result<Vec<ForeignKey>, 
     Ok(merge_columns(columns))
 }
 
-/// Decodes the last three columns of a [`read_postgres`] row, which describe the referenced
+/// Decodes the columns 13 to 15 of a [`read_postgres`] row, which describe the referenced
 /// column's type and collation.
 fn decode_postgres_comparison(row: &QueryResult) -> Result<Comparison, DbErr> {
     // For a nondeterministic collation, a JSON array of its schema and name. NULL for any other.
@@ -306,6 +308,7 @@ impl KeyColumn {
             on_delete: actions.on_delete,
             on_update: actions.on_update,
             kept_on_delete: Vec::new(),
+            has_citus: false,
         };
         let id = row.try_get_by_index(0)?;
         Ok(Self { id, key })

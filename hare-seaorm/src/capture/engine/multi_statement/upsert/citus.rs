@@ -25,7 +25,7 @@ use crate::transaction::Written;
 
 const SAVEPOINT: &str = "hare_upsert";
 
-/// How often the statement may run. Each concurrent insert of one of its rows can cost one run.
+/// The maximum number of runs. Each concurrent insert of one of the rows can cost one.
 const MAX_RUNS: usize = 20;
 
 /// Runs an `INSERT ... ON CONFLICT DO UPDATE` that changes no primary key, and emits its events.

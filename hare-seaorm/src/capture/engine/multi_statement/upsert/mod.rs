@@ -5,7 +5,7 @@
 //! upsert does, and could deadlock with a concurrent import of the same rows. On PostgreSQL and
 //! MySQL the statement is therefore rewritten to record each conflicting row itself. SQLite has a
 //! single writer, so a dry run of the statement finds the rows there. Citus rejects the
-//! rewrite, so the statement may run twice there too.
+//! rewrite, so the statement may run several times there.
 //!
 //! Insert events come before update events. If a new key occurs twice in a statement, its row is
 //! inserted and then updated.
