@@ -162,7 +162,8 @@ fn spawn(folder: &Path, port: u16, distribution_port: u16) -> Child {
 
 /// Prepares one of the server's programs to run as the owner of `folder`.
 fn command(program: &str, folder: &Path, port: u16, distribution_port: u16) -> Command {
-    let program = Path::new(PROGRAMS).join(program);
+    let programs = std::env::var_os("HARE_TEST_RABBITMQ_BIN").unwrap_or_else(|| PROGRAMS.into());
+    let program = Path::new(&programs).join(program);
     assert!(
         program.is_file(),
         "RabbitMQ is not on this machine: run `scripts/services up` first"
