@@ -48,6 +48,12 @@ async fn engines_that_speak_the_postgres_protocol_are_reported(t: TestDb) {
     }
 }
 
+#[on_backends(postgres)]
+async fn enabling_two_phase_commit_does_nothing_without_citus(t: TestDb) {
+    hare_seaorm_tests::citus::enable_two_phase_commit(&t).await;
+    assert_eq!(t.count("pg_trigger WHERE NOT tgisinternal").await, 0);
+}
+
 #[on_backends(mariadb)]
 async fn engines_that_speak_the_mysql_protocol_are_reported(backend: Private) {
     for (suffix, text) in [

@@ -11,6 +11,7 @@
 
 mod capturing;
 mod causes;
+mod citus;
 mod custom_events;
 mod deliveries;
 mod errors;

@@ -127,9 +127,9 @@ pub(super) fn install(
 /// frees the name of its function.
 ///
 /// Their functions are dropped too, such as the one that a renamed table had under its former name.
-/// That also removes the trigger that a detached partition has kept, and the copies on the chunks of
-/// a hypertable. The script looks the functions up when it runs, because an earlier script may have
-/// renamed one.
+/// That also removes the trigger that a detached partition has kept, and the copies on the chunks
+/// of a hypertable. The script looks the functions up when it runs, because an earlier script may
+/// have renamed one.
 ///
 /// A function stays if another table calls it, as in a cloned schema, because `CASCADE` would
 /// silently end that table's capture. It also stays if it is named after another table, whose
