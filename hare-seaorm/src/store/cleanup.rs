@@ -27,7 +27,7 @@ use super::sql::{Fragment, in_sequences, max_list_len, number, sql, statement, u
 use super::subscriptions::{is_unneeded, nobody_is_copying};
 use super::table::TableNames;
 use super::topics::{and_all_filters, and_topics};
-use crate::error::Error;
+use crate::error::{Error, is_unknown_table};
 use crate::event::topics::TopicFilter;
 use crate::logs::Chain;
 
@@ -111,9 +111,14 @@ impl Store {
             let protection = self.protection(filter).await?;
             return self.delete_batch(filter, protection, start, limit).await;
         }
-        let (has_tables, has_keys) = self
-            .has_subscription_tables_and(may_have_keys(&self.names))
-            .await?;
+        let probe = self.has_subscription_tables_and(may_have_keys(&self.names));
+        let (has_tables, has_keys) = match probe.await {
+            // An empty SQLite database lacks `sqlite_sequence`. The batch then names the outbox.
+            Err(Error::Database { source, .. }) if is_unknown_table(&source) => {
+                (self.has_subscription_tables().await?, false)
+            }
+            result => result?,
+        };
         let protection = Protection::new(has_tables);
         let outcome = self.delete_batch(filter, protection, start, limit).await?;
         if has_keys && let Err(error) = self.prune_schedule_keys().await {
