@@ -48,11 +48,11 @@ async fn an_open_cancellation_delays_only_its_own_key(t: Migrated) {
 async fn a_dispatch_passes_more_than_a_batch_of_blocked_events(t: Migrated) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     schedule(&t.db, reminder("a").ordering_key("0")).await;
-    let txn = t.db.begin().await.unwrap();
-    assert_eq!(cancel(&txn, "a").await, Cancelled);
     write_bulk(&t, 1_100, 1).await;
     t.execute("UPDATE hare_outbox SET ordering_key = '0' WHERE sequence > 1")
         .await;
+    let txn = t.db.begin().await.unwrap();
+    assert_eq!(cancel(&txn, "a").await, Cancelled);
     let free = write(&t, "other", Some("free")).await;
     setup.assert_sends(NOW, &[free]).await;
     assert_eq!(t.count("hare_delivery").await, 2);
