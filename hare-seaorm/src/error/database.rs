@@ -253,11 +253,9 @@ pub(crate) fn is_unlockable_relation(error: &DbErr) -> bool {
 }
 
 /// Returns true for the errors of a statement that does not suit the layout of a Citus table:
-/// `feature_not_supported`, the `syntax_error` of a worker, or the `undefined_column` of a former
-/// distribution column.
+/// `feature_not_supported`, or the `syntax_error` of a worker.
 pub(crate) fn may_be_citus_rejection(error: &DbErr) -> bool {
-    let code = driver_details(error).postgres_code;
-    matches!(code, "0A000" | "42601" | "42703")
+    matches!(driver_details(error).postgres_code, "0A000" | "42601")
 }
 
 /// Returns true for the errors that Citus and TimescaleDB report for a write inside a `WITH` clause
