@@ -179,9 +179,10 @@ impl Store {
         &self,
         id: Uuid,
     ) -> Result<Option<M>, Error> {
+        const DURING: &str = "reading the first event of a key";
+        self.find_lane_index(DURING).await?;
         let statement = head_statement(&self.names, id);
-        self.optional("reading the first event of a key", statement, model)
-            .await
+        self.optional(DURING, statement, model).await
     }
 }
 

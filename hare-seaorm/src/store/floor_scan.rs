@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
-use super::claim::pending_index;
 use super::feed::Visibility;
 use super::floor::{Floor, MAX_STRAGGLERS};
+use super::indexes::pending_index;
 use super::run::{Store, sequence};
 use super::sql::{Fragment, in_sequences, inline_number, number, statement, table_sql, unindexed};
 use super::table::TableNames;
@@ -49,6 +49,7 @@ impl Store {
         if self.floors().get(self.queue_id()).is_some() {
             return Ok(());
         }
+        self.find_lane_index(DURING).await?;
         let mut index = None;
         if self.backend() == DbBackend::MySql {
             let (db, names) = (self.pool(), self.names.clone());

@@ -16,12 +16,15 @@ pub(crate) struct NeededIndex {
 }
 
 /// The columns of the index of pending events on MySQL, which has no partial indexes.
-pub(crate) const PENDING_COLUMNS: [&str; 4] = [
+pub(super) const PENDING_COLUMNS: [&str; 4] = [
     "published_at",
     "dead_lettered_at",
     "next_attempt_at",
     "sequence",
 ];
+
+/// The columns of the lane index on MySQL.
+pub(super) const LANE_COLUMNS: [&str; 3] = ["ordering_key", "published_at", "sequence"];
 
 /// Returns the indexes that an outbox table needs. `conflict_columns` are the columns that make an
 /// idempotency key unique. They need a unique index, unless the list is empty.
@@ -47,10 +50,7 @@ pub(crate) fn needed_indexes(
         needed.push(unique(conflict_columns));
     }
     if backend == DbBackend::MySql {
-        needed.extend([
-            index(&PENDING_COLUMNS),
-            index(&["ordering_key", "published_at", "sequence"]),
-        ]);
+        needed.extend([index(&PENDING_COLUMNS), index(&LANE_COLUMNS)]);
     } else {
         needed.extend([
             partial(&["next_attempt_at", "sequence"]),

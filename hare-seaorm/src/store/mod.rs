@@ -67,6 +67,7 @@ pub(crate) mod history;
 pub(crate) mod horizon;
 pub(crate) mod idempotency;
 pub(crate) mod inbox;
+mod indexes;
 pub(crate) mod insert;
 pub(crate) mod layout;
 pub(crate) mod leases;

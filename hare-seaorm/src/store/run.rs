@@ -332,7 +332,9 @@ impl Store {
         let value = task
             .boxed()
             .await
-            .map_err(|error| Error::database(during, error))??;
+            .map_err(|error| Error::database(during, error))?
+            // The statement may have forced an index that has since been renamed or dropped.
+            .inspect_err(|_| self.names.lane_index.set(None))?;
         if let Some(deadline) = &self.deadline {
             *deadline.last_round_trip.lock() = Some(RoundTrip {
                 ended_at: self.clock().monotonic(),

@@ -47,7 +47,6 @@ pub(super) use {sql, statement, table_sql};
 pub(super) const COMMON_PARTS: &[&str] = &[
     "all_columns",
     "by_key_is_safe",
-    "by_lane",
     "by_primary",
     "changes_key",
     "d_scope",

@@ -23,6 +23,7 @@ use super::clock::{Clock, interval_value};
 use super::conventions::parked;
 use super::conventions::subscription::{CHANGES_SUFFIX, NAMES_SUFFIX};
 use super::floor::Floor;
+use super::indexes::LaneIndex;
 use super::sql::{COMMON_PARTS, Fragment, and_without_scan, number, sql, table_sql};
 use crate::error::{ConfigError, migration_hint};
 use crate::event::OutboxEntity;
@@ -63,6 +64,8 @@ pub(crate) struct TableNames {
     pub(super) subscription: Option<SubscriptionRef>,
     /// Where searches among the events without a due time start. `None` is the front.
     pub(super) floor: Option<Floor>,
+    /// The index that `{in_lane}` forces on the outbox table, on MariaDB and MySQL.
+    pub(super) lane_index: LaneIndex,
     /// The unquoted schema, or `None` if the table name is unqualified.
     pub(super) schema: Option<String>,
     /// The unquoted table name, without the schema.
@@ -95,6 +98,7 @@ impl TableNames {
             table: quoted(backend, table),
             subscription: None,
             floor: None,
+            lane_index: LaneIndex::default(),
             columns: select_list::<E>,
         }
     }
@@ -106,6 +110,7 @@ impl TableNames {
             schema,
             name,
             table: quoted(self.backend, table),
+            lane_index: LaneIndex::default(),
             ..self
         }
     }
@@ -162,18 +167,6 @@ impl TableNames {
                 Fragment::text("/*!80000 e.ordering_key, */ e.sequence")
             }
             ("lane_order", _) => Fragment::text("e.sequence"),
-            // An index hint that goes after `SELECT` in a lookup of one key's events `e`. It
-            // selects the *lane index*, which orders events by key and sequence. Without the hint,
-            // statistics from an empty outbox make MySQL read all pending events. Unlike
-            // `FORCE INDEX`, this hint is ignored if the index has another name:
-            // <https://dev.mysql.com/doc/refman/8.4/en/optimizer-hints.html>. The hint is left out
-            // if the table name has a character that could close the backticks or the comment.
-            // A subscription has `in_lane` instead.
-            ("by_lane", _) if self.subscription.is_some() => Fragment::default(),
-            ("by_lane", DbBackend::MySql) if !self.name.contains(['`', '*']) => {
-                Fragment::text(format!("/*+ INDEX(e `{}_lane`) */ ", self.name))
-            }
-            ("by_lane", _) => Fragment::default(),
             // A prefix for a multi-table `DELETE` by primary key. Under `sql_safe_updates`, MariaDB
             // rejects such a `DELETE` if its keys cover most of the table. The prefix turns that
             // setting off, in a comment that only MariaDB executes.
@@ -197,12 +190,16 @@ impl TableNames {
             // For rows selected by sequence. On a small table MySQL would otherwise scan all rows,
             // and wait for any that is locked.
             ("by_primary", DbBackend::MySql) => Fragment::text(" FORCE INDEX (PRIMARY)"),
-            // For a lookup of one key's events. With statistics from an empty table, MariaDB would
-            // otherwise scan the subscription's whole part of the lane index for each key. Tested
-            // in `tests/it/subscriptions/cost.rs`.
+            // For a lookup of one key's events in the *lane index*, which orders events by key and
+            // sequence. With statistics from an empty table, the database would otherwise scan the
+            // whole queue for each key. Tested in `tests/it/{relay,subscriptions}/cost.rs`.
             ("in_lane", DbBackend::MySql) if self.subscription.is_some() => {
                 Fragment::text(format!(" FORCE INDEX (`{DELIVERY_TABLE}_lane`)"))
             }
+            ("in_lane", DbBackend::MySql) => match self.lane_index.get() {
+                Some(index) => sql!(" FORCE INDEX ({index})", index = self.column(&index)),
+                None => self.common("no_primary")?,
+            },
             // Unless the index is forced, MariaDB reads it from the front in spite of the floor.
             ("in_queue_order", DbBackend::MySql) if pending_index.is_some() => {
                 sql!(
@@ -212,7 +209,7 @@ impl TableNames {
             }
             // For reading undelivered events. Without the hint, MySQL might scan the primary key,
             // and read all delivered events before it reaches the first pending one.
-            ("no_primary" | "in_queue_order" | "in_lane", DbBackend::MySql) => {
+            ("no_primary" | "in_queue_order", DbBackend::MySql) => {
                 Fragment::text(" IGNORE INDEX (PRIMARY)")
             }
             // For reading the start of the index of pending events. Statistics usually date from

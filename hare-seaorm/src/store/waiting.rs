@@ -149,7 +149,7 @@ fn select_from_head(names: &TableNames, expression: &Fragment, key: &Fragment) -
         }
         _ => {
             "\
-         \n      SELECT {by_lane}{what} FROM {table} AS e{in_lane}\
+         \n      SELECT {what} FROM {table} AS e{in_lane}\
          \n      WHERE {e_scope}{is_of_key} AND {e_holds_key}\
          \n      ORDER BY {lane_order} LIMIT 1"
         }
@@ -244,6 +244,7 @@ impl Store {
         if keys.len() > MAX_KEYS_WITHOUT_PROBE && !self.exists(DURING_UNPARKING, probe()).await? {
             return Ok(false);
         }
+        self.find_lane_index(DURING_UNPARKING).await?;
         let mut has_unparked = false;
         for chunk in keys.chunks(MAX_CHUNK_ROWS) {
             let statement = parked_heads_statement(&self.names_with_floor(), chunk);
@@ -272,6 +273,7 @@ impl Store {
     /// Scans the next [`PAGE_SIZE`] parked events with a sequence above `after`, and unparks those
     /// that are no longer blocked.
     pub(crate) async fn unpark_page(&self, after: i64) -> Result<ParkedPage, Error> {
+        self.find_lane_index(DURING_UNPARKING).await?;
         let statement = parked_page_statement(&self.names_with_floor(), after, PAGE_SIZE);
         let events = self
             .all(DURING_UNPARKING, statement, model::<QueuedEvent>)

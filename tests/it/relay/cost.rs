@@ -342,12 +342,50 @@ async fn many_blocked_keys_are_not_read_by_every_claim(t: TestDb) {
 
 #[on_backends(postgres, mariadb, mysql)]
 async fn a_backlog_on_a_few_failing_keys_does_not_delay_other_events(t: TestDb) {
+    assert_failing_backlog_is_passed(&t).await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn the_lane_index_is_used_under_any_name(t: TestDb) {
+    t.execute("ALTER TABLE hare_outbox RENAME INDEX hare_outbox_lane TO `by ``key```")
+        .await;
+    assert_failing_backlog_is_passed(&t).await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_relay_recovers_if_the_lane_index_is_renamed_hidden_or_dropped(t: TestDb) {
+    let (hidden, shown) = match t.backend {
+        Backend::MySql => ("INVISIBLE", "VISIBLE"),
+        _ => ("IGNORED", "NOT IGNORED"),
+    };
+    let relay = relay(&t.db, MemoryDelivery::new());
+    for change in [
+        "COMMENT 'unchanged'",
+        "RENAME INDEX hare_outbox_lane TO lanes",
+        &format!("ALTER INDEX lanes {hidden}"),
+        &format!("ALTER INDEX lanes {shown}"),
+        "DROP INDEX lanes",
+    ] {
+        t.execute(&format!("ALTER TABLE hare_outbox {change}"))
+            .await;
+        write(&t, 3, "ordering_key", "'key'").await;
+        // One claim may still name the old index.
+        let poll = match relay.poll_once().await {
+            Err(_) => relay.poll_once().await,
+            poll => poll,
+        };
+        assert_eq!(poll.unwrap().delivered, 3, "after {change}");
+    }
+}
+
+/// Asserts that a relay reaches the events behind [`write_failing_backlog`] with few reads.
+async fn assert_failing_backlog_is_passed(t: &TestDb) {
     if t.backend.is_mysql_family() {
         // Keeps the statistics of the empty table, which a sudden backlog finds.
         t.execute("ALTER TABLE hare_outbox STATS_AUTO_RECALC = 0")
             .await;
     }
-    write_failing_backlog(&t, 1).await;
+    write_failing_backlog(t, 1).await;
     let one = t.another_pool(1).await;
     let relay = relay(&one, MemoryDelivery::new());
     let before = read_so_far(&one, t.backend).await;

@@ -69,7 +69,6 @@ pub(crate) use claimed::{
 };
 use parts::Parts;
 pub(crate) use request::{ClaimFilter, ClaimRequest, Narrowing, NewLease, Scan};
-pub(super) use steps::pending_index;
 
 const DURING: &str = "claiming events";
 

@@ -9,7 +9,7 @@
 //! relay's thread. Instead, one statement leases either all of the events or, if any is no longer
 //! claimable, none. In that case the claim starts over.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 use serde::de::DeserializeOwned;
@@ -19,13 +19,13 @@ use super::DURING;
 use super::claimed::Claimed;
 use super::parts::Parts;
 use super::request::ClaimRequest;
-use crate::store::layout::PENDING_COLUMNS;
+use crate::store::indexes::{find_lane_index, pending_index};
 use crate::store::run::{all, model, sequence, with_label};
 use crate::store::sql::{
     Fragment, in_sequences, inline_number, max_list_len, number, padded, selective, sql, statement,
     table_sql, unindexed,
 };
-use crate::store::table::{DELIVERY_TABLE, TableNames};
+use crate::store::table::TableNames;
 use crate::store::waiting::DueRange;
 
 /// The maximum number of tries for a claim on SQLite. A try fails if another relay has claimed one
@@ -40,6 +40,7 @@ pub(super) async fn claim(
     names: &TableNames,
     request: &ClaimRequest,
 ) -> Result<Claimed, DbErr> {
+    find_lane_index(db, names).await?;
     let mut parts = Parts::new(names, request);
     if names.backend == DbBackend::MySql
         && names.floor.is_none()
@@ -156,34 +157,6 @@ async fn find_heads_in_pages(
         page_size = MAX_PAGE_SIZE.min(2 * page_size);
         query = read_page(&parts.starting_at(last + 1), page_size);
     }
-}
-
-/// Returns the name of the index of pending events. Unless that index is forced, MariaDB scans it
-/// from the first pending event, even if the claim starts at a later sequence.
-pub(in crate::store) async fn pending_index(
-    db: &impl ConnectionTrait,
-    names: &TableNames,
-) -> Result<Option<String>, DbErr> {
-    if names.subscription.is_some() {
-        return Ok(Some(format!("{DELIVERY_TABLE}_pending")));
-    }
-    let statement = statement!(names, "SHOW INDEX FROM {table}");
-    let mut indexes: BTreeMap<String, Vec<Option<String>>> = BTreeMap::new();
-    for row in db.query_all_raw(statement).await? {
-        // The rows list the columns in index order. A functional key part in MySQL has no column
-        // name.
-        let columns = indexes.entry(row.try_get("", "Key_name")?).or_default();
-        columns.push(row.try_get("", "Column_name")?);
-    }
-    let is_pending_index = |columns: &[Option<String>]| {
-        columns
-            .iter()
-            .map(Option::as_deref)
-            .eq(PENDING_COLUMNS.map(Some))
-    };
-    Ok(indexes
-        .into_iter()
-        .find_map(|(name, columns)| is_pending_index(&columns).then_some(name)))
 }
 
 /// Runs a query with a few small `columns`, which must list the fields of `T` in order.
@@ -393,7 +366,7 @@ fn lock_heads(parts: &Parts<'_>, listed: Option<&[i64]>) -> Statement {
         1 => Fragment::text("NULL"),
         _ => table_sql!(
             parts.names,
-            "CASE WHEN o.ordering_key IS NOT NULL THEN (SELECT {by_lane}e.ordering_key {followers} LIMIT 1) END",
+            "CASE WHEN o.ordering_key IS NOT NULL THEN (SELECT e.ordering_key {followers} LIMIT 1) END",
             followers = followers(
                 parts,
                 &Fragment::text("o.ordering_key"),
