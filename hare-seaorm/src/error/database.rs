@@ -156,6 +156,12 @@ pub(crate) fn is_query_canceled(error: &DbErr) -> bool {
     driver_details(error).postgres_code == "57014"
 }
 
+/// Returns true if a MySQL index hint names an index that is missing or hidden
+/// (`ER_KEY_DOES_NOT_EXITS`).
+pub(crate) fn is_missing_index(error: &DbErr) -> bool {
+    driver_details(error).mysql_number == Some(1176)
+}
+
 /// Returns true if the MySQL user lacks a privilege on a table (`ER_TABLEACCESS_DENIED_ERROR`).
 pub(crate) fn is_denied(error: &DbErr) -> bool {
     driver_details(error).mysql_number == Some(1142)

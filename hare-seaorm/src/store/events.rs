@@ -180,7 +180,7 @@ impl Store {
         id: Uuid,
     ) -> Result<Option<M>, Error> {
         const DURING: &str = "reading the first event of a key";
-        self.find_lane_index(DURING).await?;
+        self.find_indexes(DURING).await?;
         let statement = head_statement(&self.names, id);
         self.optional(DURING, statement, model).await
     }

@@ -30,19 +30,16 @@ pub(crate) struct Floor {
     pub(super) from: i64,
     /// In ascending order, and all below `from`.
     pub(super) stragglers: Vec<i64>,
-    /// The name of the index of pending events, on MariaDB and MySQL.
-    pub(super) index: Option<String>,
     /// The lowest sequence that was [included](Floors::include) since the last scan began. That
     /// scan may have missed the event.
     lowered_to: i64,
 }
 
 impl Floor {
-    pub(super) fn new(from: i64, index: Option<String>) -> Self {
+    pub(super) fn new(from: i64) -> Self {
         Self {
             from,
             stragglers: Vec::new(),
-            index,
             lowered_to: i64::MAX,
         }
     }
@@ -59,15 +56,14 @@ impl Floor {
 
     /// Returns the highest floor that needs no stragglers.
     pub(super) fn without_stragglers(self) -> Self {
-        Self::new(self.lowest(), self.index)
+        Self::new(self.lowest())
     }
 
     #[cfg(test)]
-    pub(super) fn example(backend: sea_orm::DbBackend) -> Self {
-        let index = (backend == sea_orm::DbBackend::MySql).then(|| "pending".to_owned());
+    pub(super) fn example() -> Self {
         Self {
             stragglers: vec![1, 3],
-            ..Self::new(70, index)
+            ..Self::new(70)
         }
     }
 }
@@ -161,7 +157,7 @@ mod tests {
     /// Raises a floor towards 100,000. `included` are claimed during the scan.
     fn raised(pending: impl IntoIterator<Item = i64>, included: Option<i64>) -> (i64, Vec<i64>) {
         let mut floors = Floors::default();
-        floors.insert(QUEUE, Floor::new(0, None));
+        floors.insert(QUEUE, Floor::new(0));
         floors.begin_scan(QUEUE);
         floors.include(QUEUE, included);
         floors.raise(QUEUE, &pending.into_iter().collect(), 100_000);

@@ -8,7 +8,6 @@ use uuid::Uuid;
 
 use super::feed::Visibility;
 use super::floor::{Floor, MAX_STRAGGLERS};
-use super::indexes::pending_index;
 use super::run::{Store, sequence};
 use super::sql::{Fragment, in_sequences, inline_number, number, statement, table_sql, unindexed};
 use super::table::TableNames;
@@ -49,14 +48,8 @@ impl Store {
         if self.floors().get(self.queue_id()).is_some() {
             return Ok(());
         }
-        self.find_lane_index(DURING).await?;
-        let mut index = None;
-        if self.backend() == DbBackend::MySql {
-            let (db, names) = (self.pool(), self.names.clone());
-            let lookup = async move { pending_index(&db, &names).await };
-            index = self.run(DURING, lookup).await?;
-        }
-        self.floors().insert(self.queue_id(), Floor::new(0, index));
+        self.find_indexes(DURING).await?;
+        self.floors().insert(self.queue_id(), Floor::new(0));
         Ok(())
     }
 
@@ -160,7 +153,7 @@ mod tests {
     use super::*;
 
     reviewed_queue_sql!(|names| {
-        let names = &names.with_floor(Floor::example(names.backend));
+        let names = &names.with_floor(Floor::example());
         vec![
             pending_statement(names, 9),
             stragglers_statement(names),

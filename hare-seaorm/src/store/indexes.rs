@@ -1,103 +1,114 @@
 //! Finds the names of an outbox's indexes on MariaDB and MySQL, for index hints.
 //!
 //! With the statistics of an empty outbox, these databases may read all pending events to find the
-//! events of one key. Only `FORCE INDEX` prevents that on both, and it fails unless the index has
-//! exactly the given name: <https://mariadb.com/kb/en/force-index/>. An outbox may have been
-//! renamed or created by hand, so its indexes are identified by their columns.
+//! events of one key. Only `FORCE INDEX` prevents that on both, and it fails if the index does not
+//! exist: <https://mariadb.com/kb/en/force-index/>. An outbox may have been renamed or created by
+//! hand, so its indexes are identified by their columns.
 //!
-//! Invariant: a relay keeps delivering if an index is renamed, hidden or dropped. Tested in
-//! `tests/it/relay/cost.rs`.
+//! Invariant: a relay keeps delivering if an index of the outbox is renamed, hidden or dropped.
+//! Tested in `tests/it/relay/cost.rs`.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use parking_lot::Mutex;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult};
 
 use super::layout::{LANE_COLUMNS, PENDING_COLUMNS};
 use super::run::Store;
-use super::sql::statement;
+use super::sql::{Fragment, sql, statement};
 use super::table::{DELIVERY_TABLE, TableNames};
 use crate::error::Error;
 
-/// The name of the outbox's lane index, if a lookup has found it. Clones share the name.
-#[derive(Debug, Clone, Default)]
-pub(super) struct LaneIndex(Arc<Mutex<Option<String>>>);
+/// The names that [`find_indexes`] has found. A statement does not force an unknown index.
+#[derive(Debug, Default)]
+pub(super) struct IndexNames {
+    pending: Option<String>,
+    lane: Option<String>,
+}
 
-impl LaneIndex {
-    pub(super) fn get(&self) -> Option<String> {
-        self.0.lock().clone()
+#[cfg(test)]
+impl IndexNames {
+    pub(super) fn example() -> Self {
+        Self {
+            pending: Some("pending".to_owned()),
+            lane: Some("lane".to_owned()),
+        }
+    }
+}
+
+impl TableNames {
+    /// Returns the hint for the index of pending events. Without it, MariaDB scans that index from
+    /// the first pending event, even if the search starts at a later sequence.
+    pub(super) fn force_pending_index(&self) -> Fragment {
+        self.force(match self.subscription {
+            Some(_) => Some(format!("{DELIVERY_TABLE}_pending")),
+            None => self.indexes.lock().pending.clone(),
+        })
     }
 
-    pub(super) fn set(&self, name: Option<String>) {
-        *self.0.lock() = name;
+    /// Returns the hint for the *lane index*, which orders events by key and sequence.
+    pub(super) fn force_lane_index(&self) -> Fragment {
+        self.force(match self.subscription {
+            Some(_) => Some(format!("{DELIVERY_TABLE}_lane")),
+            None => self.indexes.lock().lane.clone(),
+        })
+    }
+
+    fn force(&self, index: Option<String>) -> Fragment {
+        match index {
+            Some(index) => sql!(" FORCE INDEX ({index})", index = self.column(&index)),
+            None => Fragment::text(" IGNORE INDEX (PRIMARY)"),
+        }
+    }
+
+    fn needs_index_lookup(&self) -> bool {
+        let known = self.indexes.lock();
+        self.backend == DbBackend::MySql
+            && self.subscription.is_none()
+            && (known.pending.is_none() || known.lane.is_none())
     }
 }
 
 impl Store {
-    /// Runs [`find_lane_index`] on the pool.
-    pub(super) async fn find_lane_index(&self, during: &'static str) -> Result<(), Error> {
-        if !needs_lane_index(&self.names) {
+    /// Runs [`find_indexes`] on the pool.
+    pub(super) async fn find_indexes(&self, during: &'static str) -> Result<(), Error> {
+        if !self.names.needs_index_lookup() {
             return Ok(());
         }
         let (db, names) = (self.pool(), self.names.clone());
-        self.run(during, async move { find_lane_index(&db, &names).await })
+        self.run(during, async move { find_indexes(&db, &names).await })
             .await
     }
 }
 
-/// Looks up the lane index unless it is known, so that later statements of `names` force it.
-pub(super) async fn find_lane_index(
+/// Looks up the outbox's indexes, unless they are known. Call it before building a statement that
+/// looks up many keys or starts at a later sequence.
+pub(super) async fn find_indexes(
     db: &impl ConnectionTrait,
     names: &TableNames,
 ) -> Result<(), DbErr> {
-    if needs_lane_index(names) {
-        let name = index_on(db, names, &LANE_COLUMNS).await?;
-        names.lane_index.set(name);
+    if !names.needs_index_lookup() {
+        return Ok(());
     }
-    Ok(())
-}
-
-fn needs_lane_index(names: &TableNames) -> bool {
-    names.backend == DbBackend::MySql
-        && names.subscription.is_none()
-        && names.lane_index.get().is_none()
-}
-
-/// Returns the name of the index of pending events. Unless that index is forced, MariaDB scans it
-/// from the first pending event, even if the claim starts at a later sequence.
-pub(super) async fn pending_index(
-    db: &impl ConnectionTrait,
-    names: &TableNames,
-) -> Result<Option<String>, DbErr> {
-    if names.subscription.is_some() {
-        return Ok(Some(format!("{DELIVERY_TABLE}_pending")));
-    }
-    index_on(db, names, &PENDING_COLUMNS).await
-}
-
-/// Returns the name of a usable index on exactly these columns.
-async fn index_on(
-    db: &impl ConnectionTrait,
-    names: &TableNames,
-    wanted: &[&str],
-) -> Result<Option<String>, DbErr> {
     let statement = statement!(names, "SHOW INDEX FROM {table}");
-    let mut indexes: BTreeMap<String, Vec<Option<String>>> = BTreeMap::new();
     let rows = db.query_all_raw(statement).await?;
+    let mut indexes: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for row in rows.iter().filter(|row| !is_hidden(row)) {
         // The rows list the columns in index order. A functional key part in MySQL has no column
         // name.
+        let column: Option<String> = row.try_get("", "Column_name")?;
         let columns = indexes.entry(row.try_get("", "Key_name")?).or_default();
-        columns.push(row.try_get("", "Column_name")?);
+        columns.push(column.unwrap_or_default().to_lowercase());
     }
-    let is_wanted = |columns: &[Option<String>]| {
-        let wanted = wanted.iter().copied().map(Some);
-        columns.iter().map(Option::as_deref).eq(wanted)
+    let starting_with = |wanted: &[&str]| {
+        let matches = |columns: &[String]| columns.iter().take(wanted.len()).eq(wanted);
+        let found = indexes.iter().find(|(_, columns)| matches(columns));
+        found.map(|(name, _)| name.clone())
     };
-    Ok(indexes
-        .into_iter()
-        .find_map(|(name, columns)| is_wanted(&columns).then_some(name)))
+    *names.indexes.lock() = IndexNames {
+        pending: starting_with(&PENDING_COLUMNS),
+        lane: starting_with(&LANE_COLUMNS),
+    };
+    Ok(())
 }
 
 /// Returns whether a row of `SHOW INDEX` belongs to an index that a hint must not name:

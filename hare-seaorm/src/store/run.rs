@@ -31,6 +31,7 @@ use super::charset::Charset;
 use super::clock::Clock;
 use super::deadline::{Deadline, Expiry, RoundTrip};
 use super::floor::{Floors, QueueId};
+use super::indexes::IndexNames;
 use super::pool::StorePool;
 use super::sql::max_list_len;
 use super::table::TableNames;
@@ -39,7 +40,7 @@ use crate::connection::{
     Conn, begin_reserved, close_idle_connections, has_strict_default_isolation,
     log_rollback_failure, run_to_completion,
 };
-use crate::error::{Error, is_read_only};
+use crate::error::{Error, is_missing_index, is_read_only};
 use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
 use crate::logs::Chain;
@@ -319,10 +320,16 @@ impl Store {
         let outbox = self.outbox;
         let deadline = self.deadline.clone();
         let pool = self.pool();
+        let indexes = Arc::clone(&self.names.indexes);
         let work = work.boxed();
         let work = async move {
             pool.reserve.before_reading(&pool.db).await?;
-            work.await
+            let result = work.await;
+            if result.as_ref().is_err_and(is_missing_index) {
+                // The index was renamed, hidden or dropped, so the next claim must look it up.
+                *indexes.lock() = IndexNames::default();
+            }
+            result
         }
         .boxed();
         let task =
@@ -332,9 +339,7 @@ impl Store {
         let value = task
             .boxed()
             .await
-            .map_err(|error| Error::database(during, error))?
-            // The statement may have forced an index that has since been renamed or dropped.
-            .inspect_err(|_| self.names.lane_index.set(None))?;
+            .map_err(|error| Error::database(during, error))??;
         if let Some(deadline) = &self.deadline {
             *deadline.last_round_trip.lock() = Some(RoundTrip {
                 ended_at: self.clock().monotonic(),

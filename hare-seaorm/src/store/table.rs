@@ -12,8 +12,10 @@
 //! Invariant: every reference to `{table}` in such a statement has a scope. Tested by
 //! `reviewed_queue_sql!`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use sea_orm::sea_query::{
     Alias, Asterisk, Expr, IntoTableRef, Query, SchemaName, SelectStatement, TableName, TableRef,
 };
@@ -23,7 +25,7 @@ use super::clock::{Clock, interval_value};
 use super::conventions::parked;
 use super::conventions::subscription::{CHANGES_SUFFIX, NAMES_SUFFIX};
 use super::floor::Floor;
-use super::indexes::LaneIndex;
+use super::indexes::IndexNames;
 use super::sql::{COMMON_PARTS, Fragment, and_without_scan, number, sql, table_sql};
 use crate::error::{ConfigError, migration_hint};
 use crate::event::OutboxEntity;
@@ -64,8 +66,8 @@ pub(crate) struct TableNames {
     pub(super) subscription: Option<SubscriptionRef>,
     /// Where searches among the events without a due time start. `None` is the front.
     pub(super) floor: Option<Floor>,
-    /// The index that `{in_lane}` forces on the outbox table, on MariaDB and MySQL.
-    pub(super) lane_index: LaneIndex,
+    /// The outbox table's indexes on MariaDB and MySQL. Clones share them.
+    pub(super) indexes: Arc<Mutex<IndexNames>>,
     /// The unquoted schema, or `None` if the table name is unqualified.
     pub(super) schema: Option<String>,
     /// The unquoted table name, without the schema.
@@ -98,7 +100,7 @@ impl TableNames {
             table: quoted(backend, table),
             subscription: None,
             floor: None,
-            lane_index: LaneIndex::default(),
+            indexes: Arc::default(),
             columns: select_list::<E>,
         }
     }
@@ -110,7 +112,7 @@ impl TableNames {
             schema,
             name,
             table: quoted(self.backend, table),
-            lane_index: LaneIndex::default(),
+            indexes: Arc::default(),
             ..self
         }
     }
@@ -134,7 +136,6 @@ impl TableNames {
     /// arguments. Some parts expect the table to have the alias `o` or `e`. A new part must also be
     /// listed in [`COMMON_PARTS`].
     pub(super) fn common(&self, name: &str) -> Option<Fragment> {
-        let pending_index = self.floor.as_ref().and_then(|floor| floor.index.as_deref());
         Some(match (name, self.backend) {
             ("table", _) if self.subscription.is_some() => self.sibling(DELIVERY_TABLE),
             ("table" | "outbox_table", _) => Fragment::text(&self.table),
@@ -190,22 +191,10 @@ impl TableNames {
             // For rows selected by sequence. On a small table MySQL would otherwise scan all rows,
             // and wait for any that is locked.
             ("by_primary", DbBackend::MySql) => Fragment::text(" FORCE INDEX (PRIMARY)"),
-            // For a lookup of one key's events in the *lane index*, which orders events by key and
-            // sequence. With statistics from an empty table, the database would otherwise scan the
-            // whole queue for each key. Tested in `tests/it/{relay,subscriptions}/cost.rs`.
-            ("in_lane", DbBackend::MySql) if self.subscription.is_some() => {
-                Fragment::text(format!(" FORCE INDEX (`{DELIVERY_TABLE}_lane`)"))
-            }
-            ("in_lane", DbBackend::MySql) => match self.lane_index.get() {
-                Some(index) => sql!(" FORCE INDEX ({index})", index = self.column(&index)),
-                None => self.common("no_primary")?,
-            },
-            // Unless the index is forced, MariaDB reads it from the front in spite of the floor.
-            ("in_queue_order", DbBackend::MySql) if pending_index.is_some() => {
-                sql!(
-                    " FORCE INDEX ({index})",
-                    index = self.column(pending_index?)
-                )
+            // For a lookup of one key's events. Tested in `tests/it/{relay,subscriptions}/cost.rs`.
+            ("in_lane", DbBackend::MySql) => self.force_lane_index(),
+            ("in_queue_order", DbBackend::MySql) if self.floor.is_some() => {
+                self.force_pending_index()
             }
             // For reading undelivered events. Without the hint, MySQL might scan the primary key,
             // and read all delivered events before it reaches the first pending one.
@@ -498,12 +487,19 @@ pub(crate) mod tests {
         );
     }
 
+    /// Returns the names of the built-in outbox after its indexes have been looked up.
+    pub(crate) fn example_names(backend: DbBackend) -> TableNames {
+        let names = TableNames::of::<outbox::Entity>(backend);
+        *names.indexes.lock() = IndexNames::example();
+        names
+    }
+
     /// Returns the SQL of `statements` for the built-in outbox, separated by blank lines.
     pub(crate) fn sql_of(
         backend: DbBackend,
         statements: fn(&TableNames) -> Vec<Statement>,
     ) -> String {
-        let statements = statements(&TableNames::of::<outbox::Entity>(backend));
+        let statements = statements(&example_names(backend));
         Vec::from_iter(statements.into_iter().map(|statement| statement.sql)).join("\n\n")
     }
 

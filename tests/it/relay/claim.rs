@@ -546,6 +546,7 @@ async fn a_batch_costs_a_claim_and_one_statement_per_outcome(t: TestDb) {
         "pg_attribute",
         "information_schema.columns",
         "table_xinfo",
+        "SHOW INDEX",
     ];
     let mut statements = seen.drain();
     statements.retain(|sql| !rare.iter().any(|rare| sql.contains(rare)));

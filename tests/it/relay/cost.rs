@@ -346,9 +346,12 @@ async fn a_backlog_on_a_few_failing_keys_does_not_delay_other_events(t: TestDb) 
 }
 
 #[on_backends(mariadb, mysql)]
-async fn the_lane_index_is_used_under_any_name(t: TestDb) {
-    t.execute("ALTER TABLE hare_outbox RENAME INDEX hare_outbox_lane TO `by ``key```")
-        .await;
+async fn a_lane_index_with_another_name_and_more_columns_is_used(t: TestDb) {
+    t.execute(
+        "ALTER TABLE hare_outbox DROP INDEX hare_outbox_lane, \
+         ADD INDEX `by ``key``` (ordering_key, published_at, sequence, claims)",
+    )
+    .await;
     assert_failing_backlog_is_passed(&t).await;
 }
 
@@ -358,24 +361,51 @@ async fn a_relay_recovers_if_the_lane_index_is_renamed_hidden_or_dropped(t: Test
         Backend::MySql => ("INVISIBLE", "VISIBLE"),
         _ => ("IGNORED", "NOT IGNORED"),
     };
-    let relay = relay(&t.db, MemoryDelivery::new());
-    for change in [
+    let receiver = MemoryDelivery::new();
+    let relay = relay(&t.db, receiver.clone()).poll_interval(SECOND / 100);
+    let relay = relay.start().unwrap();
+    let changes = [
         "COMMENT 'unchanged'",
         "RENAME INDEX hare_outbox_lane TO lanes",
         &format!("ALTER INDEX lanes {hidden}"),
         &format!("ALTER INDEX lanes {shown}"),
         "DROP INDEX lanes",
-    ] {
+    ];
+    for (done, change) in (1..).zip(changes) {
         t.execute(&format!("ALTER TABLE hare_outbox {change}"))
             .await;
         write(&t, 3, "ordering_key", "'key'").await;
-        // One claim may still name the old index.
-        let poll = match relay.poll_once().await {
-            Err(_) => relay.poll_once().await,
-            poll => poll,
-        };
-        assert_eq!(poll.unwrap().delivered, 3, "after {change}");
+        let published = "hare_outbox WHERE published_at IS NOT NULL";
+        eventually(async || t.count(published).await == 3 * done).await;
     }
+    relay.stop().await;
+    let written = sequences_of_key(&t, "key", 15).await;
+    assert_eq!(sequences(&receiver.take()), written);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn parking_does_not_read_the_queue_for_each_key(t: TestDb) {
+    t.execute("ALTER TABLE hare_outbox STATS_AUTO_RECALC = 0")
+        .await;
+    let failed = format!("CONCAT('stuck-', n % 500), 1, {}", at(&t, 3600.0));
+    write(&t, 500, "ordering_key, attempts, next_attempt_at", &failed).await;
+    write(&t, 5_000, "ordering_key", "CONCAT('stuck-', n % 500)").await;
+    let one = t.another_pool(1).await;
+    let (relay, clock) = relay_with_clock(&one, MemoryDelivery::new());
+    let before = read_so_far(&one, t.backend).await;
+    for _ in 0..3 {
+        assert_eq!(within(relay.poll_once()).await.unwrap().claimed, 0);
+        clock.advance(10 * SECOND);
+    }
+    let read = read_so_far(&one, t.backend).await - before;
+    assert!(
+        t.count(&format!("hare_outbox WHERE next_attempt_at = {PARKED}"))
+            .await
+            > 0
+    );
+    // Without the lane index, each of a pass's 500 lookups could read all 5,500 events.
+    assert!(read < 300_000, "{read}");
+    one.close().await.unwrap();
 }
 
 /// Asserts that a relay reaches the events behind [`write_failing_backlog`] with few reads.

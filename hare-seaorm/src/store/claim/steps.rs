@@ -19,7 +19,7 @@ use super::DURING;
 use super::claimed::Claimed;
 use super::parts::Parts;
 use super::request::ClaimRequest;
-use crate::store::indexes::{find_lane_index, pending_index};
+use crate::store::indexes::find_indexes;
 use crate::store::run::{all, model, sequence, with_label};
 use crate::store::sql::{
     Fragment, in_sequences, inline_number, max_list_len, number, padded, selective, sql, statement,
@@ -40,14 +40,10 @@ pub(super) async fn claim(
     names: &TableNames,
     request: &ClaimRequest,
 ) -> Result<Claimed, DbErr> {
-    find_lane_index(db, names).await?;
+    find_indexes(db, names).await?;
     let mut parts = Parts::new(names, request);
-    if names.backend == DbBackend::MySql
-        && names.floor.is_none()
-        && (request.scan.from > 0 || searches_in_pages(&parts))
-        && let Some(index) = pending_index(db, names).await?
-    {
-        parts.hint = sql!(" FORCE INDEX ({index})", index = names.column(&index));
+    if names.backend == DbBackend::MySql && (request.scan.from > 0 || searches_in_pages(&parts)) {
+        parts.hint = names.force_pending_index();
     }
     for _ in 0..MAX_TRIES {
         if let Some(claimed) = try_claim(db, &parts).await? {
@@ -486,7 +482,7 @@ mod tests {
     use crate::outbox::topics::{TopicFilter, TopicPattern};
     use crate::store::claim::parts::tests::request;
     use crate::store::floor::Floor;
-    use crate::store::table::tests::assert_indexes_are_used;
+    use crate::store::table::tests::{assert_indexes_are_used, example_names};
 
     fn searches(parts: &Parts<'_>) -> Vec<Statement> {
         vec![
@@ -498,12 +494,12 @@ mod tests {
     }
 
     fn every_step(backend: DbBackend) -> String {
-        let names = TableNames::of::<outbox::Entity>(backend);
+        let names = example_names(backend);
         let request = request();
         let parts = Parts::new(&names, &request);
         let mut steps = searches(&parts);
         if backend == DbBackend::MySql {
-            let with_floor = names.with_floor(Floor::example(backend));
+            let with_floor = names.with_floor(Floor::example());
             steps.extend([
                 read_page(&parts.starting_at(7), 64),
                 lock_followers(&parts, &[2, 3]),

@@ -39,6 +39,7 @@ use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
 use crate::store::conventions::dispatched;
 use crate::store::floor::{Floor, QueueId};
+use crate::store::indexes::find_indexes;
 use crate::store::row_security::{Command, Table, require_rows, subscriptions_are_protected};
 use crate::store::run::{Store, all, with_label};
 use crate::store::settle::unpublished;
@@ -287,10 +288,11 @@ async fn read_front(
     from: Option<i64>,
 ) -> Result<(Vec<QueryResult>, Vec<String>), DbErr> {
     let query = |statement| db.query_all_raw(with_label(DURING, statement));
-    let front = query(front_statement(names, from)).await?;
     let Some(start) = from.or(names.floor.as_ref().map(|floor| floor.from)) else {
-        return Ok((front, Vec::new()));
+        return Ok((query(front_statement(names, None)).await?, Vec::new()));
     };
+    find_indexes(db, names).await?;
+    let front = query(front_statement(names, from)).await?;
     let mut sequences = Vec::new();
     for row in &front {
         sequences.extend(row.try_get::<Option<i64>>("", "sequence")?);
