@@ -179,10 +179,10 @@ impl Store {
         &self,
         id: Uuid,
     ) -> Result<Option<M>, Error> {
-        const DURING: &str = "reading the first event of a key";
-        self.find_indexes(DURING).await?;
+        self.find_indexes().await?;
         let statement = head_statement(&self.names, id);
-        self.optional(DURING, statement, model).await
+        self.optional("reading the first event of a key", statement, model)
+            .await
     }
 }
 

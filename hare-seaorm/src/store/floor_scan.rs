@@ -48,7 +48,7 @@ impl Store {
         if self.floors().get(self.queue_id()).is_some() {
             return Ok(());
         }
-        self.find_indexes(DURING).await?;
+        self.find_indexes().await?;
         self.floors().insert(self.queue_id(), Floor::new(0));
         Ok(())
     }

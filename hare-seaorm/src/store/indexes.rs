@@ -10,7 +10,7 @@
 
 use std::collections::BTreeMap;
 
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::layout::{LANE_COLUMNS, PENDING_COLUMNS};
 use super::run::Store;
@@ -69,14 +69,16 @@ impl TableNames {
 }
 
 impl Store {
-    /// Runs [`find_indexes`] on the pool.
-    pub(super) async fn find_indexes(&self, during: &'static str) -> Result<(), Error> {
+    /// Like [`find_indexes`], on the pool.
+    pub(super) async fn find_indexes(&self) -> Result<(), Error> {
+        // The lookup is an operation of its own, because it can succeed behind a table lock. That
+        // must not remove the server-side timeout of an operation that keeps timing out.
+        const DURING: &str = "looking up the outbox's indexes";
         if !self.names.needs_index_lookup() {
             return Ok(());
         }
-        let (db, names) = (self.pool(), self.names.clone());
-        self.run(during, async move { find_indexes(&db, &names).await })
-            .await
+        let rows = self.rows(DURING, lookup_statement(&self.names)).await?;
+        remember(&self.names, &rows).map_err(|error| Error::database(DURING, error))
     }
 }
 
@@ -89,8 +91,15 @@ pub(super) async fn find_indexes(
     if !names.needs_index_lookup() {
         return Ok(());
     }
-    let statement = statement!(names, "SHOW INDEX FROM {table}");
-    let rows = db.query_all_raw(statement).await?;
+    remember(names, &db.query_all_raw(lookup_statement(names)).await?)
+}
+
+fn lookup_statement(names: &TableNames) -> Statement {
+    statement!(names, "SHOW INDEX FROM {table}")
+}
+
+/// Stores the index names from the `rows` of [`lookup_statement`] in `names`.
+fn remember(names: &TableNames, rows: &[QueryResult]) -> Result<(), DbErr> {
     let mut indexes: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for row in rows.iter().filter(|row| !is_hidden(row)) {
         // The rows list the columns in index order. A functional key part in MySQL has no column
