@@ -286,7 +286,8 @@ async fn undo_warns_if_a_cascade_may_respell_references(t: Outboxes) {
     ))
     .await;
     add_member(&t, "zoe").await;
-    t.execute("INSERT INTO card VALUES ('ZOE')").await;
+    // Not `ZOE`, because MySQL 9.6 abandons an update whose cascade leaves a row unchanged.
+    t.execute("INSERT INTO card VALUES ('Zoe')").await;
     for (name, expected) in [("ZOE", 1), ("max", 0)] {
         let rename = member::Entity::update_many().col_expr(member::Column::Name, Expr::val(name));
         in_request(name, rename.exec(&t.db)).await.unwrap();

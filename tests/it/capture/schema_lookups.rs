@@ -174,8 +174,12 @@ async fn a_generic_delete_on_a_pool_works_on_a_foreign_table(t: Market) {
              current_setting('port'), current_database()); END $$",
     )
     .await;
-    t.execute("CREATE USER MAPPING FOR CURRENT_USER SERVER itself")
-        .await;
+    // Without the option, the connection uses the name of the server's operating system user.
+    t.execute(
+        "DO $$ BEGIN EXECUTE format('CREATE USER MAPPING FOR CURRENT_USER SERVER itself \
+             OPTIONS (user %L)', current_user); END $$",
+    )
+    .await;
     t.execute(
         "CREATE FOREIGN TABLE shelf (id INT, room INT) SERVER itself \
              OPTIONS (table_name 'remote_shelf')",

@@ -135,16 +135,16 @@ impl<'t> Running<'t> {
 
     /// Only PostgreSQL counts the dead index entries that a session reads.
     async fn assert_an_event_reads_few_rows(&self) {
+        // A probe or a measurement of the lag can coincide with an event. That is frequent before
+        // PostgreSQL 15, where reading the counters takes half a second.
         let mut costs = Vec::new();
-        for key in ["a", "b", "c", "d", "e"] {
+        while costs.iter().filter(|&&cost| cost < 1_000).count() < 3 {
+            assert!(costs.len() < 20, "{costs:?}");
             let before = read_so_far(&self.db, self.t.backend).await;
-            self.deliver(key).await;
+            self.deliver(&format!("measured-{}", costs.len())).await;
             costs.push(read_so_far(&self.db, self.t.backend).await - before);
         }
-        // A probe or a measurement of the lag can coincide with an event.
-        costs.sort_unstable();
         println!("rows read per event: {costs:?}");
-        assert!(costs[2] < 1_000, "{costs:?}");
     }
 
     async fn assert_the_next_claim_finds_a_late_commit(&self) {
