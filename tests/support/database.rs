@@ -12,6 +12,7 @@ use sea_orm::{
 };
 use sea_orm_migration::prelude::*;
 
+use crate::formatting::format_statements;
 use crate::gate::Gate;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -384,9 +385,11 @@ pub fn isolates_snapshots() -> bool {
 
 async fn connect_with(options: ConnectOptions) -> DatabaseConnection {
     let url = options.get_url().to_owned();
-    open_pool(options)
+    let mut db = open_pool(options)
         .await
-        .unwrap_or_else(|error| panic!("no connection to {url}: {error}"))
+        .unwrap_or_else(|error| panic!("no connection to {url}: {error}"));
+    format_statements(&mut db);
+    db
 }
 
 impl Drop for TestDb {

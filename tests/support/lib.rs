@@ -11,6 +11,7 @@ pub mod chromium;
 pub mod citus;
 pub mod database;
 pub mod events;
+mod formatting;
 pub mod freeze;
 pub mod gate;
 pub mod port;

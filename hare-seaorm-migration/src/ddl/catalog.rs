@@ -32,7 +32,7 @@ impl TableDdl<'_> {
                 "SELECT CAST(COLUMN_NAME AS CHAR) AS name FROM information_schema.COLUMNS \
                  WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ?"
             }
-            _ => "SELECT name FROM pragma_table_info(?2, ?1)",
+            _ => "SELECT name FROM pragma_table_info(?, ?)",
         };
         name_values(&self.query_catalog(sql, None).await?)
     }
@@ -58,8 +58,8 @@ impl TableDdl<'_> {
             }
             _ => {
                 "SELECT c.name, i.\"unique\" AS is_unique, TRUE AS is_valid \
-                 FROM pragma_index_list(?2, ?1) i, pragma_index_info(i.name, ?1) c \
-                 WHERE i.name = ?3 ORDER BY c.seqno"
+                 FROM pragma_index_list(?, ?) i, pragma_index_info(i.name, ?) c \
+                 WHERE i.name = ? ORDER BY c.seqno"
             }
         };
         let rows = self.query_catalog(sql, Some(name)).await?;
@@ -74,20 +74,22 @@ impl TableDdl<'_> {
     }
 
     /// Runs a catalog query. Its parameters are the schema name, the table name and, if `index` is
-    /// set, the index name.
+    /// set, the index name. On SQLite, the table name comes first, and the schema name is repeated
+    /// before the index name.
     async fn query_catalog(
         &self,
         sql: &str,
         index: Option<&str>,
     ) -> Result<Vec<QueryResult>, DbErr> {
-        let schema = match self.backend() {
-            DbBackend::Sqlite => self.schema.or(Some("main")),
-            _ => self.schema,
+        // SeaORM cannot format a statement that repeats one of SQLite's numbered placeholders.
+        let mut values: Vec<Value> = if self.backend() == DbBackend::Sqlite {
+            let schema = self.schema.unwrap_or("main");
+            let repeated = index.map(|_| schema);
+            let names = [self.name, schema].into_iter().chain(repeated);
+            names.map(Value::from).collect()
+        } else {
+            vec![self.schema.map(str::to_owned).into(), self.name.into()]
         };
-        let mut values = vec![
-            Value::from(schema.map(str::to_owned)),
-            Value::from(self.name),
-        ];
         values.extend(index.map(Value::from));
         let statement = Statement::from_sql_and_values(self.backend(), sql, values);
         self.manager.get_connection().query_all_raw(statement).await

@@ -73,7 +73,7 @@ impl Store {
     pub(super) async fn find_indexes(&self) -> Result<(), Error> {
         // The lookup is an operation of its own, because it can succeed behind a table lock. That
         // must not remove the server-side timeout of an operation that keeps timing out.
-        const DURING: &str = "looking up the outbox's indexes";
+        const DURING: &str = "looking up indexes";
         if !self.names.needs_index_lookup() {
             return Ok(());
         }

@@ -11,7 +11,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::{Operation, Operations};
 use crate::capture::data::table_name::{TableName, same_name};
 use crate::capture::sql::definition::raising_trigger;
-use crate::capture::sql::{quoted, regclass};
+use crate::capture::sql::{numbered_statement, quoted, regclass};
 use crate::connection::{CatalogScope, Conn};
 use crate::store::layout::NeededIndex;
 
@@ -86,7 +86,7 @@ pub(crate) async fn columns(conn: Conn<'_>, table: &TableName) -> Result<Vec<Str
 
 /// Returns true if the database `name` is attached to this SQLite connection.
 pub(super) async fn sqlite_has_database(conn: Conn<'_>, name: &str) -> Result<bool, DbErr> {
-    let sql = "SELECT COUNT(*) FROM pragma_database_list WHERE name = ?1 COLLATE NOCASE";
+    let sql = "SELECT COUNT(*) FROM pragma_database_list WHERE name = ? COLLATE NOCASE";
     let statement = Statement::from_sql_and_values(conn.backend(), sql, [name.into()]);
     let row = conn.query_one_raw(statement).await?;
     row.map_or(Ok(false), |row| Ok(row.try_get_by_index::<i64>(0)? > 0))
@@ -225,7 +225,7 @@ async fn postgres_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Di
 async fn sqlite_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Diversion>, DbErr> {
     let schema = quoted(table.schema.as_deref().unwrap_or("main"));
     let sql = format!(
-        "SELECT name, tbl_name, sql FROM {schema}.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE ORDER BY name"
+        "SELECT name, tbl_name, sql FROM {schema}.sqlite_schema WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE ORDER BY name"
     );
     let statement =
         Statement::from_sql_and_values(conn.backend(), sql, [table.table.clone().into()]);
@@ -405,5 +405,5 @@ pub(super) async fn uses_statement_binlog(conn: Conn<'_>) -> Result<bool, DbErr>
 /// Builds a statement with two parameters: the table's name and its schema, which may be null.
 pub(super) fn table_query(conn: Conn<'_>, sql: &str, table: &TableName) -> Statement {
     let values: [Value; 2] = [table.table.clone().into(), table.schema.clone().into()];
-    Statement::from_sql_and_values(conn.backend(), sql, values)
+    numbered_statement(conn.backend(), sql, &values)
 }

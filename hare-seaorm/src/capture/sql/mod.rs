@@ -10,6 +10,7 @@
 mod assigned_value;
 pub(crate) mod definition;
 mod insert_parts;
+mod placeholders;
 mod quote;
 mod redact;
 mod rewrite;
@@ -21,6 +22,7 @@ mod written_table;
 
 pub(crate) use assigned_value::may_change;
 pub(crate) use insert_parts::{Assignment, Conflict, InsertParts};
+pub(crate) use placeholders::numbered_statement;
 pub(crate) use quote::{MAX_IDENTIFIER_LEN, literal, quoted, quoted_table, regclass};
 pub(crate) use redact::redact_literals;
 pub(crate) use row_filter::RowFilter;

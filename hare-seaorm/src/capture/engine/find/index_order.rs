@@ -6,10 +6,11 @@
 //! Tested in `tests/it/capture/bulk/key_order.rs`.
 
 use itertools::Itertools;
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, Value};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, Value};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::same_name;
+use crate::capture::sql::numbered_statement;
 use crate::connection::Conn;
 use crate::store::table;
 
@@ -84,7 +85,7 @@ async fn unique_indexes(
             vec![name.table.clone().into(), name.schema.clone().into()],
         ),
     };
-    let statement = Statement::from_sql_and_values(backend, sql, values);
+    let statement = numbered_statement(backend, sql, &values);
     let mut parts: Vec<(i64, Option<String>)> = Vec::new();
     for row in conn.query_all_raw(statement).await? {
         parts.push((row.try_get_by_index(0)?, row.try_get_by_index(1)?));

@@ -11,7 +11,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::table_name::TableName;
 use crate::capture::schema::foreign_keys::ParentChange;
-use crate::capture::sql::{literal, regclass};
+use crate::capture::sql::{literal, numbered_statement, regclass};
 use crate::connection::{Conn, MysqlIndex};
 
 /// The fixed OID of `pg_class`:
@@ -118,11 +118,8 @@ async fn may_be_referenced_on_sqlite(
     let names = [Some(&table.table), table.schema.as_ref()]
         .into_iter()
         .chain(assigned.iter().map(|(name, _)| Some(name)));
-    let statement = Statement::from_sql_and_values(
-        conn.backend(),
-        sql,
-        names.map(|name| Value::from(name.cloned())),
-    );
+    let values = Vec::from_iter(names.map(|name| Value::from(name.cloned())));
+    let statement = numbered_statement(conn.backend(), &sql, &values);
     let row = conn.query_one_raw(statement).await?;
     row.map_or(Ok(true), |row| Ok(row.try_get_by_index::<i64>(0)? > 0))
 }

@@ -7,7 +7,7 @@
 use sea_orm::{DbBackend, DbErr, Statement, Value};
 
 use crate::capture::data::table_name::{TableName, same_name, table_ref};
-use crate::capture::sql::InsertParts;
+use crate::capture::sql::{InsertParts, numbered_statement};
 use crate::connection::{CatalogScope, Conn};
 use crate::store::table::quoted;
 
@@ -92,5 +92,5 @@ fn exact_columns_query(backend: DbBackend, table: &TableName) -> Statement {
                     AND i.\"unique\" AND c.key AND upper(c.coll) <> 'BINARY'"
         }
     };
-    Statement::from_sql_and_values(backend, sql, values)
+    numbered_statement(backend, sql, &values)
 }

@@ -13,7 +13,7 @@ use crate::capture::data::table_name::TableName;
 use crate::capture::schema::foreign_keys::{Action, Comparison, ForeignKey, ForeignKeys, Table};
 use crate::capture::schema::registry;
 use crate::capture::sql::definition::column_collation;
-use crate::capture::sql::quoted;
+use crate::capture::sql::{numbered_statement, quoted};
 use crate::connection::{CatalogScope, Conn};
 
 /// Reads a server's foreign keys that can delete or update referencing rows.
@@ -239,7 +239,7 @@ pub(super) async fn read_sqlite(conn: Conn<'_>, database: &str) -> Result<Vec<Fo
         ORDER BY k.name, k.number, k.seq",
         schema = quoted(database)
     );
-    let statement = Statement::from_sql_and_values(conn.backend(), sql, [database.into()]);
+    let statement = numbered_statement(conn.backend(), &sql, &[database.into()]);
     let mut columns = Vec::new();
     for row in &conn.query_all_raw(statement).await? {
         let mut column = KeyColumn::decode(row, Actions::decode(row, 9)?)?;
