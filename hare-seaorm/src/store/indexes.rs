@@ -14,59 +14,9 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::layout::{LANE_COLUMNS, PENDING_COLUMNS};
 use super::run::Store;
-use super::sql::{Fragment, sql, statement};
-use super::table::{DELIVERY_TABLE, TableNames};
+use super::sql::statement;
+use super::table::{IndexNames, TableNames};
 use crate::error::Error;
-
-/// The names that [`find_indexes`] has found. A statement does not force an unknown index.
-#[derive(Debug, Default)]
-pub(super) struct IndexNames {
-    pending: Option<String>,
-    lane: Option<String>,
-}
-
-#[cfg(test)]
-impl IndexNames {
-    pub(super) fn example() -> Self {
-        Self {
-            pending: Some("pending".to_owned()),
-            lane: Some("lane".to_owned()),
-        }
-    }
-}
-
-impl TableNames {
-    /// Returns the hint for the index of pending events. Without it, MariaDB scans that index from
-    /// the first pending event, even if the search starts at a later sequence.
-    pub(super) fn force_pending_index(&self) -> Fragment {
-        self.force(match self.subscription {
-            Some(_) => Some(format!("{DELIVERY_TABLE}_pending")),
-            None => self.indexes.lock().pending.clone(),
-        })
-    }
-
-    /// Returns the hint for the *lane index*, which orders events by key and sequence.
-    pub(super) fn force_lane_index(&self) -> Fragment {
-        self.force(match self.subscription {
-            Some(_) => Some(format!("{DELIVERY_TABLE}_lane")),
-            None => self.indexes.lock().lane.clone(),
-        })
-    }
-
-    fn force(&self, index: Option<String>) -> Fragment {
-        match index {
-            Some(index) => sql!(" FORCE INDEX ({index})", index = self.column(&index)),
-            None => Fragment::text(" IGNORE INDEX (PRIMARY)"),
-        }
-    }
-
-    fn needs_index_lookup(&self) -> bool {
-        let known = self.indexes.lock();
-        self.backend == DbBackend::MySql
-            && self.subscription.is_none()
-            && (known.pending.is_none() || known.lane.is_none())
-    }
-}
 
 impl Store {
     /// Like [`find_indexes`], on the pool.
@@ -74,7 +24,7 @@ impl Store {
         // The lookup is an operation of its own, because it can succeed behind a table lock. That
         // must not remove the server-side timeout of an operation that keeps timing out.
         const DURING: &str = "looking up indexes";
-        if !self.names.needs_index_lookup() {
+        if !needs_lookup(&self.names) {
             return Ok(());
         }
         let rows = self.rows(DURING, lookup_statement(&self.names)).await?;
@@ -88,10 +38,17 @@ pub(super) async fn find_indexes(
     db: &impl ConnectionTrait,
     names: &TableNames,
 ) -> Result<(), DbErr> {
-    if !names.needs_index_lookup() {
+    if !needs_lookup(names) {
         return Ok(());
     }
     remember(names, &db.query_all_raw(lookup_statement(names)).await?)
+}
+
+fn needs_lookup(names: &TableNames) -> bool {
+    names.backend == DbBackend::MySql && names.subscription.is_none() && {
+        let known = names.indexes.lock();
+        known.pending.is_none() || known.lane.is_none()
+    }
 }
 
 fn lookup_statement(names: &TableNames) -> Statement {

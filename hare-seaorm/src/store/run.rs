@@ -31,10 +31,9 @@ use super::charset::Charset;
 use super::clock::Clock;
 use super::deadline::{Deadline, Expiry, RoundTrip};
 use super::floor::{Floors, QueueId};
-use super::indexes::IndexNames;
 use super::pool::StorePool;
 use super::sql::max_list_len;
-use super::table::TableNames;
+use super::table::{IndexNames, TableNames};
 use crate::connection::reservation::Reserve;
 use crate::connection::{
     Conn, begin_reserved, close_idle_connections, has_strict_default_isolation,

@@ -25,7 +25,6 @@ use super::clock::{Clock, interval_value};
 use super::conventions::parked;
 use super::conventions::subscription::{CHANGES_SUFFIX, NAMES_SUFFIX};
 use super::floor::Floor;
-use super::indexes::IndexNames;
 use super::sql::{COMMON_PARTS, Fragment, and_without_scan, number, sql, table_sql};
 use crate::error::{ConfigError, migration_hint};
 use crate::event::OutboxEntity;
@@ -75,6 +74,13 @@ pub(crate) struct TableNames {
     /// [`select_list`] for the entity. It is a function pointer so that this type need not be
     /// generic.
     columns: fn(DbBackend, Aliases<'_>, &[&str]) -> String,
+}
+
+/// The names that the `indexes` module has found. A statement does not force an unknown index.
+#[derive(Debug, Default)]
+pub(super) struct IndexNames {
+    pub(super) pending: Option<String>,
+    pub(super) lane: Option<String>,
 }
 
 /// The table aliases that qualify the columns of a select list.
@@ -213,6 +219,30 @@ impl TableNames {
             ("by_primary" | "no_primary" | "in_queue_order" | "in_lane", _) => Fragment::default(),
             _ => return None,
         })
+    }
+
+    /// Returns the hint for the index of pending events. Without it, MariaDB scans that index from
+    /// the first pending event, even if the search starts at a later sequence.
+    pub(super) fn force_pending_index(&self) -> Fragment {
+        self.force(match self.subscription {
+            Some(_) => Some(format!("{DELIVERY_TABLE}_pending")),
+            None => self.indexes.lock().pending.clone(),
+        })
+    }
+
+    /// Returns the hint for the *lane index*, which orders events by key and sequence.
+    fn force_lane_index(&self) -> Fragment {
+        self.force(match self.subscription {
+            Some(_) => Some(format!("{DELIVERY_TABLE}_lane")),
+            None => self.indexes.lock().lane.clone(),
+        })
+    }
+
+    fn force(&self, index: Option<String>) -> Fragment {
+        match index {
+            Some(index) => sql!(" FORCE INDEX ({index})", index = self.column(&index)),
+            None => Fragment::text(" IGNORE INDEX (PRIMARY)"),
+        }
     }
 
     /// Returns the outbox's value in the `outbox` column of `hare_subscription`, with `suffix`.
@@ -490,7 +520,10 @@ pub(crate) mod tests {
     /// Returns the names of the built-in outbox after its indexes have been looked up.
     pub(crate) fn example_names(backend: DbBackend) -> TableNames {
         let names = TableNames::of::<outbox::Entity>(backend);
-        *names.indexes.lock() = IndexNames::example();
+        *names.indexes.lock() = IndexNames {
+            pending: Some("pending".to_owned()),
+            lane: Some("lane".to_owned()),
+        };
         names
     }
 
