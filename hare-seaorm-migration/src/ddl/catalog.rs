@@ -34,7 +34,12 @@ impl TableDdl<'_> {
             }
             _ => "SELECT name FROM pragma_table_info(?, ?)",
         };
-        name_values(&self.query_catalog(sql, None).await?)
+        let table = Some(self.name);
+        let names = match self.backend() {
+            DbBackend::Sqlite => [table, self.sqlite_schema()],
+            _ => [self.schema, table],
+        };
+        name_values(&self.query_catalog(sql, &names).await?)
     }
 
     /// Returns this table's index called `name`, or `None` if the table has no such index.
@@ -62,7 +67,13 @@ impl TableDdl<'_> {
                  WHERE i.name = ? ORDER BY c.seqno"
             }
         };
-        let rows = self.query_catalog(sql, Some(name)).await?;
+        let (table, index) = (Some(self.name), Some(name));
+        let names: &[_] = match self.backend() {
+            // The schema is bound twice, because SeaORM cannot format a repeated `?N`.
+            DbBackend::Sqlite => &[table, self.sqlite_schema(), self.sqlite_schema(), index],
+            _ => &[self.schema, table, index],
+        };
+        let rows = self.query_catalog(sql, names).await?;
         let Some(first) = rows.first() else {
             return Ok(None);
         };
@@ -73,24 +84,18 @@ impl TableDdl<'_> {
         }))
     }
 
-    /// Runs a catalog query. Its parameters are the schema name, the table name and, if `index` is
-    /// set, the index name. On SQLite, the table name comes first, and the schema name is repeated
-    /// before the index name.
+    /// Returns the schema's name for SQLite's pragma functions.
+    fn sqlite_schema(&self) -> Option<&str> {
+        self.schema.or(Some("main"))
+    }
+
+    /// Runs a catalog query with `names` as its parameters.
     async fn query_catalog(
         &self,
         sql: &str,
-        index: Option<&str>,
+        names: &[Option<&str>],
     ) -> Result<Vec<QueryResult>, DbErr> {
-        // SeaORM cannot format a statement that repeats one of SQLite's numbered placeholders.
-        let mut values: Vec<Value> = if self.backend() == DbBackend::Sqlite {
-            let schema = self.schema.unwrap_or("main");
-            let repeated = index.map(|_| schema);
-            let names = [self.name, schema].into_iter().chain(repeated);
-            names.map(Value::from).collect()
-        } else {
-            vec![self.schema.map(str::to_owned).into(), self.name.into()]
-        };
-        values.extend(index.map(Value::from));
+        let values = names.iter().map(|name| name.map(str::to_owned).into());
         let statement = Statement::from_sql_and_values(self.backend(), sql, values);
         self.manager.get_connection().query_all_raw(statement).await
     }

@@ -156,12 +156,6 @@ pub(crate) fn is_query_canceled(error: &DbErr) -> bool {
     driver_details(error).postgres_code == "57014"
 }
 
-/// Returns true if a MySQL index hint names an index that is missing or hidden
-/// (`ER_KEY_DOES_NOT_EXITS`).
-pub(crate) fn is_missing_index(error: &DbErr) -> bool {
-    driver_details(error).mysql_number == Some(1176)
-}
-
 /// Returns true if the MySQL user lacks a privilege on a table (`ER_TABLEACCESS_DENIED_ERROR`).
 pub(crate) fn is_denied(error: &DbErr) -> bool {
     driver_details(error).mysql_number == Some(1142)
@@ -197,7 +191,7 @@ pub(crate) fn violated_key_ends_with(error: &DbErr, suffix: &str) -> bool {
         .ends_with(suffix)
 }
 
-/// Returns true if a MySQL statement names an index that does not exist (`ER_KEY_DOES_NOT_EXISTS`).
+/// Returns true if a MySQL statement names a missing or hidden index (`ER_KEY_DOES_NOT_EXITS`).
 pub(crate) fn is_unknown_index(error: &DbErr) -> bool {
     driver_details(error).mysql_number == Some(1176)
 }

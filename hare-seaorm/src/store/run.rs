@@ -39,7 +39,7 @@ use crate::connection::{
     Conn, begin_reserved, close_idle_connections, has_strict_default_isolation,
     log_rollback_failure, run_to_completion,
 };
-use crate::error::{Error, is_missing_index, is_read_only};
+use crate::error::{Error, is_read_only, is_unknown_index};
 use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
 use crate::logs::Chain;
@@ -324,7 +324,7 @@ impl Store {
         let work = async move {
             pool.reserve.before_reading(&pool.db).await?;
             let result = work.await;
-            if result.as_ref().is_err_and(is_missing_index) {
+            if result.as_ref().is_err_and(is_unknown_index) {
                 // The index was renamed, hidden or dropped, so the next claim must look it up.
                 *indexes.lock() = IndexNames::default();
             }
