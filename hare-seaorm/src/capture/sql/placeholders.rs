@@ -11,7 +11,7 @@ use sea_orm::{DbBackend, Statement, Value};
 use super::tokens::{Token, Tokenizer};
 
 /// Like [`Statement::from_sql_and_values`]. On SQLite, it replaces each `?N` with `?` and binds the
-/// `N`th of `values` there. A statement with any other kind of placeholder stays unchanged.
+/// `N`th of `values` there. A statement with a bare `?`, or without any `?N`, stays unchanged.
 pub(crate) fn numbered_statement(backend: DbBackend, sql: &str, values: &[Value]) -> Statement {
     let expanded = (backend == DbBackend::Sqlite).then(|| expand(sql, values));
     expanded
@@ -32,7 +32,7 @@ fn expand(sql: &str, values: &[Value]) -> Option<Statement> {
         }
     }
     text.push_str(&sql[copied..]);
-    Some(Statement::from_sql_and_values(backend, text, bound))
+    (!bound.is_empty()).then(|| Statement::from_sql_and_values(backend, text, bound))
 }
 
 #[cfg(test)]
@@ -47,5 +47,15 @@ mod tests {
             statement.to_string(),
             r#"SELECT 20, '?1', 10 FROM "a?1".t WHERE b = 20"#
         );
+    }
+
+    #[test]
+    fn other_placeholders_keep_their_values() {
+        for sql in ["SELECT ?", "SELECT $1"] {
+            assert_eq!(
+                numbered_statement(DbBackend::Sqlite, sql, &[10.into()]),
+                Statement::from_sql_and_values(DbBackend::Sqlite, sql, [10.into()])
+            );
+        }
     }
 }
