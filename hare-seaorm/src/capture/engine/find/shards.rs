@@ -8,7 +8,9 @@
 //!
 //! Tested in `tests/extensions/citus/writes.rs`.
 
-use sea_orm::sea_query::{CommonTableExpression, Expr, ExprTrait, Func, Order, Query, WithClause};
+use sea_orm::sea_query::{
+    CommonTableExpression, Expr, ExprTrait, Func, Order, Query, WithClause, WithQuery,
+};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, TryGetableMany};
 
 use super::keys::{MAX_CHUNK_ROWS, matches_keys};
@@ -35,24 +37,37 @@ pub(crate) async fn split(
     let Some(Layout::Distributed { column, cast_type }) = current_layout(conn, table).await? else {
         return Ok(vec![condition]);
     };
-    let values = read_values(conn, table, &column, condition.clone()).await?;
+    let query = values_query(table, &column, condition.clone());
+    let rows = conn.query_all(&query).await?;
+    let values = rows.iter().map(TryGetableMany::try_get_many_by_index);
+    let values = values.collect::<Result<_, _>>()?;
+    Ok(parts(&column, cast_type.as_deref(), &condition, values))
+}
+
+/// Builds the conditions of [`split`] from the rows of [`values_query`].
+fn parts(
+    column: &str,
+    cast_type: Option<&str>,
+    condition: &Condition,
+    values: Vec<(i64, String)>,
+) -> Vec<Condition> {
     // A literal takes the type of the column, but appears in logs. It is used only for types such
     // as `date`, for which Citus cannot choose a shard by a parameter.
-    let operand = |text: String| match &cast_type {
-        Some(cast_type) => Expr::val(text).cast_as(cast_type.clone()),
+    let operand = |text: String| match cast_type {
+        Some(cast_type) => Expr::val(text).cast_as(cast_type.to_owned()),
         None => Expr::Constant(text.into()),
     };
-    let column = Expr::col(column);
+    let column = Expr::col(column.to_owned());
     let part = |has_value: Expr, rest: Expr| Condition::all().add(has_value).add(rest);
     if values.len() <= MAX_SEPARATE_VALUES {
         let parts = values
             .into_iter()
             .map(|(_, value)| part(column.clone().eq(operand(value)), condition.clone().into()));
-        return Ok(parts.collect());
+        return parts.collect();
     }
     // Citus does not intersect two lists of values when it chooses the shards. `COALESCE` hides any
     // list in the original condition from it.
-    let hidden = Func::cust("COALESCE").args([condition.into(), Expr::cust("FALSE")]);
+    let hidden = Func::cust("COALESCE").args([condition.clone().into(), Expr::cust("FALSE")]);
     let groups = values
         .chunk_by(|(a, _), (b, _)| a == b)
         .flat_map(|shard| shard.chunks(MAX_CHUNK_ROWS));
@@ -60,7 +75,7 @@ pub(crate) async fn split(
         let operands = group.iter().map(|(_, value)| operand(value.clone()));
         part(column.clone().is_in(operands), hidden.clone().into())
     });
-    Ok(parts.collect())
+    parts.collect()
 }
 
 /// Like [`split`], for a condition that matches one primary key of `entity`. It runs no statement
@@ -91,14 +106,9 @@ pub(crate) async fn split_for_keys(
     }
 }
 
-/// Returns the distinct values of `column` in the matching rows, as text. Each comes after the id
-/// of its shard, by which they are sorted.
-async fn read_values(
-    conn: Conn<'_>,
-    table: &TableName,
-    column: &str,
-    condition: Condition,
-) -> Result<Vec<(i64, String)>, DbErr> {
+/// Builds the query for the distinct values of `column` in the matching rows, as text. Each comes
+/// after the id of its shard, by which they are sorted.
+fn values_query(table: &TableName, column: &str, condition: Condition) -> WithQuery {
     let distinct_values = Query::select()
         .distinct()
         .expr_as(Expr::col(column.to_owned()), "value")
@@ -114,16 +124,49 @@ async fn read_values(
         .to_owned();
     let name = Expr::Constant(table::quoted(DbBackend::Postgres, table_ref(table)).into());
     let shard = Func::cust("get_shard_id_for_distribution_column").args([name, Expr::col("value")]);
-    let query = Query::select()
+    Query::select()
         .expr_as(shard, "shard")
         .expr_as(Expr::col("value").cast_as("text"), "text")
         .from("hare_values")
         .order_by("shard", Order::Asc)
         .order_by("value", Order::Asc)
         .take()
-        .with(WithClause::new().cte(values).to_owned());
-    let rows = conn.query_all(&query).await?;
-    rows.iter()
-        .map(|row| Ok(TryGetableMany::try_get_many_by_index(row)?))
-        .collect()
+        .with(WithClause::new().cte(values).to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this SQL changes, run `scripts/soak citus` before you accept the snapshot.
+    #[test]
+    fn reviewed_sql_citus() {
+        let table = TableName {
+            schema: Some("shop".to_owned()),
+            table: "sale".to_owned(),
+        };
+        let condition = Condition::all().add(Expr::col("status").eq("new"));
+        let query = values_query(&table, "tenant", condition.clone());
+        let mut statements = vec![DbBackend::Postgres.build(&query).sql];
+
+        let few = vec![(1, "it's".to_owned()), (1, "b".to_owned())];
+        // The last shard has two values, and the first has all others.
+        let shard = |index| i64::from(index + 2 > MAX_SEPARATE_VALUES);
+        let many = (0..=MAX_SEPARATE_VALUES).map(|index| (shard(index), index.to_string()));
+        let cases = [
+            (Some("text"), few.clone()),
+            (None, few),
+            (None, many.collect()),
+        ];
+        for (cast_type, values) in cases {
+            for part in parts("tenant", cast_type, &condition, values) {
+                let select = Query::select()
+                    .expr(Expr::cust("*"))
+                    .cond_where(part)
+                    .take();
+                statements.push(DbBackend::Postgres.build(&select).sql);
+            }
+        }
+        insta::assert_snapshot!(statements.join(";\n"));
+    }
 }

@@ -35,12 +35,9 @@ pub(crate) async fn run(
     assignments: &[Assignment],
 ) -> Result<Written<Outcome>, DbErr> {
     let Writer { conn, entity, .. } = *writer;
-    let mut columns: Vec<Expr> = writer.inserted_columns().collect();
+    let columns: Vec<Expr> = writer.inserted_columns().collect();
     let is_new_index = columns.len();
-    let table = upsert_table(entity, statement);
-    columns.push(Expr::cust(format!("{table}.xmax = 0")));
-    let mut statement = statement.clone();
-    statement.returning(Query::returning().exprs(columns));
+    let statement = returning_is_new(statement, &upsert_table(entity, statement), columns);
 
     let needs_before_images = entity.needs_old_rows();
     let mut before_images = BeforeImages::new();
@@ -74,4 +71,37 @@ pub(crate) async fn run(
         before_images.extend(read_by_keys(conn, entity, &unread, true, lock).await?);
     }
     Err(concurrent_change_error(entity, "an upsert").into())
+}
+
+/// Returns `upsert` with a `RETURNING` clause of `columns`, followed by whether the row is new.
+fn returning_is_new(
+    upsert: &InsertStatement,
+    quoted_table: &str,
+    mut columns: Vec<Expr>,
+) -> InsertStatement {
+    columns.push(Expr::cust(format!("{quoted_table}.xmax = 0")));
+    let mut upsert = upsert.clone();
+    upsert.returning(Query::returning().exprs(columns));
+    upsert
+}
+
+#[cfg(test)]
+mod tests {
+    use sea_orm::DbBackend;
+    use sea_orm::sea_query::OnConflict;
+
+    use super::*;
+
+    /// If this SQL changes, run `scripts/soak citus` before you accept the snapshot.
+    #[test]
+    fn reviewed_sql_citus() {
+        let mut upsert = Query::insert();
+        upsert
+            .into_table("sale")
+            .columns(["id", "status"])
+            .values_panic([1.into(), "new".into()])
+            .on_conflict(OnConflict::column("id").update_column("status").to_owned());
+        let upsert = returning_is_new(&upsert, r#""sale""#, vec![Expr::col("id")]);
+        insta::assert_snapshot!(DbBackend::Postgres.build(&upsert).sql);
+    }
 }
