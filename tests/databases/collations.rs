@@ -2,7 +2,8 @@
 //! spelling.
 
 use hare_seaorm_tests::{TestDb, on_backends};
-use sea_orm::{ConnectionTrait, EntityTrait};
+use sea_orm::sea_query::Expr;
+use sea_orm::{ConnectionTrait, EntityTrait, QueryOrder};
 
 use crate::entities::entity;
 
@@ -14,6 +15,12 @@ entity!(label, "collated_label", [name = "CollatedLabel"], {
 entity!(sticker, "collated_sticker", [name = "CollatedSticker"], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: i32,
+});
+
+entity!(badge, "collated_badge", [name = "CollatedBadge", payload = "before_and_after"], {
+    #[sea_orm(primary_key, auto_increment = false)]
+    pub id: i32,
+    pub code: String,
 });
 
 // SeaORM reads a `citext` outside the `search_path` only through a cast.
@@ -59,9 +66,7 @@ async fn assert_cascade(
             label::Entity::delete_by_id("a").exec(&t.db).await.unwrap();
         } else {
             let mut delete = sea_orm::sea_query::Query::delete();
-            delete
-                .from_table(table)
-                .and_where(sea_orm::sea_query::Expr::cust("code = 'a'"));
+            delete.from_table(table).and_where(Expr::cust("code = 'a'"));
             hare_seaorm::Connection::new(t.db.clone())
                 .execute(&delete)
                 .await
@@ -126,6 +131,46 @@ async fn a_case_insensitive_collation_matches_any_case(t: TestDb) {
     .await;
 }
 
+// MySQL 9.6 abandons this update at the second badge, which already has the new spelling.
+#[on_backends(mariadb, mysql)]
+async fn a_change_of_case_emits_the_stored_spellings(t: TestDb) {
+    let code = "code varchar(10) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci";
+    for sql in [
+        &format!("CREATE TABLE collated_label ({code} PRIMARY KEY)"),
+        &format!(
+            "CREATE TABLE collated_badge (id int PRIMARY KEY, {code} NOT NULL, \
+             FOREIGN KEY (code) REFERENCES collated_label (code) ON UPDATE CASCADE)"
+        ),
+        "INSERT INTO collated_label VALUES ('a')",
+        "INSERT INTO collated_badge VALUES (1, 'a'), (2, 'A'), (3, 'a')",
+    ] {
+        t.execute(sql).await;
+    }
+    let update = label::Entity::update_many().col_expr(label::Column::Code, Expr::val("A"));
+    update.exec(&t.db).await.unwrap();
+
+    let mut replayed_label = "a";
+    let mut replayed_badges = ["a", "A", "a"];
+    let events = t.events().await;
+    for event in &events {
+        let key = &event.payload["pk"];
+        match key.as_u64() {
+            Some(id) => {
+                let code = event.payload["after"]["code"].as_str().unwrap();
+                replayed_badges[id as usize - 1] = code;
+            }
+            None => replayed_label = key.as_str().unwrap(),
+        }
+    }
+    let label = label::Entity::find().one(&t.db).await.unwrap().unwrap();
+    assert_eq!(replayed_label, label.code);
+    let badges = badge::Entity::find().order_by_asc(badge::Column::Id);
+    let badges = badges.all(&t.db).await.unwrap();
+    let stored: Vec<_> = badges.iter().map(|badge| &badge.code).collect();
+    assert_eq!(stored, replayed_badges);
+    assert_eq!(stored[0], "A");
+}
+
 #[on_backends(sqlite)]
 async fn the_collation_of_the_parent_decides(t: TestDb) {
     assert_deleted(&t, ["text COLLATE NOCASE", "text"], TWO_LABELS, &[1, 2]).await;
@@ -175,7 +220,7 @@ async fn a_char_reference_to_a_varchar_key_does_not_match_a_padded_key(t: TestDb
     .await;
     let delete = sea_orm::sea_query::Query::delete()
         .from_table("uncaptured_label")
-        .and_where(sea_orm::sea_query::Expr::cust("code = 'a '"))
+        .and_where(Expr::cust("code = 'a '"))
         .take();
     let db = hare_seaorm::Connection::new(t.db.clone());
     db.execute(&delete).await.unwrap();

@@ -21,8 +21,8 @@ use crate::error::Error;
 impl Store {
     /// Like [`find_indexes`], on the pool.
     pub(super) async fn find_indexes(&self) -> Result<(), Error> {
-        // The lookup is an operation of its own, because it can succeed behind a table lock. That
-        // must not remove the server-side timeout of an operation that keeps timing out.
+        // `SHOW INDEX` can succeed behind a table lock. Under the caller's label, that success
+        // would clear the server-side timeout of an operation that keeps timing out.
         const DURING: &str = "looking up indexes";
         if !needs_lookup(&self.names) {
             return Ok(());
@@ -34,6 +34,8 @@ impl Store {
 
 /// Looks up the outbox's indexes, unless they are known. Call it before building a statement that
 /// looks up many keys or starts at a later sequence.
+///
+/// While an index is missing, every call repeats the lookup, so that a restored index is found.
 pub(super) async fn find_indexes(
     db: &impl ConnectionTrait,
     names: &TableNames,

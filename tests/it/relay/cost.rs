@@ -342,7 +342,7 @@ async fn many_blocked_keys_are_not_read_by_every_claim(t: TestDb) {
 
 #[on_backends(postgres, mariadb, mysql)]
 async fn a_backlog_on_a_few_failing_keys_does_not_delay_other_events(t: TestDb) {
-    assert_failing_backlog_is_passed(&t).await;
+    assert_failing_backlog_is_skipped(&t).await;
 }
 
 #[on_backends(mariadb, mysql)]
@@ -352,7 +352,7 @@ async fn a_lane_index_with_another_name_and_more_columns_is_used(t: TestDb) {
          ADD INDEX `by ``key``` (ordering_key, published_at, sequence, claims)",
     )
     .await;
-    assert_failing_backlog_is_passed(&t).await;
+    assert_failing_backlog_is_skipped(&t).await;
 }
 
 #[on_backends(mariadb, mysql)]
@@ -409,7 +409,7 @@ async fn parking_does_not_read_the_queue_for_each_key(t: TestDb) {
 }
 
 /// Asserts that a relay reaches the events behind [`write_failing_backlog`] with few reads.
-async fn assert_failing_backlog_is_passed(t: &TestDb) {
+async fn assert_failing_backlog_is_skipped(t: &TestDb) {
     if t.backend.is_mysql_family() {
         // Keeps the statistics of the empty table, which a sudden backlog finds.
         t.execute("ALTER TABLE hare_outbox STATS_AUTO_RECALC = 0")

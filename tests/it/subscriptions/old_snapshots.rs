@@ -137,9 +137,11 @@ impl<'t> Running<'t> {
     async fn assert_an_event_reads_few_rows(&self) {
         // A probe or a measurement of the lag can coincide with an event. That is frequent before
         // PostgreSQL 15, where reading the counters takes half a second.
+        let is_slow = self.t.backend == Backend::Postgres && !self.t.is_postgres_from(15).await;
+        let max_samples = if is_slow { 20 } else { 5 };
         let mut costs = Vec::new();
         while costs.iter().filter(|&&cost| cost < 1_000).count() < 3 {
-            assert!(costs.len() < 20, "{costs:?}");
+            assert!(costs.len() < max_samples, "{costs:?}");
             let before = read_so_far(&self.db, self.t.backend).await;
             self.deliver(&format!("measured-{}", costs.len())).await;
             costs.push(read_so_far(&self.db, self.t.backend).await - before);
@@ -223,6 +225,17 @@ async fn check_relay(t: &TestDb, mode: Mode) -> (Running<'_>, DatabaseTransactio
 #[on_backends(postgres, mariadb, mysql)]
 async fn a_direct_relay_skips_dead_rows_and_misses_no_event(t: Migrated) {
     let (running, snapshot) = check_relay(&t, Mode::Direct).await;
+
+    if t.backend.is_mysql_family() {
+        // Claims from a floor name this index in a hint.
+        running.raise_floor().await;
+        t.execute("ALTER TABLE hare_outbox RENAME INDEX hare_outbox_pending TO renamed")
+            .await;
+        let next = running.write("renamed").await;
+        assert_eq!(running.wait_for(1).await, [next]);
+        running.raise_floor().await;
+        running.assert_an_event_reads_few_rows().await;
+    }
 
     // The relay keeps running while an event is dispatched, and returned by a switch back.
     running.raise_floor().await;
