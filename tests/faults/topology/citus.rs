@@ -2,7 +2,8 @@
 
 use hare_seaorm::capture::{CaptureProfile, Strategy};
 use hare_seaorm_tests::TestDb;
-use hare_seaorm_tests::citus::{Cluster, enable_two_phase_commit};
+use hare_seaorm_tests::citus::{Cluster, connect, enable_two_phase_commit};
+use sea_orm::ConnectionTrait;
 
 use super::{Endpoint, Topology};
 use crate::campaign::Campaign;
@@ -50,7 +51,13 @@ impl Topology for Citus {
         let node = match fault {
             Fault::KillCoordinator | Fault::CrashCoordinator => &mut cluster.coordinator,
             Fault::KillWorker(index) | Fault::CrashWorker(index) => &mut cluster.workers[index],
-            Fault::MoveShard => return campaign.t.execute(MOVE_SHARD).await,
+            Fault::MoveShard => {
+                // A pooled session may have cached a connection to a worker that has restarted
+                // since. Citus does not reconnect during a move.
+                let session = connect(&cluster.coordinator, &campaign.t).await;
+                session.execute_unprepared(MOVE_SHARD).await.unwrap();
+                return session.close().await.unwrap();
+            }
         };
         // After a kill, the sessions can still finish their statements.
         match fault {
