@@ -153,11 +153,13 @@ async fn a_change_of_case_emits_the_stored_spellings(t: TestDb) {
     let mut replayed_badges = ["a", "A", "a"];
     let events = t.events().await;
     for event in &events {
+        assert_eq!(event.operation(), "update");
         let key = &event.payload["pk"];
         match key.as_u64() {
             Some(id) => {
-                let code = event.payload["after"]["code"].as_str().unwrap();
-                replayed_badges[id as usize - 1] = code;
+                let code = &mut replayed_badges[id as usize - 1];
+                assert_eq!(event.payload["before"]["code"], *code);
+                *code = event.payload["after"]["code"].as_str().unwrap();
             }
             None => replayed_label = key.as_str().unwrap(),
         }
@@ -168,7 +170,13 @@ async fn a_change_of_case_emits_the_stored_spellings(t: TestDb) {
     let badges = badges.all(&t.db).await.unwrap();
     let stored: Vec<_> = badges.iter().map(|badge| &badge.code).collect();
     assert_eq!(stored, replayed_badges);
-    assert_eq!(stored[0], "A");
+
+    let version = t.rows("SELECT VERSION()").await;
+    let expected = match version[0].try_get_by_index::<String>(0).unwrap().as_str() {
+        "9.6.0" => ("a", ["A", "A", "a"]),
+        _ => ("A", ["A"; 3]),
+    };
+    assert_eq!((replayed_label, replayed_badges), expected);
 }
 
 #[on_backends(sqlite)]

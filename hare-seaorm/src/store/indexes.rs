@@ -6,7 +6,7 @@
 //! hand, so its indexes are identified by their columns.
 //!
 //! Invariant: a relay keeps delivering if an index of the outbox is renamed, hidden or dropped.
-//! Tested in `tests/it/relay/cost.rs`.
+//! Tested in `tests/it/relay/cost.rs` and `tests/it/subscriptions/old_snapshots.rs`.
 
 use std::collections::BTreeMap;
 
@@ -21,8 +21,8 @@ use crate::error::Error;
 impl Store {
     /// Like [`find_indexes`], on the pool.
     pub(super) async fn find_indexes(&self) -> Result<(), Error> {
-        // `SHOW INDEX` can succeed behind a table lock. Under the caller's label, that success
-        // would clear the server-side timeout of an operation that keeps timing out.
+        // `SHOW INDEX` can succeed behind a table lock. Under the caller's operation name, that
+        // success would clear the server-side timeout of an operation that keeps timing out.
         const DURING: &str = "looking up indexes";
         if !needs_lookup(&self.names) {
             return Ok(());

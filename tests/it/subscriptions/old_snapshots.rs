@@ -1,7 +1,7 @@
 //! Running relays, direct and with subscriptions, skip the rows that an old snapshot keeps alive.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use hare_seaorm::relay::{DeadLetterFilter, RelayHandle};
 use hare_seaorm::testing::TestClock;
@@ -58,6 +58,8 @@ struct Running<'t> {
     delivery: MemoryDelivery,
     /// The sequence at which the last claim started.
     floor: Arc<AtomicI64>,
+    /// The SQL of the last claim that started at a floor.
+    claim_sql: Arc<Mutex<String>>,
     handle: RelayHandle,
 }
 
@@ -66,12 +68,17 @@ impl<'t> Running<'t> {
         let mut db = t.another_pool(1).await;
         let floor = Arc::new(AtomicI64::new(0));
         let seen = Arc::clone(&floor);
+        let claim_sql = Arc::new(Mutex::new(String::new()));
+        let seen_sql = Arc::clone(&claim_sql);
         db.set_metric_callback(move |info| {
             let (sql, values) = (&info.statement.sql, &info.statement.values);
             if is_for(sql, "claiming events") {
                 let from = sql.split_once("o.sequence >= ").map(|(before, _)| {
                     values.as_ref().unwrap().0[before.matches(['$', '?']).count()].clone()
                 });
+                if from.is_some() {
+                    seen_sql.lock().unwrap().clone_from(sql);
+                }
                 seen.store(from.map_or(0, Value::unwrap), Ordering::SeqCst);
             }
         });
@@ -95,6 +102,7 @@ impl<'t> Running<'t> {
             wakeup,
             delivery,
             floor,
+            claim_sql,
             handle,
         }
     }
@@ -234,7 +242,8 @@ async fn a_direct_relay_skips_dead_rows_and_misses_no_event(t: Migrated) {
         let next = running.write("renamed").await;
         assert_eq!(running.wait_for(1).await, [next]);
         running.raise_floor().await;
-        running.assert_an_event_reads_few_rows().await;
+        let sql = running.claim_sql.lock().unwrap().clone();
+        assert!(sql.contains("FORCE INDEX (`renamed`)"), "{sql}");
     }
 
     // The relay keeps running while an event is dispatched, and returned by a switch back.

@@ -41,11 +41,16 @@ pub(crate) async fn split(
     let rows = conn.query_all(&query).await?;
     let values = rows.iter().map(TryGetableMany::try_get_many_by_index);
     let values = values.collect::<Result<_, _>>()?;
-    Ok(parts(&column, cast_type.as_deref(), &condition, values))
+    Ok(shard_conditions(
+        &column,
+        cast_type.as_deref(),
+        &condition,
+        values,
+    ))
 }
 
 /// Builds the conditions of [`split`] from the rows of [`values_query`].
-fn parts(
+fn shard_conditions(
     column: &str,
     cast_type: Option<&str>,
     condition: &Condition,
@@ -156,10 +161,10 @@ mod tests {
         let cases = [
             (Some("text"), few.clone()),
             (None, few),
-            (None, many.collect()),
+            (Some("int"), many.collect()),
         ];
         for (cast_type, values) in cases {
-            for part in parts("tenant", cast_type, &condition, values) {
+            for part in shard_conditions("tenant", cast_type, &condition, values) {
                 let select = Query::select()
                     .expr(Expr::cust("*"))
                     .cond_where(part)
