@@ -65,6 +65,16 @@ impl Extension {
     }
 }
 
+/// Returns true if `quoted_name` is a view that Citus, which must be installed, has copied to the
+/// workers. It does so for every view of its tables:
+/// <https://docs.citusdata.com/en/stable/develop/api_metadata.html#distributed-object-table>.
+pub(crate) async fn is_citus_view(conn: Conn<'_>, quoted_name: &str) -> Result<bool, DbErr> {
+    let sql = "SELECT 1 FROM pg_catalog.pg_dist_object o \
+               JOIN pg_catalog.pg_class c ON c.tableoid = o.classid AND c.oid = o.objid \
+               WHERE c.oid = to_regclass($1) AND c.relkind = 'v'";
+    finds_row(conn, sql, quoted_name).await
+}
+
 async fn finds_row(conn: Conn<'_>, sql: &str, value: &str) -> Result<bool, DbErr> {
     let query = Statement::from_sql_and_values(DbBackend::Postgres, sql, [value.into()]);
     let row = attribution::as_library(conn.query_one_raw(query)).await?;

@@ -43,7 +43,7 @@ pub(crate) use conn::{CallbackConn, Conn, unknown_connection};
 pub use downcast::{ConnectionRef, register, register_wrapper};
 pub(crate) use downcast::{DataStatement, downcast_statement};
 pub(crate) use exclusive::ExclusiveConn;
-pub(crate) use extensions::Extension;
+pub(crate) use extensions::{Extension, is_citus_view};
 #[cfg(feature = "macros")]
 pub use hare_seaorm_derive::ConnectionWrapper;
 pub(crate) use indexes::MysqlIndex;

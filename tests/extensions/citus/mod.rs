@@ -3,6 +3,7 @@
 
 mod commits;
 mod findings;
+mod moves;
 mod writes;
 
 use std::ops::{Deref, RangeInclusive};

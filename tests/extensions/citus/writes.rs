@@ -58,16 +58,34 @@ async fn large_writes_are_locked_by_shard_and_written_in_chunks() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run by `scripts/soak citus`"]
-async fn an_update_by_key_needs_no_extra_statement() {
+async fn an_update_by_key_does_not_search_for_its_shard() {
     let t = Citus::start().await;
     t.insert_sales(1..=1, 1..=1).await;
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     row!(sale, 1, 1, "a").update(&db).await.unwrap();
-    let without_layout = statements.take();
-    assert_eq!(check(&t, &["Sale"]).await.warnings(), [""; 0]);
-    row!(sale, 1, 1, "b").update(&db).await.unwrap();
-    assert_eq!(statements.take(), without_layout);
+    let sql = statements.take().concat();
+    assert!(!sql.contains("hare_values"), "{sql}");
+    assert_eq!(sql.matches("(SELECT FALSE)").count(), 1, "{sql}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by `scripts/soak citus`"]
+async fn a_table_without_an_assignable_column_can_be_locked() {
+    let t = Citus::start().await;
+    t.execute(
+        "CREATE TABLE account (tenant bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY); \
+         SELECT create_distributed_table('account', 'tenant')",
+    )
+    .await;
+    t.execute("INSERT INTO account DEFAULT VALUES").await;
+    t.execute("ALTER TABLE sale ADD FOREIGN KEY (tenant) REFERENCES account ON DELETE CASCADE")
+        .await;
+    t.insert_sales(1..=1, 1..=2).await;
+    let delete = Query::delete().from_table("account").take();
+    let db = Connection::new(t.db.clone());
+    db.execute(&delete).await.unwrap();
+    assert_eq!(assert_mirrored(&t, "sale").await, 4);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -77,6 +77,12 @@ impl TransactionState {
     fn may_fail(self) -> bool {
         self.is_aborted || self.may_have_stale_error || self.is_rolled_back
     }
+
+    /// Returns whether Citus has given up a worker's part of the transaction, which can follow a
+    /// distributed deadlock inside a savepoint. The transaction can then no longer commit.
+    fn has_failed_on_citus(self, error: &DbErr) -> bool {
+        self.is_shared && error.to_string().contains("connection marked as essential")
+    }
 }
 
 /// Parts of the errors that Citus also returns without capture.
@@ -246,6 +252,7 @@ impl<'t> Runner<'t> {
     ) -> Result<TransactionState, Failure> {
         let may_fail = |state: TransactionState, error: &DbErr| {
             state.may_fail()
+                || state.has_failed_on_citus(error)
                 || ((state.has_cancelled_write || state.is_shared)
                     && matches!(Cause::of(error), Cause::Retryable))
         };
@@ -276,6 +283,7 @@ impl<'t> Runner<'t> {
                 // InnoDB may already have rolled it back, together with the enclosing transactions.
                 if let Err(error) = rolled_back
                     && !inner.may_fail()
+                    && !inner.has_failed_on_citus(&error)
                 {
                     return Err(format!("failed to roll back a transaction: {error:?}"));
                 }
@@ -345,6 +353,7 @@ impl<'t> Runner<'t> {
             return Ok(());
         }
         match Cause::of(&error) {
+            _ if state.has_failed_on_citus(&error) => state.may_have_stale_error |= !is_pool,
             Cause::Retryable if state.is_shared => {
                 state.is_rolled_back |= is_mysql_family && !is_pool;
                 // A single-statement write has no savepoint, so it aborts the transaction.

@@ -13,21 +13,29 @@ use crate::capture::engine::{PORTABLE_HINT, supports_single_statement};
 use crate::capture::schema::citus;
 use crate::capture::schema::foreign_keys::{ForeignKeys, ParentChange};
 use crate::capture::sql::quoted_table;
-use crate::connection::Extension;
+use crate::connection::{Extension, is_citus_view};
 
 impl Checker<'_> {
-    /// Warns about each entity that needs the portable strategy and lacks it, and notes the sinks
-    /// of Citus tables.
+    /// Warns about each entity that needs the portable strategy and lacks it, and about views on
+    /// Citus. It also notes the sinks of Citus tables.
     pub(super) async fn check_managed_tables(
         &mut self,
         entities: &[&AnyEntity],
     ) -> Result<(), DbErr> {
         for extension in Extension::installed(self.conn).await? {
             for entity in entities {
-                if !extension.manages(self.conn, &quoted_table(entity)).await? {
+                let AnyEntity { table, label, .. } = entity;
+                let name = quoted_table(entity);
+                if extension == Extension::Citus && is_citus_view(self.conn, &name).await? {
+                    self.report.add_warning(format!(
+                        "`{label}` reads the view `{table}`, and a Citus shard move does not wait \
+                         for locks in a view, so a backfill during a move can emit outdated rows: \
+                         capture the view's tables instead"
+                    ));
+                }
+                if !extension.manages(self.conn, &name).await? {
                     continue;
                 }
-                let AnyEntity { table, label, .. } = entity;
                 if supports_single_statement(entity) {
                     self.report.add_warning(format!(
                         "the table `{table}` of `{label}` is {}, on which some captured writes \

@@ -1,15 +1,17 @@
 //! Remembers which tables Citus manages.
 //!
 //! Citus rejects some statements of the multi-statement strategy, which has other forms for them.
-//! Writes on plain PostgreSQL must not pay for a lookup, so a table becomes *known* only through
-//! the startup check, a cascade, or a statement that Citus has rejected.
+//! Writes on plain PostgreSQL must not each pay for a lookup. A process therefore checks for Citus
+//! only in the startup check, in [`detect`], in a cascade, and after a statement that Citus may
+//! have rejected. Once it has found Citus, each locking read on any PostgreSQL database checks
+//! again. The tables whose layouts it has read are *known*.
 //!
 //! Invariant: a known layout is only a hint, because it may be stale or belong to another database.
 //! A write reads the [`current_layout`] before it relies on one. Tested in
 //! `tests/extensions/citus/`.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany, Value};
@@ -28,11 +30,13 @@ pub(crate) enum Layout {
         /// The column's type, if Citus can choose a shard by text that is cast to it. That needs
         /// an immutable cast.
         cast_type: Option<String>,
+        /// A column that the role may read and assign, if there is one.
+        assignable: Option<String>,
     },
     /// Every node has a copy of the table.
     Reference,
     /// The table is the only shard, on a worker. Schema-based sharding creates such tables.
-    SingleShard,
+    SingleShard { assignable: Option<String> },
     /// The table is on the coordinator.
     Local,
 }
@@ -44,6 +48,21 @@ static KNOWN: RwLock<Layouts> = RwLock::new(BTreeMap::new());
 
 /// The number of changes to [`KNOWN`].
 static REVISION: AtomicU64 = AtomicU64::new(0);
+
+/// Whether [`read_layouts`] has finished on any PostgreSQL database.
+static HAS_CHECKED: AtomicBool = AtomicBool::new(false);
+
+/// Whether any database of this process has had Citus.
+static HAS_CITUS: AtomicBool = AtomicBool::new(false);
+
+/// Checks for Citus, unless this process has done so. Call it before a locking read, because Citus
+/// accepts one that is unsafe during a shard move.
+pub(crate) async fn detect(conn: Conn<'_>) -> Result<(), DbErr> {
+    if conn.backend() == DbBackend::Postgres && !HAS_CHECKED.load(Ordering::Acquire) {
+        Box::pin(read_layouts(conn)).await?;
+    }
+    Ok(())
+}
 
 /// Returns a number that changes whenever a layout is added or changed.
 pub(crate) fn revision() -> u64 {
@@ -58,13 +77,13 @@ pub(crate) fn known_layout(conn: Conn<'_>, table: &TableName) -> Option<Layout> 
     KNOWN.read().get(table).cloned()
 }
 
-/// Returns the layout that a known table has in the database of `conn`. For any other table, it
-/// returns `None` and runs no statement.
+/// Returns the layout that `table` has in the database of `conn`. Until this process has found
+/// Citus, it returns `None` and runs no statement.
 pub(crate) async fn current_layout(
     conn: Conn<'_>,
     table: &TableName,
 ) -> Result<Option<Layout>, DbErr> {
-    if known_layout(conn, table).is_none() || !Extension::Citus.is_installed(conn).await? {
+    if !HAS_CITUS.load(Ordering::Acquire) || !Extension::Citus.is_installed(conn).await? {
         return Ok(None);
     }
     read_layout(conn, table).await
@@ -87,14 +106,20 @@ pub(crate) async fn read_layout(
 
 /// Reads and remembers the layouts of all tables that Citus manages. There are none without Citus.
 pub(crate) async fn read_layouts(conn: Conn<'_>) -> Result<Layouts, DbErr> {
-    if !Extension::Citus.is_installed(conn).await? {
-        return Ok(Layouts::new());
+    let layouts = if Extension::Citus.is_installed(conn).await? {
+        read(conn, "", Vec::new()).await?
+    } else {
+        Layouts::new()
+    };
+    if conn.backend() == DbBackend::Postgres && !conn.is_mock() {
+        HAS_CHECKED.store(true, Ordering::Release);
     }
-    read(conn, "", Vec::new()).await
+    Ok(layouts)
 }
 
 /// See <https://docs.citusdata.com/en/stable/develop/api_metadata.html#partition-table>.
 async fn read(conn: Conn<'_>, filter: &str, values: Vec<Value>) -> Result<Layouts, DbErr> {
+    HAS_CITUS.store(true, Ordering::Release);
     let sql = format!(
         "SELECT CAST(n.nspname AS text), CAST(c.relname AS text), \
            pg_catalog.pg_table_is_visible(c.oid), key.name, \
@@ -102,6 +127,12 @@ async fn read(conn: Conn<'_>, filter: &str, values: Vec<Value>) -> Result<Layout
              JOIN pg_catalog.pg_type t ON t.oid = a.atttypid \
              JOIN pg_catalog.pg_proc f ON f.oid = t.typinput AND f.provolatile = 'i' \
              WHERE a.attrelid = c.oid AND a.attname = CAST(key.name AS name)), \
+           (SELECT CAST(a.attname AS text) FROM pg_catalog.pg_attribute a \
+             WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped \
+               AND a.attgenerated = '' AND a.attidentity <> 'a' \
+               AND pg_catalog.has_column_privilege(c.oid, a.attnum, 'SELECT') \
+               AND pg_catalog.has_column_privilege(c.oid, a.attnum, 'UPDATE') \
+             ORDER BY a.attnum LIMIT 1), \
            p.repmodel = 't', p.colocationid = 0 \
          FROM pg_catalog.pg_dist_partition p \
          JOIN pg_catalog.pg_class c ON c.oid = p.logicalrelid \
@@ -111,13 +142,17 @@ async fn read(conn: Conn<'_>, filter: &str, values: Vec<Value>) -> Result<Layout
     let query = Statement::from_sql_and_values(DbBackend::Postgres, sql, values);
     let mut layouts = Layouts::new();
     for row in attribution::as_library(conn.query_all_raw(query)).await? {
-        let (schema, table, is_visible, column, cast_type, is_reference, is_local) =
-            <(String, String, bool, _, _, bool, bool)>::try_get_many_by_index(&row)?;
+        let (schema, table, is_visible, column, cast_type, assignable, is_reference, is_local) =
+            <(String, String, bool, _, _, _, bool, bool)>::try_get_many_by_index(&row)?;
         let layout = match column {
-            Some(column) => Layout::Distributed { column, cast_type },
+            Some(column) => Layout::Distributed {
+                column,
+                cast_type,
+                assignable,
+            },
             None if is_reference => Layout::Reference,
             None if is_local => Layout::Local,
-            None => Layout::SingleShard,
+            None => Layout::SingleShard { assignable },
         };
         for schema in [Some(schema)].into_iter().chain(is_visible.then_some(None)) {
             let table = table.clone();
@@ -141,7 +176,7 @@ pub(crate) fn is_unlockable(parent: Option<&Layout>, child: Option<&Layout>) -> 
     parent == Some(&Layout::Reference)
         && matches!(
             child,
-            Some(Layout::Distributed { .. } | Layout::SingleShard)
+            Some(Layout::Distributed { .. } | Layout::SingleShard { .. })
         )
 }
 

@@ -263,8 +263,8 @@ pub(crate) async fn lock_and_count(
     Ok(count)
 }
 
-/// Rejects a cascade through `key` if Citus cannot keep its children from changing. It also makes
-/// both tables known, so that their rows are locked in the form that Citus needs.
+/// Rejects a cascade through `key` if Citus cannot keep its children from changing. It also records
+/// that Citus is in use, so that rows are locked in the form that Citus needs.
 async fn reject_unlockable(conn: Conn<'_>, key: &ForeignKey) -> Result<(), DbErr> {
     if !key.has_citus {
         return Ok(());

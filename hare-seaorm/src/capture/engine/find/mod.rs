@@ -11,7 +11,7 @@
 //! - [`inserted`] finds the row of a generic insert.
 //! - [`paging`] pages through a table in primary key order, which [`index_order`] reads.
 //! - [`mysql`] keeps InnoDB from locking more rows than were requested.
-//! - [`shards`] splits a locking read for Citus.
+//! - [`shards`] splits a locking read for Citus, and makes shard moves wait for it.
 //!
 //! Invariant: only rows that the caller's statement would lock are locked. If there are more than a
 //! chunk of them, only their keys stay in memory. Tested in `tests/it/capture/bulk/concurrency.rs`
@@ -39,7 +39,7 @@ use self::paging::{Cursor, Pager};
 pub(crate) use self::reader::{Reader, RowOrKey};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
-use crate::capture::schema::citus::known_layout;
+use crate::capture::schema::citus::{self, known_layout};
 use crate::capture::sql::{RowFilter, SqlFragment};
 use crate::connection::Conn;
 use crate::store::insert::bind_limit;
@@ -70,6 +70,7 @@ pub(super) async fn find(
         chunk_size: keys_per_chunk(entity),
         has_order_or_limit: filter.order.is_some() || filter.limit.is_some(),
     };
+    citus::detect(conn).await?;
     let conditions = if locker.has_order_or_limit {
         vec![Condition::all().add(condition_with_order_and_limit(filter, backend))]
     } else if known_layout(conn, &entity.table).is_some()

@@ -6,96 +6,51 @@
 //! the parts lock every row that matched at the first read and still matches, as one statement does
 //! under READ COMMITTED.
 //!
-//! Tested in `tests/extensions/citus/writes.rs`.
+//! A shard move waits for writers, but not for locking reads
+//! (<https://docs.citusdata.com/en/stable/admin_guide/cluster_management.html>). A locking read
+//! could therefore return a row from the old copy of a shard, while other transactions write to the
+//! new one. To prevent that, an empty write first *pins* each shard to its worker.
+//!
+//! Tested in `tests/extensions/citus/writes.rs` and `moves.rs`.
 
 use sea_orm::sea_query::{
     CommonTableExpression, Expr, ExprTrait, Func, Order, Query, WithClause, WithQuery,
 };
-use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, TryGetableMany};
+use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany};
 
 use super::keys::{MAX_CHUNK_ROWS, matches_keys};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::data::table_name::{TableName, table_ref};
-use crate::capture::schema::citus::{Layout, current_layout, known_layout};
-use crate::connection::Conn;
+use crate::capture::schema::citus::{self, Layout, current_layout};
+use crate::connection::{Conn, attribution};
 use crate::store::table;
 
 /// Up to this many values get a statement each. More are grouped by shard, which takes fewer
 /// statements, but reads all rows that have these values.
 const MAX_SEPARATE_VALUES: usize = 100;
 
-/// Returns conditions that together match the rows of `condition`, each within one shard. They are
-/// in a fixed order, which avoids most deadlocks.
+/// Returns conditions that together match the rows of `condition`, each within one shard, and pins
+/// these shards. The conditions are in a fixed order, which avoids most deadlocks.
 ///
-/// Unless `table` is known to be distributed, it returns `condition` and runs no statement.
+/// Without Citus, it returns `condition`, and runs only the one query of [`citus::detect`].
 pub(crate) async fn split(
     conn: Conn<'_>,
     table: &TableName,
     condition: Condition,
 ) -> Result<Vec<Condition>, DbErr> {
-    let Some(Layout::Distributed { column, cast_type }) = current_layout(conn, table).await? else {
-        return Ok(vec![condition]);
-    };
-    let query = values_query(table, &column, condition.clone());
-    let rows = conn.query_all(&query).await?;
-    let values = rows.iter().map(TryGetableMany::try_get_many_by_index);
-    let values = values.collect::<Result<_, _>>()?;
-    Ok(shard_conditions(
-        &column,
-        cast_type.as_deref(),
-        &condition,
-        values,
-    ))
+    split_unless_fixed(conn, table, condition, |_| false).await
 }
 
-/// Builds the conditions of [`split`] from the rows of [`values_query`].
-fn shard_conditions(
-    column: &str,
-    cast_type: Option<&str>,
-    condition: &Condition,
-    values: Vec<(i64, String)>,
-) -> Vec<Condition> {
-    // A literal takes the type of the column, but appears in logs. It is used only for types such
-    // as `date`, for which Citus cannot choose a shard by a parameter.
-    let operand = |text: String| match cast_type {
-        Some(cast_type) => Expr::val(text).cast_as(cast_type.to_owned()),
-        None => Expr::Constant(text.into()),
-    };
-    let column = Expr::col(column.to_owned());
-    let part = |has_value: Expr, rest: Expr| Condition::all().add(has_value).add(rest);
-    if values.len() <= MAX_SEPARATE_VALUES {
-        let parts = values
-            .into_iter()
-            .map(|(_, value)| part(column.clone().eq(operand(value)), condition.clone().into()));
-        return parts.collect();
-    }
-    // Citus does not intersect two lists of values when it chooses the shards. `COALESCE` hides any
-    // list in the original condition from it.
-    let hidden = Func::cust("COALESCE").args([condition.clone().into(), Expr::cust("FALSE")]);
-    let groups = values
-        .chunk_by(|(a, _), (b, _)| a == b)
-        .flat_map(|shard| shard.chunks(MAX_CHUNK_ROWS));
-    let parts = groups.map(|group| {
-        let operands = group.iter().map(|(_, value)| operand(value.clone()));
-        part(column.clone().is_in(operands), hidden.clone().into())
-    });
-    parts.collect()
-}
-
-/// Like [`split`], for a condition that matches one primary key of `entity`. It runs no statement
-/// if the key includes the distribution column.
+/// Like [`split`], for a condition that matches one primary key of `entity`. It skips the query for
+/// values if the key includes the distribution column.
 pub(super) async fn split_for_key(
     conn: Conn<'_>,
     entity: &AnyEntity,
     condition: Condition,
 ) -> Result<Vec<Condition>, DbErr> {
-    match known_layout(conn, &entity.table) {
-        Some(Layout::Distributed { column, .. }) if entity.key().all(|key| key.name != column) => {
-            split(conn, &entity.table, condition).await
-        }
-        _ => Ok(vec![condition]),
-    }
+    let is_key = |column: &str| entity.key().any(|key| key.name == column);
+    split_unless_fixed(conn, &entity.table, condition, is_key).await
 }
 
 /// Like [`split`], for the rows of `keys`.
@@ -108,6 +63,124 @@ pub(crate) async fn split_for_keys(
     match keys {
         [_] => split_for_key(conn, entity, condition).await,
         _ => split(conn, &entity.table, condition).await,
+    }
+}
+
+/// Implements [`split`]. `is_fixed` returns true if `condition` allows only one value of a column.
+async fn split_unless_fixed(
+    conn: Conn<'_>,
+    table: &TableName,
+    condition: Condition,
+    is_fixed: impl Fn(&str) -> bool + Send,
+) -> Result<Vec<Condition>, DbErr> {
+    citus::detect(conn).await?;
+    let (assignable, routes, parts) = match current_layout(conn, table).await? {
+        None | Some(Layout::Reference | Layout::Local) => return Ok(vec![condition]),
+        Some(Layout::SingleShard { assignable }) => {
+            (assignable, vec![Condition::all()], vec![condition])
+        }
+        Some(Layout::Distributed {
+            column, assignable, ..
+        }) if is_fixed(&column) => (assignable, vec![condition.clone()], vec![condition]),
+        Some(Layout::Distributed {
+            column,
+            cast_type,
+            assignable,
+        }) => {
+            let query = values_query(table, &column, condition.clone());
+            let rows = conn.query_all(&query).await?;
+            let values = rows.iter().map(TryGetableMany::try_get_many_by_index);
+            let values = ShardValues {
+                column,
+                cast_type,
+                values: values.collect::<Result<_, _>>()?,
+            };
+            (assignable, values.routes(), values.restrict(&condition))
+        }
+    };
+    for route in routes {
+        let pin = pin_statement(table, assignable.as_deref(), route);
+        attribution::as_library(conn.execute_raw(pin)).await?;
+    }
+    Ok(parts)
+}
+
+/// Builds a write that changes no row, and that Citus sends to the shard of `route`.
+fn pin_statement(table: &TableName, assignable: Option<&str>, route: Condition) -> Statement {
+    // With a plain `FALSE`, Citus would choose no shard.
+    let condition = Condition::all()
+        .add(route)
+        .add(Expr::cust("(SELECT FALSE)"));
+    match assignable {
+        Some(column) => DbBackend::Postgres.build(
+            Query::update()
+                .table(table_ref(table))
+                .value(column.to_owned(), Expr::col(column.to_owned()))
+                .cond_where(condition),
+        ),
+        None => DbBackend::Postgres.build(
+            Query::delete()
+                .from_table(table_ref(table))
+                .cond_where(condition),
+        ),
+    }
+}
+
+/// The values of a distribution column in the rows to lock.
+struct ShardValues {
+    column: String,
+    cast_type: Option<String>,
+    /// The rows of [`values_query`].
+    values: Vec<(i64, String)>,
+}
+
+impl ShardValues {
+    /// Returns one condition for each shard, by which Citus chooses that shard.
+    fn routes(&self) -> Vec<Condition> {
+        let first_values = self.by_shard().filter_map(<[_]>::first);
+        let routes = first_values.map(|(_, value)| Condition::all().add(self.equals(value)));
+        routes.collect()
+    }
+
+    /// Returns the conditions of [`split`].
+    fn restrict(&self, condition: &Condition) -> Vec<Condition> {
+        let part = |has_value: Expr, rest: Expr| Condition::all().add(has_value).add(rest);
+        if self.values.len() <= MAX_SEPARATE_VALUES {
+            let values = self.values.iter();
+            let parts = values.map(|(_, value)| part(self.equals(value), condition.clone().into()));
+            return parts.collect();
+        }
+        // Citus does not intersect two lists of values when it chooses the shards. `COALESCE` hides
+        // any list in the original condition from it.
+        let hidden = Func::cust("COALESCE").args([condition.clone().into(), Expr::cust("FALSE")]);
+        let groups = self
+            .by_shard()
+            .flat_map(|shard| shard.chunks(MAX_CHUNK_ROWS));
+        let parts = groups.map(|group| {
+            let operands = group.iter().map(|(_, value)| self.operand(value));
+            part(
+                Expr::col(self.column.clone()).is_in(operands),
+                hidden.clone().into(),
+            )
+        });
+        parts.collect()
+    }
+
+    fn by_shard(&self) -> impl Iterator<Item = &[(i64, String)]> {
+        self.values.chunk_by(|(a, _), (b, _)| a == b)
+    }
+
+    fn equals(&self, value: &str) -> Expr {
+        Expr::col(self.column.clone()).eq(self.operand(value))
+    }
+
+    fn operand(&self, value: &str) -> Expr {
+        // A literal takes the type of the column, but appears in logs. It is used only for types
+        // such as `date`, for which Citus cannot choose a shard by a parameter.
+        match &self.cast_type {
+            Some(cast_type) => Expr::val(value).cast_as(cast_type.clone()),
+            None => Expr::Constant(value.into()),
+        }
     }
 }
 
@@ -164,7 +237,15 @@ mod tests {
             (Some("int"), many.collect()),
         ];
         for (cast_type, values) in cases {
-            for part in shard_conditions("tenant", cast_type, &condition, values) {
+            let values = ShardValues {
+                column: "tenant".to_owned(),
+                cast_type: cast_type.map(str::to_owned),
+                values,
+            };
+            for route in values.routes() {
+                statements.push(pin_statement(&table, Some("status"), route).sql);
+            }
+            for part in values.restrict(&condition) {
                 let select = Query::select()
                     .expr(Expr::cust("*"))
                     .cond_where(part)
@@ -172,6 +253,7 @@ mod tests {
                 statements.push(DbBackend::Postgres.build(&select).sql);
             }
         }
+        statements.push(pin_statement(&table, None, Condition::all()).sql);
         insta::assert_snapshot!(statements.join(";\n"));
     }
 }

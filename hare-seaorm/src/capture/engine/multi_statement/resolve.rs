@@ -55,7 +55,7 @@ pub(super) struct ResolvedInsert<'p> {
     pub(super) parts: InsertParts,
     /// The table's indexes. They are only read for an upsert of several rows on MariaDB or MySQL.
     pub(super) indexes: Option<Vec<MysqlIndex>>,
-    /// Whether this is an upsert of a table that Citus is known to manage.
+    /// Whether this is an upsert of a table that Citus manages.
     pub(super) is_on_citus: bool,
 }
 
