@@ -125,7 +125,8 @@ async fn compare_programs(t: TestDb, kind: Kind) {
     );
     println!("{summary}");
     // The margin allows for varying interleavings, and for slower sessions conflicting more often.
-    assert!(captured <= 2 * uncaptured + 10, "{summary}");
+    // Ten programs can abort about 15 captured calls in a run that aborts almost no others.
+    assert!(captured <= 2 * uncaptured + 20, "{summary}");
     if let Some(schema_lock) = schema_lock {
         schema_lock.release(&t).await;
     }
