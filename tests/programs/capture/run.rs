@@ -79,9 +79,13 @@ impl TransactionState {
     }
 
     /// Returns whether Citus has given up a worker's part of the transaction, which can follow a
-    /// distributed deadlock inside a savepoint. The transaction can then no longer commit.
+    /// distributed deadlock inside a savepoint.
     fn has_failed_on_citus(self, error: &DbErr) -> bool {
-        self.is_shared && error.to_string().contains("connection marked as essential")
+        let error = format!("{error:?}");
+        // A worker reports an aborted transaction (25P02) or a missing savepoint (3B001).
+        let is_out_of_step = error.contains("while executing command on")
+            && (error.contains("25P02") || error.contains("3B001"));
+        self.is_shared && (is_out_of_step || error.contains("connection marked as essential"))
     }
 }
 
