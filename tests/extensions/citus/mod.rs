@@ -10,6 +10,7 @@ use std::ops::{Deref, RangeInclusive};
 
 use hare_seaorm_tests::TestDb;
 use hare_seaorm_tests::citus::{Cluster, enable_two_phase_commit};
+use sea_orm::{ConnectOptions, Database};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 use crate::entities::{COLUMNS, row, sale};
@@ -65,6 +66,15 @@ impl Citus {
         let key =
             format!(", FOREIGN KEY (tenant, parent) REFERENCES {parent_table} ON DELETE CASCADE");
         self.distribute(table, &key).await;
+    }
+
+    /// Distributes `schema`, and reconnects with it first in the search path.
+    async fn distribute_schema(&mut self, schema: &str) {
+        self.execute(&format!("SELECT citus_schema_distribute('{schema}')"))
+            .await;
+        let mut options = ConnectOptions::new(&self.url);
+        options.set_schema_search_path(format!("{schema},public"));
+        self.t.db = Database::connect(options).await.unwrap();
     }
 
     /// Inserts a sale with each of `ids` for each of `tenants`.

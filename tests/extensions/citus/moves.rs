@@ -7,9 +7,7 @@ use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::waiting::eventually;
 use sea_orm::sea_query::{Expr, ExprTrait, Query};
-use sea_orm::{
-    ColumnTrait, ConnectOptions, ConnectionTrait, Database, QueryFilter, TransactionTrait,
-};
+use sea_orm::{ColumnTrait, ConnectionTrait, QueryFilter, TransactionTrait};
 
 use super::Citus;
 use crate::entities::{COLUMNS, row, sale, set_text};
@@ -94,10 +92,7 @@ async fn a_move_of_a_distributed_schema_waits_too() {
          CREATE TABLE tenant.sale ({COLUMNS}, PRIMARY KEY (tenant, id))"
     ))
     .await;
-    t.execute("SELECT citus_schema_distribute('tenant')").await;
-    let mut options = ConnectOptions::new(&t.url);
-    options.set_schema_search_path("tenant,public");
-    t.t.db = Database::connect(options).await.unwrap();
+    t.distribute_schema("tenant").await;
     t.insert_sales(1..=1, 1..=1).await;
     let shard = "shardid FROM pg_dist_shard WHERE logicalrelid = 'sale'::regclass";
     let update = row!(sale, 1, 1, "by key").update(&t.db);

@@ -5,10 +5,7 @@ use hare_seaorm::capture::{ContextHeaders, backfill, with_context};
 use hare_seaorm::{Connection, history};
 use hare_seaorm_tests::statements::{Statements, pool_interrupted_by};
 use sea_orm::sea_query::{Expr, ExprTrait, OnConflict, Query};
-use sea_orm::{
-    ActiveModelTrait, ColumnTrait, ConnectOptions, ConnectionTrait, Database, QueryFilter,
-    TransactionTrait,
-};
+use sea_orm::{ActiveModelTrait, ColumnTrait, ConnectionTrait, QueryFilter, TransactionTrait};
 
 use super::Citus;
 use crate::entities::{COLUMNS, brief, label, line, note, region, row, sale, set_text, upsert};
@@ -385,10 +382,7 @@ async fn tables_in_a_distributed_schema_can_share_the_coordinators_outbox() {
            FOREIGN KEY (tenant, parent) REFERENCES tenant.sale ON DELETE CASCADE)"
     ))
     .await;
-    t.execute("SELECT citus_schema_distribute('tenant')").await;
-    let mut options = ConnectOptions::new(&t.url);
-    options.set_schema_search_path("tenant,public");
-    t.t.db = Database::connect(options).await.unwrap();
+    t.distribute_schema("tenant").await;
 
     t.insert_sales(1..=3, 1..=1).await;
     row!(line, 1, 1, "new", Some(1))
