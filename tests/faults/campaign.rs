@@ -89,6 +89,8 @@ pub(crate) struct Campaign<T> {
     rng: StdRng,
     pub(crate) started_at: Instant,
     pub(crate) tally: Tally,
+    /// A line for each fault with its start and end, for failure messages.
+    pub(crate) timeline: Vec<String>,
     pub(crate) consumers: Consumers,
     pub(crate) addition: Option<Addition>,
     /// Events that were committed on a primary and lost in a failover.
@@ -123,6 +125,7 @@ impl<T: Topology> Campaign<T> {
             rng: StdRng::seed_from_u64(seed),
             started_at: Instant::now(),
             tally: Tally::default(),
+            timeline: Vec::new(),
             consumers,
             addition: None,
             discarded: Vec::new(),
@@ -165,7 +168,11 @@ impl<T: Topology> Campaign<T> {
                 remaining.shuffle(&mut self.rng);
                 self.retry_dead_letters().await;
             }
-            self.inject(remaining.pop().expect("a fault")).await;
+            let (fault, start) = (remaining.pop().expect("a fault"), self.started_at.elapsed());
+            self.inject(fault).await;
+            let end = self.started_at.elapsed();
+            self.timeline
+                .push(format!("{start:.3?} to {end:.3?}: {fault:?}"));
             faults += 1;
             self.pause(500).await;
             self.relays.check();

@@ -123,8 +123,9 @@ impl<T: Topology> Campaign<T> {
             }
             panic!(
                 "HARE_TEST_SEED={}: events of `{consumer}` are lost, invented or \
-                 out of order, or a key ends on an old event\n{histories}",
-                self.seed
+                 out of order, or a key ends on an old event\n{histories}faults:\n{}",
+                self.seed,
+                self.timeline.join("\n")
             );
         }
     }
