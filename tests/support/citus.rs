@@ -88,6 +88,17 @@ pub async fn connect(node: &Server, t: &TestDb) -> DatabaseConnection {
     Database::connect(options).await.unwrap()
 }
 
+/// Returns the statement that moves a shard to the other worker. `shard` is an SQL expression for
+/// its id, and `mode` is a `shard_transfer_mode`.
+pub fn move_sql(shard: &str, mode: &str) -> String {
+    format!(
+        "SELECT citus_move_shard_placement(p.shardid, source.nodeid, target.nodeid, '{mode}') \
+         FROM pg_dist_placement p JOIN pg_dist_node source USING (groupid) \
+         JOIN pg_dist_node target ON target.groupid NOT IN (0, source.groupid) \
+         WHERE p.shardid = {shard}"
+    )
+}
+
 pub async fn enable_two_phase_commit(t: &TestDb) {
     let manager = SchemaManager::new(&t.db);
     let enabled = hare_seaorm_migration::enable_two_phase_commit(&manager).await;

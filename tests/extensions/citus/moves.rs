@@ -1,28 +1,20 @@
 //! A shard move waits for the captured writes and backfills that are locking rows of the shard.
 
+use std::time::Duration;
+
 use hare_seaorm::Connection;
 use hare_seaorm::capture::backfill;
-use hare_seaorm_tests::citus::connect;
+use hare_seaorm_tests::citus::{connect, move_sql};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::waiting::eventually;
+use hare_seaorm_tests::{Backend, TestDb};
 use sea_orm::sea_query::{Expr, ExprTrait, Query};
 use sea_orm::{ColumnTrait, ConnectionTrait, QueryFilter, TransactionTrait};
 
 use super::Citus;
 use crate::entities::{COLUMNS, row, sale, set_text};
 use crate::{assert_mirrored, check};
-
-/// Moves the shard of `sale` that `shard` selects to the other worker.
-fn move_sql(shard: &str) -> String {
-    format!(
-        "SELECT citus_move_shard_placement(p.shardid, source.nodeid, target.nodeid, \
-           'block_writes') \
-         FROM pg_dist_placement p JOIN pg_dist_node source USING (groupid) \
-         JOIN pg_dist_node target ON target.groupid NOT IN (0, source.groupid) \
-         WHERE p.shardid = {shard}"
-    )
-}
 
 const FIRST_TENANT: &str = "get_shard_id_for_distribution_column('sale', 1)";
 
@@ -35,7 +27,8 @@ async fn assert_survives_a_move<T>(t: &Citus, shard: &str, write: impl Future<Ou
     let interfere = async {
         eventually(async || t.count("citus_lock_waits").await > 0).await;
         let shard = t.rows(&format!("SELECT {shard}")).await;
-        let sql = move_sql(&shard[0].try_get_by_index::<i64>(0).unwrap().to_string());
+        let shard: i64 = shard[0].try_get_by_index(0).unwrap();
+        let sql = move_sql(&shard.to_string(), "block_writes");
         let (session, db) = (connect(&t.cluster.coordinator, t).await, t.db.clone());
         let mover = tokio::spawn(async move {
             session.execute_unprepared(&sql).await.unwrap();
@@ -126,6 +119,38 @@ async fn a_table_that_is_distributed_after_startup_is_protected() {
     t.insert_sales(1..=1, 1..=1).await;
     t.execute("SELECT create_distributed_table('sale', 'tenant')")
         .await;
+    let update = row!(sale, 1, 1, "by key").update(&t.db);
+    assert_survives_a_move(&t, FIRST_TENANT, update)
+        .await
+        .unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run by `scripts/soak citus`"]
+async fn a_process_that_started_without_citus_detects_it_after_a_minute() {
+    let t = Citus::start().await;
+    let plain = TestDb::on_server(Backend::Postgres, t.cluster.coordinator.url()).await;
+    let create = format!("CREATE TABLE sale ({COLUMNS}, PRIMARY KEY (tenant, id))");
+    plain.execute(&create).await;
+    set_text!(sale, "plain").exec(&plain.db).await.unwrap();
+
+    t.insert_sales(1..=1, 1..=1).await;
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    let is_pinned = async || {
+        row!(sale, 1, 1, "early").update(&db).await.unwrap();
+        let sql = statements.take();
+        sql.iter().any(|sql| sql.contains("(SELECT FALSE)"))
+    };
+    assert!(!is_pinned().await, "the check on `plain` is still current");
+    let until_pinned = async {
+        while !is_pinned().await {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(90), until_pinned)
+        .await
+        .unwrap();
     let update = row!(sale, 1, 1, "by key").update(&t.db);
     assert_survives_a_move(&t, FIRST_TENANT, update)
         .await

@@ -2,7 +2,7 @@
 
 use hare_seaorm::capture::{CaptureProfile, Strategy};
 use hare_seaorm_tests::TestDb;
-use hare_seaorm_tests::citus::{Cluster, connect, enable_two_phase_commit};
+use hare_seaorm_tests::citus::{Cluster, connect, enable_two_phase_commit, move_sql};
 use sea_orm::ConnectionTrait;
 
 use super::{Endpoint, Topology};
@@ -55,7 +55,9 @@ impl Topology for Citus {
                 // A pooled session may have cached a connection to a worker that has restarted
                 // since. Citus does not reconnect during a move.
                 let session = connect(&cluster.coordinator, &campaign.t).await;
-                session.execute_unprepared(MOVE_SHARD).await.unwrap();
+                // This mode does not block the shard's writers.
+                let sql = move_sql(HOT_SHARD, "force_logical");
+                session.execute_unprepared(&sql).await.unwrap();
                 return session.close().await.unwrap();
             }
         };
@@ -73,12 +75,7 @@ impl Topology for Citus {
     }
 }
 
-/// Moves the shard of a hot key to the other worker, without blocking its writers.
-const MOVE_SHARD: &str = "SELECT citus_move_shard_placement(p.shardid, source.nodeid, \
-      target.nodeid, 'force_logical') \
-    FROM pg_dist_placement p JOIN pg_dist_node source USING (groupid) \
-    JOIN pg_dist_node target ON target.groupid NOT IN (0, source.groupid) \
-    WHERE p.shardid = get_shard_id_for_distribution_column('account', 'key-0')";
+const HOT_SHARD: &str = "get_shard_id_for_distribution_column('account', 'key-0')";
 
 impl Citus {
     pub(crate) async fn start() -> Self {

@@ -12,6 +12,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany, Value};
@@ -49,16 +50,21 @@ static KNOWN: RwLock<Layouts> = RwLock::new(BTreeMap::new());
 /// The number of changes to [`KNOWN`].
 static REVISION: AtomicU64 = AtomicU64::new(0);
 
-/// Whether [`read_layouts`] has finished on any PostgreSQL database.
-static HAS_CHECKED: AtomicBool = AtomicBool::new(false);
+/// When [`read_layouts`] last finished on any PostgreSQL database.
+static CHECKED_AT: RwLock<Option<Instant>> = RwLock::new(None);
+
+/// How often [`detect`] checks until it finds Citus, which can be installed while a process runs.
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Whether any database of this process has had Citus.
 static HAS_CITUS: AtomicBool = AtomicBool::new(false);
 
-/// Checks for Citus, unless this process has done so. Call it before a locking read, because Citus
-/// accepts one that is unsafe during a shard move.
+/// Checks for Citus, unless this process has found it or has checked recently. Call it before a
+/// locking read, because Citus accepts one that is unsafe during a shard move.
 pub(crate) async fn detect(conn: Conn<'_>) -> Result<(), DbErr> {
-    if conn.backend() == DbBackend::Postgres && !HAS_CHECKED.load(Ordering::Acquire) {
+    let is_outdated =
+        |at: Instant| !HAS_CITUS.load(Ordering::Acquire) && at.elapsed() >= CHECK_INTERVAL;
+    if conn.backend() == DbBackend::Postgres && CHECKED_AT.read().is_none_or(is_outdated) {
         Box::pin(read_layouts(conn)).await?;
     }
     Ok(())
@@ -112,7 +118,7 @@ pub(crate) async fn read_layouts(conn: Conn<'_>) -> Result<Layouts, DbErr> {
         Layouts::new()
     };
     if conn.backend() == DbBackend::Postgres && !conn.is_mock() {
-        HAS_CHECKED.store(true, Ordering::Release);
+        *CHECKED_AT.write() = Some(Instant::now());
     }
     Ok(layouts)
 }

@@ -70,6 +70,7 @@ pub(super) async fn find(
         chunk_size: keys_per_chunk(entity),
         has_order_or_limit: filter.order.is_some() || filter.limit.is_some(),
     };
+    // Detect first, so that even the first write by key knows the layout.
     citus::detect(conn).await?;
     let conditions = if locker.has_order_or_limit {
         vec![Condition::all().add(condition_with_order_and_limit(filter, backend))]

@@ -33,7 +33,7 @@ const MAX_SEPARATE_VALUES: usize = 100;
 /// Returns conditions that together match the rows of `condition`, each within one shard, and pins
 /// these shards. The conditions are in a fixed order, which avoids most deadlocks.
 ///
-/// Without Citus, it returns `condition`, and runs only the one query of [`citus::detect`].
+/// Without Citus, it returns `condition`, and runs at most the query of [`citus::detect`].
 pub(crate) async fn split(
     conn: Conn<'_>,
     table: &TableName,
