@@ -200,7 +200,9 @@ impl Store {
                     .execute(DURING, statement(&self.names, claimant, leased))
                     .await?;
             }
-            if matched >= chunk.iter().filter(|sent| !sent.was_recorded).count() as u64 {
+            // Without a match, the statement may have been too late to repeat an undone record.
+            let new = chunk.iter().filter(|sent| !sent.was_recorded).count();
+            if matched > 0 && matched >= new as u64 {
                 continue;
             }
             for part in chunk.chunks(MAX_CHUNK_ROWS) {
@@ -246,11 +248,8 @@ impl Store {
                 exclusive_until: first_expiry(token, &rows),
                 ..claimant
             };
-            let update = statement(
-                &self.names,
-                renewed,
-                RowFilter::Leased(token, &references(&lanes)),
-            );
+            let whole_lanes = with_recorded_events(&lanes, events, &rows);
+            let update = statement(&self.names, renewed, RowFilter::Leased(token, &whole_lanes));
             if self.execute(DURING, update).await? < lanes.len() as u64 {
                 // The heads need no lease, so the keys advance even if statements always take
                 // longer.
@@ -280,6 +279,9 @@ impl Store {
 /// A lane ends at an event whose lease was lost, or that an earlier event blocks. For example, a
 /// failover can make the published event 1 pending again while event 2 is in flight. Event 2 must
 /// then be redelivered after event 1, or the receiver would end on an outdated state.
+///
+/// An event that was recorded before and has no row is skipped. If another claim has published it,
+/// that claim has also revoked the lease on the next event of the lane (`claim/takeover.rs`).
 ///
 /// `token_has_matched` means that this claim has just recorded the events that have no row.
 fn recordable_events<'e>(
@@ -312,6 +314,23 @@ fn recordable_events<'e>(
         }
     }
     recordable
+}
+
+/// Returns `lanes` together with those of their `events` that were recorded before and have no row.
+///
+/// After a switchover, `rows` may come from the old primary, and the new one may lack the records.
+fn with_recorded_events(
+    lanes: &[SentEvent<'_>],
+    events: &[SentEvent<'_>],
+    rows: &[CurrentRow],
+) -> Vec<EventRef> {
+    let keys: HashSet<_> = lanes.iter().map(|sent| sent.key).collect();
+    let pending: HashSet<i64> = rows.iter().map(|row| row.sequence).collect();
+    let recorded = events.iter().filter(|sent| {
+        sent.was_recorded && keys.contains(&sent.key) && !pending.contains(&sent.event.sequence)
+    });
+    let all = recorded.chain(lanes).map(|sent| sent.event);
+    all.sorted().collect()
 }
 
 /// Returns when the first lease of the claim `token` expires.

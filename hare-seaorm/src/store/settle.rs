@@ -366,7 +366,7 @@ pub(super) fn unpublished(backend: DbBackend) -> Fragment {
 }
 
 /// Returns the condition that a row is one of `sequences`, carries `token` and is unpublished.
-fn is_held(backend: DbBackend, token: Uuid, sequences: &[i64]) -> Fragment {
+pub(super) fn is_held(backend: DbBackend, token: Uuid, sequences: &[i64]) -> Fragment {
     sql!(
         "{sequence_matches} AND lease_token = {token} AND {unpublished}",
         sequence_matches = in_sequences(backend, "sequence", sequences),

@@ -544,6 +544,27 @@ async fn naming_previous_events_does_not_read_all_events_of_a_key(t: TestDb) {
     one.close().await.unwrap();
 }
 
+#[on_backends(postgres, mariadb, mysql)]
+async fn taking_over_a_key_does_not_read_all_its_events(t: TestDb) {
+    let published = format!("CONCAT('key-', n % 5), {}", at(&t, 0.0));
+    write(&t, 5_000, "ordering_key, published_at", &published).await;
+    write(
+        &t,
+        20_000,
+        "ordering_key, claims",
+        "CONCAT('key-', n % 5), 1",
+    )
+    .await;
+    let one = t.another_pool(1).await;
+    let relay = relay(&one, MemoryDelivery::new());
+    relay.poll_once().await.unwrap();
+    let before = read_so_far(&one, t.backend).await;
+    assert_eq!(relay.poll_once().await.unwrap().delivered, 100);
+    let read = read_so_far(&one, t.backend).await - before;
+    assert!(read < MAX_TYPICAL_READS, "{read}");
+    one.close().await.unwrap();
+}
+
 // Parking costs an update per event, so only events that obstruct claims are parked.
 #[on_backends(postgres, mariadb, mysql)]
 async fn a_long_queue_is_not_parked_whether_its_keys_are_many_or_few(t: TestDb) {

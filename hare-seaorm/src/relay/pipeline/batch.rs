@@ -364,8 +364,16 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             return self.state.suspects.give_up(lanes, outcomes);
         }
         let suspects = self.state.suspects.set_aside(lanes, &mut outcomes.released);
-        // Release them at once, so that they are not held while other events are delivered.
+        if suspects.is_empty() {
+            return;
+        }
+        // Release them at once, so that they are not held while other events are delivered. Their
+        // followers go first, because the next claim of a suspect would revoke those leases. If
+        // that release fails, settling repeats it.
         let store = &self.queue.store;
+        outcomes.released.sort_unstable();
+        leases.forget(&outcomes.released);
+        drop(store.release(batch.token, &outcomes.released).await);
         leases.forget(&suspects);
         if store
             .release_keeping_count(batch.token, &suspects)

@@ -149,6 +149,8 @@ pub(crate) struct ClaimedRow {
     pub(crate) sequence: i64,
     pub(crate) ordering_key: Option<String>,
     pub(crate) payload_bytes: usize,
+    /// The number of claims since the event's last outcome, including this one.
+    pub(super) claims: i32,
     pub(super) columns: QueryResult,
 }
 
@@ -159,6 +161,8 @@ impl ClaimedRow {
             sequence: sequence(&columns)?,
             ordering_key: columns.try_get("", "ordering_key")?,
             payload_bytes: usize::try_from(payload_bytes).unwrap_or(usize::MAX),
+            // An invalid value makes the event unreadable, and must not fail the whole claim.
+            claims: columns.try_get("", "claims").unwrap_or_default(),
             columns,
         })
     }
