@@ -200,7 +200,8 @@ impl Store {
                     .execute(DURING, statement(&self.names, claimant, leased))
                     .await?;
             }
-            // Without a match, the statement may have been too late to repeat an undone record.
+            // Before a failure, all events may have been recorded earlier. If none matches, the
+            // statement may have been too late to repeat an undone record, so they are checked.
             let new = chunk.iter().filter(|sent| !sent.was_recorded).count();
             if matched > 0 && matched >= new as u64 {
                 continue;

@@ -187,6 +187,27 @@ async fn an_undone_record_is_repeated_before_a_late_dead_letter_releases_its_key
     }
 }
 
+#[on_backends(postgres)]
+async fn a_dead_letter_is_not_recorded_if_an_undone_record_cannot_be_repeated(t: TestDb) {
+    let queue = Mode::Direct.queue(&t).await;
+    let events = queue.write([0; 2]).await;
+    let (handler, mut sends) = manual_handler();
+    let relay = queue
+        .relay(handler)
+        .dead_letter_policy("*", DeadLetterPolicy::Skip);
+    let polling = tokio::spawn(async move { relay.poll_once().await });
+    let first = sends.next().await.accept();
+    let second = sends.next().await;
+    queue.until_count(PUBLISHED, 1).await;
+    let undone = undo_record(&t, &first, 3_600.0);
+    queue.set(events[0], &undone).await;
+    t.execute("ALTER TABLE hare_outbox ADD CHECK (published_at IS NULL)")
+        .await;
+    second.fail(DeliveryError::failed("no response").permanent());
+    within(polling).await.unwrap().unwrap_err();
+    assert_eq!(queue.count("dead_lettered_at IS NOT NULL").await, 0);
+}
+
 // After a switchover, a query can still reach the old primary, which has the record.
 #[on_every_backend]
 async fn a_late_record_repeats_an_earlier_one_that_an_outdated_query_has_found(t: TestDb) {
@@ -194,7 +215,8 @@ async fn a_late_record_repeats_an_earlier_one_that_an_outdated_query_has_found(t
     let queue = Mode::Direct.queue(&t).await;
     let events = queue.write([0; 2]).await;
     let undo = format!(
-        "UPDATE hare_outbox SET published_at = NULL, lease_until = {}, lease_token = \
+        "UPDATE hare_outbox SET published_at = NULL, attempts = 7, lease_until = {}, \
+         lease_token = \
          (SELECT * FROM (SELECT lease_token FROM hare_outbox WHERE sequence = {} LIMIT 1) AS o)",
         at(&t, 7_200.0),
         events[1],
@@ -210,23 +232,27 @@ async fn a_late_record_repeats_an_earlier_one_that_an_outdated_query_has_found(t
     queue.set(events[1], "lease_until = created_at").await;
     last.accept();
     within(polling).await.unwrap().unwrap();
-    assert_eq!(queue.count(PUBLISHED).await, 2);
+    let undone_and_published = format!("attempts = 7 AND {PUBLISHED}");
+    assert_eq!(queue.count(&undone_and_published).await, 2);
 }
 
 // After a switchover, a query can still reach the old primary, which lacks the claim.
 #[on_backends(postgres)]
-async fn a_takeover_sends_nothing_if_its_query_does_not_find_the_claim(t: TestDb) {
+async fn a_takeover_is_released_and_retried_if_its_query_does_not_find_the_claim(t: TestDb) {
     let t = Arc::new(t);
     let queue = Mode::Direct.queue(&t).await;
-    let event = queue.write([0]).await[0];
-    queue.set(event, "claims = 1").await;
+    let events = queue.write([0, 1]).await;
+    queue.set(events[0], "claims = 1").await;
     let mut db = t.another_pool(2).await;
-    let hide = format!("UPDATE hare_outbox SET lease_token = {}", foreign_token(&t));
+    let hide = format!(
+        "UPDATE hare_outbox SET lease_token = {} WHERE claims = 2",
+        foreign_token(&t)
+    );
     execute_after(&mut db, &t, "claiming events", hide);
     let receiver = MemoryDelivery::new();
     let relay = relay(&db, receiver.clone()).lease(60 * MINUTE);
-    assert_eq!(relay.poll_once().await.unwrap().claimed, 0);
-    assert!(receiver.take().is_empty());
+    relay.poll_once().await.unwrap();
+    assert_eq!(sequences(&receiver.take()), events[1..]);
 }
 
 #[on_every_backend]

@@ -181,7 +181,8 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         let earlier = Vec::from_iter(self.recorded.iter().filter(|(_, key)| has_outcome(key)));
         let recorded = self.record_deliveries(&events, &earlier).await;
         let Some(conflicts) = self.settled.keep_error(recorded) else {
-            return self.repeated_keys.extend(keys);
+            let earlier_keys = earlier.iter().map(|(_, key)| key.clone());
+            return self.repeated_keys.extend(earlier_keys.chain(keys));
         };
         self.leases.record_loss(conflicts.lost);
         self.repeated_keys.extend(conflicts.keys);

@@ -48,7 +48,6 @@ impl Store {
         rows: &[ClaimedRow],
     ) -> Result<(), Error> {
         for chunk in ends_of_taken_over_lanes(rows).chunks(MAX_CHUNK_ROWS) {
-            self.find_indexes().await?;
             let query = successors_statement(&self.names, token, chunk);
             let successors = self.all(DURING, query, model::<Successor>).await?;
             if successors.len() < chunk.len() {
@@ -60,7 +59,9 @@ impl Store {
             }
             let leased = successors
                 .into_iter()
-                .filter_map(|event| event.lease_token.zip(event.sequence));
+                .filter_map(|event| event.lease_token.zip(event.sequence))
+                // Under a collation that ignores case, another lane of this claim can follow.
+                .filter(|(holder, _)| *holder != token);
             for (holder, sequences) in leased.sorted().into_group_map() {
                 let update = revoke_statement(&self.names, holder, Uuid::now_v7(), &sequences);
                 self.execute(DURING, update).await?;
