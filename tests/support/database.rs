@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use sea_orm_migration::prelude::*;
 
 use crate::formatting::format_statements;
 use crate::gate::Gate;
+use crate::reuse::{Lease, Tables};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Backend {
@@ -41,7 +43,7 @@ impl Backend {
     }
 
     /// Returns the `CREATE DATABASE` options for full Unicode, whatever the server's default is.
-    fn unicode(self) -> &'static str {
+    pub(crate) fn unicode(self) -> &'static str {
         match self {
             Self::Postgres => "ENCODING 'UTF8' TEMPLATE template0",
             _ => "CHARACTER SET utf8mb4",
@@ -93,17 +95,33 @@ pub fn postgres(is_newest: bool) -> Backend {
     Backend::Postgres
 }
 
-/// The library's migrations and nothing else.
+/// The migrations that the README teaches.
 #[derive(Debug)]
 pub struct Migrator;
 
 impl MigratorTrait for Migrator {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
+        hare_seaorm_migration::all_migrations()
+    }
+}
+
+/// The shortest list of migrations, and a fixture for tests of a database without optional tables.
+#[derive(Debug)]
+pub struct OutboxOnly;
+
+impl MigratorTrait for OutboxOnly {
+    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
         hare_seaorm_migration::migrations()
     }
 }
 
-/// A database for one test. Dropping this value drops the database.
+impl OutboxOnly {
+    pub async fn make(backend: Backend) -> TestDb {
+        TestDb::migrated::<Self>(backend).await
+    }
+}
+
+/// A database for one test. Dropping this value drops the database, or releases it for reuse.
 #[derive(Debug)]
 pub struct TestDb {
     pub db: DatabaseConnection,
@@ -115,6 +133,7 @@ pub struct TestDb {
 #[derive(Debug)]
 enum Home {
     Server { admin: String, name: String },
+    Reused(Lease),
     File(#[expect(dead_code, reason = "removes the folder when dropped")] tempfile::TempDir),
 }
 
@@ -140,7 +159,7 @@ fn open_pool(options: ConnectOptions) -> BoxFuture<'static, Result<DatabaseConne
     Box::pin(Database::connect(options))
 }
 
-async fn admin_connection(url: &str) -> DatabaseConnection {
+pub(crate) async fn admin_connection(url: &str) -> DatabaseConnection {
     let mut options = ConnectOptions::new(url);
     options
         .max_connections(1)
@@ -152,7 +171,7 @@ async fn admin_connection(url: &str) -> DatabaseConnection {
 }
 
 impl TestDb {
-    /// Returns a database with the library's default tables.
+    /// Returns a database with all of the library's tables.
     pub async fn new(backend: Backend) -> Self {
         Self::migrated::<Migrator>(backend).await
     }
@@ -164,17 +183,32 @@ impl TestDb {
 
     /// Returns a database without tables.
     pub async fn empty(backend: Backend) -> Self {
-        let (url, home) = match backend.server_url() {
-            Some(server) => create_on_server(server, backend.unicode()).await.unwrap(),
-            None => {
-                let folder = tempfile::tempdir().expect("a folder for the database file");
-                let url = format!(
-                    "sqlite://{}?mode=rwc",
-                    folder.path().join("test.db").display()
-                );
-                (url, Home::File(folder))
-            }
+        let Some(server) = backend.server_url() else {
+            return Self::in_file(None).await;
         };
+        let (url, home) = create_on_server(server, backend.unicode()).await.unwrap();
+        Self::in_home(backend, url, home).await
+    }
+
+    /// Returns a SQLite database that is a copy of `template`, or else empty.
+    pub(crate) async fn in_file(template: Option<&Path>) -> Self {
+        let folder = tempfile::tempdir().expect("a folder for the database file");
+        let file = folder.path().join("test.db");
+        if let Some(template) = template {
+            std::fs::copy(template, &file).expect("a copy of the template");
+        }
+        let url = format!("sqlite://{}?mode=rwc", file.display());
+        Self::in_home(Backend::Sqlite, url, Home::File(folder)).await
+    }
+
+    /// Returns a database with these empty tables on the shared MariaDB or MySQL server.
+    pub(crate) async fn with_tables(backend: Backend, tables: &Tables) -> Self {
+        let server = backend.server_url().unwrap();
+        let (url, home) = match Lease::acquire(backend, &server).await {
+            Some(lease) => (lease.url(), Home::Reused(lease)),
+            None => create_on_server(server, backend.unicode()).await.unwrap(),
+        };
+        tables.restore(backend, &url).await;
         Self::in_home(backend, url, home).await
     }
 
@@ -194,15 +228,15 @@ impl TestDb {
         }
     }
 
-    /// Returns another database on the same server, with the library's default tables.
+    /// Returns another database on the same server, with all of the library's tables.
     pub async fn twin(&self) -> Self {
         match &self.home {
             Home::Server { admin, .. } => Self::on_server(self.backend, admin.clone()).await,
-            Home::File(_) => Self::new(self.backend).await,
+            Home::Reused(_) | Home::File(_) => Self::new(self.backend).await,
         }
     }
 
-    /// Returns a database with the library's default tables, on the server of the URL `admin`.
+    /// Returns a database with all of the library's tables, on the server of the URL `admin`.
     ///
     /// On a private server, it has the character set that the test has configured there.
     pub async fn on_server(backend: Backend, admin: String) -> Self {
@@ -318,10 +352,15 @@ async fn create_on_server(admin: String, options: &str) -> Result<(String, Home)
         format!("CREATE DATABASE {name} {options}"),
     ];
     run_on_server(&admin, &statements).await?;
+    Ok((url_of(&admin, &name), Home::Server { admin, name }))
+}
+
+/// Returns the URL of the database `name` on the server of the URL `admin`.
+pub(crate) fn url_of(admin: &str, name: &str) -> String {
     let (host, _) = admin
         .rsplit_once('/')
         .expect("the url ends in a database name");
-    Ok((format!("{host}/{name}"), Home::Server { admin, name }))
+    format!("{host}/{name}")
 }
 
 /// Runs statements on a new connection to `url`, and stops at the first error.
@@ -336,11 +375,15 @@ pub(crate) async fn run_on_server(url: &str, statements: &[String]) -> Result<()
 
 /// Runs `statements` on the server at `url`, from a thread without a runtime.
 pub fn on_server(url: &str, statements: &[String]) -> Result<(), String> {
+    block_on(run_on_server(url, statements))
+}
+
+fn block_on<T>(future: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .expect("a runtime");
-    runtime.block_on(run_on_server(url, statements))
+    runtime.block_on(future)
 }
 
 async fn connect(url: &str, connections: u32) -> DatabaseConnection {
@@ -392,24 +435,31 @@ async fn connect_with(options: ConnectOptions) -> DatabaseConnection {
     db
 }
 
+/// Limits the wait for open transactions on MariaDB and MySQL, which by default is at least a day.
+pub(crate) const LIMIT_LOCK_WAITS: &str = "SET lock_wait_timeout = 30";
+
+pub(crate) async fn drop_database(backend: Backend, admin: &str, name: &str) -> Result<(), String> {
+    let drop = format!("DROP DATABASE IF EXISTS {name}");
+    let statements = match backend {
+        Backend::Postgres => vec![drop + " WITH (FORCE)"],
+        _ => vec![LIMIT_LOCK_WAITS.to_owned(), drop],
+    };
+    run_on_server(admin, &statements).await
+}
+
 impl Drop for TestDb {
     /// Uses another thread, because the test's runtime is shutting down.
     fn drop(&mut self) {
-        let Home::Server { admin, name } = &self.home else {
-            return;
+        let (backend, has_failed) = (self.backend, std::thread::panicking());
+        let home = &self.home;
+        let clean_up = || match home {
+            Home::Server { admin, name } => block_on(drop_database(backend, admin, name)),
+            Home::Reused(lease) => block_on(lease.release(has_failed)),
+            Home::File(_) => Ok(()),
         };
-        let admin = admin.clone();
-        let statements = match self.backend {
-            Backend::Postgres => vec![format!("DROP DATABASE IF EXISTS {name} WITH (FORCE)")],
-            // `DROP DATABASE` waits for open transactions, by default for a day.
-            Backend::MariaDb | Backend::MySql | Backend::Sqlite => vec![
-                "SET lock_wait_timeout = 30".to_owned(),
-                format!("DROP DATABASE IF EXISTS {name}"),
-            ],
-        };
-        let dropped = std::thread::spawn(move || on_server(&admin, &statements)).join();
+        let dropped = std::thread::scope(|scope| scope.spawn(clean_up).join());
         if let Ok(Err(failure)) = dropped
-            && !std::thread::panicking()
+            && !has_failed
         {
             panic!("a transaction was left open in the test's database? {failure}");
         }

@@ -17,6 +17,7 @@ pub mod gate;
 pub mod port;
 pub mod proxy;
 pub mod replica;
+mod reuse;
 pub mod role;
 pub mod rollback;
 pub mod server;
@@ -28,7 +29,7 @@ mod template;
 pub mod waiting;
 pub mod wakeup;
 
-pub use database::{Backend, Empty, Migrator, Private, TestDb, numbers, unique_name};
+pub use database::{Backend, Empty, Migrator, OutboxOnly, Private, TestDb, numbers, unique_name};
 pub use events::Event;
 pub use freeze::{freeze, thaw};
 pub use hare_seaorm_test_macros::{on_backends, on_every_backend, on_every_broker};

@@ -5,8 +5,9 @@
 //! set of capture options.
 
 use sea_orm::{ConnectionTrait, EntityTrait, Schema};
+use sea_orm_migration::MigratorTrait;
 
-use crate::{Backend, TestDb};
+use crate::{Backend, Migrator, TestDb};
 
 pub mod customer;
 pub mod hooked;
@@ -16,20 +17,24 @@ pub mod outbox;
 pub mod plain;
 pub mod widget;
 
-/// A database with the outbox and the shop's tables, for the test macros.
+/// A database with the library's tables and the shop's, for the test macros.
 #[derive(Debug)]
 pub struct Shop;
 
 impl Shop {
     pub async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::new(backend).await;
-        t.create_table(customer::Entity).await;
-        t.create_table(order::Entity).await;
-        t.create_table(line::Entity).await;
-        t.create_table(widget::after::Entity).await;
-        t.create_table(plain::Entity).await;
-        t.create_table(hooked::Entity).await;
-        t
+        TestDb::from_template(backend, "shop", |t| {
+            Box::pin(async {
+                Migrator::up(&t.db, None).await.unwrap();
+                t.create_table(customer::Entity).await;
+                t.create_table(order::Entity).await;
+                t.create_table(line::Entity).await;
+                t.create_table(widget::after::Entity).await;
+                t.create_table(plain::Entity).await;
+                t.create_table(hooked::Entity).await;
+            })
+        })
+        .await
     }
 }
 
