@@ -7,8 +7,6 @@
     reason = "most items are only compiled"
 )]
 
-extern crate hare_seaorm as hare;
-
 use hare_seaorm::outbox::OutboxEntity;
 use sea_orm::{EntityName, EntityTrait, IdenStatic, Iterable, PrimaryKeyToColumn, RelationTrait};
 

@@ -7,20 +7,21 @@
     reason = "most items are only compiled"
 )]
 
-extern crate hare_seaorm as hare;
-
 /// Stands in for a user's crate that re-exports the library.
 pub mod prelude {
     pub use hare::*;
 }
 
 pub mod loan {
-    use crate::prelude::ChangeCapture;
+    use crate::renamed_crate::prelude::ChangeCapture;
     use sea_orm::entity::prelude::*;
 
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "loan")]
-    #[hare(crate = "crate::prelude", capture(app = "library", hooks))]
+    #[hare(
+        crate = "crate::renamed_crate::prelude",
+        capture(app = "library", hooks)
+    )]
     pub struct Model {
         #[sea_orm(primary_key)]
         pub id: i32,
@@ -29,7 +30,7 @@ pub mod loan {
     #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
     pub enum Relation {}
 
-    #[crate::prelude::behavior(crate = "crate::prelude")]
+    #[crate::renamed_crate::prelude::behavior(crate = "crate::renamed_crate::prelude")]
     impl ActiveModelBehavior for ActiveModel {
         async fn before_delete<C: ConnectionTrait>(self, _db: &C) -> Result<Self, DbErr> {
             Ok(self)
