@@ -57,35 +57,10 @@ fn rustdoc_json(target: &Path, name: &str) -> PathBuf {
     target.join("doc").join(name.replace('-', "_") + ".json")
 }
 
-/// Generates rustdoc's JSON for the workspace in `folder`. The format is unstable, so the script
-/// `rustdoc` enables nightly features.
-fn describe(folder: &Path, target: &Path) {
-    // Every version writes to the same files, so Cargo could take another version's for fresh.
-    for name in CRATES {
-        let json = rustdoc_json(target, name);
-        if json.exists() {
-            std::fs::remove_file(json).unwrap();
-        }
-    }
-    let rustdoc = Path::new(env!("CARGO_MANIFEST_DIR")).join("rustdoc");
-    let described = Command::new(env!("CARGO"))
-        .args([
-            "doc",
-            "--quiet",
-            "--workspace",
-            "--no-deps",
-            "--lib",
-            "--target-dir",
-        ])
-        .arg(target)
-        .current_dir(folder)
-        .env("RUSTDOC", rustdoc)
-        .env(
-            "RUSTDOCFLAGS",
-            "-Z unstable-options --output-format json --cap-lints allow",
-        )
-        .status();
-    assert!(described.unwrap().success());
+/// Generates rustdoc's JSON for the workspace in `folder`.
+fn describe(folder: &Path) {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("describe");
+    assert!(Command::new(script).arg(folder).status().unwrap().success());
 }
 
 /// Returns a line for each public item and each feature of a crate.
@@ -128,7 +103,7 @@ fn listing(baseline: &str, name: &str) -> PathBuf {
 
 #[test]
 fn every_released_item_and_feature_still_exists() {
-    describe(&workspace(), &target());
+    describe(&workspace());
     let mut missing = Vec::new();
     for name in CRATES {
         let offered = offered(&workspace(), &target(), name);
@@ -156,7 +131,7 @@ fn every_released_item_and_feature_still_exists() {
 fn record_a_baseline() {
     let baseline = std::env::var("HARE_BASELINE").unwrap();
     let folder = workspace().join(format!("target/released/{baseline}-workspace"));
-    describe(&folder, &target());
+    describe(&folder);
     for name in CRATES {
         let lines: Vec<String> = offered(&folder, &target(), name).into_iter().collect();
         let listing = listing(&baseline, name);
