@@ -13,6 +13,7 @@ mod connection;
 mod dashboard_warnings;
 mod error;
 mod feed;
+mod fixtures;
 mod migration;
 mod migration_lists;
 mod migration_rerun;
