@@ -220,6 +220,12 @@ impl TestDb {
     }
 
     async fn in_home(backend: Backend, url: String, home: Home) -> Self {
+        if backend.is_mysql_family() && std::env::var_os("HARE_TEST_NAME_CASES").is_some() {
+            // `tests/statements.py` finds this in the server's log.
+            let case = ["NEXTEST_BINARY_ID", "NEXTEST_TEST_NAME"].map(std::env::var);
+            let marker = format!("DO 'case {}'", case.map(Result::unwrap).join(" "));
+            run_on_server(&url, &[marker]).await.unwrap();
+        }
         Self {
             db: connect(&url, 10).await,
             backend,

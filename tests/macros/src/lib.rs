@@ -8,7 +8,6 @@ use proc_macro::TokenStream;
 use proc_macro2::{Group, Ident, Span};
 use quote::quote;
 use syn::parse::{Nothing, Parse, ParseStream};
-use syn::punctuated::Punctuated;
 use syn::{Attribute, Token, parenthesized, parse_macro_input};
 
 /// Runs a test on PostgreSQL, MariaDB, MySQL and SQLite.
@@ -36,10 +35,17 @@ pub fn on_every_backend(arguments: TokenStream, item: TokenStream) -> TokenStrea
 /// #[on_backends(postgres, mariadb, mysql)]
 /// async fn a_second_session_waits_for_the_lock(t: Shop) { .. }
 /// ```
+///
+/// Backends in `matrix(..)` only repeat what the others test. Their tests are named
+/// `FUNCTION::matrix::BACKEND`, which `scripts/matrix` runs and `scripts/test` leaves out.
+///
+/// ```text
+/// #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+/// async fn a_failed_delivery_is_retried(t: TestDb) { .. }
+/// ```
 #[proc_macro_attribute]
 pub fn on_backends(arguments: TokenStream, item: TokenStream) -> TokenStream {
-    let backends =
-        parse_macro_input!(arguments with Punctuated::<Ident, Token![,]>::parse_separated_nonempty);
+    let backends = parse_macro_input!(arguments as Backends);
     let test = parse_macro_input!(item as TestFunction);
     backend_tests(&backends, &test)
         .unwrap_or_else(syn::Error::into_compile_error)
@@ -93,6 +99,35 @@ pub fn on_every_broker(arguments: TokenStream, item: TokenStream) -> TokenStream
     .into()
 }
 
+/// The arguments of [`macro@on_backends`].
+struct Backends {
+    always: Vec<Ident>,
+    matrix: Vec<Ident>,
+}
+
+impl Parse for Backends {
+    fn parse(input: ParseStream<'_>) -> syn::Result<Self> {
+        let (mut always, mut matrix) = (Vec::new(), Vec::new());
+        while !input.is_empty() {
+            let name: Ident = input.parse()?;
+            if name == "matrix" {
+                let list;
+                parenthesized!(list in input);
+                matrix.extend(list.parse_terminated(Ident::parse, Token![,])?);
+            } else {
+                always.push(name);
+            }
+            if !input.is_empty() {
+                input.parse::<Token![,]>()?;
+            }
+        }
+        if always.is_empty() {
+            return Err(input.error("list at least one backend outside `matrix(..)`"));
+        }
+        Ok(Self { always, matrix })
+    }
+}
+
 /// An `async fn` without a return type. The body is not parsed, which saves compile time.
 struct TestFunction {
     attributes: Vec<Attribute>,
@@ -137,7 +172,7 @@ impl Parse for FixtureParameter {
 
 /// Generates a module with one test per backend.
 fn backend_tests(
-    backends: &Punctuated<Ident, Token![,]>,
+    backends: &Backends,
     test: &TestFunction,
 ) -> syn::Result<proc_macro2::TokenStream> {
     let TestFunction {
@@ -150,16 +185,27 @@ fn backend_tests(
         name: parameter,
         fixture,
     } = syn::parse2(parameters.clone())?;
-    let values: Vec<_> = backends
-        .iter()
-        .map(backend_value)
-        .collect::<syn::Result<_>>()?;
-    let backends = backends.iter();
     // `#[ignore]` belongs on each test. Other attributes, such as comments, stay on the module.
     let (ignore, attributes): (Vec<_>, Vec<_>) = attributes
         .iter()
         .partition(|attribute| attribute.path().is_ident("ignore"));
     let ignore = quote!(#(#ignore)*);
+    let tests = |names: &[Ident]| {
+        let values = names.iter().map(backend_value);
+        let values = values.collect::<syn::Result<Vec<_>>>()?;
+        syn::Result::Ok(quote! {
+            #(
+                #[test]
+                #ignore
+                fn #names() {
+                    on_backend(::hare_seaorm_tests::#values);
+                }
+            )*
+        })
+    };
+    let (always, matrix) = (tests(&backends.always)?, tests(&backends.matrix)?);
+    let matrix =
+        (!matrix.is_empty()).then(|| quote!(mod matrix { use super::on_backend; #matrix }));
     // Hygienic, so that the body cannot see it.
     let backend = Ident::new("backend", Span::mixed_site());
     Ok(quote! {
@@ -174,13 +220,8 @@ fn backend_tests(
                 }));
             }
 
-            #(
-                #[test]
-                #ignore
-                fn #backends() {
-                    on_backend(::hare_seaorm_tests::#values);
-                }
-            )*
+            #always
+            #matrix
         }
     })
 }
