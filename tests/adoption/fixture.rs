@@ -1,7 +1,6 @@
 //! A small application, whose entities exist with and without capture.
 
 use hare_seaorm_tests::{Backend, TestDb};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 macro_rules! entity {
     (@model $table:literal, [$($derive:path)?], [$($attribute:meta)?], $fields:tt) => {
@@ -55,24 +54,12 @@ entity!(member, plain_member, "club_member", "after", {
 
 pub const TEAM_TABLE: &str = "CREATE TABLE team (id integer PRIMARY KEY, score integer NOT NULL)";
 
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::subscription_migrations());
-        migrations.extend(hare_seaorm_migration::rate_limit_migrations());
-        migrations.extend(hare_seaorm_migration::inbox_migrations());
-        migrations
-    }
-}
-
 /// A database with one team, one tag and one member, who references both.
 pub struct Club;
 
 impl Club {
     pub async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Migrator>(backend).await;
+        let t = TestDb::new(backend).await;
         let text = match backend {
             Backend::MariaDb => "varchar(20) COLLATE utf8mb4_nopad_bin",
             Backend::MySql => "varchar(20) COLLATE utf8mb4_0900_bin",

@@ -3,15 +3,8 @@
 use axum::http::StatusCode;
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
-use sea_orm_migration::SchemaManager;
 
 use crate::site::{Site, between, user_from_header};
-
-async fn create_history(t: &TestDb) {
-    for migration in hare_seaorm_migration::history_migrations() {
-        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-    }
-}
 
 /// Returns the name of `hare_history`, qualified with its schema or database.
 async fn qualified_name(t: &TestDb) -> String {
@@ -35,7 +28,6 @@ async fn serve(t: &TestDb, table: &str) -> Site {
 
 #[on_every_backend]
 async fn recorded_changes_are_not_shown_as_a_backlog(t: TestDb) {
-    create_history(&t).await;
     let empty = serve(&t, "hare_history").await.page("").await;
     assert!(empty.contains("No changes have been recorded"), "{empty}");
     // Old enough to raise an alert in an outbox.
@@ -86,7 +78,6 @@ async fn recorded_changes_are_not_shown_as_a_backlog(t: TestDb) {
 
 #[on_backends(sqlite)]
 async fn an_audit_log_has_no_actions(t: TestDb) {
-    create_history(&t).await;
     let site = serve(&t, "hare_history").await;
     let headers = [("x-user", "ada"), ("sec-fetch-site", "same-origin")];
     for action in ["act=pause&topic=t", "act=retry&state=dead&number=1"] {

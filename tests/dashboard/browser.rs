@@ -10,7 +10,7 @@ use hare_seaorm::{OutboxRelay, Subscription};
 use hare_seaorm_tests::{Backend, TestDb, chromium, within};
 use tokio::sync::mpsc;
 
-use crate::site::{Site, create_subscription_tables, deliver, picky_receiver, write};
+use crate::site::{Site, deliver, picky_receiver, write};
 
 /// A Chromium process, killed on drop.
 struct Browser(Child);
@@ -53,7 +53,6 @@ async fn problems(width: u32, is_dark: bool) -> Vec<String> {
     }
     deliver(&t).await;
     let subscribed = TestDb::new(Backend::Sqlite).await;
-    create_subscription_tables(&subscribed).await;
     let dispatched = write(&subscribed, long, "", "gone").await;
     let relay = OutboxRelay::with_subscriptions(subscribed.db.clone())
         .subscribe(Subscription::new(long, picky_receiver()))

@@ -7,7 +7,7 @@ use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm_migration::SchemaManager;
 
-use crate::site::{Site, assert_contains, between, create_subscription_tables, write};
+use crate::site::{Site, assert_contains, between, write};
 
 /// Writes an event with this cause, and returns the link to its page.
 async fn write_effect(t: &TestDb, cause: &str) -> String {
@@ -29,7 +29,6 @@ async fn follow_cause(site: &Site, link: &str) -> String {
 
 #[on_every_backend]
 async fn an_event_links_to_a_cause_that_its_subscription_did_not_receive(t: TestDb) {
-    create_subscription_tables(&t).await;
     let cause = write(&t, "order.<b>paid", "", "body").await;
     let link = write_effect(&t, &cause.id.to_string()).await;
     let mail = Subscription::new("mail", MemoryDelivery::new()).topics(["effect"]);

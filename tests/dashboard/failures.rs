@@ -13,7 +13,7 @@ use hare_seaorm_tests::{TestDb, numbers, on_backends, on_every_backend};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder};
 use sea_orm::{ConnectionTrait, DbErr};
 
-use crate::site::{Site, assert_contains, between, create_subscription_tables, deliver, write};
+use crate::site::{Site, assert_contains, between, deliver, write};
 
 const LONG_AGO: &str = "'2020-01-01 00:00:00'";
 const MINUTE: Duration = Duration::from_secs(60);
@@ -71,7 +71,6 @@ fn throttled() -> DeliveryError {
 
 /// Returns a relay whose subscription `search` accepts every event of `memo`.
 async fn search_relay(t: &TestDb, start: Start) -> OutboxRelay {
-    create_subscription_tables(t).await;
     let search = Subscription::new("search", MemoryDelivery::new())
         .topics(["desk.memo.*"])
         .start_at(start);

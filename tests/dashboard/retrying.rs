@@ -8,8 +8,7 @@ use hare_seaorm_tests::{TestDb, on_every_backend};
 use reqwest::StatusCode;
 
 use crate::site::{
-    Site, assert_contains, between, create_subscription_tables, deliver, picky_receiver,
-    user_from_header, write,
+    Site, assert_contains, between, deliver, picky_receiver, user_from_header, write,
 };
 
 const ACTION: &str = "act=dead_letter&state=retrying";
@@ -83,7 +82,6 @@ async fn only_the_confirmed_events_are_dead_lettered(t: TestDb) {
 
 #[on_every_backend]
 async fn an_event_is_dead_lettered_in_the_selected_subscription_only(t: TestDb) {
-    create_subscription_tables(&t).await;
     let id = write(&t, "bank", "a", "busy").await.id;
     let relay = OutboxRelay::with_subscriptions(t.db.clone())
         .retry_base(Duration::from_secs(3600))

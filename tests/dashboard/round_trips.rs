@@ -7,7 +7,7 @@ use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, EntityTrait, QueryFilter};
 
-use crate::site::{Site, between, create_subscription_tables, deliver, user_from_header, write};
+use crate::site::{Site, between, deliver, user_from_header, write};
 
 /// Returns names that would select each other if a character were lost or taken for a wildcard.
 fn names(t: &TestDb) -> Vec<&'static str> {
@@ -240,7 +240,6 @@ async fn every_topic_is_paused_exactly_or_with_a_warning(t: TestDb) {
 
 #[on_every_backend]
 async fn every_subscription_is_paused_on_its_own(t: TestDb) {
-    create_subscription_tables(&t).await;
     let admin = OutboxAdmin::new(t.db.clone());
     let names = [
         "a",

@@ -10,7 +10,7 @@ use hare_seaorm_tests::{TestDb, on_every_backend};
 use sea_orm_migration::SchemaManager;
 use uuid::Uuid;
 
-use crate::site::{Site, assert_contains, create_subscription_tables, user_from_header};
+use crate::site::{Site, assert_contains, user_from_header};
 
 async fn schedule(t: &TestDb) -> Uuid {
     let message = OutboxMessage::new("mail.reminder", "body").unwrap();
@@ -21,7 +21,6 @@ async fn schedule(t: &TestDb) -> Uuid {
 
 #[on_every_backend]
 async fn an_operator_cancels_the_event_on_the_page_and_not_its_replacement(t: TestDb) {
-    create_subscription_tables(&t).await;
     let (outbox, manager) = (OutboxTable::new("hare_outbox"), SchemaManager::new(&t.db));
     outbox.create_schedule_table(&manager).await.unwrap();
     let replaced = schedule(&t).await;

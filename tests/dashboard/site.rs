@@ -8,7 +8,6 @@ use hare_seaorm::{CallableDelivery, OutboxMessage, OutboxRelay, outbox};
 use hare_seaorm_tests::TestDb;
 use reqwest::redirect::Policy;
 use reqwest::{Client, Response, StatusCode};
-use sea_orm_migration::SchemaManager;
 use tokio::net::TcpListener;
 
 /// A server on a loopback port, which runs until the test's runtime shuts down.
@@ -98,12 +97,6 @@ pub(crate) async fn write(t: &TestDb, topic: &str, key: &str, payload: &str) -> 
         message.ordering_key(key)
     };
     outbox::enqueue(&t.db, message).await.unwrap().event
-}
-
-pub(crate) async fn create_subscription_tables(t: &TestDb) {
-    for migration in hare_seaorm_migration::subscription_migrations() {
-        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-    }
 }
 
 /// Returns a receiver that accepts every payload, except those with `gone` (a permanent failure)

@@ -8,11 +8,11 @@ use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::outbox::Status;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription, outbox};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Backend, TestDb, numbers, on_every_backend};
+use hare_seaorm_tests::{Backend, OutboxOnly, TestDb, numbers, on_every_backend};
+use sea_orm_migration::SchemaManager;
 
 use crate::site::{
-    Site, assert_contains, between, create_subscription_tables, deliver, picky_receiver,
-    user_from_header, write,
+    Site, assert_contains, between, deliver, picky_receiver, user_from_header, write,
 };
 
 const ADA: (&str, &str) = ("x-user", "ada");
@@ -36,7 +36,6 @@ async fn deliver_to_subscriptions(t: &TestDb) {
 /// Writes and delivers five events. Returns the one that is a dead letter in `mail` and `partner`,
 /// and the one that it blocks. Of the others, `mail` has one retrying and two delivered.
 async fn fill(t: &TestDb) -> [outbox::Model; 2] {
-    create_subscription_tables(t).await;
     let dead = write(t, "order.paid", "Order:7", "gone").await;
     let blocked = write(t, "order.sent", "Order:7", "fine").await;
     for payload in ["busy", "fine", "fine"] {
@@ -60,12 +59,14 @@ fn names(page: &str) -> Vec<&str> {
 }
 
 #[on_every_backend]
-async fn an_outbox_without_subscriptions_does_not_mention_them(t: TestDb) {
+async fn an_outbox_without_subscriptions_does_not_mention_them(t: OutboxOnly) {
     let event = write(&t, "order", "", "fine").await;
     deliver(&t).await;
     for has_tables in [false, true] {
         if has_tables {
-            create_subscription_tables(&t).await;
+            for migration in hare_seaorm_migration::subscription_migrations() {
+                migration.up(&SchemaManager::new(&t.db)).await.unwrap();
+            }
         }
         let site = site(&t).await;
         for link in [
@@ -95,7 +96,6 @@ async fn an_outbox_without_subscriptions_does_not_mention_them(t: TestDb) {
 
 #[on_every_backend]
 async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
-    create_subscription_tables(&t).await;
     deliver_to_subscriptions(&t).await;
     let page = site(&t).await.page("").await;
     assert_contains(
@@ -186,7 +186,6 @@ async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
 
 #[on_every_backend]
 async fn events_that_reach_no_subscription_are_reported(t: TestDb) {
-    create_subscription_tables(&t).await;
     deliver_to_subscriptions(&t).await;
     let event = write(&t, "user", "", "fine").await;
     t.execute("UPDATE hare_subscription SET created_at = '2019-01-01 00:00:00'")
@@ -476,7 +475,6 @@ async fn retries_and_deletions_affect_only_the_selected_subscription(t: TestDb) 
 
 #[on_every_backend]
 async fn a_subscription_resumes_only_its_own_pauses(t: TestDb) {
-    create_subscription_tables(&t).await;
     let site = site(&t).await;
     deliver_to_subscriptions(&t).await;
     site.perform("subscription=mail&act=pause&topic=user").await;
@@ -538,7 +536,6 @@ async fn a_subscription_resumes_only_its_own_pauses(t: TestDb) {
 
 #[on_every_backend]
 async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
-    create_subscription_tables(&t).await;
     OutboxAdmin::new(t.db.clone())
         .create_subscription("customer")
         .await
@@ -604,7 +601,6 @@ async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
 
 #[on_every_backend]
 async fn a_long_topic_list_is_shortened_and_counted(t: TestDb) {
-    create_subscription_tables(&t).await;
     let admin = OutboxAdmin::new(t.db.clone());
     admin.create_subscription("customer").await.unwrap();
     let topics = Vec::from_iter((0..10_000).map(|number| format!("<topic>{number}")));
@@ -621,7 +617,6 @@ async fn a_long_topic_list_is_shortened_and_counted(t: TestDb) {
 
 #[on_every_backend]
 async fn topics_without_a_subscription_are_listed_without_an_alert(t: TestDb) {
-    create_subscription_tables(&t).await;
     for topic in ["order.paid", "<user>", "<user>"] {
         write(&t, topic, "", "fine").await;
     }

@@ -56,6 +56,9 @@ const POSTGRES: &[&str] = &[
     "INSERT ON hare_attempt",
     "UPDATE ON hare_attempt",
     "DELETE ON hare_attempt",
+    "SELECT ON hare_subscription",
+    "SELECT ON hare_delivery",
+    "DELETE ON hare_delivery",
 ];
 
 const MARIADB: &[&str] = &[
@@ -311,6 +314,23 @@ fn expected(t: &TestDb, action: Action) -> Vec<&'static str> {
     }
 }
 
+/// Returns the privileges that `docs/reference/migrations.md` adds for the tables of subscriptions.
+fn on_subscription_tables(t: &TestDb, action: Action) -> Vec<&'static str> {
+    match action {
+        // MariaDB and MySQL hide the tables from a role that has no privilege on them.
+        _ if t.backend.is_mysql_family() => Vec::new(),
+        Action::Deliver | Action::RetryLater | Action::RecordAttempt => {
+            vec!["SELECT ON hare_subscription"]
+        }
+        Action::CleanUp => vec![
+            "SELECT ON hare_subscription",
+            "SELECT ON hare_delivery",
+            "DELETE ON hare_delivery",
+        ],
+        _ => Vec::new(),
+    }
+}
+
 #[on_backends(postgres, postgres18, mariadb, mysql)]
 async fn each_operation_needs_exactly_the_documented_privileges(t: Shop) {
     let role = Role::new(&t).await;
@@ -333,7 +353,7 @@ async fn each_operation_needs_exactly_the_documented_privileges(t: Shop) {
     for action in actions {
         let (needed, expected) = (
             required_privileges(&role, &action).await,
-            expected(&t, action),
+            [expected(&t, action), on_subscription_tables(&t, action)].concat(),
         );
         if needed != expected {
             mismatches.push(format!("{action:?} needs {needed:?}, not {expected:?}"));
@@ -353,8 +373,13 @@ async fn a_cleanup_works_with_any_privileges_on_the_horizon(t: Shop) {
         ("SELECT, INSERT, UPDATE", 1),
     ] {
         let on_horizon = format!("{granted} ON hare_horizon");
-        role.grant_only(&["SELECT, UPDATE, DELETE ON hare_outbox", on_horizon.as_str()])
-            .await;
+        role.grant_only(&[
+            "SELECT, UPDATE, DELETE ON hare_outbox",
+            "SELECT ON hare_subscription",
+            "SELECT, DELETE ON hare_delivery",
+            on_horizon.as_str(),
+        ])
+        .await;
         Action::CleanUp.run(&role).await.unwrap();
         assert_eq!(t.count("hare_horizon").await, recorded, "{granted}");
     }

@@ -10,7 +10,7 @@ use hare_seaorm::{CallableDelivery, Error, MemoryDelivery, OutboxMessage, Outbox
 use hare_seaorm_tests::{Backend, Empty, Migrator, Private, Server, TestDb, on_backends};
 use sea_orm::sea_query::OnConflict;
 use sea_orm::{ConnectOptions, Database, DatabaseConnection, DbErr, Set, TransactionTrait};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use sea_orm_migration::MigratorTrait;
 
 use crate::entities::entity;
 
@@ -34,19 +34,6 @@ async fn upsert(rows: Vec<memo::ActiveModel>, db: &DatabaseConnection) -> Result
     conflict.update_column(memo::Column::Body);
     let upsert = memo::Entity::insert_many(rows).on_conflict(conflict);
     upsert.exec_without_returning(db).await
-}
-
-/// A migrator for all of the library's tables.
-struct AllTables;
-
-impl MigratorTrait for AllTables {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut all = hare_seaorm_migration::migrations();
-        all.extend(hare_seaorm_migration::inbox_migrations());
-        all.extend(hare_seaorm_migration::history_migrations());
-        all.extend(hare_seaorm_migration::rate_limit_migrations());
-        all
-    }
 }
 
 /// Returns a pool whose sessions run `SET SESSION {setting}` first.
@@ -144,11 +131,11 @@ async fn everything_works_under_common_session_settings(t: Empty) {
     settings.extend((t.backend == Backend::MySql).then_some("sql_require_primary_key = ON"));
     for setting in settings {
         let db = pool_with(&t, setting).await;
-        AllTables::up(&db, None).await.unwrap();
+        Migrator::up(&db, None).await.unwrap();
         exercise(&db)
             .await
             .unwrap_or_else(|error| panic!("{setting}: {error:?}"));
-        AllTables::down(&t.db, None).await.unwrap();
+        Migrator::down(&t.db, None).await.unwrap();
         db.close().await.unwrap();
     }
 }
@@ -252,7 +239,6 @@ async fn a_compact_row_format_and_a_small_packet_limit(backend: Private) {
     ];
     let server = Server::start_with(backend, &settings).await;
     let t = TestDb::on_server(backend, server.url()).await;
-    AllTables::up(&t.db, None).await.unwrap();
     t.execute(MEMO).await;
     exercise(&t.db).await.unwrap();
 

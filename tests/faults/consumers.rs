@@ -1,7 +1,6 @@
 //! The two ways in which a campaign's relays deliver, and where each keeps its state.
 
 use hare_seaorm_tests::TestDb;
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 use crate::retention::record_deletions;
 use crate::subscribers::Subscriber;
@@ -9,24 +8,15 @@ use crate::subscribers::Subscriber;
 /// What the relays deliver to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Consumers {
-    /// A router with three [routes](crate::routes). The tables of subscriptions do not exist.
+    /// A router with three [routes](crate::routes).
     Router,
     /// The [subscriptions](crate::subscribers), while a cleanup deletes events.
     Subscriptions,
 }
 
 impl Consumers {
-    /// Creates the tables that the default migrations omit.
-    pub(crate) async fn migrate(self, t: &TestDb) {
-        match self {
-            Self::Router => WithRateLimits::up(&t.db, None).await.unwrap(),
-            Self::Subscriptions => WithSubscriptions::up(&t.db, None).await.unwrap(),
-        }
-    }
-
-    /// Creates the tables, and stores the initial subscriptions.
+    /// Stores the initial subscriptions.
     pub(crate) async fn prepare(self, t: &TestDb) {
-        self.migrate(t).await;
         if self == Self::Subscriptions {
             record_deletions(t).await;
             // Otherwise a relay that does not declare one of them could dispatch the first events.
@@ -65,26 +55,5 @@ impl Consumers {
                  SELECT sequence, id FROM hare_delivery WHERE published_at IS NULL) AS undelivered"
             }
         }
-    }
-}
-
-/// Adds the table that the throttling receiver's rate limit needs.
-struct WithRateLimits;
-
-impl MigratorTrait for WithRateLimits {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::rate_limit_migrations());
-        migrations
-    }
-}
-
-struct WithSubscriptions;
-
-impl MigratorTrait for WithSubscriptions {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = WithRateLimits::migrations();
-        migrations.extend(hare_seaorm_migration::subscription_migrations());
-        migrations
     }
 }

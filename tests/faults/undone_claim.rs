@@ -89,7 +89,6 @@ fn relay(t: &TestDb, consumers: Consumers, delivery: impl OutboxDelivery) -> Out
 /// check if the claim has survived.
 async fn crash_during_first_call(server: &mut Server, consumers: Consumers) -> bool {
     let t = TestDb::on_server(Backend::Postgres, server.url()).await;
-    consumers.migrate(&t).await;
     let calls = watch::Sender::new(Calls::default());
     let (logged, handled) = (calls.clone(), calls.clone());
     let layer = OnLostLease(move |token| logged.send_modify(|calls| calls.lost_leases.push(token)));

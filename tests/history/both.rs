@@ -9,7 +9,6 @@ use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::{DateTimeUtc, Json};
 use sea_orm::sea_query::{Expr, OnConflict};
 use sea_orm::{ConnectionTrait, DbErr, EntityTrait, QueryOrder, Set, TransactionTrait, Unchanged};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 use crate::library::in_request;
 
@@ -101,22 +100,12 @@ async fn extend<C: ConnectionTrait>(
     ))
 }
 
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::history_migrations());
-        migrations
-    }
-}
-
 /// A database with folder 1 and no events.
 struct Documents;
 
 impl Documents {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Migrator>(backend).await;
+        let t = TestDb::new(backend).await;
         t.create_table(folder::Entity).await;
         t.create_table(note::Entity).await;
         t.create_table(cloud::Entity).await;

@@ -7,7 +7,6 @@ use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, Start, Subscription, captu
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::{ConnectionTrait, NotSet, Set, TransactionTrait, Unchanged};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 use crate::entities::*;
 use crate::library::{Library, in_request, keyed};
@@ -43,20 +42,12 @@ mod patient {
     pub enum Relation {}
 }
 
-/// A database with the tables of `patient`, `item` and subscriptions.
+/// A database with the tables of `patient` and `item`.
 struct Clinic;
-
-impl MigratorTrait for Clinic {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = Migrator::migrations();
-        migrations.extend(hare_seaorm_migration::subscription_migrations());
-        migrations
-    }
-}
 
 impl Clinic {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Self>(backend).await;
+        let t = TestDb::new(backend).await;
         t.create_table(patient::Entity).await;
         t.create_table(item::Entity).await;
         t

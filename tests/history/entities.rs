@@ -9,7 +9,6 @@ use hare_seaorm_tests::{Backend, TestDb};
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::Expr;
 use sea_orm::{ConnectionTrait, DatabaseConnection, Set, Statement, Unchanged, Value};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use serde_json::Value as Json;
 
 pub(crate) mod item {
@@ -53,25 +52,7 @@ pub(crate) mod post {
     pub enum Relation {}
 }
 
-/// Creates `hare_outbox`, `hare_history` and the library's other tables.
-pub(crate) struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::history_migrations());
-        migrations
-    }
-}
-
-/// A database with only the library's tables.
-pub(crate) struct Outboxes;
-
-impl Outboxes {
-    pub(crate) async fn make(backend: Backend) -> TestDb {
-        TestDb::migrated::<Migrator>(backend).await
-    }
-}
+pub(crate) type Outboxes = TestDb;
 
 /// A database with the library's tables and the table of `item`.
 pub(crate) struct Items;

@@ -9,7 +9,6 @@ use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, IsolationLevel, TransactionTrait};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use tokio::sync::oneshot;
 
 use crate::entities::{add_item, item, item_history};
@@ -25,15 +24,9 @@ const QUEUES_CHECKED: &str = "d.published_at IS NULL";
 /// A database with one item, whose event the subscription `mail` has missed.
 struct Missed;
 
-impl MigratorTrait for Missed {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations()
-    }
-}
-
 impl Missed {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Self>(backend).await;
+        let t = TestDb::new(backend).await;
         t.create_table(item::Entity).await;
         add_item(&t.db, 1, 1).await;
         deliver_to(&t.db, "mail", "other", Start::Now).await;

@@ -4,10 +4,10 @@
 use hare_seaorm::capture::{
     BoxError, CapturedChange, CapturedEntity, ChangeSink, ContextHeaders, with_context,
 };
-use hare_seaorm_tests::{Backend, TestDb};
+use hare_seaorm_tests::{Backend, Migrator, TestDb};
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, ConnectionTrait, DbErr, EntityTrait, QueryFilter, Set};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use sea_orm_migration::MigratorTrait;
 
 pub(crate) mod author {
     use hare_seaorm::ChangeCapture;
@@ -262,21 +262,11 @@ impl<E: CapturedEntity> ChangeSink<E> for Nowhere {
     }
 }
 
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::history_migrations());
-        migrations
-    }
-}
-
 pub(crate) struct Library;
 
 impl Library {
     pub(crate) async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Migrator>(backend).await;
+        let t = TestDb::new(backend).await;
         t.create_table(author::Entity).await;
         t.create_table(shelf::Entity).await;
         t.create_table(book::Entity).await;

@@ -3,7 +3,7 @@
 use hare_seaorm::Error;
 use hare_seaorm::history::{self, Change};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{Private, Server, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Migrator, Private, Server, TestDb, on_backends, on_every_backend};
 use sea_orm::{
     ConnectOptions, ConnectionTrait, Database, DatabaseConnection, EntityTrait, Set,
     TransactionTrait,

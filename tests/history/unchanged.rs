@@ -5,7 +5,7 @@ use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
 use sea_orm::sea_query::{ColumnDef, Expr, OnConflict};
 use sea_orm::{EntityTrait, NotSet, QueryOrder, Set};
-use sea_orm_migration::{MigrationTrait, MigratorTrait, SchemaManager};
+use sea_orm_migration::SchemaManager;
 
 use crate::entities::warnings;
 use crate::logs;
@@ -68,21 +68,11 @@ page!(
     skip_unchanged(ignore(touched))
 );
 
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::history_migrations());
-        migrations
-    }
-}
-
 struct Pages;
 
 impl Pages {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Migrator>(backend).await;
+        let t = TestDb::new(backend).await;
         let outbox = OutboxTable::new("unchanged_outbox")
             .column(ColumnDef::new("tenant_id").integer().not_null());
         outbox.create(&SchemaManager::new(&t.db)).await.unwrap();

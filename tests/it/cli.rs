@@ -6,7 +6,6 @@ use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{ListenNotifyWakeup, MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name, within};
-use sea_orm_migration::SchemaManager;
 use serde_json::{Value as Json, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::Command;
@@ -153,9 +152,6 @@ async fn status_prints_counts_as_a_table_and_as_json(t: TestDb) {
 
 #[on_every_backend]
 async fn the_history_table_is_shown_as_an_audit_log(t: TestDb) {
-    for migration in hare_seaorm_migration::history_migrations() {
-        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-    }
     for (topic, seconds) in [("'a'", -7200.0), ("'b'", -3600.0), ("'a'", 0.0)] {
         let columns = [
             ("topic", topic.to_owned()),

@@ -19,6 +19,7 @@ mod migration_lists;
 mod migration_rerun;
 mod missing_tables;
 mod outbox;
+mod outbox_only;
 mod relay;
 mod rolled_back;
 mod sequence;

@@ -1,7 +1,7 @@
 //! The outbox table: its columns, keys and indexes on each backend.
 
 use hare_seaorm::outbox::{self, OutboxMessage};
-use hare_seaorm_migration::{OutboxTable, migrations, subscription_migrations};
+use hare_seaorm_migration::{OutboxTable, all_migrations, migrations};
 use hare_seaorm_tests::database::{Migrator, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::{Backend, Empty, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{DatabaseConnection, DbErr, TransactionTrait};
@@ -561,7 +561,7 @@ async fn a_table_can_be_in_a_schema_except_on_sqlite(t: Empty) {
 
 #[test]
 fn every_migration_name_contains_hare() {
-    for migration in migrations().into_iter().chain(subscription_migrations()) {
+    for migration in all_migrations() {
         assert!(migration.name().contains("hare"), "{}", migration.name());
     }
 }

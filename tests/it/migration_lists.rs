@@ -5,7 +5,7 @@ use hare_seaorm_migration::{
     operation_migrations, previous_event_migrations, rate_limit_migrations, schedule_migrations,
     subscription_migrations,
 };
-use hare_seaorm_tests::{Empty, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Empty, OutboxOnly, TestDb, on_backends, on_every_backend};
 use sea_orm::{ConnectionTrait, DatabaseConnection};
 use sea_orm_migration::{MigrationTrait, MigratorTraitSelf, SchemaManager};
 
@@ -92,7 +92,7 @@ async fn an_application_with_only_a_custom_outbox_can_move_and_revert(t: Empty) 
 }
 
 #[on_every_backend]
-async fn moving_keeps_the_events_and_adds_the_index(t: TestDb) {
+async fn moving_keeps_the_events_and_adds_the_index(t: OutboxOnly) {
     t.insert_event("hare_outbox", &[]).await.unwrap();
     ALL.up(&t.another_pool(1).await, None).await.unwrap();
     assert_eq!(t.count("hare_outbox").await, 1);
@@ -101,7 +101,7 @@ async fn moving_keeps_the_events_and_adds_the_index(t: TestDb) {
 }
 
 #[on_backends(postgres)]
-async fn moving_accepts_an_index_and_tables_that_the_application_has_created(t: TestDb) {
+async fn moving_accepts_an_index_and_tables_that_the_application_has_created(t: OutboxOnly) {
     t.execute(
         "CREATE INDEX CONCURRENTLY hare_outbox_previous \
          ON hare_outbox (ordering_key, topic, sequence)",

@@ -1,9 +1,6 @@
 //! A process can die between any two statements of a migration, or before SeaORM records it.
 
-use hare_seaorm_migration::{
-    OutboxTable, history_migrations, inbox_migrations, migrations, previous_event_migrations,
-    rate_limit_migrations, schedule_migrations, subscription_migrations,
-};
+use hare_seaorm_migration::{OutboxTable, all_migrations};
 use hare_seaorm_tests::{Backend, Empty, Migrator, TestDb, on_backends, on_every_backend};
 use sea_orm::ConnectionTrait;
 use sea_orm_migration::MigratorTrait;
@@ -69,17 +66,9 @@ fn custom_outbox() -> OutboxTable {
 async fn every_migration_can_run_twice_in_both_directions(t: Empty) {
     let db = t.another_pool(1).await;
     let manager = SchemaManager::new(&db);
-    let all = [
-        migrations(),
-        inbox_migrations(),
-        previous_event_migrations(),
-        history_migrations(),
-        rate_limit_migrations(),
-        subscription_migrations(),
-        schedule_migrations(),
-    ];
+    let all = all_migrations();
     let mut applied = Vec::new();
-    for migration in all.iter().flatten() {
+    for migration in &all {
         applied.push((migration, schema(&t).await));
         migration.up(&manager).await.unwrap();
         let once = schema(&t).await;

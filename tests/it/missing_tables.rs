@@ -6,7 +6,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::inbox::Inbox;
 use hare_seaorm::{Error, MemoryDelivery, Subscription, history};
 use hare_seaorm_migration::{rate_limit_migrations, subscription_migrations};
-use hare_seaorm_tests::{Empty, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Empty, OutboxOnly, on_backends, on_every_backend};
 use sea_orm::DbErr;
 use sea_orm_migration::SchemaManager;
 
@@ -55,7 +55,7 @@ async fn history_and_operator_calls_name_the_migration(t: Empty) {
 }
 
 #[on_every_backend]
-async fn registering_needs_the_rate_limit_table_only_for_a_rate_limit(t: TestDb) {
+async fn registering_needs_the_rate_limit_table_only_for_a_rate_limit(t: OutboxOnly) {
     let manager = SchemaManager::new(&t.db);
     for migration in subscription_migrations() {
         migration.up(&manager).await.unwrap();

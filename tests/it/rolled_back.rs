@@ -101,12 +101,6 @@ work!(harmless, name = "Careful", extend = super::add_nothing);
 
 #[on_every_backend]
 async fn an_extension_leaves_the_savepoint_of_the_inbox_in_place(t: OneConnection) {
-    for migration in hare_seaorm_migration::inbox_migrations() {
-        migration
-            .up(&sea_orm_migration::SchemaManager::new(&t.db))
-            .await
-            .unwrap();
-    }
     let txn = t.db.begin().await.unwrap();
     let inbox = hare_seaorm::inbox::Inbox::new("billing");
     let failed = inbox.process_once(&txn, "event", async |txn| {

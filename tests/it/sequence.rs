@@ -133,9 +133,6 @@ async fn a_cycling_sequence_is_a_warning(t: TestDb) {
 #[on_backends(postgres)]
 async fn custom_outboxes_and_the_history_are_checked_whatever_feeds_the_column(t: TestDb) {
     let manager = SchemaManager::new(&t.db);
-    for migration in hare_seaorm_migration::history_migrations() {
-        migration.up(&manager).await.unwrap();
-    }
     t.execute("ALTER TABLE hare_history ALTER sequence SET CACHE 20")
         .await;
     t.execute(r#"CREATE SCHEMA "Ada's""#).await;

@@ -20,19 +20,12 @@ use chrono::{TimeDelta, Utc};
 use hare_seaorm::capture::{ContextHeaders, with_context};
 use hare_seaorm::history::{self, Change, EraseOptions, PageOptions};
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::Migrator;
 use sea_orm::{
     ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbErr, EntityTrait,
     IntoActiveModel, QueryOrder, QuerySelect, Schema, Set, TryIntoModel,
 };
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
-
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations()
-    }
-}
+use sea_orm_migration::MigratorTrait;
 
 async fn database() -> Result<DatabaseConnection, DbErr> {
     let options = ConnectOptions::new("sqlite::memory:")

@@ -29,19 +29,12 @@ mod tenants;
 mod testing;
 mod triggers;
 
+use hare_seaorm_tests::Migrator;
 use sea_orm::{ConnectOptions, Database, DatabaseConnection};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use sea_orm_migration::MigratorTrait;
 
 // The recipe for generated entities expects these modules in the crate's root.
 use self::generated::{capture, entity};
-
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations()
-    }
-}
 
 /// Returns an in-memory database with the library's tables.
 async fn database() -> DatabaseConnection {

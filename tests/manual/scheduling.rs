@@ -6,7 +6,6 @@ use hare_seaorm::outbox::{self, Cancellation};
 use hare_seaorm::{Error, OutboxMessage, Transaction};
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm_migration::SchemaManager;
 use serde_json::json;
 
 #[rustfmt::skip]
@@ -27,9 +26,6 @@ async fn set_due_date(txn: &Transaction, loan: i32, due: Option<DateTimeUtc>) ->
 
 #[on_backends(sqlite)]
 async fn a_reminder_is_moved_and_cancelled(t: TestDb) {
-    for migration in hare_seaorm_migration::schedule_migrations() {
-        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-    }
     let day = |number: u64| DateTimeUtc::UNIX_EPOCH + Duration::from_secs(number * 86_400);
     for due in [Some(day(30_000)), Some(day(30_007)), None] {
         let txn = hare_seaorm::begin(&t.db).await.unwrap();

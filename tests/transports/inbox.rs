@@ -16,28 +16,18 @@ use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DatabaseConnection, DbErr, EntityTrait, IsolationLevel, Set,
     TransactionSession, TransactionTrait,
 };
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use sea_orm_migration::SchemaManager;
 use sha2::{Digest, Sha256};
 use tokio::sync::oneshot;
 
 const EVENT: &str = "0190163d-8694-739b-aea5-966c26f8ad91";
 
 /// An application that sends events and receives others.
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::inbox_migrations());
-        migrations
-    }
-}
-
 struct Receiver;
 
 impl Receiver {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Migrator>(backend).await;
+        let t = TestDb::new(backend).await;
         t.create_table(plain::Entity).await;
         t.create_table(widget::both::Entity).await;
         t
@@ -411,7 +401,9 @@ async fn the_inbox_migrations_create_and_drop_only_the_inbox(t: Receiver) {
     let add = "INSERT INTO hare_inbox (consumer, event_id) VALUES ('a', 'b')";
     t.execute(add).await;
     t.db.execute_unprepared(add).await.unwrap_err();
-    Migrator::down(&t.db, Some(1)).await.unwrap();
+    for migration in hare_seaorm_migration::inbox_migrations().iter().rev() {
+        migration.down(&SchemaManager::new(&t.db)).await.unwrap();
+    }
     t.db.execute_unprepared(add).await.unwrap_err();
     assert_eq!(t.count("hare_outbox").await, 0);
     for migration in hare_seaorm_migration::inbox_migrations() {

@@ -8,29 +8,10 @@ use hare_seaorm::inbox::Inbox;
 use hare_seaorm::outbox::{self, Model};
 use hare_seaorm::relay::PREVIOUS_HEADER;
 use hare_seaorm::{DeadLetterPolicy, Error, MemoryDelivery, OutboxMessage, OutboxRelay};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, Migrator, TestDb, on_every_backend, within};
 use sea_orm::{DbErr, TransactionTrait};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use sea_orm_migration::MigratorTrait;
 use uuid::Uuid;
-
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::previous_event_migrations());
-        migrations.extend(hare_seaorm_migration::inbox_migrations());
-        migrations
-    }
-}
-
-struct WithPreviousEvents;
-
-impl WithPreviousEvents {
-    async fn make(backend: Backend) -> TestDb {
-        TestDb::migrated::<Migrator>(backend).await
-    }
-}
 
 fn message(topic: &str, key: &str) -> OutboxMessage {
     let message = OutboxMessage::new(topic, &"body").unwrap();
@@ -68,7 +49,7 @@ async fn process(t: &TestDb, inbox: &Inbox, id: Uuid) {
 }
 
 #[on_every_backend]
-async fn each_event_names_the_previous_event_of_its_topic_and_key(t: WithPreviousEvents) {
+async fn each_event_names_the_previous_event_of_its_topic_and_key(t: TestDb) {
     let mut written = Vec::new();
     for (topic, key) in [
         ("a", "1"),
@@ -106,7 +87,7 @@ async fn each_event_names_the_previous_event_of_its_topic_and_key(t: WithPreviou
 }
 
 #[on_every_backend]
-async fn a_previous_header_copied_from_a_received_event_is_removed(t: WithPreviousEvents) {
+async fn a_previous_header_copied_from_a_received_event_is_removed(t: TestDb) {
     let copied = message("a", "1")
         .header(PREVIOUS_HEADER, &Uuid::now_v7())
         .unwrap();
@@ -117,7 +98,7 @@ async fn a_previous_header_copied_from_a_received_event_is_removed(t: WithPrevio
 }
 
 #[on_every_backend]
-async fn has_missed_detects_a_lost_event_without_false_positives(t: WithPreviousEvents) {
+async fn has_missed_detects_a_lost_event_without_false_positives(t: TestDb) {
     let (billing, new) = (Inbox::new("billing"), Inbox::new("new"));
     let first = write(&t, "a", "1").await;
     process(&t, &billing, first).await;
@@ -140,7 +121,7 @@ async fn has_missed_detects_a_lost_event_without_false_positives(t: WithPrevious
 }
 
 #[on_every_backend]
-async fn a_skipped_dead_letter_counts_as_missed(t: WithPreviousEvents) {
+async fn a_skipped_dead_letter_counts_as_missed(t: TestDb) {
     let receiver = MemoryDelivery::new();
     receiver.fail_when(|event: &Model| {
         (event.sequence == 2).then(|| DeliveryError::failed("refused").permanent())
@@ -163,7 +144,7 @@ async fn a_skipped_dead_letter_counts_as_missed(t: WithPreviousEvents) {
 
 // This also holds if a transaction commits after later transactions with the same key.
 #[on_every_backend]
-async fn the_previous_event_is_always_delivered_first(t: WithPreviousEvents) {
+async fn the_previous_event_is_always_delivered_first(t: TestDb) {
     let receiver = MemoryDelivery::new();
     let relays = [1, 2].map(|_| {
         relay(&t, &receiver)

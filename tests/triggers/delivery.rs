@@ -7,7 +7,7 @@ use hare_seaorm::capture::triggers;
 use hare_seaorm::inbox::EntityChange;
 use hare_seaorm::wakeup::OutboxWakeup;
 use hare_seaorm::{ListenNotifyWakeup, MemoryDelivery, OutboxRelay, Subscription};
-use hare_seaorm_migration::{OutboxTable, subscription_migrations};
+use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::DatabaseConnection;
 use sea_orm::sqlx::postgres::PgListener;
@@ -88,9 +88,6 @@ async fn a_refresh_without_a_wakeup_keeps_the_notification(t: TestDb) {
 #[on_backends(postgres, postgres18)]
 async fn subscriptions_get_raw_and_captured_changes_in_order(t: TestDb) {
     install(&t, CREATE_LOAN, &["Loan"]).await;
-    for migration in subscription_migrations() {
-        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-    }
     let (sender, mut statuses) = mpsc::unbounded_channel();
     let typed = move |change: EntityChange<loan::Entity>| {
         sender

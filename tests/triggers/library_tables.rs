@@ -6,7 +6,7 @@ use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Query;
 use sea_orm::{ConnectionTrait, Set};
-use sea_orm_migration::{MigrationTrait, MigratorTrait, SchemaManager};
+use sea_orm_migration::SchemaManager;
 
 use crate::fixture::{CREATE_LOAN, entity, install, named};
 use crate::installation::{assert_healthy, findings, refresh};
@@ -31,15 +31,9 @@ const NAMES: &[&str] = &["HareInbox", "MailQueue"];
 
 struct AllTables;
 
-impl MigratorTrait for AllTables {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations()
-    }
-}
-
 impl AllTables {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Self>(backend).await;
+        let t = TestDb::new(backend).await;
         OutboxTable::new("mail_queue")
             .create(&SchemaManager::new(&t.db))
             .await

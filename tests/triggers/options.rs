@@ -3,7 +3,7 @@
 
 use hare_seaorm::contract::Contract;
 use hare_seaorm::{Connection, outbox};
-use hare_seaorm_migration::{OutboxTable, history_migrations};
+use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::sea_query::{ColumnDef, Query};
 use sea_orm::{ConnectionTrait, FromQueryResult};
@@ -147,9 +147,6 @@ async fn cloud_events_templates_and_fields_apply(t: TestDb) {
 async fn history_skip_unchanged_exclude_and_outbox_columns_apply(t: TestDb) {
     t.execute(CREATE_HUE).await;
     let manager = SchemaManager::new(&t.db);
-    for migration in history_migrations() {
-        migration.up(&manager).await.unwrap();
-    }
     let outbox = OutboxTable::new("donor_outbox")
         .column(ColumnDef::new("hue").custom("hue").not_null())
         .column(ColumnDef::new("region").text());

@@ -13,7 +13,6 @@ use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay, Subscriptio
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::{Backend, TestDb};
 use sea_orm::{DatabaseConnection, Set};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 mod payslip {
     use hare_seaorm::ChangeCapture;
@@ -50,15 +49,9 @@ struct Payroll;
 
 impl Payroll {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Self>(backend).await;
+        let t = TestDb::new(backend).await;
         t.create_table(payslip::Entity).await;
         t
-    }
-}
-
-impl MigratorTrait for Payroll {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations()
     }
 }
 

@@ -2,11 +2,12 @@
 
 use hare_seaorm::capture::triggers;
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::Migrator;
 use hare_seaorm_tests::citus::{connect, enable_two_phase_commit};
 use sea_orm::{ColumnTrait, DatabaseConnection, QueryFilter};
 use sea_orm_migration::{MigratorTrait, SchemaManager};
 
-use super::{AllTables, Citus};
+use super::Citus;
 use crate::entities::{COLUMNS, row, set_text, upsert, visit};
 use crate::{assert_mirrored, assert_refused, check, logs};
 
@@ -107,7 +108,7 @@ async fn an_outbox_that_citus_manages_is_reported() {
 async fn an_outbox_on_a_worker_is_reported() {
     let t = Citus::start().await;
     let worker = connect(&t.cluster.workers[0], &t).await;
-    AllTables::up(&worker, None).await.unwrap();
+    Migrator::up(&worker, None).await.unwrap();
     let report = hare_seaorm::capture::check_only(&worker, |label| label == "store.Sale").await;
     let text = "leads to a Citus worker";
     assert!(report.unwrap().warnings().concat().contains(text));
@@ -153,7 +154,7 @@ async fn an_outbox_in_a_distributed_schema_is_reported() {
     let mut options = sea_orm::ConnectOptions::new(&t.url);
     options.set_schema_search_path("tenant");
     let db = sea_orm::Database::connect(options).await.unwrap();
-    AllTables::up(&db, None).await.unwrap();
+    Migrator::up(&db, None).await.unwrap();
     t.execute("SELECT citus_schema_distribute('tenant')").await;
     assert_relay_warns(&db, "Citus manages `hare_outbox`").await;
 }

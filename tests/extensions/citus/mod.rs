@@ -11,17 +11,8 @@ use std::ops::{Deref, RangeInclusive};
 use hare_seaorm_tests::TestDb;
 use hare_seaorm_tests::citus::{Cluster, enable_two_phase_commit};
 use sea_orm::{ConnectOptions, Database};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 use crate::entities::{COLUMNS, row, sale};
-
-struct AllTables;
-
-impl MigratorTrait for AllTables {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations()
-    }
-}
 
 /// A database with the library's tables, two-phase commit and the distributed table `sale`.
 struct Citus {
@@ -42,7 +33,6 @@ impl Citus {
         let settings = ["--citus.recover_2pc_interval=-1", "--deadlock_timeout=50"];
         let cluster = Cluster::start(&settings).await;
         let t = cluster.database().await;
-        AllTables::up(&t.db, None).await.unwrap();
         enable_two_phase_commit(&t).await;
         let citus = Self { t, cluster };
         citus.distribute("sale", "").await;

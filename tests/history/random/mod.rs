@@ -24,10 +24,10 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use hare_seaorm_tests::{Backend, Empty, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, Empty, Migrator, TestDb, on_every_backend};
 use sea_orm::sqlx::sqlite::{SqliteJournalMode, SqliteSynchronous};
 use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use sea_orm_migration::MigratorTrait;
 
 use program::Program;
 use schema::Schema;
@@ -82,16 +82,6 @@ fn seeds() -> Vec<u64> {
     match number("HARE_TEST_PROGRAMS") {
         Some(count) => (first..first + count).collect(),
         None => (first..first + 6 * SEEDS_PER_SCHEMA).step_by(10).collect(),
-    }
-}
-
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::history_migrations());
-        migrations
     }
 }
 

@@ -9,7 +9,6 @@ use sea_orm::{
     ActiveModelTrait, ColumnTrait, ConnectionTrait, DbErr, EntityTrait, QueryFilter, QueryOrder,
     Set, TransactionTrait, Unchanged,
 };
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 /// Declares an entity whose topics contain the column `tenant`.
 macro_rules! tenant_entity {
@@ -47,22 +46,12 @@ tenant_entity!(secret, "saas_misfit", "before_and_after", #[hare(sensitive)]);
 
 const TENANTS: [&str; 6] = ["1", "10", "1.inserted", "1%2Einserted", "*", "1*"];
 
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::subscription_migrations());
-        migrations
-    }
-}
-
 /// A database with an account for each of [`TENANTS`], whose changes cascade to their bills.
 struct Saas;
 
 impl Saas {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Migrator>(backend).await;
+        let t = TestDb::new(backend).await;
         t.execute("CREATE TABLE saas_account (name varchar(20) PRIMARY KEY)")
             .await;
         t.execute(

@@ -568,5 +568,6 @@ async fn a_batch_costs_a_claim_and_one_statement_per_outcome(t: TestDb) {
         Backend::Sqlite => 5,
     };
     let lookup = usize::from(t.backend.is_mysql_family());
-    assert_eq!(statements.len(), claim + 4 + lookup, "{statements:#?}");
+    // A relay's first claim is followed by a query for subscriptions.
+    assert_eq!(statements.len(), claim + 1 + 4 + lookup, "{statements:#?}");
 }

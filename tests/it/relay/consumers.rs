@@ -8,7 +8,7 @@ use hare_seaorm_tests::TestDb;
 use hare_seaorm_tests::waiting::eventually;
 
 use super::bench::{MINUTE, message, relay, write_and_wake};
-use crate::subscriptions::fixtures::{empty_relay, migrate};
+use crate::subscriptions::fixtures::empty_relay;
 
 pub(super) const LEASED: &str = "lease_token IS NOT NULL";
 pub(super) const PUBLISHED: &str = "published_at IS NOT NULL";
@@ -27,9 +27,6 @@ impl Mode {
     pub(super) async fn queue(self, t: &TestDb) -> Queue<'_> {
         println!("{self:?}");
         t.execute("DELETE FROM hare_outbox").await;
-        if let Self::Subscription = self {
-            migrate(t).await;
-        }
         Queue {
             t,
             mode: self,

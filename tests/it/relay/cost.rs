@@ -10,7 +10,6 @@ use hare_seaorm::testing::TestClock;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, admin, numbers, on_backends, within};
 use sea_orm::{ConnectionTrait, DatabaseConnection, Statement, TransactionTrait};
-use sea_orm_migration::SchemaManager;
 
 use super::bench::{SECOND, at, foreign_token, is_for, relay, relay_with_clock, row, sequences};
 
@@ -516,9 +515,6 @@ async fn a_claim_skips_locked_heads_behind_blocked_events(t: TestDb) {
 
 #[on_backends(postgres, mariadb, mysql)]
 async fn naming_previous_events_does_not_read_all_events_of_a_key(t: TestDb) {
-    for migration in hare_seaorm_migration::previous_event_migrations() {
-        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-    }
     write(
         &t,
         5_000,

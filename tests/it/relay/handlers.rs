@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 use super::bench::{MINUTE, SECOND, Seen, is_for, manual_handler, relay};
 use super::consumers::{LEASED, Mode, PUBLISHED};
-use crate::subscriptions::fixtures::{empty_relay, migrate};
+use crate::subscriptions::fixtures::empty_relay;
 
 #[on_every_backend]
 async fn only_the_calls_in_flight_are_unrecorded_when_a_relay_is_dropped(t: TestDb) {
@@ -229,7 +229,6 @@ async fn a_busy_call_fails_if_a_later_batch_is_accepted_and_is_an_outage_otherwi
 #[on_backends(sqlite)]
 async fn each_call_takes_a_token_of_the_rate_limit(t: TestDb) {
     let queue = Mode::Direct.queue(&t).await;
-    migrate(&t).await;
     let handler = CallableDelivery::new(async |_: Model| Ok::<_, DeliveryError>(()));
     let relay = queue.relay(Receiver::new("mail", handler).rate_limit(5, 60 * MINUTE));
     for delivered in [4, 1] {

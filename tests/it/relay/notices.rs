@@ -73,7 +73,7 @@ async fn an_outbox_without_retention_logs_a_warning_at_a_million_events(t: TestD
     // The table is faster to fill without these indexes.
     t.execute(
         "DROP INDEX hare_outbox_id, hare_outbox_idempotency_key, hare_outbox_pending, \
-         hare_outbox_lane",
+         hare_outbox_lane, hare_outbox_previous",
     )
     .await;
     t.execute(
@@ -125,7 +125,11 @@ async fn a_relay_that_may_not_read_pauses_warns_once(t: TestDb) {
         logs::take_own("hare.pauses_unreadable").len()
     };
     let role = Role::new(&t).await;
-    role.grant_only(&["SELECT, UPDATE ON hare_outbox"]).await;
+    role.grant_only(&[
+        "SELECT, UPDATE ON hare_outbox",
+        "SELECT ON hare_subscription",
+    ])
+    .await;
     let warnings = warnings_of(&role.db).await;
     role.drop().await;
     assert_eq!(warnings, 1);

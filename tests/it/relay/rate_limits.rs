@@ -8,7 +8,7 @@ use hare_seaorm::relay::ReceiverState;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, Receiver, TopicRouter};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{OutboxOnly, TestDb, on_every_backend, within};
 use sea_orm::DatabaseConnection;
 use sea_orm_migration::SchemaManager;
 
@@ -19,22 +19,7 @@ const HOUR: Duration = Duration::from_secs(60 * 60);
 /// Slightly more than the time in which a limit of three per hour gains one token.
 const ONE_TOKEN: Duration = Duration::from_secs(21 * 60);
 
-/// A fixture for the test macros: a database that has `hare_rate_limit`.
-struct WithTable;
-
-impl WithTable {
-    async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::new(backend).await;
-        create_table(&t).await;
-        t
-    }
-}
-
-async fn create_table(t: &TestDb) {
-    for migration in hare_seaorm_migration::rate_limit_migrations() {
-        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-    }
-}
+type WithTable = TestDb;
 
 /// Returns a relay whose only receiver, `mail`, accepts `events` events per hour.
 fn hourly_relay(
@@ -276,7 +261,7 @@ async fn a_started_relay_resumes_when_tokens_are_refilled(t: WithTable) {
 }
 
 #[on_every_backend]
-async fn without_the_table_nothing_is_sent_and_the_error_names_the_migration(t: TestDb) {
+async fn without_the_table_nothing_is_sent_and_the_error_names_the_migration(t: OutboxOnly) {
     let written = write_keys(&t, ["a", "a"]).await;
     let delivery = MemoryDelivery::new();
     let clock = TestClock::new();
@@ -293,14 +278,16 @@ async fn without_the_table_nothing_is_sent_and_the_error_names_the_migration(t: 
     assert!(delivery.events().is_empty());
     assert_pending_and_untouched(&t, 2).await;
 
-    create_table(&t).await;
+    for migration in hare_seaorm_migration::rate_limit_migrations() {
+        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
+    }
     clock.advance(HOUR);
     assert_eq!(flush(&relay).await, 2);
     assert_eq!(sequences(&delivery.take()), written);
 }
 
 #[on_every_backend]
-async fn a_receiver_without_a_limit_needs_no_table(t: TestDb) {
+async fn a_receiver_without_a_limit_needs_no_table(t: OutboxOnly) {
     write_many(&t, "mail", 2).await;
     let receiver = Receiver::new("mail", MemoryDelivery::new()).concurrency(2);
     assert_eq!(flush(&relay(&t.db, receiver)).await, 2);

@@ -78,9 +78,6 @@ async fn a_lone_event_takes_one_claim(t: TestDb) {
 async fn unused_subscription_tables_cost_no_query_and_can_be_dropped(t: TestDb) {
     let migrations = hare_seaorm_migration::subscription_migrations();
     let schema = SchemaManager::new(&t.db);
-    for migration in &migrations {
-        migration.up(&schema).await.unwrap();
-    }
     let mut db = t.another_pool(4).await;
     let statements = Statements::watch(&mut db);
     let relay = relay(&db, MemoryDelivery::new());
@@ -100,9 +97,6 @@ async fn unused_subscription_tables_cost_no_query_and_can_be_dropped(t: TestDb) 
 
 #[on_every_backend]
 async fn a_lone_event_takes_one_claim_per_subscription(t: TestDb) {
-    for migration in hare_seaorm_migration::subscription_migrations() {
-        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-    }
     let mut db = t.another_pool(4).await;
     let statements = Statements::watch(&mut db);
     let mut relay = OutboxRelay::with_subscriptions(db).poll_interval(60 * MINUTE);

@@ -11,7 +11,6 @@ use hare_seaorm_tests::shop::outbox::billing;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::prelude::Uuid;
 use sea_orm::{ConnectionTrait, DbErr, Set, TransactionTrait};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use serde_json::Value as Json;
 
 pub(super) mod note {
@@ -63,23 +62,12 @@ async fn interfere<C: ConnectionTrait>(
     Ok(Some(extension.header("hare-outbox-backfill-for", "all")?))
 }
 
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::history_migrations());
-        migrations.extend(hare_seaorm_migration::subscription_migrations());
-        migrations
-    }
-}
-
-/// A database with the outbox, `hare_history`, the tables of subscriptions and `note`.
+/// A database with the library's tables and `note`.
 pub(super) struct Notebook;
 
 impl Notebook {
     pub(super) async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Migrator>(backend).await;
+        let t = TestDb::new(backend).await;
         t.create_table(note::Entity).await;
         t
     }

@@ -4,21 +4,14 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription};
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name};
-use sea_orm_migration::SchemaManager;
+use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, on_every_backend, unique_name};
 use serde_json::{Value as Json, json};
 
-use super::fixtures::{flush, relay_for, write_scheduled};
+use super::fixtures::{flush, migrate, relay_for, write_scheduled};
 use crate::cli::{objects, redis_url, run, run_at_a_terminal};
 use crate::relay::bench::{MINUTE, at, write};
 
 const UNKNOWN_ID: &str = "0190163d-8694-739b-aea5-966c26f8ad91";
-
-async fn migrate(t: &TestDb) {
-    for migration in hare_seaorm_migration::subscription_migrations() {
-        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-    }
-}
 
 fn failing(name: &str, max_attempts: u32) -> Subscription {
     let delivery = MemoryDelivery::new();
@@ -32,7 +25,6 @@ fn failing(name: &str, max_attempts: u32) -> Subscription {
 /// Writes the events `a` and `b`, and returns their ids. Both are then delivered in `search`, and
 /// are dead letters in `mail` and `sms`. `partner` subscribes to `a`, which awaits a retry there.
 async fn deliver_two_events(t: &TestDb) -> [String; 2] {
-    migrate(t).await;
     write(t, "a", None).await;
     write(t, "b", None).await;
     let relay = OutboxRelay::with_subscriptions(t.db.clone())
@@ -255,7 +247,6 @@ async fn dead_letters_and_retries_cover_all_subscriptions_or_the_selected_one(t:
 
 #[on_every_backend]
 async fn a_subscription_is_created_changed_and_removed(t: TestDb) {
-    migrate(&t).await;
     let create = [
         "subscriptions",
         "create",
@@ -413,7 +404,7 @@ async fn discarding_events_asks_first(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn the_option_is_rejected_where_it_cannot_apply(t: TestDb) {
+async fn the_option_is_rejected_where_it_cannot_apply(t: OutboxOnly) {
     assert_prints(
         &t,
         &["subscriptions", "list"],
@@ -474,7 +465,6 @@ async fn the_option_is_rejected_where_it_cannot_apply(t: TestDb) {
 
 #[on_every_backend]
 async fn the_commands_switch_rename_and_switch_back(t: TestDb) {
-    migrate(&t).await;
     for topic in ["billing", "mail", "sms", "obsolete"] {
         write(&t, topic, None).await;
     }
@@ -523,7 +513,6 @@ async fn the_commands_switch_rename_and_switch_back(t: TestDb) {
 
 #[on_backends(sqlite_with_services)]
 async fn a_replay_warns_of_the_events_that_it_leaves_out(t: TestDb) {
-    migrate(&t).await;
     write_scheduled(&t, "reminder", "k").await;
     flush(&relay_for(&t.db, ["mail"]).0).await;
     let (code, _, errors) = run(&t.url, &["replay", "--to", &redis_url()]).await;
@@ -535,7 +524,6 @@ async fn a_replay_warns_of_the_events_that_it_leaves_out(t: TestDb) {
 
 #[on_backends(sqlite)]
 async fn the_warnings_of_the_library_are_printed_with_their_fields(t: TestDb) {
-    migrate(&t).await;
     t.execute(&format!(
         "INSERT INTO hare_horizon (outbox, topic, deleted_until) VALUES ('hare_outbox', 'mail', {})",
         at(&t, -3600.0)

@@ -7,7 +7,7 @@ use hare_seaorm::relay::{DeadLetterFilter, Retention};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, InProcessWakeup, MemoryDelivery, OutboxWakeup};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_every_backend, unique_name, within};
+use hare_seaorm_tests::{OutboxOnly, TestDb, on_every_backend, unique_name, within};
 
 use super::fixtures::{
     HOUR, Migrated, admin, dead_letters_of, flush, migrate, relay_for, taken, taken_by_key,
@@ -28,7 +28,7 @@ fn parked(t: &TestDb) -> &'static str {
 }
 
 #[on_every_backend]
-async fn a_running_direct_relay_delivers_only_while_there_is_no_subscription(t: TestDb) {
+async fn a_running_direct_relay_delivers_only_while_there_is_no_subscription(t: OutboxOnly) {
     let direct = MemoryDelivery::new();
     let wakeup = Arc::new(InProcessWakeup::new());
     let handle = relay(&t.db, direct.clone())

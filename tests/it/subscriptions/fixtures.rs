@@ -10,42 +10,19 @@ use hare_seaorm::outbox::{DeadLetter, Model};
 use hare_seaorm::relay::{DeadLetterFilter, ReceiverHealth, RelayHealth};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, PollOutcome, Subscription};
-use hare_seaorm_migration::{
-    migrations, rate_limit_migrations, schedule_migrations, subscription_migrations,
-};
 use hare_seaorm_tests::{Backend, TestDb, numbers, within};
 use sea_orm::DatabaseConnection;
-use sea_orm_migration::{MigrationTrait, MigratorTrait, SchemaManager};
+use sea_orm_migration::SchemaManager;
 
 use crate::relay::bench::{MINUTE, SECOND, message, sequences, write_messages};
 
 pub(super) const HOUR: Duration = Duration::from_secs(60 * 60);
 
-/// A fixture for the test macros: a database with the tables of subscriptions, rate limits and
-/// schedule keys.
-pub(super) struct Migrated;
+pub(super) type Migrated = TestDb;
 
-impl Migrated {
-    pub(super) async fn make(backend: Backend) -> TestDb {
-        TestDb::migrated::<Self>(backend).await
-    }
-}
-
-impl MigratorTrait for Migrated {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let lists = [
-            migrations(),
-            subscription_migrations(),
-            rate_limit_migrations(),
-            schedule_migrations(),
-        ];
-        lists.into_iter().flatten().collect()
-    }
-}
-
-pub(crate) async fn migrate(t: &TestDb) {
-    let migrations = [subscription_migrations(), rate_limit_migrations()];
-    for migration in migrations.iter().flatten() {
+/// Adds the tables of subscriptions to an `OutboxOnly` database.
+pub(super) async fn migrate(t: &TestDb) {
+    for migration in hare_seaorm_migration::subscription_migrations() {
         migration.up(&SchemaManager::new(&t.db)).await.unwrap();
     }
 }

@@ -7,15 +7,8 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::testing::{self, TestClock};
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
-use sea_orm_migration::SchemaManager;
 
 use crate::relay::bench::{MINUTE, write};
-
-async fn migrate(t: &TestDb) {
-    for migration in hare_seaorm_migration::subscription_migrations() {
-        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-    }
-}
 
 /// Returns the topics of the delivered events, the pending events and the dead letters.
 async fn topics(t: &TestDb, name: &str) -> [String; 3] {
@@ -25,7 +18,6 @@ async fn topics(t: &TestDb, name: &str) -> [String; 3] {
 
 #[on_every_backend]
 async fn each_subscription_has_its_own_events_from_before_the_dispatch(t: TestDb) {
-    migrate(&t).await;
     let mailer: MemoryDelivery = MemoryDelivery::new();
     let clock = TestClock::new();
     mailer.fail_next(2);
@@ -67,7 +59,6 @@ async fn each_subscription_has_its_own_events_from_before_the_dispatch(t: TestDb
 
 #[on_backends(sqlite)]
 async fn a_subscription_whose_events_are_unknown_panics(t: TestDb) {
-    migrate(&t).await;
     let admin = OutboxAdmin::new(t.db.clone());
     admin
         .create_subscription("audit")

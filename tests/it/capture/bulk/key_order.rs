@@ -11,7 +11,6 @@ use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, ConnectionTrait, QueryFilter};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use serde_json::{Value as Json, json};
 
 use crate::relay::cost::read_from_tables;
@@ -203,22 +202,8 @@ async fn a_checkpoint_skips_no_row_after_the_primary_key_is_reordered(t: TestDb)
     assert_eq!(take_ids(&t).await, [3, 4, 5, 6, 7, 8]);
 }
 
-struct Subscribed;
-
-impl MigratorTrait for Subscribed {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations()
-    }
-}
-
-impl Subscribed {
-    async fn make(backend: Backend) -> TestDb {
-        TestDb::migrated::<Self>(backend).await
-    }
-}
-
 #[on_backends(sqlite)]
-async fn a_subscription_shares_its_position_with_older_versions(t: Subscribed) {
+async fn a_subscription_shares_its_position_with_older_versions(t: TestDb) {
     // A checkpoint has the format of `start_position`. Older versions use only two of its fields.
     let new: Json = serde_json::from_str(&checkpoints(&t).await[1]).unwrap();
     let old = json!({"finished": [], "current": new["current"]});

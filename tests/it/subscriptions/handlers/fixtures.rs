@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex};
 use hare_seaorm::{OutboxMessage, OutboxRelay, PartialChange, Subscription, outbox};
 use hare_seaorm_tests::{Backend, TestDb};
 use sea_orm::{Set, Unchanged};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use serde_json::{Value as Json, json};
 
 pub(super) use self::member::Plan;
@@ -49,15 +48,9 @@ pub(super) struct Club;
 
 impl Club {
     pub(super) async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Self>(backend).await;
+        let t = TestDb::new(backend).await;
         t.create_table(member::Entity).await;
         t
-    }
-}
-
-impl MigratorTrait for Club {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations()
     }
 }
 

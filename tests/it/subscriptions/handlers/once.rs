@@ -190,6 +190,7 @@ async fn the_relay_cleans_only_its_own_inboxes_and_only_with_a_retention(t: Club
 
 #[on_backends(sqlite)]
 async fn a_missing_table_or_a_short_retention_is_refused_at_the_start(t: Migrated) {
+    t.execute("DROP TABLE hare_inbox").await;
     let relay = || empty_relay(&t.db).subscribe(counting(&t, "billing", &Calls::new()));
     assert_error(
         relay().register_subscriptions().await,

@@ -7,7 +7,7 @@ use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Cancellation::{Cancelled, NotFound, TooLate};
 use hare_seaorm::{MemoryDelivery, OutboxMessage, Subscription, outbox};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{OutboxOnly, on_backends, on_every_backend, within};
 use sea_orm_migration::SchemaManager;
 use serde_json::json;
 
@@ -243,7 +243,7 @@ async fn each_outbox_has_its_own_keys(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_failed_call_names_the_fix_and_leaves_the_transaction_usable(t: TestDb) {
+async fn a_failed_call_names_the_fix_and_leaves_the_transaction_usable(t: OutboxOnly) {
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     let undated = message("reminder").schedule_key("a");
     assert_error(outbox::enqueue(&txn, undated).await, &["`not_before`"]);
