@@ -145,7 +145,7 @@ async fn assert_reversible(t: &TestDb, request: &str, work: impl Future<Output =
 }
 
 #[on_every_backend]
-async fn a_post_is_restored_with_its_comments_and_their_replies(t: Outboxes) {
+async fn a_post_is_restored_with_its_comments_and_their_replies(t: TestDb) {
     // Replies have both lower and higher ids than the comments they answer.
     let comments = [
         (3, None),
@@ -160,7 +160,7 @@ async fn a_post_is_restored_with_its_comments_and_their_replies(t: Outboxes) {
 }
 
 #[on_every_backend]
-async fn a_reply_chain_longer_than_one_statement_is_restored(t: Outboxes) {
+async fn a_reply_chain_longer_than_one_statement_is_restored(t: TestDb) {
     // Ids fall along the chain and are shuffled in blocks of eight. The delete then starts near
     // the leaf and stays within the cascade depth of InnoDB (15) and SQLite (1,000).
     let id = |depth: i32| (559 - depth) / 8 * 8 + (559 - depth) * 3 % 8 + 1;
@@ -171,21 +171,21 @@ async fn a_reply_chain_longer_than_one_statement_is_restored(t: Outboxes) {
 }
 
 #[on_every_backend]
-async fn rows_with_a_not_null_self_reference_are_restored(t: Outboxes) {
+async fn rows_with_a_not_null_self_reference_are_restored(t: TestDb) {
     let comments = [(5, Some(5)), (2, Some(5)), (9, Some(2)), (1, Some(9))];
     create_thread(&t, Schema::RequiredReply, &comments).await;
     assert_reversible(&t, "one", delete_post(&t)).await;
 }
 
 #[on_every_backend]
-async fn rows_that_refer_to_each_other_are_restored(t: Outboxes) {
+async fn rows_that_refer_to_each_other_are_restored(t: TestDb) {
     create_thread(&t, Schema::Plain, &[(1, None), (2, Some(1))]).await;
     set_reply_to(&t, 1, 2).await;
     assert_reversible(&t, "one", delete_post(&t)).await;
 }
 
 #[on_every_backend]
-async fn a_not_null_cycle_is_restored_or_left_deleted(t: Outboxes) {
+async fn a_not_null_cycle_is_restored_or_left_deleted(t: TestDb) {
     create_thread(&t, Schema::RequiredReply, &[(1, Some(1)), (2, Some(1))]).await;
     set_reply_to(&t, 1, 2).await;
     let before = rows(&t).await;
@@ -202,7 +202,7 @@ async fn a_not_null_cycle_is_restored_or_left_deleted(t: Outboxes) {
 }
 
 #[on_every_backend]
-async fn a_post_is_restored_with_the_cover_that_belongs_to_it(t: Outboxes) {
+async fn a_post_is_restored_with_the_cover_that_belongs_to_it(t: TestDb) {
     create_tables(&t, Schema::Cover).await;
     let create = async || {
         add_post(&t.db, 1, 1).await;
@@ -216,7 +216,7 @@ async fn a_post_is_restored_with_the_cover_that_belongs_to_it(t: Outboxes) {
 }
 
 #[on_every_backend]
-async fn a_cycle_is_restored_inside_the_callers_transaction(t: Outboxes) {
+async fn a_cycle_is_restored_inside_the_callers_transaction(t: TestDb) {
     create_thread(&t, Schema::Cover, &[(2, None), (1, Some(2))]).await;
     set_cover(&t, 1).await;
     let before = rows(&t).await;
@@ -246,7 +246,7 @@ async fn a_cycle_is_restored_inside_the_callers_transaction(t: Outboxes) {
 }
 
 #[on_every_backend]
-async fn an_undo_that_no_order_allows_changes_nothing(t: Outboxes) {
+async fn an_undo_that_no_order_allows_changes_nothing(t: TestDb) {
     create_thread(&t, Schema::Plain, &[(1, None), (2, Some(1)), (3, None)]).await;
     in_request("one", async {
         delete_comment(&t, 2).await;
@@ -275,7 +275,7 @@ async fn an_undo_that_no_order_allows_changes_nothing(t: Outboxes) {
 }
 
 #[on_every_backend]
-async fn requests_are_undone_one_after_another(t: Outboxes) {
+async fn requests_are_undone_one_after_another(t: TestDb) {
     create_tables(&t, Schema::Plain).await;
     in_request("insert", add_post(&t.db, 1, 1)).await;
     in_request("a", move_post(&t.db, 1, 2)).await;
@@ -303,7 +303,7 @@ async fn requests_are_undone_one_after_another(t: Outboxes) {
 }
 
 #[on_every_backend]
-async fn later_changes_block_an_undo_unless_they_cancel_out(t: Outboxes) {
+async fn later_changes_block_an_undo_unless_they_cancel_out(t: TestDb) {
     create_tables(&t, Schema::Plain).await;
     add_post(&t.db, 1, 1).await;
     in_request("a", move_post(&t.db, 1, 2)).await;
@@ -323,7 +323,7 @@ async fn later_changes_block_an_undo_unless_they_cancel_out(t: Outboxes) {
 }
 
 #[on_every_backend]
-async fn a_shift_of_a_unique_column_is_undone(t: Outboxes) {
+async fn a_shift_of_a_unique_column_is_undone(t: TestDb) {
     create_tables(&t, Schema::UniquePos).await;
     // The database checks each row as it writes it, so the first row must move to a free value.
     for id in 1..=5 {
@@ -338,7 +338,7 @@ async fn a_shift_of_a_unique_column_is_undone(t: Outboxes) {
 }
 
 #[on_every_backend]
-async fn unique_values_that_moved_between_rows_are_restored(t: Outboxes) {
+async fn unique_values_that_moved_between_rows_are_restored(t: TestDb) {
     create_tables(&t, Schema::UniquePos).await;
     add_post(&t.db, 1, 1).await;
     add_post(&t.db, 2, 2).await;
@@ -358,7 +358,7 @@ async fn unique_values_that_moved_between_rows_are_restored(t: Outboxes) {
 
 // Only PostgreSQL has deferrable unique constraints.
 #[on_backends(postgres)]
-async fn updates_of_a_deferrable_unique_column_are_undone(t: Outboxes) {
+async fn updates_of_a_deferrable_unique_column_are_undone(t: TestDb) {
     create_tables(&t, Schema::Plain).await;
     for id in 1..=5 {
         add_post(&t.db, id, id).await;
@@ -380,7 +380,7 @@ async fn updates_of_a_deferrable_unique_column_are_undone(t: Outboxes) {
 }
 
 #[on_backends(postgres)]
-async fn undo_leaves_a_deferrable_constraint_immediate_in_the_callers_transaction(t: Outboxes) {
+async fn undo_leaves_a_deferrable_constraint_immediate_in_the_callers_transaction(t: TestDb) {
     create_tables(&t, Schema::Plain).await;
     t.execute("ALTER TABLE cases_post ADD UNIQUE (pos) DEFERRABLE")
         .await;
@@ -421,7 +421,7 @@ async fn create_with(t: &TestDb, post_constraints: &str, comment_constraints: &s
 }
 
 #[on_every_backend]
-async fn a_temporary_value_that_is_now_taken_is_skipped(t: Outboxes) {
+async fn a_temporary_value_that_is_now_taken_is_skipped(t: TestDb) {
     create_tables(&t, Schema::UniquePos).await;
     add_post(&t.db, 1, 1).await;
     in_request("one", async {
@@ -435,7 +435,7 @@ async fn a_temporary_value_that_is_now_taken_is_skipped(t: Outboxes) {
 }
 
 #[on_every_backend]
-async fn an_undo_does_not_clear_the_references_of_other_rows(t: Outboxes) {
+async fn an_undo_does_not_clear_the_references_of_other_rows(t: TestDb) {
     create_with(
         &t,
         "UNIQUE (pos)",
@@ -454,7 +454,7 @@ async fn an_undo_does_not_clear_the_references_of_other_rows(t: Outboxes) {
 }
 
 #[on_every_backend]
-async fn a_cycle_of_restricting_references_is_undone(t: Outboxes) {
+async fn a_cycle_of_restricting_references_is_undone(t: TestDb) {
     create_with(
         &t,
         "CHECK (pos > 0)",

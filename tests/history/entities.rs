@@ -52,14 +52,12 @@ pub(crate) mod post {
     pub enum Relation {}
 }
 
-pub(crate) type Outboxes = TestDb;
-
 /// A database with the library's tables and the table of `item`.
 pub(crate) struct Items;
 
 impl Items {
     pub(crate) async fn make(backend: Backend) -> TestDb {
-        let t = Outboxes::make(backend).await;
+        let t = TestDb::new(backend).await;
         t.create_table(item::Entity).await;
         t
     }

@@ -87,7 +87,7 @@ async fn stored_text(t: &TestDb) -> String {
 }
 
 #[on_every_backend]
-async fn headers_and_keys_are_erased_or_reported(t: Outboxes) {
+async fn headers_and_keys_are_erased_or_reported(t: TestDb) {
     create_members(&t, false).await;
     let zoe = in_request("by Zoe", add_member(&t, "Zoe")).await;
     zoe.delete(&t.db).await.unwrap();
@@ -184,7 +184,7 @@ async fn with_key_finds_events_under_a_former_template(t: Items) {
 }
 
 #[on_every_backend]
-async fn with_key_finds_events_that_predate_the_history_option(t: Outboxes) {
+async fn with_key_finds_events_that_predate_the_history_option(t: TestDb) {
     create_members(&t, false).await;
     let zoe = add_member(&t, "Zoe").await;
     t.execute("DELETE FROM hare_history").await;
@@ -193,7 +193,7 @@ async fn with_key_finds_events_that_predate_the_history_option(t: Outboxes) {
 }
 
 #[on_every_backend]
-async fn with_key_compares_spellings_as_the_table_does(t: Outboxes) {
+async fn with_key_compares_spellings_as_the_table_does(t: TestDb) {
     create_members(&t, false).await;
     add_member(&t, "Zoe \"Z\" ë")
         .await
@@ -277,7 +277,7 @@ async fn erase_warns_about_a_computed_ordering_key(t: Library) {
 }
 
 #[on_every_backend]
-async fn undo_warns_if_a_cascade_may_respell_references(t: Outboxes) {
+async fn undo_warns_if_a_cascade_may_respell_references(t: TestDb) {
     logs::listen();
     let key = create_members(&t, true).await;
     t.execute(&format!(

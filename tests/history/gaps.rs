@@ -130,7 +130,7 @@ async fn a_deleted_row_whose_events_are_gone_is_not_reported_as_absent(t: Items)
 }
 
 #[on_every_backend]
-async fn at_fails_after_a_cleanup_of_hare_history(t: Outboxes) {
+async fn at_fails_after_a_cleanup_of_hare_history(t: TestDb) {
     t.create_table(post::Entity).await;
     add_post(&t.db, 1, 1).await;
     let inserted = history::of_id::<post::Entity>(1, &t.db)

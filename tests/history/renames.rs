@@ -39,7 +39,7 @@ struct Loans;
 
 impl Loans {
     async fn make(backend: Backend) -> TestDb {
-        let t = Outboxes::make(backend).await;
+        let t = TestDb::new(backend).await;
         t.create_table(loan::Entity).await;
         t
     }

@@ -118,7 +118,7 @@ async fn assert_kept_apart(a: &DatabaseConnection, b: &DatabaseConnection) {
 }
 
 #[on_backends(postgres)]
-async fn history_refuses_when_tenant_schemas_share_an_outbox(t: Outboxes) {
+async fn history_refuses_when_tenant_schemas_share_an_outbox(t: TestDb) {
     let (a, b) = (add_tenant(&t, "a").await, add_tenant(&t, "b").await);
     let row = in_request("one", add_item(&a, 1, 10)).await;
     in_request("one", add_item(&b, 1, 10)).await;
@@ -168,7 +168,7 @@ async fn history_refuses_when_tenant_schemas_share_an_outbox(t: Outboxes) {
 }
 
 #[on_backends(postgres)]
-async fn history_refuses_when_tenant_schemas_share_hare_history(t: Outboxes) {
+async fn history_refuses_when_tenant_schemas_share_hare_history(t: TestDb) {
     // One of the two tenants lives in `public`, next to the outbox.
     t.create_table(post::Entity).await;
     t.execute("CREATE SCHEMA a; CREATE TABLE a.cases_post (LIKE public.cases_post INCLUDING ALL)")
@@ -188,7 +188,7 @@ async fn history_refuses_when_tenant_schemas_share_hare_history(t: Outboxes) {
 }
 
 #[on_backends(postgres)]
-async fn tables_without_a_namesake_keep_their_history(t: Outboxes) {
+async fn tables_without_a_namesake_keep_their_history(t: TestDb) {
     let a = add_tenant(&t, "a").await;
     add_item(&a, 1, 10).await;
     let history = item_history(&a, 1).await;
@@ -209,7 +209,7 @@ async fn tables_without_a_namesake_keep_their_history(t: Outboxes) {
 }
 
 #[on_backends(postgres)]
-async fn an_outbox_in_each_schema_keeps_tenants_apart(t: Outboxes) {
+async fn an_outbox_in_each_schema_keeps_tenants_apart(t: TestDb) {
     let (a, b) = (add_tenant(&t, "a").await, add_tenant(&t, "b").await);
     for schema in ["a", "b"] {
         Migrator::up(&connect(&t, schema).await, None)

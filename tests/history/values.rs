@@ -54,7 +54,7 @@ struct Samples;
 
 impl Samples {
     async fn make(backend: Backend) -> TestDb {
-        let t = Outboxes::make(backend).await;
+        let t = TestDb::new(backend).await;
         t.create_table(sample::Entity).await;
         t
     }
@@ -283,7 +283,7 @@ async fn undo_refuses_an_enum_variant_that_the_entity_no_longer_has(t: Samples) 
 }
 
 #[on_every_backend]
-async fn undo_refuses_null_for_a_field_that_is_no_longer_optional(t: Outboxes) {
+async fn undo_refuses_null_for_a_field_that_is_no_longer_optional(t: TestDb) {
     t.execute("CREATE TABLE cases_item (id INT PRIMARY KEY, pos INT, note TEXT)")
         .await;
     let deleted = add_item(&t.db, 1, 7).await;

@@ -4,11 +4,11 @@
 //! causes the same warning.
 
 use hare_seaorm::history::{self, PageOptions};
-use hare_seaorm_tests::{Backend, on_backends};
+use hare_seaorm_tests::{Backend, TestDb, on_backends};
 use sea_orm::Set;
 use sea_orm::sea_query::Expr;
 
-use crate::entities::{Outboxes, replace_in_payloads, warnings};
+use crate::entities::{replace_in_payloads, warnings};
 use crate::library::{Library, bale, cloud};
 use crate::logs;
 
@@ -94,7 +94,7 @@ mod gauge {
 }
 
 #[on_backends(sqlite, postgres)]
-async fn select_as_fields_that_an_earlier_version_may_have_lost_are_reported(t: Outboxes) {
+async fn select_as_fields_that_an_earlier_version_may_have_lost_are_reported(t: TestDb) {
     logs::listen();
     t.create_table(gauge::Entity).await;
     for is_lost in [false, true] {

@@ -19,8 +19,6 @@ const HOUR: Duration = Duration::from_secs(60 * 60);
 /// Slightly more than the time in which a limit of three per hour gains one token.
 const ONE_TOKEN: Duration = Duration::from_secs(21 * 60);
 
-type WithTable = TestDb;
-
 /// Returns a relay whose only receiver, `mail`, accepts `events` events per hour.
 fn hourly_relay(
     db: &DatabaseConnection,
@@ -70,7 +68,7 @@ fn sequences_of_key(events: &[Model], key: &str) -> Vec<i64> {
 }
 
 #[on_every_backend]
-async fn the_burst_is_sent_and_the_rest_is_released_without_an_attempt(t: WithTable) {
+async fn the_burst_is_sent_and_the_rest_is_released_without_an_attempt(t: TestDb) {
     write_many(&t, "mail", 5).await;
     let delivery = MemoryDelivery::new();
     let relay = hourly_relay(&t.db, &delivery, 3, &TestClock::new()).max_delivery_attempts(1);
@@ -92,7 +90,7 @@ async fn the_burst_is_sent_and_the_rest_is_released_without_an_attempt(t: WithTa
 }
 
 #[on_every_backend]
-async fn tokens_are_refilled_at_the_rate_and_up_to_the_burst(t: WithTable) {
+async fn tokens_are_refilled_at_the_rate_and_up_to_the_burst(t: TestDb) {
     write_many(&t, "mail", 12).await;
     let clock = TestClock::new();
     let relay = hourly_relay(&t.db, &MemoryDelivery::new(), 3, &clock);
@@ -109,7 +107,7 @@ async fn tokens_are_refilled_at_the_rate_and_up_to_the_burst(t: WithTable) {
 }
 
 #[on_every_backend]
-async fn the_burst_can_differ_from_the_rate_and_bounds_a_claim(t: WithTable) {
+async fn the_burst_can_differ_from_the_rate_and_bounds_a_claim(t: TestDb) {
     write_many(&t, "mail", 8).await;
     let receiver = Receiver::new("mail", MemoryDelivery::new())
         .rate_limit(1, HOUR)
@@ -122,7 +120,7 @@ async fn the_burst_can_differ_from_the_rate_and_bounds_a_claim(t: WithTable) {
 }
 
 #[on_every_backend]
-async fn concurrent_relays_share_one_limit(t: WithTable) {
+async fn concurrent_relays_share_one_limit(t: TestDb) {
     write_many(&t, "mail", 24).await;
     let delivery = MemoryDelivery::new();
     let clock = TestClock::new();
@@ -146,7 +144,7 @@ async fn concurrent_relays_share_one_limit(t: WithTable) {
 }
 
 #[on_every_backend]
-async fn a_new_relay_finds_the_bucket_empty_and_does_not_change_it(t: WithTable) {
+async fn a_new_relay_finds_the_bucket_empty_and_does_not_change_it(t: TestDb) {
     write_many(&t, "mail", 4).await;
     let delivery = MemoryDelivery::new();
     let clock = TestClock::new();
@@ -157,7 +155,7 @@ async fn a_new_relay_finds_the_bucket_empty_and_does_not_change_it(t: WithTable)
 }
 
 #[on_every_backend]
-async fn events_of_a_key_stay_in_order(t: WithTable) {
+async fn events_of_a_key_stay_in_order(t: TestDb) {
     let [a1, b1, a2, a3, b2, a4, b3] = write_keys(&t, ["a", "b", "a", "a", "b", "a", "b"]).await;
     let delivery = MemoryDelivery::new();
     let clock = TestClock::new();
@@ -172,7 +170,7 @@ async fn events_of_a_key_stay_in_order(t: WithTable) {
 }
 
 #[on_every_backend]
-async fn other_routes_are_not_limited(t: WithTable) {
+async fn other_routes_are_not_limited(t: TestDb) {
     write_many(&t, "mail", 5).await;
     write_many(&t, "search", 5).await;
     let mail = MemoryDelivery::new();
@@ -193,7 +191,7 @@ async fn other_routes_are_not_limited(t: WithTable) {
 }
 
 #[on_every_backend]
-async fn each_name_has_its_own_bucket(t: WithTable) {
+async fn each_name_has_its_own_bucket(t: TestDb) {
     write_many(&t, "mail", 5).await;
     // MySQL's default collations consider the first three names equal.
     let longest = "m".repeat(200);
@@ -205,7 +203,7 @@ async fn each_name_has_its_own_bucket(t: WithTable) {
 }
 
 #[on_every_backend]
-async fn a_raised_limit_applies_at_once(t: WithTable) {
+async fn a_raised_limit_applies_at_once(t: TestDb) {
     write_many(&t, "mail", 5).await;
     let delivery = MemoryDelivery::new();
     let clock = TestClock::new();
@@ -218,7 +216,7 @@ async fn a_raised_limit_applies_at_once(t: WithTable) {
 }
 
 #[on_every_backend]
-async fn a_clock_that_steps_back_blocks_for_one_interval(t: WithTable) {
+async fn a_clock_that_steps_back_blocks_for_one_interval(t: TestDb) {
     write_many(&t, "mail", 3).await;
     let delivery = MemoryDelivery::new();
     let ahead = TestClock::new();
@@ -234,7 +232,7 @@ async fn a_clock_that_steps_back_blocks_for_one_interval(t: WithTable) {
 }
 
 #[on_every_backend]
-async fn a_started_relay_resumes_when_tokens_are_refilled(t: WithTable) {
+async fn a_started_relay_resumes_when_tokens_are_refilled(t: TestDb) {
     write_many(&t, "mail", 5).await;
     let delivery = MemoryDelivery::new();
     let clock = TestClock::new();
@@ -294,7 +292,7 @@ async fn a_receiver_without_a_limit_needs_no_table(t: OutboxOnly) {
 }
 
 #[on_every_backend]
-async fn a_replay_waits_for_the_limit(t: WithTable) {
+async fn a_replay_waits_for_the_limit(t: TestDb) {
     let written = write_keys(&t, ["a"; 5]).await;
     assert_eq!(flush(&relay(&t.db, MemoryDelivery::new())).await, 5);
     let delivery = MemoryDelivery::new();
@@ -319,7 +317,7 @@ async fn a_replay_waits_for_the_limit(t: WithTable) {
 }
 
 #[on_every_backend]
-async fn a_short_wait_keeps_the_claim(t: WithTable) {
+async fn a_short_wait_keeps_the_claim(t: TestDb) {
     write_many(&t, "mail", 3).await;
     let receiver = Receiver::new("mail", MemoryDelivery::new())
         .rate_limit(10, SECOND)
@@ -332,7 +330,7 @@ async fn a_short_wait_keeps_the_claim(t: WithTable) {
 }
 
 #[on_every_backend]
-async fn the_rate_holds_in_real_time(t: WithTable) {
+async fn the_rate_holds_in_real_time(t: TestDb) {
     write_many(&t, "mail", 30).await;
     let receiver = Receiver::new("mail", MemoryDelivery::new())
         .rate_limit(50, SECOND)

@@ -6,7 +6,7 @@ use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::{TestDb, on_every_backend};
 
-use super::fixtures::{Migrated, admin, assert_error, flush, permanent, relay_for};
+use super::fixtures::{admin, assert_error, flush, permanent, relay_for};
 use crate::relay::bench::write;
 use crate::relay::logs;
 
@@ -34,7 +34,7 @@ fn take_warnings() -> usize {
 }
 
 #[on_every_backend]
-async fn a_call_that_leaves_out_the_subscriptions_warns_once_per_handle(t: Migrated) {
+async fn a_call_that_leaves_out_the_subscriptions_warns_once_per_handle(t: TestDb) {
     logs::listen();
     let early = admin(&t);
     early.status().await.unwrap();
@@ -67,7 +67,7 @@ async fn a_call_that_leaves_out_the_subscriptions_warns_once_per_handle(t: Migra
 }
 
 #[on_every_backend]
-async fn one_handle_covers_all_subscriptions_including_later_ones(t: Migrated) {
+async fn one_handle_covers_all_subscriptions_including_later_ones(t: TestDb) {
     logs::listen();
     let handle = admin(&t).all_subscriptions();
     assert!(handle.status().await.unwrap().subscriptions.is_empty());
@@ -119,7 +119,7 @@ async fn one_handle_covers_all_subscriptions_including_later_ones(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn the_handle_keeps_its_topics_and_its_subscription(t: Migrated) {
+async fn the_handle_keeps_its_topics_and_its_subscription(t: TestDb) {
     fail_in_two_subscriptions(&t).await;
     let all = DeadLetterFilter::all();
     let other = admin(&t).topics(["other"]).all_subscriptions();

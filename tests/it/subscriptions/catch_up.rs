@@ -12,8 +12,8 @@ use sea_orm::{ConnectionTrait, Database};
 
 use super::backfill::{Notebook, new_note, note};
 use super::fixtures::{
-    HOUR, Migrated, admin, assert_error, empty_relay, flush, in_key_order, relay_of, status_of,
-    taken, taken_by_key, write_bulk, write_scheduled,
+    HOUR, admin, assert_error, empty_relay, flush, in_key_order, relay_of, status_of, taken,
+    taken_by_key, write_bulk, write_scheduled,
 };
 use crate::relay::bench::{SECOND, Seen, manual_delivery, relay, run_after, write};
 use crate::relay::logs;
@@ -38,7 +38,7 @@ async fn counts(catch_up: CatchUp<'_>) -> [u64; 4] {
 }
 
 #[on_every_backend]
-async fn missed_events_are_queued_once_and_in_order(t: Migrated) {
+async fn missed_events_are_queued_once_and_in_order(t: TestDb) {
     write(&t, "had", Some("a")).await;
     let first = write(&t, "missed", Some("a")).await;
     let unordered = write(&t, "missed", None).await;
@@ -66,7 +66,7 @@ async fn missed_events_are_queued_once_and_in_order(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn an_outdated_event_is_left_out_or_followed_by_the_later_ones(t: Migrated) {
+async fn an_outdated_event_is_left_out_or_followed_by_the_later_ones(t: TestDb) {
     logs::listen();
     write(&t, "had", Some("a")).await;
     let mut all = Vec::new();
@@ -92,7 +92,7 @@ async fn an_outdated_event_is_left_out_or_followed_by_the_later_ones(t: Migrated
 }
 
 #[on_every_backend]
-async fn an_event_before_a_deleted_one_is_outdated(t: Migrated) {
+async fn an_event_before_a_deleted_one_is_outdated(t: TestDb) {
     write(&t, "missed", Some("a")).await;
     write(&t, "had", Some("a")).await;
     drop(add_topics(&t).await);
@@ -125,7 +125,7 @@ async fn an_erased_event_is_never_queued(t: Notebook) {
 }
 
 #[on_every_backend]
-async fn a_later_event_in_flight_is_awaited(t: Migrated) {
+async fn a_later_event_in_flight_is_awaited(t: TestDb) {
     let missed = write(&t, "missed", Some("a")).await;
     drop(add_topics(&t).await);
     let later = write(&t, "had", Some("a")).await;
@@ -164,7 +164,7 @@ fn last_by_key(events: Vec<Model>) -> HashMap<Option<String>, i64> {
 }
 
 #[on_every_backend]
-async fn an_interrupted_catch_up_leaves_each_key_on_its_latest_event(t: Migrated) {
+async fn an_interrupted_catch_up_leaves_each_key_on_its_latest_event(t: TestDb) {
     write_bulk(&t, 1_100, 7).await;
     let (relay, mail) = add_topics(&t).await;
     let all = t.outbox().await;
@@ -207,7 +207,7 @@ async fn an_interrupted_catch_up_leaves_each_key_on_its_latest_event(t: Migrated
 }
 
 #[on_every_backend]
-async fn a_concurrent_change_of_the_subscription_ends_the_catch_up(t: Migrated) {
+async fn a_concurrent_change_of_the_subscription_ends_the_catch_up(t: TestDb) {
     write(&t, "missed", None).await;
     drop(add_topics(&t).await);
     let mut db = t.another_pool(2).await;
@@ -225,7 +225,7 @@ async fn a_concurrent_change_of_the_subscription_ends_the_catch_up(t: Migrated) 
 }
 
 #[on_backends(sqlite)]
-async fn a_topic_that_the_subscription_lacks_is_refused(t: Migrated) {
+async fn a_topic_that_the_subscription_lacks_is_refused(t: TestDb) {
     flush(&relay_of(&t, "mail", &["had"]).0).await;
     let admin = admin(&t);
     assert_error(
@@ -243,7 +243,7 @@ async fn a_topic_that_the_subscription_lacks_is_refused(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn only_a_dead_letter_that_holds_its_key_follows_a_missed_event(t: Migrated) {
+async fn only_a_dead_letter_that_holds_its_key_follows_a_missed_event(t: TestDb) {
     for (topic, key) in [("missed", "a"), ("missed", "b"), ("had", "a"), ("had", "b")] {
         write(&t, topic, Some(key)).await;
     }

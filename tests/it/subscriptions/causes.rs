@@ -15,9 +15,7 @@ use sea_orm::{DatabaseConnection, Set};
 use serde_json::{Value as Json, json};
 
 use super::backfill::{Notebook, backfilling, insert_uncaptured};
-use super::fixtures::{
-    HOUR, Migrated, admin, assert_error, dead_letters_of, empty_relay, flush, taken,
-};
+use super::fixtures::{HOUR, admin, assert_error, dead_letters_of, empty_relay, flush, taken};
 use crate::relay::bench::{MINUTE, message, relay, set, write_messages};
 use crate::relay::logs;
 
@@ -67,7 +65,7 @@ async fn assert_effects(t: &TestDb, count: usize) {
 }
 
 #[on_every_backend]
-async fn captured_writes_of_both_strategies_get_the_cause_and_inherited_headers(t: Migrated) {
+async fn captured_writes_of_both_strategies_get_the_cause_and_inherited_headers(t: TestDb) {
     t.create_table(after::Entity).await;
     let db = t.db.clone();
     let handler = CallableDelivery::new(move |_: Model| {
@@ -101,7 +99,7 @@ async fn captured_writes_of_both_strategies_get_the_cause_and_inherited_headers(
 }
 
 #[on_backends(sqlite)]
-async fn concurrent_calls_and_replays_each_have_their_own_cause(t: Migrated) {
+async fn concurrent_calls_and_replays_each_have_their_own_cause(t: TestDb) {
     write_messages(&t, (0..8).map(|_| message("order"))).await;
     let direct = || relay(&t.db, replying(&t, effect_of)).topics(["order"]);
     let running = direct().start().unwrap();
@@ -141,7 +139,7 @@ impl OutboxDelivery for WholeBatch {
 }
 
 #[on_backends(sqlite)]
-async fn a_custom_delivery_has_a_cause_unless_it_handles_several_events_at_once(t: Migrated) {
+async fn a_custom_delivery_has_a_cause_unless_it_handles_several_events_at_once(t: TestDb) {
     let whole_batches = relay(&t.db, WholeBatch(OneByOne(t.db.clone()))).topics(["order"]);
     write_messages(&t, [message("order"), message("order")]).await;
     flush(&relay(&t.db, OneByOne(t.db.clone())).topics(["order"])).await;
@@ -157,7 +155,7 @@ async fn a_custom_delivery_has_a_cause_unless_it_handles_several_events_at_once(
 }
 
 #[on_backends(sqlite)]
-async fn inherited_headers_come_from_the_stored_event_and_yield_to_the_handler(t: Migrated) {
+async fn inherited_headers_come_from_the_stored_event_and_yield_to_the_handler(t: TestDb) {
     let db = t.db.clone();
     let handler = CallableDelivery::new(move |event: Model| {
         let db = db.clone();
@@ -189,7 +187,7 @@ async fn inherited_headers_come_from_the_stored_event_and_yield_to_the_handler(t
 }
 
 #[on_backends(sqlite)]
-async fn an_allow_list_removes_the_cause_unless_it_lists_it(t: Migrated) {
+async fn an_allow_list_removes_the_cause_unless_it_lists_it(t: TestDb) {
     let [partner, tracer] = [MemoryDelivery::new(), MemoryDelivery::new()];
     let of_effects = |name, delivery: &MemoryDelivery, header| {
         Subscription::new(name, delivery.clone())
@@ -211,7 +209,7 @@ async fn an_allow_list_removes_the_cause_unless_it_lists_it(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn malformed_stored_headers_count_as_depth_zero(t: Migrated) {
+async fn malformed_stored_headers_count_as_depth_zero(t: TestDb) {
     let stored = [
         r#"{"hare-cause-depth": -1, "hare-cause-id": 7}"#,
         r#"{"hare-cause-depth": 1e400}"#,
@@ -231,7 +229,7 @@ async fn malformed_stored_headers_count_as_depth_zero(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn invalid_and_reserved_names_cannot_be_inherited(t: Migrated) {
+async fn invalid_and_reserved_names_cannot_be_inherited(t: TestDb) {
     let names = ["user", "trace*", "Hare-Cause-Depth", "hare-outbox-replay"];
     let relay = empty_relay(&t.db).subscribe(looping(&t).inherit_headers(names));
     let parts = [
@@ -244,7 +242,7 @@ async fn invalid_and_reserved_names_cannot_be_inherited(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn a_loop_is_reported_once_a_minute_for_the_subscription_that_writes(t: Migrated) {
+async fn a_loop_is_reported_once_a_minute_for_the_subscription_that_writes(t: TestDb) {
     logs::listen();
     let clock = TestClock::new();
     let relay = empty_relay(&t.db)
@@ -273,7 +271,7 @@ async fn a_loop_is_reported_once_a_minute_for_the_subscription_that_writes(t: Mi
 }
 
 #[on_every_backend]
-async fn max_depth_ends_a_loop_and_a_retry_needs_a_higher_limit(t: Migrated) {
+async fn max_depth_ends_a_loop_and_a_retry_needs_a_higher_limit(t: TestDb) {
     let limited = |depth| empty_relay(&t.db).subscribe(looping(&t).max_depth(depth));
     let retry = async || {
         let echo = admin(&t).subscription("echo").await.unwrap();
@@ -300,7 +298,7 @@ async fn max_depth_ends_a_loop_and_a_retry_needs_a_higher_limit(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn a_deep_event_waits_for_its_turn_and_then_blocks_its_key(t: Migrated) {
+async fn a_deep_event_waits_for_its_turn_and_then_blocks_its_key(t: TestDb) {
     let at_depth = |depth: u32| {
         let message = message("order").ordering_key("k");
         message.header(CAUSE_DEPTH_HEADER, &depth).unwrap()
@@ -314,7 +312,7 @@ async fn a_deep_event_waits_for_its_turn_and_then_blocks_its_key(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn copied_headers_do_not_hide_a_loop(t: Migrated) {
+async fn copied_headers_do_not_hide_a_loop(t: TestDb) {
     let handler = replying(&t, |event| {
         let received: BTreeMap<String, Json> = event.headers.parse().unwrap();
         let copy = |reply: OutboxMessage, (name, value)| reply.header(name, &value).unwrap();
@@ -326,7 +324,7 @@ async fn copied_headers_do_not_hide_a_loop(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn a_reminder_that_schedules_its_successor_is_not_a_loop(t: Migrated) {
+async fn a_reminder_that_schedules_its_successor_is_not_a_loop(t: TestDb) {
     let clock = TestClock::new();
     let handler = replying(&t, |event| {
         let hours = u32::try_from(event.sequence).unwrap();
@@ -346,7 +344,7 @@ async fn a_reminder_that_schedules_its_successor_is_not_a_loop(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn a_due_time_in_the_past_does_not_restart_the_depth(t: Migrated) {
+async fn a_due_time_in_the_past_does_not_restart_the_depth(t: TestDb) {
     let handler = replying(&t, |_| {
         message("ping").not_before(chrono::Utc::now() - HOUR)
     });

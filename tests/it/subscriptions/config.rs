@@ -6,10 +6,10 @@ use std::time::Duration;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, MemoryDelivery, Subscription};
-use hare_seaorm_tests::{OutboxOnly, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
-use super::fixtures::{Migrated, admin, empty_relay, migrate, relay_for, taken};
+use super::fixtures::{admin, empty_relay, migrate, relay_for, taken};
 use crate::relay::bench::{SECOND, UNPUBLISHED, relay, row, write_keys};
 
 fn named(name: &str) -> Subscription {
@@ -30,7 +30,7 @@ fn assert_config_error(result: Result<impl Debug, Error>, expected: &str) {
 }
 
 #[on_backends(sqlite)]
-async fn starting_reports_all_invalid_subscriptions_at_once(t: Migrated) {
+async fn starting_reports_all_invalid_subscriptions_at_once(t: TestDb) {
     let invalid = empty_relay(&t.db)
         .subscribe(named("twice"))
         .subscribe(named("twice"))
@@ -92,7 +92,7 @@ async fn starting_reports_all_invalid_subscriptions_at_once(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn an_operation_on_the_wrong_handle_or_name_is_refused(t: Migrated) {
+async fn an_operation_on_the_wrong_handle_or_name_is_refused(t: TestDb) {
     let (relay, _) = relay_for(&t.db, ["mail"]);
     assert_config_error(relay.subscription("mail").await, "it does not exist");
     relay.register_subscriptions().await.unwrap();
@@ -174,7 +174,7 @@ async fn without_the_tables_a_relay_names_the_migration_and_waits_for_it(t: Outb
 }
 
 #[on_backends(sqlite)]
-async fn connections_that_read_the_schema_during_the_migration_can_register(t: Migrated) {
+async fn connections_that_read_the_schema_during_the_migration_can_register(t: TestDb) {
     t.execute("DROP INDEX hare_subscription_name").await;
     // The pool uses its connections in turn, so the `INSERT` gets one that is still stale.
     let stale = t.another_pool(4).await;

@@ -1,9 +1,9 @@
 //! Dispatching and claiming read a bounded number of rows, as counted by the server.
 
 use hare_seaorm::MemoryDelivery;
-use hare_seaorm_tests::{Backend, on_backends, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 
-use super::fixtures::{Migrated, relay_for, write_bulk};
+use super::fixtures::{relay_for, write_bulk};
 use crate::relay::bench::{at, relay};
 use crate::relay::cost::{MAX_LANE_ENTRIES, lane_entries_read, read_so_far, write_failing_backlog};
 
@@ -14,7 +14,7 @@ const HISTORY: usize = 15_000;
 const BOUND: i64 = 8_000;
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_poll_reads_neither_the_history_nor_the_backlog_of_another_subscription(t: Migrated) {
+async fn a_poll_reads_neither_the_history_nor_the_backlog_of_another_subscription(t: TestDb) {
     let tables = ["hare_outbox", "hare_delivery"];
     let keep_statistics = match t.backend {
         Backend::Postgres => "SET (autovacuum_enabled = false)",
@@ -74,7 +74,7 @@ async fn a_poll_reads_neither_the_history_nor_the_backlog_of_another_subscriptio
 }
 
 #[on_backends(mysql)]
-async fn a_claim_does_not_look_up_the_head_of_each_blocked_event(t: Migrated) {
+async fn a_claim_does_not_look_up_the_head_of_each_blocked_event(t: TestDb) {
     t.execute("ALTER TABLE hare_delivery STATS_AUTO_RECALC = 0")
         .await;
     let (relay, _) = relay_for(&t.db, ["current"]);
@@ -106,7 +106,7 @@ async fn a_claim_does_not_look_up_the_head_of_each_blocked_event(t: Migrated) {
 }
 
 #[on_backends(postgres)]
-async fn a_plan_that_was_cached_for_a_new_table_does_not_scan_it_later(t: Migrated) {
+async fn a_plan_that_was_cached_for_a_new_table_does_not_scan_it_later(t: TestDb) {
     for table in ["hare_outbox", "hare_delivery"] {
         t.execute(&format!(
             "ALTER TABLE {table} SET (autovacuum_enabled = false)"

@@ -21,8 +21,8 @@ use sea_orm_migration::SchemaManager;
 use serde_json::{Value, json};
 
 use super::fixtures::{
-    HOUR, Migrated, admin, clean_up, empty_relay, flush, in_key_order, relay_for, taken,
-    taken_by_key, write_bulk,
+    HOUR, admin, clean_up, empty_relay, flush, in_key_order, relay_for, taken, taken_by_key,
+    write_bulk,
 };
 use crate::relay::bench::{
     MINUTE, UNPUBLISHED, manual_delivery, message, sequences, write, write_and_wake, write_keys,
@@ -63,7 +63,7 @@ async fn statements_of_a_write(t: &TestDb) -> Vec<String> {
 }
 
 #[on_every_backend]
-async fn each_subscription_gets_its_topics_unchanged_and_in_order_per_key(t: Migrated) {
+async fn each_subscription_gets_its_topics_unchanged_and_in_order_per_key(t: TestDb) {
     let (relay, [all]) = relay_for(&t.db, ["all"]);
     let orders = MemoryDelivery::new();
     let partner = MemoryDelivery::new();
@@ -118,7 +118,7 @@ async fn each_subscription_gets_its_topics_unchanged_and_in_order_per_key(t: Mig
 }
 
 #[on_every_backend]
-async fn a_writer_inserts_one_row_and_runs_no_extra_statement(t: Migrated) {
+async fn a_writer_inserts_one_row_and_runs_no_extra_statement(t: TestDb) {
     t.create_table(widget::after::Entity).await;
     let without = statements_of_a_write(&t).await;
     let (relay, deliveries) = relay_for(&t.db, ["a", "b", "c"]);
@@ -137,7 +137,7 @@ async fn a_writer_inserts_one_row_and_runs_no_extra_statement(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_delayed_event_and_its_key_wait_in_every_subscription(t: Migrated) {
+async fn a_delayed_event_and_its_key_wait_in_every_subscription(t: TestDb) {
     let delayed = message("a")
         .ordering_key("k")
         .not_before(chrono::Utc::now() + HOUR);
@@ -159,7 +159,7 @@ async fn a_delayed_event_and_its_key_wait_in_every_subscription(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn payloads_larger_than_the_memory_budget_arrive_whole(t: Migrated) {
+async fn payloads_larger_than_the_memory_budget_arrive_whole(t: TestDb) {
     let sized = |chars: usize| {
         OutboxMessage::new("a", &"é".repeat(chars))
             .unwrap()
@@ -176,7 +176,7 @@ async fn payloads_larger_than_the_memory_budget_arrive_whole(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn outboxes_with_the_same_sequences_and_subscription_names_stay_apart(t: Migrated) {
+async fn outboxes_with_the_same_sequences_and_subscription_names_stay_apart(t: TestDb) {
     t.create_outboxes().await;
     let clock = TestClock::new();
     let (built_in, [mail]) = relay_for(&t.db, ["mail"]);
@@ -239,7 +239,7 @@ async fn outboxes_with_the_same_sequences_and_subscription_names_stay_apart(t: M
 }
 
 #[on_every_backend]
-async fn the_previous_event_is_the_one_that_the_subscription_received(t: Migrated) {
+async fn the_previous_event_is_the_one_that_the_subscription_received(t: TestDb) {
     let manager = SchemaManager::new(&t.db);
     OutboxTable::new("hare_outbox")
         .index_previous_deliveries(&manager)
@@ -270,7 +270,7 @@ async fn the_previous_event_is_the_one_that_the_subscription_received(t: Migrate
 }
 
 #[on_every_backend]
-async fn a_poll_shares_its_limit_and_the_subscriptions_take_turns(t: Migrated) {
+async fn a_poll_shares_its_limit_and_the_subscriptions_take_turns(t: TestDb) {
     let written = write_keys(&t, [""; 4]).await;
     let (relay, deliveries) = relay_for(&t.db, ["a", "b", "c"]);
     let relay = relay.batch_size(6);
@@ -294,7 +294,7 @@ async fn a_poll_shares_its_limit_and_the_subscriptions_take_turns(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn an_event_is_found_behind_more_unwanted_events_than_one_dispatch_takes(t: Migrated) {
+async fn an_event_is_found_behind_more_unwanted_events_than_one_dispatch_takes(t: TestDb) {
     let mail = MemoryDelivery::new();
     let relay =
         empty_relay(&t.db).subscribe(Subscription::new("mail", mail.clone()).topics(["mail"]));
@@ -315,7 +315,7 @@ async fn an_event_is_found_behind_more_unwanted_events_than_one_dispatch_takes(t
 }
 
 #[on_every_backend]
-async fn stopping_finishes_the_sends_in_flight_and_releases_the_other_events(t: Migrated) {
+async fn stopping_finishes_the_sends_in_flight_and_releases_the_other_events(t: TestDb) {
     let written = write_keys(&t, ["k"; 3]).await;
     let (delivery, mut sends) = manual_delivery();
     let relay = empty_relay(&t.db).subscribe(Subscription::new("mail", delivery));

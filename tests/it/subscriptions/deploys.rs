@@ -6,17 +6,15 @@ use std::time::Duration;
 use hare_seaorm::outbox;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, Subscription};
 use hare_seaorm_tests::silence::Silence;
-use hare_seaorm_tests::{on_backends, on_every_backend, unique_name, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name, within};
 use sea_orm::TransactionTrait;
 
-use super::fixtures::{
-    Migrated, admin, empty_relay, flush, relay_for, status_of, taken, taken_by_key,
-};
+use super::fixtures::{admin, empty_relay, flush, relay_for, status_of, taken, taken_by_key};
 use crate::relay::bench::{SECOND, message, write, write_and_wake, write_keys};
 use crate::relay::logs;
 
 #[on_every_backend]
-async fn a_process_that_does_not_know_a_subscription_keeps_its_events(t: Migrated) {
+async fn a_process_that_does_not_know_a_subscription_keeps_its_events(t: TestDb) {
     let (old, [old_search]) = relay_for(&t.db, ["search"]);
     write_keys(&t, ["k"]).await;
     assert_eq!(flush(&old).await.delivered, 1);
@@ -34,7 +32,7 @@ async fn a_process_that_does_not_know_a_subscription_keeps_its_events(t: Migrate
 }
 
 #[on_every_backend]
-async fn relays_only_widen_the_topics_and_an_operator_narrows_them(t: Migrated) {
+async fn relays_only_widen_the_topics_and_an_operator_narrows_them(t: TestDb) {
     logs::listen();
     let name = unique_name();
     let delivery = MemoryDelivery::new();
@@ -83,7 +81,7 @@ async fn relays_only_widen_the_topics_and_an_operator_narrows_them(t: Migrated) 
 }
 
 #[on_every_backend]
-async fn two_relays_deliver_each_event_once_and_in_order(t: Migrated) {
+async fn two_relays_deliver_each_event_once_and_in_order(t: TestDb) {
     let deliveries = [
         ("mail", MemoryDelivery::new()),
         ("search", MemoryDelivery::new()),
@@ -123,7 +121,7 @@ async fn two_relays_deliver_each_event_once_and_in_order(t: Migrated) {
 
 // SQLite has one writer at a time, and dispatches without a transaction.
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_late_commit_reaches_even_a_subscription_that_was_created_meanwhile(t: Migrated) {
+async fn a_late_commit_reaches_even_a_subscription_that_was_created_meanwhile(t: TestDb) {
     let transaction = t.db.begin().await.unwrap();
     let unsignalled = message("a").wakeup(Arc::new(InProcessWakeup::new()));
     let late = outbox::enqueue(&transaction, unsignalled)
@@ -147,7 +145,7 @@ async fn a_late_commit_reaches_even_a_subscription_that_was_created_meanwhile(t:
 
 // The server's timeout is at least 5 s, and does not follow the test clock.
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_relay_that_freezes_while_it_dispatches_loses_its_locks(t: Migrated) {
+async fn a_relay_that_freezes_while_it_dispatches_loses_its_locks(t: TestDb) {
     let written = write_keys(&t, ["k", "k"]).await;
     let (db, silence) = Silence::pool(&t, 2).await;
     let frozen = relay_for(&db, ["mail"]).0.lease(SECOND);

@@ -10,7 +10,7 @@ use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{OutboxOnly, TestDb, on_every_backend, unique_name, within};
 
 use super::fixtures::{
-    HOUR, Migrated, admin, dead_letters_of, flush, migrate, relay_for, taken, taken_by_key,
+    HOUR, admin, dead_letters_of, flush, migrate, relay_for, taken, taken_by_key,
 };
 use crate::relay::bench::{
     MINUTE, SECOND, UNPUBLISHED, at, foreign_token, manual_delivery, message, relay, set, write,
@@ -71,7 +71,7 @@ async fn a_running_direct_relay_delivers_only_while_there_is_no_subscription(t: 
 }
 
 #[on_every_backend]
-async fn the_backlog_of_a_direct_relay_keeps_its_state_in_each_subscription(t: Migrated) {
+async fn the_backlog_of_a_direct_relay_keeps_its_state_in_each_subscription(t: TestDb) {
     let [dead, blocked, skipped, unblocked, waiting, leased] =
         write_keys(&t, ["a", "a", "b", "b", "c", "d"]).await;
     let is_dead = format!(
@@ -135,9 +135,7 @@ async fn the_backlog_of_a_direct_relay_keeps_its_state_in_each_subscription(t: M
 }
 
 #[on_every_backend]
-async fn zero_retention_spares_an_event_that_was_dispatched_during_its_direct_delivery(
-    t: Migrated,
-) {
+async fn zero_retention_spares_an_event_that_was_dispatched_during_its_direct_delivery(t: TestDb) {
     // A batch with mixed retentions is recorded by other statements.
     for pattern in ["*", "short"] {
         let written = [
@@ -171,7 +169,7 @@ async fn zero_retention_spares_an_event_that_was_dispatched_during_its_direct_de
 }
 
 #[on_every_backend]
-async fn events_that_a_released_relay_took_are_reported(t: Migrated) {
+async fn events_that_a_released_relay_took_are_reported(t: TestDb) {
     logs::listen();
     let publish = async |sequence: i64, written_in: f64| {
         set(
@@ -228,7 +226,7 @@ async fn events_that_a_released_relay_took_are_reported(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_relay_that_bypasses_subscriptions_and_deletes_on_delivery_is_reported(t: Migrated) {
+async fn a_relay_that_bypasses_subscriptions_and_deletes_on_delivery_is_reported(t: TestDb) {
     logs::listen();
     let topic = unique_name();
     write(&t, &topic, None).await;

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use tokio::process::Command;
 
 use self::Outcome::{Handled, Skipped, Unmatched, Waits};
-use super::fixtures::{Migrated, admin};
+use super::fixtures::admin;
 
 const OLD: &str = env!("CARGO_BIN_EXE_shop-old");
 const NEW: &str = env!("CARGO_BIN_EXE_shop-new");
@@ -122,7 +122,7 @@ struct Shop {
 
 impl Shop {
     async fn make(backend: Backend) -> Self {
-        let t = Migrated::make(backend).await;
+        let t = TestDb::new(backend).await;
         for table in ["orders", "purchases"] {
             let columns =
                 "id integer PRIMARY KEY, kind text, note text, amount integer, status text";

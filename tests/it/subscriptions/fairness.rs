@@ -17,7 +17,7 @@ use sea_orm::{ConnectionTrait, DatabaseConnection, TransactionTrait};
 use tokio::sync::Semaphore;
 
 use super::backfill::{Notebook, insert_uncaptured};
-use super::fixtures::{Migrated, admin, empty_relay};
+use super::fixtures::{admin, empty_relay};
 use crate::relay::bench::{SECOND, UNPUBLISHED, manual_delivery, message, write_and_wake};
 
 /// An argument for [`TestDb::count`].
@@ -87,7 +87,7 @@ impl Shop {
 }
 
 #[on_backends(postgres, sqlite)]
-async fn an_event_for_many_customers_does_not_delay_a_declared_subscription(t: Migrated) {
+async fn an_event_for_many_customers_does_not_delay_a_declared_subscription(t: TestDb) {
     const CUSTOMERS: usize = 200;
     create_customers(&t, CUSTOMERS).await;
     let shop = Shop::start(&t.another_pool(4).await, |relay| relay).await;
@@ -113,7 +113,7 @@ async fn an_event_for_many_customers_does_not_delay_a_declared_subscription(t: M
 }
 
 #[on_backends(postgres, sqlite)]
-async fn idle_subscriptions_do_not_shrink_the_batches_of_a_busy_one(t: Migrated) {
+async fn idle_subscriptions_do_not_shrink_the_batches_of_a_busy_one(t: TestDb) {
     const CUSTOMERS: usize = 100;
     create_customers(&t, CUSTOMERS).await;
     let shop = Shop::start(&t.db, |relay| relay.memory_budget(4_000_000)).await;
@@ -136,7 +136,7 @@ async fn idle_subscriptions_do_not_shrink_the_batches_of_a_busy_one(t: Migrated)
 }
 
 #[on_backends(postgres, sqlite)]
-async fn few_subscriptions_hold_an_event_that_exceeds_the_budget_at_once(t: Migrated) {
+async fn few_subscriptions_hold_an_event_that_exceeds_the_budget_at_once(t: TestDb) {
     const CUSTOMERS: usize = 30;
     create_customers(&t, CUSTOMERS).await;
     let (delivery, mut sends) = manual_delivery();
@@ -168,7 +168,7 @@ async fn few_subscriptions_hold_an_event_that_exceeds_the_budget_at_once(t: Migr
 }
 
 #[on_backends(postgres, sqlite)]
-async fn customers_that_hang_with_large_events_do_not_block_a_declared_subscription(t: Migrated) {
+async fn customers_that_hang_with_large_events_do_not_block_a_declared_subscription(t: TestDb) {
     create_customers(&t, 6).await;
     let (delivery, mut sends) = manual_delivery();
     let delivery = Arc::new(delivery);
@@ -212,7 +212,7 @@ impl RelayObserver for CountDeliveries {
 }
 
 #[on_backends(postgres, sqlite)]
-async fn a_batch_that_ends_while_its_pipeline_waits_for_a_turn_is_reported(t: Migrated) {
+async fn a_batch_that_ends_while_its_pipeline_waits_for_a_turn_is_reported(t: TestDb) {
     const CUSTOMERS: usize = 100;
     create_customers(&t, CUSTOMERS).await;
     let (delivery, mut sends) = manual_delivery();
@@ -261,7 +261,7 @@ async fn statements_with_idle_customers(t: &TestDb) -> usize {
 }
 
 #[on_backends(postgres, sqlite)]
-async fn a_pause_of_another_topic_does_not_make_idle_subscriptions_poll(t: Migrated) {
+async fn a_pause_of_another_topic_does_not_make_idle_subscriptions_poll(t: TestDb) {
     create_customers(&t, 100).await;
     let without_pause = statements_with_idle_customers(&t).await;
     admin(&t).pause("unrelated").await.unwrap();

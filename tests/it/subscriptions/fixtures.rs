@@ -18,8 +18,6 @@ use crate::relay::bench::{MINUTE, SECOND, message, sequences, write_messages};
 
 pub(super) const HOUR: Duration = Duration::from_secs(60 * 60);
 
-pub(super) type Migrated = TestDb;
-
 /// Adds the tables of subscriptions to an `OutboxOnly` database.
 pub(super) async fn migrate(t: &TestDb) {
     for migration in hare_seaorm_migration::subscription_migrations() {

@@ -9,18 +9,17 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::{DeadLetterFilter, REPLAY_HEADER, ReceiverState};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{DeadLetterPolicy, InProcessWakeup, MemoryDelivery, Subscription};
-use hare_seaorm_tests::{on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_every_backend, within};
 
 use super::fixtures::{
-    HOUR, Migrated, admin, dead_letters_of, flush, health_of, relay_for, status_of, taken,
-    taken_by_key,
+    HOUR, admin, dead_letters_of, flush, health_of, relay_for, status_of, taken, taken_by_key,
 };
 use crate::relay::bench::{
     MINUTE, SECOND, manual_delivery, message, row, sequences, write, write_and_wake, write_keys,
 };
 
 #[on_every_backend]
-async fn each_subscription_retries_on_its_own_schedule(t: Migrated) {
+async fn each_subscription_retries_on_its_own_schedule(t: TestDb) {
     let [first, second, other] = write_keys(&t, ["a", "a", "b"]).await;
     let (relay, [search, mail]) = relay_for(&t.db, ["search", "mail"]);
     let partner = MemoryDelivery::new();
@@ -63,7 +62,7 @@ async fn each_subscription_retries_on_its_own_schedule(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn each_subscription_has_its_own_dead_letters_and_policy(t: Migrated) {
+async fn each_subscription_has_its_own_dead_letters_and_policy(t: TestDb) {
     let [dead, blocked] = write_keys(&t, ["a", "a"]).await;
     let (mut relay, [healthy]) = relay_for(&t.db, ["healthy"]);
     let blocking = MemoryDelivery::new();
@@ -115,7 +114,7 @@ async fn each_subscription_has_its_own_dead_letters_and_policy(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_pause_applies_to_one_subscription_or_to_the_whole_outbox(t: Migrated) {
+async fn a_pause_applies_to_one_subscription_or_to_the_whole_outbox(t: TestDb) {
     let (relay, [mail, search]) = relay_for(&t.db, ["mail", "search"]);
     relay.register_subscriptions().await.unwrap();
     let of_outbox = admin(&t);
@@ -168,7 +167,7 @@ async fn a_pause_applies_to_one_subscription_or_to_the_whole_outbox(t: Migrated)
 }
 
 #[on_every_backend]
-async fn a_replay_repeats_only_the_events_that_its_subscription_received(t: Migrated) {
+async fn a_replay_repeats_only_the_events_that_its_subscription_received(t: TestDb) {
     let first = write(&t, "mail", Some("a")).await;
     write(&t, "other", Some("a")).await;
     let second = write(&t, "mail", Some("a")).await;
@@ -214,7 +213,7 @@ async fn a_replay_repeats_only_the_events_that_its_subscription_received(t: Migr
 }
 
 #[on_every_backend]
-async fn a_rate_limit_slows_only_its_subscription(t: Migrated) {
+async fn a_rate_limit_slows_only_its_subscription(t: TestDb) {
     let written = write_keys(&t, ["k"; 5]).await;
     let (relay, [search]) = relay_for(&t.db, ["search"]);
     let mail = MemoryDelivery::new();
@@ -243,7 +242,7 @@ async fn a_rate_limit_slows_only_its_subscription(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_subscription_that_hangs_or_is_unavailable_delays_no_other(t: Migrated) {
+async fn a_subscription_that_hangs_or_is_unavailable_delays_no_other(t: TestDb) {
     let (relay, [healthy, down]) = relay_for(&t.db, ["healthy", "down"]);
     down.fail_when(|_: &Model| Some(DeliveryError::unavailable("refused").retry_after(MINUTE)));
     let (hanging, mut sends) = manual_delivery();

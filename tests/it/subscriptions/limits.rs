@@ -1,9 +1,9 @@
 //! Topic lists may come from customers, so they are limited and never printed raw.
 
 use hare_seaorm::Error;
-use hare_seaorm_tests::{on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
-use super::fixtures::{Migrated, admin, flush, relay_of, status_of, taken};
+use super::fixtures::{admin, flush, relay_of, status_of, taken};
 use crate::cli::run;
 use crate::relay::bench::write;
 
@@ -25,7 +25,7 @@ fn assert_printable(error: &Error, part: &str) {
 }
 
 #[on_every_backend]
-async fn an_invalid_topic_list_is_refused_before_any_write(t: Migrated) {
+async fn an_invalid_topic_list_is_refused_before_any_write(t: TestDb) {
     let admin = admin(&t);
     let stored = numbered(1_000, "\x1b[2J");
     admin
@@ -55,7 +55,7 @@ async fn an_invalid_topic_list_is_refused_before_any_write(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn the_longest_topic_list_works(t: Migrated) {
+async fn the_longest_topic_list_works(t: TestDb) {
     let topics = [numbered(9_500, ""), numbered(500, ".*")].concat();
     admin(&t).create_subscription("mail").await.unwrap();
     admin(&t)
@@ -76,7 +76,7 @@ async fn the_longest_topic_list_works(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn the_command_line_shortens_a_long_topic_list(t: Migrated) {
+async fn the_command_line_shortens_a_long_topic_list(t: TestDb) {
     admin(&t)
         .create_subscription("mail")
         .topics(numbered(10_000, ""))

@@ -2,14 +2,14 @@
 
 use hare_seaorm::{MemoryDelivery, Start, Subscription, outbox};
 use hare_seaorm_tests::database::{isolates_snapshots, until_someone_waits_for_a_lock};
-use hare_seaorm_tests::on_backends;
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
-use super::fixtures::{Migrated, empty_relay, flush, taken};
+use super::fixtures::{empty_relay, flush, taken};
 use crate::relay::bench::{message, write_messages};
 
 #[on_backends(mariadb, mysql)]
-async fn a_writer_can_repeat_two_idempotency_keys_in_reverse_order(t: Migrated) {
+async fn a_writer_can_repeat_two_idempotency_keys_in_reverse_order(t: TestDb) {
     // With snapshot isolation, the writer gets an error instead of a lock.
     if isolates_snapshots() {
         return;

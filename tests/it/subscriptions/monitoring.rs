@@ -11,7 +11,7 @@ use hare_seaorm::{InProcessWakeup, RelayObserver, Start};
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend, unique_name, within};
 
-use super::fixtures::{Migrated, admin, flush, health_of, relay_for, status_of, taken};
+use super::fixtures::{admin, flush, health_of, relay_for, status_of, taken};
 use crate::relay::bench::{MINUTE, SECOND, at, message, row, set, write_and_wake, write_keys};
 use crate::relay::logs;
 use crate::relay::telemetry::{measured, with_recorder};
@@ -67,7 +67,7 @@ async fn create_unserved(t: &TestDb, name: &str) {
 }
 
 #[on_every_backend]
-async fn the_admin_the_observer_and_the_log_show_each_subscription(t: Migrated) {
+async fn the_admin_the_observer_and_the_log_show_each_subscription(t: TestDb) {
     logs::listen();
     let [first, second] = write_keys(&t, ["k", "k"]).await;
     set(&t, first, &format!("created_at = {}", at(&t, -3600.0))).await;
@@ -189,7 +189,7 @@ async fn the_admin_the_observer_and_the_log_show_each_subscription(t: Migrated) 
 }
 
 #[on_every_backend]
-async fn the_health_lists_served_subscriptions_and_those_that_no_relay_serves(t: Migrated) {
+async fn the_health_lists_served_subscriptions_and_those_that_no_relay_serves(t: TestDb) {
     logs::listen();
     let name = unique_name();
     create_unserved(&t, &name).await;
@@ -236,7 +236,7 @@ async fn the_health_lists_served_subscriptions_and_those_that_no_relay_serves(t:
 }
 
 #[on_every_backend]
-async fn a_failed_dispatch_is_reported_and_retried(t: Migrated) {
+async fn a_failed_dispatch_is_reported_and_retried(t: TestDb) {
     logs::listen();
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);
     let reports = Reports::default();
@@ -276,7 +276,7 @@ async fn a_failed_dispatch_is_reported_and_retried(t: Migrated) {
 #[test]
 fn metrics_name_the_subscription() {
     with_recorder(async |snapshotter| {
-        let t = Migrated::make(Backend::Sqlite).await;
+        let t = TestDb::new(Backend::Sqlite).await;
         create_unserved(&t, "partner").await;
         write_keys(&t, ["a", "b"]).await;
         let (relay, [mail, _]) = relay_for(&t.db, ["mail", "search"]);

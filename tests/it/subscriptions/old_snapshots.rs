@@ -13,7 +13,7 @@ use sea_orm::{
     Value,
 };
 
-use super::fixtures::{HOUR, Migrated, admin, empty_relay, flush, relay_for, taken, write_bulk};
+use super::fixtures::{HOUR, admin, empty_relay, flush, relay_for, taken, write_bulk};
 use crate::relay::bench::{SECOND, at, is_for, message, relay, set, write_and_wake, write_keys};
 use crate::relay::cost::read_so_far;
 
@@ -231,7 +231,7 @@ async fn check_relay(t: &TestDb, mode: Mode) -> (Running<'_>, DatabaseTransactio
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_direct_relay_skips_dead_rows_and_misses_no_event(t: Migrated) {
+async fn a_direct_relay_skips_dead_rows_and_misses_no_event(t: TestDb) {
     let (running, snapshot) = check_relay(&t, Mode::Direct).await;
 
     if t.backend.is_mysql_family() {
@@ -264,7 +264,7 @@ async fn a_direct_relay_skips_dead_rows_and_misses_no_event(t: Migrated) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn subscriptions_skip_dead_rows_and_miss_no_event(t: Migrated) {
+async fn subscriptions_skip_dead_rows_and_miss_no_event(t: TestDb) {
     let (running, snapshot) = check_relay(&t, Mode::Subscription).await;
     within(running.handle.stop()).await;
     snapshot.rollback().await.unwrap();

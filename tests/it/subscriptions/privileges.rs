@@ -9,7 +9,7 @@ use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::{TestDb, on_backends};
 
 use super::backfill::{Notebook, new_note, note};
-use super::fixtures::{Migrated, admin, flush, relay_for};
+use super::fixtures::{admin, flush, relay_for};
 use crate::relay::bench::{relay, write_keys};
 
 const OUTBOX: &str = "SELECT, UPDATE, DELETE ON hare_outbox";
@@ -31,7 +31,7 @@ fn assert_names_the_table<T: Debug>(result: Result<T, Error>) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_cleanup_without_the_grants_deletes_nothing(t: Migrated) {
+async fn a_cleanup_without_the_grants_deletes_nothing(t: TestDb) {
     let role = Role::new(&t).await;
     role.grant_only(&[OUTBOX, HORIZON]).await;
     write_keys(&t, ["k"; 3]).await;
@@ -59,7 +59,7 @@ async fn a_cleanup_without_the_grants_deletes_nothing(t: Migrated) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_direct_relay_without_the_grant_takes_no_event(t: Migrated) {
+async fn a_direct_relay_without_the_grant_takes_no_event(t: TestDb) {
     let role = Role::new(&t).await;
     role.grant_only(&[OUTBOX]).await;
     write_keys(&t, ["k"]).await;
@@ -90,7 +90,7 @@ async fn an_erasure_without_the_grants_erases_nothing(t: Notebook) {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn an_outbox_without_subscriptions_needs_no_grant_on_their_tables(t: Migrated) {
+async fn an_outbox_without_subscriptions_needs_no_grant_on_their_tables(t: TestDb) {
     let role = Role::new(&t).await;
     role.grant_only(&[OUTBOX, HORIZON]).await;
     let direct = relay(&role.db, MemoryDelivery::new());
@@ -103,7 +103,7 @@ async fn an_outbox_without_subscriptions_needs_no_grant_on_their_tables(t: Migra
 }
 
 #[on_backends(mariadb, mysql)]
-async fn dispatched_events_do_not_stop_a_direct_relay_after_the_tables_are_dropped(t: Migrated) {
+async fn dispatched_events_do_not_stop_a_direct_relay_after_the_tables_are_dropped(t: TestDb) {
     write_keys(&t, ["k"]).await;
     dispatch(&t).await;
     t.execute("DROP TABLE hare_subscription, hare_delivery")

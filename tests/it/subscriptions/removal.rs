@@ -5,13 +5,13 @@ use std::sync::Arc;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{CallableDelivery, Subscription};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_every_backend, within};
 
-use super::fixtures::{HOUR, Migrated, admin, empty_relay, flush, write_bulk};
+use super::fixtures::{HOUR, admin, empty_relay, flush, write_bulk};
 use crate::relay::bench::{manual_delivery, write_keys};
 
 #[on_every_backend]
-async fn an_event_is_either_sent_or_counted_as_discarded(t: Migrated) {
+async fn an_event_is_either_sent_or_counted_as_discarded(t: TestDb) {
     const EVENTS: usize = 200;
     for removes_subscription in [true, false] {
         write_bulk(&t, EVENTS, EVENTS).await;
@@ -50,7 +50,7 @@ async fn an_event_is_either_sent_or_counted_as_discarded(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_handler_can_remove_its_own_subscription(t: Migrated) {
+async fn a_handler_can_remove_its_own_subscription(t: TestDb) {
     write_keys(&t, ["k"]).await;
     let outbox = Arc::new(admin(&t));
     let unsubscribe = CallableDelivery::new(move |_: Model| {

@@ -5,17 +5,17 @@ use std::sync::Arc;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, Subscription};
-use hare_seaorm_tests::{on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_every_backend, within};
 
 use super::backup::Backup;
 use super::fixtures::{
-    HOUR, Migrated, admin, assert_error, empty_relay, flush, permanent, relay_for, status_of,
-    taken, taken_by_key, write_scheduled,
+    HOUR, admin, assert_error, empty_relay, flush, permanent, relay_for, status_of, taken,
+    taken_by_key, write_scheduled,
 };
 use crate::relay::bench::{message, write, write_and_wake, write_keys};
 
 #[on_every_backend]
-async fn a_rename_keeps_the_backlog_dead_letters_and_pauses(t: Migrated) {
+async fn a_rename_keeps_the_backlog_dead_letters_and_pauses(t: TestDb) {
     let (old, [mail]) = relay_for(&t.db, ["mail"]);
     old.register_subscriptions().await.unwrap();
     let admin = admin(&t);
@@ -52,7 +52,7 @@ async fn a_rename_keeps_the_backlog_dead_letters_and_pauses(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn running_relays_deliver_each_event_once_during_a_rolling_deploy(t: Migrated) {
+async fn running_relays_deliver_each_event_once_during_a_rolling_deploy(t: TestDb) {
     let delivery = MemoryDelivery::new();
     let wakeup = Arc::new(InProcessWakeup::new());
     let start = |name| {
@@ -85,7 +85,7 @@ async fn running_relays_deliver_each_event_once_during_a_rolling_deploy(t: Migra
 }
 
 #[on_every_backend]
-async fn both_names_share_one_rate_limit(t: Migrated) {
+async fn both_names_share_one_rate_limit(t: TestDb) {
     admin(&t).create_subscription("mail").await.unwrap();
     admin(&t)
         .rename_subscription("mail", "email")
@@ -104,7 +104,7 @@ async fn both_names_share_one_rate_limit(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_former_name_is_reserved_until_a_new_subscription_takes_it(t: Migrated) {
+async fn a_former_name_is_reserved_until_a_new_subscription_takes_it(t: TestDb) {
     let admin = admin(&t);
     flush(&relay_for(&t.db, ["mail", "search"]).0).await;
     admin.rename_subscription("mail", "email").await.unwrap();
@@ -138,7 +138,7 @@ async fn a_former_name_is_reserved_until_a_new_subscription_takes_it(t: Migrated
 }
 
 #[on_every_backend]
-async fn a_relay_repeats_a_rename_that_a_restore_has_lost(t: Migrated) {
+async fn a_relay_repeats_a_rename_that_a_restore_has_lost(t: TestDb) {
     admin(&t).create_subscription("mail").await.unwrap();
     let written = write_keys(&t, ["k"]).await;
     flush(&relay_for(&t.db, ["search"]).0).await;

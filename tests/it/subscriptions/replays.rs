@@ -4,19 +4,19 @@ use hare_seaorm::json::JsonText;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, Start, Subscription, outbox};
-use hare_seaorm_tests::{on_every_backend, unique_name};
+use hare_seaorm_tests::{TestDb, on_every_backend, unique_name};
 
 use super::backfill::{Notebook, new_note};
 use super::fixtures::{
-    HOUR, Migrated, admin, clean_up, empty_relay, flush, permanent, relay_for, relay_of, taken,
-    taken_by_key, write_scheduled,
+    HOUR, admin, clean_up, empty_relay, flush, permanent, relay_for, relay_of, taken, taken_by_key,
+    write_scheduled,
 };
 use crate::relay::bench::{manual_delivery, relay, set, write, write_keys};
 use crate::relay::logs;
 
 #[on_every_backend]
 async fn an_event_that_outlives_its_successors_goes_only_to_the_subscription_that_kept_it(
-    t: Migrated,
+    t: TestDb,
 ) {
     let inserted = write(&t, "inserted", Some("row")).await;
     write(&t, "updated", Some("row")).await;
@@ -54,7 +54,7 @@ async fn an_event_that_outlives_its_successors_goes_only_to_the_subscription_tha
 }
 
 #[on_every_backend]
-async fn a_replay_of_the_outbox_stops_a_key_at_an_event_that_is_not_due(t: Migrated) {
+async fn a_replay_of_the_outbox_stops_a_key_at_an_event_that_is_not_due(t: TestDb) {
     let [first] = write_keys(&t, ["k"]).await;
     let scheduled = write_scheduled(&t, "reminder", "k").await;
     let [blocked, other] = write_keys(&t, ["k", "other"]).await;
@@ -101,7 +101,7 @@ async fn only_its_own_subscription_replays_a_backfill(t: Notebook) {
 }
 
 #[on_every_backend]
-async fn a_replay_warns_when_a_cleanup_overtakes_it(t: Migrated) {
+async fn a_replay_warns_when_a_cleanup_overtakes_it(t: TestDb) {
     logs::listen();
     write_keys(&t, ["k", "k"]).await;
     let name = unique_name();
@@ -131,7 +131,7 @@ const ERASED_DELETE: &str = concat!(
 );
 
 #[on_every_backend]
-async fn a_custom_event_that_looks_erased_is_not_skipped(t: Migrated) {
+async fn a_custom_event_that_looks_erased_is_not_skipped(t: TestDb) {
     let payload = JsonText::from_text(ERASED_DELETE).unwrap();
     outbox::enqueue(&t.db, OutboxMessage::new("custom", &payload).unwrap())
         .await
@@ -149,7 +149,7 @@ async fn a_custom_event_that_looks_erased_is_not_skipped(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_replay_warns_if_it_skips_an_erased_update_or_delete(t: Migrated) {
+async fn a_replay_warns_if_it_skips_an_erased_update_or_delete(t: TestDb) {
     logs::listen();
     let name = unique_name();
     let subscribed = relay_for(&t.db, [name.as_str()]).0;

@@ -11,8 +11,8 @@ use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_every_backend, within};
 
 use super::fixtures::{
-    HOUR, Migrated, admin, clean_up, dead_letters_of, empty_relay, flush, permanent, relay_for,
-    taken, taken_by_key,
+    HOUR, admin, clean_up, dead_letters_of, empty_relay, flush, permanent, relay_for, taken,
+    taken_by_key,
 };
 use crate::relay::bench::{
     MINUTE, Seen, foreign_token, relay, row, sequences, set, write, write_keys,
@@ -28,7 +28,7 @@ async fn advance_until_left(t: &TestDb, clock: &TestClock, expected: &[i64]) {
 }
 
 #[on_every_backend]
-async fn a_cleanup_keeps_the_pending_events_and_dead_letters_of_any_subscription(t: Migrated) {
+async fn a_cleanup_keeps_the_pending_events_and_dead_letters_of_any_subscription(t: TestDb) {
     let [_, failed, dead] = write_keys(&t, [""; 3]).await;
     let (subscribed, [mail, _]) = relay_for(&t.db, ["mail", "search"]);
     mail.fail_when(move |event: &Model| match event.sequence {
@@ -73,7 +73,7 @@ async fn a_cleanup_keeps_the_pending_events_and_dead_letters_of_any_subscription
 }
 
 #[on_every_backend]
-async fn retention_keeps_an_event_until_an_unserved_subscription_has_received_it(t: Migrated) {
+async fn retention_keeps_an_event_until_an_unserved_subscription_has_received_it(t: TestDb) {
     admin(&t)
         .create_subscription("mail")
         .topics(["mail"])
@@ -109,7 +109,7 @@ async fn retention_keeps_an_event_until_an_unserved_subscription_has_received_it
 }
 
 #[on_every_backend]
-async fn an_expired_dead_letter_is_deleted_from_its_subscription_and_unblocks_its_key(t: Migrated) {
+async fn an_expired_dead_letter_is_deleted_from_its_subscription_and_unblocks_its_key(t: TestDb) {
     let [dead, blocked] = write_keys(&t, ["k", "k"]).await;
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);
     mail.fail_next_with(permanent());
@@ -131,7 +131,7 @@ async fn an_expired_dead_letter_is_deleted_from_its_subscription_and_unblocks_it
 }
 
 #[on_every_backend]
-async fn an_event_that_was_deleted_by_hand_becomes_a_dead_letter(t: Migrated) {
+async fn an_event_that_was_deleted_by_hand_becomes_a_dead_letter(t: TestDb) {
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);
     relay.register_subscriptions().await.unwrap();
     let [deleted, blocked, other] = write_keys(&t, ["a", "a", "b"]).await;
@@ -167,7 +167,7 @@ async fn an_event_that_was_deleted_by_hand_becomes_a_dead_letter(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn an_event_with_a_reused_sequence_replaces_the_rows_of_the_old_one(t: Migrated) {
+async fn an_event_with_a_reused_sequence_replaces_the_rows_of_the_old_one(t: TestDb) {
     let [sequence] = write_keys(&t, ["old"]).await;
     let old_id = row(&t, sequence).await.id;
     let (relay, deliveries) = relay_for(&t.db, ["delivered", "failed", "dead"]);
@@ -195,7 +195,7 @@ async fn an_event_with_a_reused_sequence_replaces_the_rows_of_the_old_one(t: Mig
 }
 
 #[on_every_backend]
-async fn retention_returns_to_the_events_that_expired_while_a_copy_suspended_it(t: Migrated) {
+async fn retention_returns_to_the_events_that_expired_while_a_copy_suspended_it(t: TestDb) {
     let admin = admin(&t);
     admin
         .create_subscription("unserved")

@@ -3,14 +3,14 @@
 use hare_seaorm::relay::DeadLetterPolicy::{Block, Skip};
 use hare_seaorm::relay::Retention;
 use hare_seaorm::{MemoryDelivery, Subscription};
-use hare_seaorm_tests::on_backends;
+use hare_seaorm_tests::{TestDb, on_backends};
 
-use super::fixtures::{Migrated, admin, empty_relay};
+use super::fixtures::{admin, empty_relay};
 use crate::relay::bench::write;
 use crate::relay::rules::{assert_warnings, router};
 
 #[on_backends(sqlite)]
-async fn rules_that_no_declared_subscription_uses_are_reported(t: Migrated) {
+async fn rules_that_no_declared_subscription_uses_are_reported(t: TestDb) {
     let shop = Subscription::new("shop", router(&["shop.*", "bank.*"])).topics(["shop.*"]);
     let mail = Subscription::new("mail", MemoryDelivery::new()).topics(["mail.*"]);
     let relay = empty_relay(&t.db)
@@ -23,7 +23,7 @@ async fn rules_that_no_declared_subscription_uses_are_reported(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn shadowed_rules_of_run_time_subscriptions_are_reported_once(t: Migrated) {
+async fn shadowed_rules_of_run_time_subscriptions_are_reported_once(t: TestDb) {
     for name in ["customer-1", "customer-2"] {
         admin(&t).create_subscription(name).await.unwrap();
     }

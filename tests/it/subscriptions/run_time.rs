@@ -10,9 +10,7 @@ use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, numbers, on_every_backend, unique_name, within};
 
-use super::fixtures::{
-    Migrated, admin, empty_relay, flush, health_of, relay_for, status_of, taken,
-};
+use super::fixtures::{admin, empty_relay, flush, health_of, relay_for, status_of, taken};
 use crate::relay::bench::{
     MINUTE, UNPUBLISHED, is_for, manual_delivery, message, write_and_wake, write_keys,
 };
@@ -59,7 +57,7 @@ async fn statements_of_a_run(t: &TestDb) -> usize {
 }
 
 #[on_every_backend]
-async fn a_running_relay_serves_a_subscription_from_its_creation_to_its_removal(t: Migrated) {
+async fn a_running_relay_serves_a_subscription_from_its_creation_to_its_removal(t: TestDb) {
     let (delivery, mut sends) = manual_delivery();
     let delivery = Arc::new(delivery);
     let definitions = Arc::new(AtomicUsize::new(0));
@@ -132,7 +130,7 @@ async fn a_running_relay_serves_a_subscription_from_its_creation_to_its_removal(
 }
 
 #[on_every_backend]
-async fn an_invalid_definition_keeps_its_events_and_delays_no_other_subscription(t: Migrated) {
+async fn an_invalid_definition_keeps_its_events_and_delays_no_other_subscription(t: TestDb) {
     logs::listen();
     let name = unique_name();
     admin(&t).create_subscription(name.as_str()).await.unwrap();
@@ -178,7 +176,7 @@ async fn an_invalid_definition_keeps_its_events_and_delays_no_other_subscription
 }
 
 #[on_every_backend]
-async fn a_thousand_idle_subscriptions_cost_about_as_many_statements_as_one(t: Migrated) {
+async fn a_thousand_idle_subscriptions_cost_about_as_many_statements_as_one(t: TestDb) {
     admin(&t)
         .create_subscription("busy")
         .topics(["busy"])
@@ -201,7 +199,7 @@ async fn a_thousand_idle_subscriptions_cost_about_as_many_statements_as_one(t: M
 }
 
 #[on_every_backend]
-async fn one_of_several_concurrent_calls_creates_the_subscription(t: Migrated) {
+async fn one_of_several_concurrent_calls_creates_the_subscription(t: TestDb) {
     let admin = admin(&t);
     for name in ["first", "second", "third"] {
         let calls = (0..6).map(|_| admin.create_subscription(name).into_future());

@@ -9,9 +9,9 @@ use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxDelivery, Receiver, Subscription, TopicRouter};
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{on_backends, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 
-use super::fixtures::{HOUR, Migrated, empty_relay, flush, taken, write_bulk};
+use super::fixtures::{HOUR, empty_relay, flush, taken, write_bulk};
 use crate::relay::bench::{MINUTE, UNPUBLISHED, is_for, message, relay, write, write_messages};
 
 /// Skips the topic `bulk`, and panics when it is asked about the topic `panic`.
@@ -44,7 +44,7 @@ impl OutboxDelivery for Selective {
 }
 
 #[on_backends(sqlite)]
-async fn a_backlog_of_skipped_events_needs_no_token_and_few_claims(t: Migrated) {
+async fn a_backlog_of_skipped_events_needs_no_token_and_few_claims(t: TestDb) {
     let first = write(&t, "mail", None).await;
     write_bulk(&t, 2_000, 50).await;
     let sent = MemoryDelivery::new();
@@ -71,7 +71,7 @@ async fn a_backlog_of_skipped_events_needs_no_token_and_few_claims(t: Migrated) 
 }
 
 #[on_backends(sqlite)]
-async fn a_large_claim_after_skipped_events_keeps_only_the_sends_of_one_second(t: Migrated) {
+async fn a_large_claim_after_skipped_events_keeps_only_the_sends_of_one_second(t: TestDb) {
     write_bulk(&t, 200, 200).await;
     write_messages(&t, (0..100).map(|_| message("mail"))).await;
     let sent = MemoryDelivery::new();
@@ -84,7 +84,7 @@ async fn a_large_claim_after_skipped_events_keeps_only_the_sends_of_one_second(t
 }
 
 #[on_backends(sqlite)]
-async fn sends_between_skipped_events_obey_the_limit_and_the_order_of_their_key(t: Migrated) {
+async fn sends_between_skipped_events_obey_the_limit_and_the_order_of_their_key(t: TestDb) {
     for sends_individually in [true, false] {
         t.execute("DELETE FROM hare_outbox; DELETE FROM hare_rate_limit")
             .await;
@@ -107,7 +107,7 @@ async fn sends_between_skipped_events_obey_the_limit_and_the_order_of_their_key(
 }
 
 #[on_backends(sqlite)]
-async fn a_skipped_event_stays_behind_a_failed_event_of_its_key(t: Migrated) {
+async fn a_skipped_event_stays_behind_a_failed_event_of_its_key(t: TestDb) {
     for sends_individually in [true, false] {
         t.execute("DELETE FROM hare_outbox").await;
         let topics = ["bulk", "mail", "bulk"];
@@ -122,7 +122,7 @@ async fn a_skipped_event_stays_behind_a_failed_event_of_its_key(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn a_replay_takes_no_token_for_a_skipped_event(t: Migrated) {
+async fn a_replay_takes_no_token_for_a_skipped_event(t: TestDb) {
     write_bulk(&t, 150, 3).await;
     let last = write(&t, "mail", None).await;
     flush(&relay(&t.db, MemoryDelivery::new())).await;
@@ -136,7 +136,7 @@ async fn a_replay_takes_no_token_for_a_skipped_event(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn an_event_is_sent_if_the_condition_panics(t: Migrated) {
+async fn an_event_is_sent_if_the_condition_panics(t: TestDb) {
     let written = write_messages(&t, ["panic", "bulk", "mail"].map(message)).await;
     let sent = MemoryDelivery::new();
     let relay = relay(&t.db, selective(&sent, false));
@@ -146,7 +146,7 @@ async fn an_event_is_sent_if_the_condition_panics(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn a_skipped_event_does_not_end_an_outage(t: Migrated) {
+async fn a_skipped_event_does_not_end_an_outage(t: TestDb) {
     let (sent, clock) = (MemoryDelivery::new(), TestClock::new());
     sent.fail_when(|_| Some(DeliveryError::busy("503").retry_after(Duration::from_secs(5))));
     let relay = relay(&t.db, selective(&sent, true)).clock(clock.clone());
@@ -162,7 +162,7 @@ async fn a_skipped_event_does_not_end_an_outage(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn max_depth_ignores_a_skipped_event(t: Migrated) {
+async fn max_depth_ignores_a_skipped_event(t: TestDb) {
     let deep = |topic| message(topic).header(CAUSE_DEPTH_HEADER, &9).unwrap();
     write_messages(&t, ["bulk", "mail"].map(deep)).await;
     let mail = Subscription::new("mail", selective(&MemoryDelivery::new(), true)).max_depth(1);

@@ -11,8 +11,8 @@ use hare_seaorm_tests::{Backend, TestDb, on_every_backend, unique_name, within};
 use sea_orm::DatabaseConnection;
 
 use super::fixtures::{
-    Migrated, admin, clean_up, empty_relay, flush, health_of, relay_for, status_of, taken,
-    taken_by_key, write_bulk,
+    admin, clean_up, empty_relay, flush, health_of, relay_for, status_of, taken, taken_by_key,
+    write_bulk,
 };
 use crate::relay::bench::{
     MINUTE, at, is_for, message, relay, write, write_and_wake, write_keys, write_messages,
@@ -43,7 +43,7 @@ fn retained_relay(db: &DatabaseConnection, name: &str, delivery: &MemoryDelivery
 }
 
 #[on_every_backend]
-async fn starting_now_skips_the_events_that_were_delivered_or_dispatched(t: Migrated) {
+async fn starting_now_skips_the_events_that_were_delivered_or_dispatched(t: TestDb) {
     write_keys(&t, ["k"]).await;
     assert_eq!(
         flush(&relay(&t.db, MemoryDelivery::new())).await.delivered,
@@ -66,7 +66,7 @@ async fn starting_now_skips_the_events_that_were_delivered_or_dispatched(t: Migr
 }
 
 #[on_every_backend]
-async fn retained_events_come_before_those_that_are_written_during_the_start(t: Migrated) {
+async fn retained_events_come_before_those_that_are_written_during_the_start(t: TestDb) {
     logs::listen();
     let mut written = write_history(&t).await;
     let retained = written.len();
@@ -98,7 +98,7 @@ async fn retained_events_come_before_those_that_are_written_during_the_start(t: 
 }
 
 #[on_every_backend]
-async fn an_interrupted_start_keeps_all_events_until_another_relay_completes_it(t: Migrated) {
+async fn an_interrupted_start_keeps_all_events_until_another_relay_completes_it(t: TestDb) {
     let mut written = write_history(&t).await;
     let mail = MemoryDelivery::new();
     let mut db = t.another_pool(2).await;
@@ -149,7 +149,7 @@ async fn an_interrupted_start_keeps_all_events_until_another_relay_completes_it(
 }
 
 #[on_every_backend]
-async fn a_removed_subscription_leaves_nothing_to_a_new_one_of_the_same_name(t: Migrated) {
+async fn a_removed_subscription_leaves_nothing_to_a_new_one_of_the_same_name(t: TestDb) {
     logs::listen();
     // The name sorts last, so the subscription has the highest id, which must not be reused.
     let name = format!("z_{}", unique_name());
@@ -190,7 +190,7 @@ async fn a_removed_subscription_leaves_nothing_to_a_new_one_of_the_same_name(t: 
 }
 
 #[on_every_backend]
-async fn max_unavailable_counts_from_when_the_subscription_got_the_event(t: Migrated) {
+async fn max_unavailable_counts_from_when_the_subscription_got_the_event(t: TestDb) {
     let two_days_ago = at(&t, -2.0 * 86_400.0);
     for (start, is_throttled) in [
         (Start::Retained, true),

@@ -9,8 +9,8 @@ use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 use super::fixtures::{
-    HOUR, Migrated, admin, assert_error, empty_relay, flush, permanent, relay_for, relay_of,
-    status_of, taken, write_bulk,
+    HOUR, admin, assert_error, empty_relay, flush, permanent, relay_for, relay_of, status_of,
+    taken, write_bulk,
 };
 use crate::relay::bench::{at, relay, write, write_keys};
 use crate::relay::logs;
@@ -24,7 +24,7 @@ async fn expire_the_event(t: &TestDb) {
 }
 
 #[on_every_backend]
-async fn a_switch_that_leaves_out_the_topics_of_a_direct_relay_is_refused(t: Migrated) {
+async fn a_switch_that_leaves_out_the_topics_of_a_direct_relay_is_refused(t: TestDb) {
     let throttled = DeliveryError::throttled("429", HOUR);
     for failure in [
         None,
@@ -69,7 +69,7 @@ async fn a_switch_that_leaves_out_the_topics_of_a_direct_relay_is_refused(t: Mig
 }
 
 #[on_every_backend]
-async fn topics_that_never_had_a_direct_relay_need_no_subscriber(t: Migrated) {
+async fn topics_that_never_had_a_direct_relay_need_no_subscriber(t: TestDb) {
     for name in ["first", "second"] {
         write(&t, "unwanted", None).await;
         let wanted = write(&t, "wanted", None).await;
@@ -81,7 +81,7 @@ async fn topics_that_never_had_a_direct_relay_need_no_subscriber(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_direct_relay_that_deletes_on_delivery_prevents_the_switch(t: Migrated) {
+async fn a_direct_relay_that_deletes_on_delivery_prevents_the_switch(t: TestDb) {
     let direct = relay(&t.db, MemoryDelivery::new())
         .topics(["mail.*"])
         .retention(Retention::new().published(Duration::ZERO));
@@ -114,7 +114,7 @@ async fn leave_only_a_horizon(t: &TestDb) {
 }
 
 #[on_every_backend]
-async fn a_switch_warns_of_an_idle_direct_relay_that_deletes_on_delivery(t: Migrated) {
+async fn a_switch_warns_of_an_idle_direct_relay_that_deletes_on_delivery(t: TestDb) {
     logs::listen();
     leave_only_a_horizon(&t).await;
     let (billing, _) = relay_of(&t, "billing", &["billing.*"]);
@@ -123,7 +123,7 @@ async fn a_switch_warns_of_an_idle_direct_relay_that_deletes_on_delivery(t: Migr
 }
 
 #[on_every_backend]
-async fn a_first_run_time_subscription_warns_of_the_topics_of_deleted_events(t: Migrated) {
+async fn a_first_run_time_subscription_warns_of_the_topics_of_deleted_events(t: TestDb) {
     logs::listen();
     leave_only_a_horizon(&t).await;
     let admin = admin(&t);
@@ -140,7 +140,7 @@ async fn a_first_run_time_subscription_warns_of_the_topics_of_deleted_events(t: 
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_switch_by_a_role_that_cannot_read_the_horizon_warns(t: Migrated) {
+async fn a_switch_by_a_role_that_cannot_read_the_horizon_warns(t: TestDb) {
     logs::listen();
     leave_only_a_horizon(&t).await;
     let role = Role::new(&t).await;
@@ -160,7 +160,7 @@ async fn a_switch_by_a_role_that_cannot_read_the_horizon_warns(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_rare_topic_whose_events_have_expired_prevents_the_switch(t: Migrated) {
+async fn a_rare_topic_whose_events_have_expired_prevents_the_switch(t: TestDb) {
     let direct = relay(&t.db, MemoryDelivery::new());
     write(&t, "mail.monthly", None).await;
     flush(&direct).await;
@@ -175,7 +175,7 @@ async fn a_rare_topic_whose_events_have_expired_prevents_the_switch(t: Migrated)
 }
 
 #[on_every_backend]
-async fn expired_events_that_were_dispatched_to_nobody_do_not_prevent_a_switch(t: Migrated) {
+async fn expired_events_that_were_dispatched_to_nobody_do_not_prevent_a_switch(t: TestDb) {
     let customers = empty_relay(&t.db)
         .serve_subscriptions("*", |name| Subscription::new(name, MemoryDelivery::new()));
     write(&t, "unwanted", None).await;
@@ -188,7 +188,7 @@ async fn expired_events_that_were_dispatched_to_nobody_do_not_prevent_a_switch(t
 }
 
 #[on_every_backend]
-async fn the_backoff_of_a_direct_relay_ends_with_the_switch(t: Migrated) {
+async fn the_backoff_of_a_direct_relay_ends_with_the_switch(t: TestDb) {
     for failure in [
         DeliveryError::failed("500"),
         DeliveryError::throttled("429", HOUR),
@@ -205,7 +205,7 @@ async fn the_backoff_of_a_direct_relay_ends_with_the_switch(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn two_services_switch_one_at_a_time_once_both_have_a_subscription(t: Migrated) {
+async fn two_services_switch_one_at_a_time_once_both_have_a_subscription(t: TestDb) {
     let failing = MemoryDelivery::new();
     failing.fail_next_with(permanent());
     let direct = relay(&t.db, failing);
@@ -245,7 +245,7 @@ async fn two_services_switch_one_at_a_time_once_both_have_a_subscription(t: Migr
 }
 
 #[on_every_backend]
-async fn the_evidence_of_a_direct_relay_is_found_behind_a_large_backlog(t: Migrated) {
+async fn the_evidence_of_a_direct_relay_is_found_behind_a_large_backlog(t: TestDb) {
     write(&t, "mail", None).await;
     flush(&relay(&t.db, MemoryDelivery::new())).await;
     write_bulk(&t, 50_000, 1).await;

@@ -9,10 +9,10 @@ use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, Start, Subscription};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_every_backend, within};
 
 use super::fixtures::{
-    HOUR, Migrated, admin, assert_error, empty_relay, flush, permanent, relay_for, relay_of, taken,
+    HOUR, admin, assert_error, empty_relay, flush, permanent, relay_for, relay_of, taken,
     taken_by_key, write_bulk, write_scheduled,
 };
 use crate::relay::bench::{
@@ -20,7 +20,7 @@ use crate::relay::bench::{
 };
 
 #[on_every_backend]
-async fn direct_relays_get_the_backlog_dead_letters_and_scheduled_events(t: Migrated) {
+async fn direct_relays_get_the_backlog_dead_letters_and_scheduled_events(t: TestDb) {
     let admin = admin(&t);
     admin
         .create_subscription("mail")
@@ -63,7 +63,7 @@ async fn direct_relays_get_the_backlog_dead_letters_and_scheduled_events(t: Migr
 }
 
 #[on_every_backend]
-async fn a_switch_back_that_direct_relays_could_not_continue_is_refused(t: Migrated) {
+async fn a_switch_back_that_direct_relays_could_not_continue_is_refused(t: TestDb) {
     let admin = admin(&t);
     admin
         .create_subscription("mail")
@@ -101,7 +101,7 @@ async fn a_switch_back_that_direct_relays_could_not_continue_is_refused(t: Migra
 }
 
 #[on_every_backend]
-async fn an_interrupted_switch_back_is_reported_and_can_be_completed(t: Migrated) {
+async fn an_interrupted_switch_back_is_reported_and_can_be_completed(t: TestDb) {
     let written = write_keys(&t, ["k"; 3]).await;
     let (delivery, mut sends) = manual_delivery();
     let subscribed = empty_relay(&t.db)
@@ -137,7 +137,7 @@ async fn an_interrupted_switch_back_is_reported_and_can_be_completed(t: Migrated
 }
 
 #[on_every_backend]
-async fn a_dispatch_that_began_before_the_switch_back_takes_no_returned_event(t: Migrated) {
+async fn a_dispatch_that_began_before_the_switch_back_takes_no_returned_event(t: TestDb) {
     let t = Arc::new(t);
     let written = write_keys(&t, ["k", "k"]).await;
     let mut db = t.another_pool(2).await;
@@ -153,7 +153,7 @@ async fn a_dispatch_that_began_before_the_switch_back_takes_no_returned_event(t:
 }
 
 #[on_every_backend]
-async fn switching_back_and_forth_under_load_loses_and_reorders_nothing(t: Migrated) {
+async fn switching_back_and_forth_under_load_loses_and_reorders_nothing(t: TestDb) {
     let delivery = MemoryDelivery::new();
     let wakeup = Arc::new(InProcessWakeup::new());
     let subscribed =
@@ -204,7 +204,7 @@ async fn switching_back_and_forth_under_load_loses_and_reorders_nothing(t: Migra
 }
 
 #[on_every_backend]
-async fn concurrent_calls_return_every_event(t: Migrated) {
+async fn concurrent_calls_return_every_event(t: TestDb) {
     let admin = admin(&t);
     admin.create_subscription("mail").await.unwrap();
     write_bulk(&t, 1_500, 10).await;

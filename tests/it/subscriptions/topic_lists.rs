@@ -1,15 +1,15 @@
 //! A subscription's topics are a set, and `abandon_topics` applies only to subscriptions.
 
 use hare_seaorm::MemoryDelivery;
-use hare_seaorm_tests::on_backends;
+use hare_seaorm_tests::{TestDb, on_backends};
 
-use super::fixtures::{Migrated, admin, assert_error, relay_of, status_of};
+use super::fixtures::{admin, assert_error, relay_of, status_of};
 use crate::cli::run;
 use crate::relay::bench::relay;
 use crate::relay::rules::assert_warnings;
 
 #[on_backends(sqlite)]
-async fn the_order_and_repetition_of_topics_do_not_matter(t: Migrated) {
+async fn the_order_and_repetition_of_topics_do_not_matter(t: TestDb) {
     let admin = admin(&t);
     let create = |topics: &[&str]| {
         admin
@@ -30,7 +30,7 @@ async fn the_order_and_repetition_of_topics_do_not_matter(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn the_command_accepts_the_same_topics_in_another_order(t: Migrated) {
+async fn the_command_accepts_the_same_topics_in_another_order(t: TestDb) {
     for (first, second, expected) in [
         ("--topic=a", "--topic=b", 0),
         ("--topic=b", "--topic=a", 0),
@@ -43,7 +43,7 @@ async fn the_command_accepts_the_same_topics_in_another_order(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn only_a_direct_relay_warns_about_abandoned_topics(t: Migrated) {
+async fn only_a_direct_relay_warns_about_abandoned_topics(t: TestDb) {
     let direct = || relay(&t.db, MemoryDelivery::new()).abandon_topics(["old.*"]);
     assert_warnings(direct(), &["`abandon_topics` has no effect"]).await;
     assert_warnings(direct().abandon_topics([""; 0]), &[]).await;

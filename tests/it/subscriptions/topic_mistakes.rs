@@ -8,7 +8,7 @@ use serde_json::json;
 use tracing::Level;
 
 use super::backfill::Notebook;
-use super::fixtures::{Migrated, admin, flush, relay_of, taken};
+use super::fixtures::{admin, flush, relay_of, taken};
 use crate::cli::{objects, run};
 use crate::relay::bench::{relay, write};
 use crate::relay::logs;
@@ -64,7 +64,7 @@ async fn a_direct_relay_gets_the_suggestion_too(t: Notebook) {
 }
 
 #[on_every_backend]
-async fn topics_without_a_subscription_are_information(t: Migrated) {
+async fn topics_without_a_subscription_are_information(t: TestDb) {
     logs::listen();
     let (relay, _) = relay_of(&t, "mail", &["mail.welcom", "mail.bill"]);
     for topic in ["mail.welcome", "mail.bill", "mail.welcome"] {
@@ -98,7 +98,7 @@ async fn topics_without_a_subscription_are_information(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn the_command_catches_up_on_a_corrected_topic(t: Migrated) {
+async fn the_command_catches_up_on_a_corrected_topic(t: TestDb) {
     let missed = write(&t, "order.inserted", Some("1")).await;
     let outdated = write(&t, "order.inserted", Some("2")).await;
     let later = write(&t, "order.updated", Some("2")).await;

@@ -13,7 +13,7 @@ use sea_orm::{ConnectionTrait, DbErr};
 use super::fixtures::{Calls, Change, Club, Plan, join, member, new_member, relay, set_plan};
 use crate::relay::bench::{MINUTE, write};
 use crate::subscriptions::fixtures::{
-    HOUR, Migrated, admin, assert_error, dead_letters_of, empty_relay, flush, permanent,
+    HOUR, admin, assert_error, dead_letters_of, empty_relay, flush, permanent,
 };
 
 type BoxError = Box<dyn Error + Send + Sync>;
@@ -189,7 +189,7 @@ async fn the_relay_cleans_only_its_own_inboxes_and_only_with_a_retention(t: Club
 }
 
 #[on_backends(sqlite)]
-async fn a_missing_table_or_a_short_retention_is_refused_at_the_start(t: Migrated) {
+async fn a_missing_table_or_a_short_retention_is_refused_at_the_start(t: TestDb) {
     t.execute("DROP TABLE hare_inbox").await;
     let relay = || empty_relay(&t.db).subscribe(counting(&t, "billing", &Calls::new()));
     assert_error(

@@ -10,14 +10,13 @@ mod program;
 
 use std::collections::BTreeMap;
 
-use hare_seaorm_tests::{Backend, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
 
 use super::backup::{Backup, TABLES};
-use super::fixtures::Migrated;
 use program::Program;
 
 #[on_every_backend]
-async fn random_programs_agree_with_the_model(t: Migrated) {
+async fn random_programs_agree_with_the_model(t: TestDb) {
     let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let first: u64 = number("HARE_TEST_SEED", 1);
     let count = number("HARE_TEST_PROGRAMS", 12);

@@ -5,12 +5,12 @@ use std::time::Duration;
 use hare_seaorm::outbox::Cancellation::{Cancelled, NotFound, TooLate};
 use hare_seaorm::{MemoryDelivery, Start, Subscription, outbox};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
-use hare_seaorm_tests::{Backend, on_backends, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 use sea_orm::{ConnectionTrait, DatabaseTransaction, IsolationLevel, TransactionTrait};
 
 use super::{MODES, Mode, Setup, cancel, overdue, reminder, schedule};
 use crate::relay::bench::write;
-use crate::subscriptions::fixtures::{HOUR, Migrated, empty_relay, flush, write_bulk};
+use crate::subscriptions::fixtures::{HOUR, empty_relay, flush, write_bulk};
 
 const NOW: Duration = Duration::ZERO;
 
@@ -24,7 +24,7 @@ async fn snapshot(db: &sea_orm::DatabaseConnection) -> DatabaseTransaction {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn an_open_cancellation_delays_only_its_own_key(t: Migrated) {
+async fn an_open_cancellation_delays_only_its_own_key(t: TestDb) {
     for (mode, is_dispatched) in [(MODES[0], false), (MODES[1], false), (MODES[1], true)] {
         let setup = Setup::new(&t, mode).await;
         schedule(&t.db, reminder("a").ordering_key("k")).await;
@@ -45,7 +45,7 @@ async fn an_open_cancellation_delays_only_its_own_key(t: Migrated) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_dispatch_passes_more_than_a_batch_of_blocked_events(t: Migrated) {
+async fn a_dispatch_passes_more_than_a_batch_of_blocked_events(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     schedule(&t.db, reminder("a").ordering_key("0")).await;
     write_bulk(&t, 1_100, 1).await;
@@ -60,7 +60,7 @@ async fn a_dispatch_passes_more_than_a_batch_of_blocked_events(t: Migrated) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn unparking_does_not_wait_for_a_cancellation(t: Migrated) {
+async fn unparking_does_not_wait_for_a_cancellation(t: TestDb) {
     let setup = Setup::new(&t, Mode::Direct).await;
     schedule(&t.db, overdue("a").ordering_key("k")).await;
     let free = write(&t, "other", Some("free")).await;
@@ -73,7 +73,7 @@ async fn unparking_does_not_wait_for_a_cancellation(t: Migrated) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_relay_that_acts_after_the_snapshot_causes_no_wrong_result(t: Migrated) {
+async fn a_relay_that_acts_after_the_snapshot_causes_no_wrong_result(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     schedule(&t.db, overdue("sent")).await;
     schedule(&t.db, reminder("dispatched")).await;
@@ -105,7 +105,7 @@ async fn a_relay_that_acts_after_the_snapshot_causes_no_wrong_result(t: Migrated
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_subscription_that_starts_after_the_snapshot_is_not_missed(t: Migrated) {
+async fn a_subscription_that_starts_after_the_snapshot_is_not_missed(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     schedule(&t.db, reminder("a")).await;
     setup.assert_sends(NOW, &[]).await;
@@ -126,7 +126,7 @@ async fn a_subscription_that_starts_after_the_snapshot_is_not_missed(t: Migrated
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_cancellation_waits_for_the_transaction_that_schedules_its_key(t: Migrated) {
+async fn a_cancellation_waits_for_the_transaction_that_schedules_its_key(t: TestDb) {
     let txn = t.db.begin().await.unwrap();
     schedule(&txn, reminder("a")).await;
     let db = t.db.clone();
@@ -138,7 +138,7 @@ async fn a_cancellation_waits_for_the_transaction_that_schedules_its_key(t: Migr
 }
 
 #[on_backends(postgres)]
-async fn the_first_claim_of_a_scheduled_event_survives_a_crash(t: Migrated) {
+async fn the_first_claim_of_a_scheduled_event_survives_a_crash(t: TestDb) {
     t.execute(
         "CREATE TABLE seen (topic text, setting text); \
          CREATE FUNCTION record() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \

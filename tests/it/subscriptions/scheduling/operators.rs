@@ -5,15 +5,15 @@ use std::time::Duration;
 use hare_seaorm::outbox;
 use hare_seaorm::outbox::Cancellation::{Cancelled, NotFound};
 use hare_seaorm_tests::role::Role;
-use hare_seaorm_tests::{Backend, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use serde_json::json;
 
 use super::{Mode, Setup, cancel, overdue, reminder, schedule};
 use crate::cli::{objects, run};
-use crate::subscriptions::fixtures::{HOUR, Migrated, admin, assert_error};
+use crate::subscriptions::fixtures::{HOUR, admin, assert_error};
 
 #[on_every_backend]
-async fn the_command_cancels_and_is_recorded(t: Migrated) {
+async fn the_command_cancels_and_is_recorded(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     let sent = schedule(&t.db, overdue("sent")).await.event.sequence;
     schedule(&t.db, reminder("a")).await;
@@ -35,7 +35,7 @@ async fn the_command_cancels_and_is_recorded(t: Migrated) {
 }
 
 #[on_backends(sqlite)]
-async fn a_restricted_handle_cancels_nothing_outside_its_scope(t: Migrated) {
+async fn a_restricted_handle_cancels_nothing_outside_its_scope(t: TestDb) {
     Setup::new(&t, Mode::Subscriptions).await;
     schedule(&t.db, reminder("a")).await;
     let mail = admin(&t).subscription("mail").await.unwrap();
@@ -47,7 +47,7 @@ async fn a_restricted_handle_cancels_nothing_outside_its_scope(t: Migrated) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn exactly_the_documented_privileges_are_needed(t: Migrated) {
+async fn exactly_the_documented_privileges_are_needed(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     schedule(&t.db, reminder("a")).await;
     setup.assert_sends(Duration::ZERO, &[]).await;
@@ -74,7 +74,7 @@ async fn exactly_the_documented_privileges_are_needed(t: Migrated) {
 }
 
 #[on_backends(postgres)]
-async fn rows_that_row_level_security_hides_are_not_taken_for_missing_ones(t: Migrated) {
+async fn rows_that_row_level_security_hides_are_not_taken_for_missing_ones(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     schedule(&t.db, reminder("a")).await;
     setup.assert_sends(Duration::ZERO, &[]).await;

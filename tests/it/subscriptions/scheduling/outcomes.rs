@@ -7,7 +7,7 @@ use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Cancellation::{Cancelled, NotFound, TooLate};
 use hare_seaorm::{MemoryDelivery, OutboxMessage, Subscription, outbox};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{OutboxOnly, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, on_every_backend, within};
 use sea_orm_migration::SchemaManager;
 use serde_json::json;
 
@@ -16,13 +16,13 @@ use crate::relay::bench::{
     Seen, manual_delivery, message, relay, run_after, write, write_messages,
 };
 use crate::subscriptions::fixtures::{
-    HOUR, Migrated, admin, assert_error, clean_up, empty_relay, flush, taken,
+    HOUR, admin, assert_error, clean_up, empty_relay, flush, taken,
 };
 
 const NOW: Duration = Duration::ZERO;
 
 #[on_every_backend]
-async fn a_cancelled_event_is_never_sent_and_frees_its_keys(t: Migrated) {
+async fn a_cancelled_event_is_never_sent_and_frees_its_keys(t: TestDb) {
     for mode in MODES {
         let setup = Setup::new(&t, mode).await;
         let message = || reminder("a").ordering_key("k").idempotency_key("once");
@@ -51,7 +51,7 @@ async fn a_cancelled_event_is_never_sent_and_frees_its_keys(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_replacement_is_written_even_if_it_is_too_late(t: Migrated) {
+async fn a_replacement_is_written_even_if_it_is_too_late(t: TestDb) {
     for mode in MODES {
         let setup = Setup::new(&t, mode).await;
         let first = schedule(&t.db, reminder("a")).await;
@@ -72,7 +72,7 @@ async fn a_replacement_is_written_even_if_it_is_too_late(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_batch_replaces_in_order_and_a_duplicate_replaces_nothing(t: Migrated) {
+async fn a_batch_replaces_in_order_and_a_duplicate_replaces_nothing(t: TestDb) {
     let setup = Setup::new(&t, Mode::Direct).await;
     let messages = [
         reminder("b"),
@@ -94,7 +94,7 @@ async fn a_batch_replaces_in_order_and_a_duplicate_replaces_nothing(t: Migrated)
 }
 
 #[on_every_backend]
-async fn an_event_that_one_subscription_has_tried_stays_in_all(t: Migrated) {
+async fn an_event_that_one_subscription_has_tried_stays_in_all(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     let sms = admin(&t).subscription("sms").await.unwrap();
     sms.pause("*").await.unwrap();
@@ -107,7 +107,7 @@ async fn an_event_that_one_subscription_has_tried_stays_in_all(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_released_event_may_have_been_sent(t: Migrated) {
+async fn a_released_event_may_have_been_sent(t: TestDb) {
     write(&t, "other", Some("k")).await;
     schedule(&t.db, overdue("a").ordering_key("k")).await;
     let receiver = MemoryDelivery::new();
@@ -118,7 +118,7 @@ async fn a_released_event_may_have_been_sent(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_cancellation_neither_waits_for_a_delivery_nor_delays_its_record(t: Migrated) {
+async fn a_cancellation_neither_waits_for_a_delivery_nor_delays_its_record(t: TestDb) {
     for mode in MODES {
         Setup::new(&t, Mode::Direct).await;
         schedule(&t.db, overdue("a")).await;
@@ -147,7 +147,7 @@ async fn a_cancellation_neither_waits_for_a_delivery_nor_delays_its_record(t: Mi
 }
 
 #[on_every_backend]
-async fn a_replay_leaves_out_an_event_that_can_still_be_cancelled(t: Migrated) {
+async fn a_replay_leaves_out_an_event_that_can_still_be_cancelled(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     let sent = schedule(&t.db, overdue("sent")).await.event.sequence;
     setup.assert_sends(NOW, &[sent]).await;
@@ -162,7 +162,7 @@ async fn a_replay_leaves_out_an_event_that_can_still_be_cancelled(t: Migrated) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_replay_leaves_out_an_event_that_is_cancelled_after_it_was_read(t: Migrated) {
+async fn a_replay_leaves_out_an_event_that_is_cancelled_after_it_was_read(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     admin(&t).pause("*").await.unwrap();
     schedule(&t.db, overdue("a")).await;
@@ -182,7 +182,7 @@ async fn a_replay_leaves_out_an_event_that_is_cancelled_after_it_was_read(t: Mig
 }
 
 #[on_every_backend]
-async fn cancelling_an_event_that_may_be_a_change_raises_the_horizon(t: Migrated) {
+async fn cancelling_an_event_that_may_be_a_change_raises_the_horizon(t: TestDb) {
     let change = json!({"model": "shop.Order", "operation": "update", "pk": 1});
     let message = OutboxMessage::new("shop.order.updated", &change).unwrap();
     let message = message.not_before(chrono::Utc::now() + HOUR);
@@ -193,7 +193,7 @@ async fn cancelling_an_event_that_may_be_a_change_raises_the_horizon(t: Migrated
 }
 
 #[on_every_backend]
-async fn a_cleanup_prunes_the_keys_of_deleted_events(t: Migrated) {
+async fn a_cleanup_prunes_the_keys_of_deleted_events(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     let sent = schedule(&t.db, overdue("sent")).await.event.sequence;
     schedule(&t.db, reminder("waiting")).await;
@@ -208,7 +208,7 @@ async fn a_cleanup_prunes_the_keys_of_deleted_events(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn an_application_without_schedule_keys_runs_no_statement_on_their_table(t: Migrated) {
+async fn an_application_without_schedule_keys_runs_no_statement_on_their_table(t: TestDb) {
     let mut db = t.another_pool(2).await;
     let mut seen = Seen::watch(&mut db);
     let later = message("later").not_before(chrono::Utc::now());
@@ -223,7 +223,7 @@ async fn an_application_without_schedule_keys_runs_no_statement_on_their_table(t
 }
 
 #[on_backends(sqlite)]
-async fn each_outbox_has_its_own_keys(t: Migrated) {
+async fn each_outbox_has_its_own_keys(t: TestDb) {
     #[hare_seaorm::outbox_event(table_name = "other_outbox")]
     pub struct Model {}
 

@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use super::{MODES, Mode, Setup, reminder};
 use crate::relay::bench::{message, relay};
-use crate::subscriptions::fixtures::{Migrated, empty_relay, in_key_order};
+use crate::subscriptions::fixtures::{empty_relay, in_key_order};
 
 const WRITERS: u64 = 3;
 const TRANSACTIONS: u32 = 25;
@@ -72,7 +72,7 @@ async fn run_writer(t: &TestDb, writer: u64) -> (BTreeSet<Uuid>, Vec<Cancellatio
 }
 
 #[on_every_backend]
-async fn exactly_the_events_that_were_not_cancelled_are_delivered(t: Migrated) {
+async fn exactly_the_events_that_were_not_cancelled_are_delivered(t: TestDb) {
     for mode in MODES {
         let receivers = Setup::new(&t, mode).await.receivers;
         let start = || {
