@@ -10,14 +10,19 @@ use std::time::{Duration, Instant};
 
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{CallableDelivery, OutboxRelay};
+use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, numbers, on_backends};
 use sea_orm::{ConnectOptions, Database};
 
-use super::bench::write;
+use super::bench::{UNPUBLISHED, write};
 
-const EVENTS: usize = 10_000;
+/// Four batches, which is twice as many as a process holds.
+const EVENTS_PER_KILL: usize = 400;
+/// A kill comes in the middle of the second batch.
+const DELIVERIES_BEFORE_KILL: usize = 150;
 const KEYS: usize = 100;
 const KILLS: usize = 5;
+const EVENTS: usize = KILLS * EVENTS_PER_KILL;
 /// The topic of the events that crash the relay process.
 const POISON: &str = "shop.deadly";
 const URL: &str = "HARE_TEST_RELAY_URL";
@@ -50,7 +55,8 @@ fn relay_process() {
                 tokio::time::sleep(Duration::from_millis(1)).await;
                 // A single write appends the line atomically, so the file has the order of the
                 // writes across all processes.
-                let line = format!("{} {}\n", event.sequence, event.ordering_key.unwrap());
+                let key = event.ordering_key.unwrap();
+                let line = format!("{} {key} {}\n", event.sequence, std::process::id());
                 (&*log).write_all(line.as_bytes())?;
                 tokio::time::sleep(Duration::from_millis(1)).await;
                 Ok::<_, std::io::Error>(())
@@ -95,21 +101,20 @@ async fn write_events(t: &TestDb) {
         "INSERT INTO hare_outbox (id, topic, payload, headers, ordering_key)
          SELECT {id}, 'shop.order', '{{}}', '{{}}', CONCAT('key-', (n - 1) % {KEYS}) FROM {} \
          ORDER BY n",
-        numbers(EVENTS),
+        numbers(EVENTS_PER_KILL),
     ))
     .await;
 }
 
-/// Appends the new lines of `log` to `text`, and returns the total number of deliveries. Each line
-/// has a sequence and a key, in delivery order.
-fn deliveries(log: &mut File, text: &mut String) -> usize {
-    log.read_to_string(text).unwrap();
-    text.lines().count()
+/// Splits a line of the log into the event's sequence, its key, and the id of the relay process.
+fn parse_delivery(line: &str) -> (i64, &str, u32) {
+    let (sequence, rest) = line.split_once(' ').unwrap();
+    let (key, process) = rest.split_once(' ').unwrap();
+    (sequence.parse().unwrap(), key, process.parse().unwrap())
 }
 
 #[on_backends(postgres, mariadb, mysql)]
 async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_repeatedly(t: TestDb) {
-    write_events(&t).await;
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("deliveries");
     let mut log = OpenOptions::new()
@@ -120,35 +125,31 @@ async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_repeatedly(t: Te
         .unwrap();
     let mut text = String::new();
 
-    let mut victim = start(&t, &path);
-    let mut survivor = start(&t, &path);
+    let mut processes = [start(&t, &path), start(&t, &path)];
     let started_at = Instant::now();
-    let mut kills = 0;
-    while deliveries(&mut log, &mut text) < EVENTS
-        || t.rows(UNPUBLISHED).await[0]
-            .try_get_by_index::<i64>(0)
-            .unwrap()
-            > 0
-    {
-        assert!(
-            started_at.elapsed() < Duration::from_secs(120),
-            "{} deliveries, {kills} kills",
-            text.lines().count()
-        );
-        if kills < KILLS && text.lines().count() > (kills + 1) * EVENTS / (KILLS + 2) {
-            victim.kill().unwrap();
-            victim.wait().unwrap();
-            victim = start(&t, &path);
-            kills += 1;
-        }
-        tokio::time::sleep(Duration::from_millis(5)).await;
+    for _ in 0..KILLS {
+        write_events(&t).await;
+        let mut recent = String::new();
+        eventually(async || {
+            log.read_to_string(&mut recent).unwrap();
+            recent.lines().count() >= DELIVERIES_BEFORE_KILL
+        })
+        .await;
+        // Kill the process of the last complete line, because the other may hold no event.
+        let (_, _, busy) = parse_delivery(recent.rsplit('\n').nth(1).unwrap());
+        let victim = processes.iter_mut().find(|it| it.id() == busy).unwrap();
+        victim.kill().unwrap();
+        victim.wait().unwrap();
+        *victim = start(&t, &path);
+        eventually(async || t.count(UNPUBLISHED).await == 0).await;
+        log.read_to_string(&mut recent).unwrap();
+        text.push_str(&recent);
     }
-    for process in [&mut victim, &mut survivor] {
+    for process in &mut processes {
         drop(process.stdin.take());
         assert!(process.wait().unwrap().success());
     }
-    deliveries(&mut log, &mut text);
-    assert_eq!(kills, KILLS);
+    log.read_to_string(&mut text).unwrap();
 
     let expected: HashMap<i64, String> = t
         .outbox()
@@ -159,8 +160,7 @@ async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_repeatedly(t: Te
     let mut first_deliveries: HashMap<i64, usize> = HashMap::new();
     let mut last_of_key: HashMap<&str, i64> = HashMap::new();
     for (position, line) in text.lines().enumerate() {
-        let (sequence, key) = line.split_once(' ').unwrap();
-        let sequence: i64 = sequence.parse().unwrap();
+        let (sequence, key, _) = parse_delivery(line);
         assert_eq!(
             expected.get(&sequence).map(String::as_str),
             Some(key),
@@ -184,7 +184,7 @@ async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_repeatedly(t: Te
         "{duplicates} duplicates exceed the events that the killed processes held"
     );
     println!(
-        "{kills} kills, {duplicates} duplicates, {:?}",
+        "{KILLS} kills, {duplicates} duplicates, {:?}",
         started_at.elapsed()
     );
 }
@@ -229,5 +229,3 @@ async fn only_the_event_that_crashes_the_process_becomes_a_dead_letter(t: TestDb
         "after {crashes} crashes"
     );
 }
-
-const UNPUBLISHED: &str = "SELECT COUNT(*) FROM hare_outbox WHERE published_at IS NULL";
