@@ -253,7 +253,8 @@ async fn an_outbox_without_a_unique_key_rejects_idempotency_keys(t: Shop) {
 #[on_every_backend]
 async fn many_duplicate_keys_of_a_tenant_return_the_existing_events(t: Shop) {
     t.create_outboxes().await;
-    let messages = || (0..1_500).map(|n| of_tenant("acme", &n.to_string()));
+    // More keys than the 1,000 levels that SQLite allows in an expression.
+    let messages = || (0..1_100).map(|n| of_tenant("acme", &n.to_string()));
     let first = enqueue_many(&t.db, messages()).await.unwrap();
     let again = enqueue_many(&t.db, messages()).await.unwrap();
     assert!(
@@ -262,7 +263,7 @@ async fn many_duplicate_keys_of_a_tenant_return_the_existing_events(t: Shop) {
             .zip(&first)
             .all(|(again, first)| !again.is_new && again.event == first.event)
     );
-    assert_eq!(t.count("tenants_outbox").await, 1_500);
+    assert_eq!(t.count("tenants_outbox").await, 1_100);
 }
 
 #[on_every_backend]

@@ -210,12 +210,13 @@ async fn a_batch_over_the_bind_parameter_limit_is_split(t: TestDb) {
 
 #[on_every_backend]
 async fn a_batch_over_the_statement_size_limit_is_split(t: TestDb) {
+    // Four of these fit into a statement of 4 MiB.
     let long = "x".repeat(1_000_000);
-    let messages = (0..20).map(|n| OutboxMessage::new(n.to_string(), &long).unwrap());
+    let messages = (0..9).map(|n| OutboxMessage::new(n.to_string(), &long).unwrap());
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     let unkeyed = enqueue_many(&db, messages.clone()).await.unwrap();
-    assert_eq!(inserts_and_lookups(&statements).0, 5);
+    assert_eq!(inserts_and_lookups(&statements).0, 3);
     let keyed = enqueue_many(
         &db,
         messages
@@ -224,7 +225,7 @@ async fn a_batch_over_the_statement_size_limit_is_split(t: TestDb) {
     )
     .await
     .unwrap();
-    assert_eq!(inserts_and_lookups(&statements).0, 5);
+    assert_eq!(inserts_and_lookups(&statements).0, 3);
     for enqueued in [unkeyed, keyed] {
         assert!(
             enqueued
@@ -234,7 +235,7 @@ async fn a_batch_over_the_statement_size_limit_is_split(t: TestDb) {
         );
         assert!(enqueued.is_sorted_by_key(|enqueued| enqueued.event.sequence));
     }
-    assert_eq!(t.count("hare_outbox").await, 40);
+    assert_eq!(t.count("hare_outbox").await, 18);
 }
 
 #[on_every_backend]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use hare_seaorm::{Connection, outbox};
 use hare_seaorm_tests::shop::{line, widget};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, Shop, TestDb, numbers, on_backends, on_every_backend};
 use sea_orm::sea_query::{Expr, ExprTrait, OnConflict};
 use sea_orm::{
     ColumnTrait, Delete, EntityTrait, Insert, PaginatorTrait, QueryFilter, TransactionTrait, Update,
@@ -13,7 +13,8 @@ use sea_orm::{
 
 use super::{new_line, operations, part};
 
-const ROWS: i32 = 12_345;
+/// A full chunk of 5,000 rows and a partial one.
+const ROWS: i32 = 5_145;
 
 /// Inserts [`ROWS`] widgets with raw SQL, with sizes counting from 0. Emits no events.
 async fn insert_widgets(t: &TestDb) {
@@ -71,32 +72,33 @@ async fn a_chunked_update_emits_one_event_per_row(t: Shop) {
             "after" => update!(after),
             _ => update!(keys),
         };
-        assert_eq!(affected, 12_300);
-        // The update reads its keys 5,000 at a time, or on MariaDB all remaining keys at once. For
-        // each chunk it reads the before images, updates the rows, reads the after images and runs
-        // two INSERTs of events. MariaDB and MySQL also read `max_allowed_packet` for each chunk.
+        assert_eq!(affected, 5_100);
+        // The update reads its keys with two statements. For each chunk it reads the before images,
+        // updates the rows and reads the after images. The full chunk takes two INSERTs of events,
+        // before which MariaDB and MySQL read `max_allowed_packet`. The other chunk takes one.
         let expected = match (t.backend, module) {
             (Backend::Postgres, _) => 1,
-            (Backend::MariaDb | Backend::MySql, "both") => 19,
-            (Backend::MariaDb | Backend::MySql, "after") => 16,
-            (Backend::MariaDb | Backend::MySql, _) => 13,
-            (Backend::Sqlite, "both") => 14,
+            (Backend::MariaDb | Backend::MySql, "both") => 12,
+            (Backend::MariaDb | Backend::MySql, "after") => 10,
+            (Backend::MariaDb | Backend::MySql, _) => 8,
+            (Backend::Sqlite, "both") => 9,
             // The original update matches too many rows, and is then repeated by key.
-            (Backend::Sqlite, _) => 12,
+            (Backend::Sqlite, _) => 8,
         };
         let sql = statements.take();
         assert_eq!(sql.len(), expected, "{module}");
-        let keys = emitted_keys(&t).await;
-        assert_eq!(keys.len(), 12_300);
-        assert_eq!(keys.iter().collect::<BTreeSet<_>>().len(), 12_300);
+        let events = t.take_events().await;
+        let keys: BTreeSet<_> = events
+            .iter()
+            .map(|event| event.payload["pk"].as_i64().unwrap())
+            .collect();
+        assert_eq!((events.len(), keys.len()), (5_100, 5_100));
         if module == "both" {
-            let events = t.events().await;
             assert!(events.iter().all(|event| {
                 let size = |image: &str| event.payload[image]["size"].as_i64().unwrap();
                 size("before") + 100_000 == size("after")
             }));
         }
-        outbox::Entity::delete_many().exec(&t.db).await.unwrap();
     }
 }
 
@@ -175,10 +177,10 @@ async fn a_chunked_delete_emits_one_event_per_row(t: Shop) {
         .exec(&t.db)
         .await
         .unwrap();
-    assert_eq!(result.rows_affected, 12_300);
+    assert_eq!(result.rows_affected, 5_100);
     let keys = emitted_keys(&t).await;
-    assert_eq!(keys.iter().collect::<BTreeSet<_>>().len(), 12_300);
-    assert_eq!(keys.len(), 12_300);
+    assert_eq!(keys.iter().collect::<BTreeSet<_>>().len(), 5_100);
+    assert_eq!(keys.len(), 5_100);
     assert_eq!(t.count("widget").await, 45);
 }
 
@@ -204,7 +206,7 @@ async fn a_chunked_update_matches_composite_keys(t: Shop) {
         .iter()
         .map(|event| event.payload["pk"].to_string())
         .collect();
-    assert_eq!((events.len(), keys.len()), (12_345, 12_345));
+    assert_eq!((events.len(), keys.len()), (5_145, 5_145));
     assert!(
         events
             .iter()
@@ -243,10 +245,12 @@ async fn as_many_rows_as_seaorm_inserts_at_once_are_captured(t: Shop) {
 #[on_every_backend]
 async fn as_many_rows_as_seaorm_upserts_at_once_are_captured(t: Shop) {
     let limit = max_lines(&t);
-    Insert::many((1..limit).map(|number| new_line(1, number, "nut")))
-        .exec_without_returning(&t.db)
-        .await
-        .unwrap();
+    t.execute(&format!(
+        "INSERT INTO order_line (order_id, number, product, quantity) \
+         SELECT 1, n, 'nut', 1 FROM {}",
+        numbers(usize::try_from(limit - 1).unwrap())
+    ))
+    .await;
     let replaced = OnConflict::columns([line::Column::OrderId, line::Column::Number])
         .update_column(line::Column::Product)
         .to_owned();
@@ -272,10 +276,10 @@ async fn as_many_rows_as_seaorm_upserts_at_once_are_captured(t: Shop) {
 async fn one_failing_row_rolls_back_all_chunks(t: Shop) {
     insert_widgets(&t).await;
     t.execute(if t.backend == Backend::Sqlite {
-        "CREATE TRIGGER small BEFORE UPDATE ON widget WHEN NEW.size >= 112000 \
+        "CREATE TRIGGER small BEFORE UPDATE ON widget WHEN NEW.size >= 105100 \
          BEGIN SELECT RAISE(ABORT, 'small'); END"
     } else {
-        "ALTER TABLE widget ADD CONSTRAINT small CHECK (size < 112000)"
+        "ALTER TABLE widget ADD CONSTRAINT small CHECK (size < 105100)"
     })
     .await;
     let update = widget::both::Entity::update_many().col_expr(
