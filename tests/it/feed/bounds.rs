@@ -252,8 +252,10 @@ async fn a_tail_with_payloads_is_bounded_in_bytes(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_thousand_resuming_listeners_run_two_statements_at_a_time(t: TestDb) {
+async fn many_resuming_listeners_run_two_statements_at_a_time(t: TestDb) {
     const POOL_SIZE: u32 = 8;
+    // Without the limit, they would occupy the pool several times over.
+    const LISTENERS: usize = 60;
     let mut db = t.another_pool(POOL_SIZE).await;
     // Each statement adds 1 when it starts, and -1 when it ends.
     let changes = Arc::new(Mutex::new(Vec::new()));
@@ -269,7 +271,7 @@ async fn a_thousand_resuming_listeners_run_two_statements_at_a_time(t: TestDb) {
     drop(listen(&feed).await);
     let position = expect(&mut live, &sequences[..1]).await;
 
-    let starts = (0..1000).map(|_| feed.listen().resume_after(&position).start());
+    let starts = (0..LISTENERS).map(|_| feed.listen().resume_after(&position).start());
     let started = within(join_all(starts)).await;
     let mut listeners = Vec::from_iter(started.into_iter().map(Result::unwrap));
     changes.lock().unwrap().clear();

@@ -66,13 +66,14 @@ async fn next_notice(listener: &mut Listener) -> MissedReason {
 
 /// Asserts that the next items are these events, and returns the position after them.
 async fn expect(listener: &mut Listener, sequences: &[i64]) -> String {
-    let mut position = String::new();
+    let mut last = None;
     for sequence in sequences {
         let event = next_event(listener).await;
         assert_eq!(event.event().sequence, *sequence);
-        position = event.position();
+        last = Some(event);
     }
-    position
+    // Computing a position takes time in proportion to the open gaps.
+    last.map(|event| event.position()).unwrap_or_default()
 }
 
 /// Returns a message that signals no feed.
