@@ -10,7 +10,9 @@ use hare_seaorm::{CallableDelivery, MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use tokio::task::JoinSet;
 
-use super::bench::{manual_delivery, relay, row, sequences, write, write_keys};
+use super::bench::{
+    manual_delivery, message, relay, row, sequences, write, write_keys, write_messages,
+};
 
 /// Polls with several relays at once until nothing is left.
 async fn drain(t: &TestDb, relays: impl IntoIterator<Item = OutboxRelay>) {
@@ -169,12 +171,14 @@ async fn a_relay_loses_nothing_with_four_concurrent_sqlite_writers() {
 #[on_backends(postgres, mariadb, mysql)]
 async fn order_survives_relays_that_steal_from_each_other(t: TestDb) {
     let mut by_key: BTreeMap<String, Vec<i64>> = BTreeMap::new();
-    for number in 0..240 {
-        let key = format!("key {}", number % 7);
-        by_key
-            .entry(key.clone())
-            .or_default()
-            .push(write(&t, "shop.order", Some(&key)).await);
+    // Six batches, and three lanes for each key.
+    let keys = Vec::from_iter((0..120).map(|number| format!("key {}", number % 7)));
+    let messages = keys
+        .iter()
+        .map(|key| message("shop.order").ordering_key(key));
+    let written = write_messages(&t, messages).await;
+    for (key, sequence) in keys.into_iter().zip(written) {
+        by_key.entry(key).or_default().push(sequence);
     }
     let arrivals: Arc<Mutex<Vec<Model>>> = Arc::default();
     let pool = t.another_pool(8).await;

@@ -24,8 +24,9 @@ const POLLS: usize = 7;
 /// The `next_attempt_at` of a parked event.
 const PARKED: &str = "'9999-01-01 00:00:00.000001'";
 
-/// The number of events in the table: `HARE_TEST_ROWS` published ones (100,000 by default), a tenth
-/// as many blocked ones, and a fiftieth as many claimable ones.
+/// The number of events in the table: `HARE_TEST_ROWS` published ones, a tenth as many blocked
+/// ones, and a fiftieth as many claimable ones. The defaults and minimums are such that reading the
+/// published or the blocked events exceeds a limit, and that all polls find a full batch.
 struct Size {
     published: usize,
     blocked: usize,
@@ -35,12 +36,12 @@ struct Size {
 fn size() -> Size {
     let published = match std::env::var("HARE_TEST_ROWS") {
         Ok(rows) => rows.parse().expect("HARE_TEST_ROWS is a number"),
-        Err(_) => 100_000,
+        Err(_) => 40_000,
     };
     Size {
         published,
-        blocked: published / 10,
-        free: published / 50,
+        blocked: (published / 10).max(10_000),
+        free: (published / 50).max(2_000),
     }
 }
 

@@ -70,15 +70,13 @@ async fn the_start_and_the_end_of_an_outage_are_logged(t: TestDb) {
 #[on_backends(postgres)]
 async fn an_outbox_without_retention_logs_a_warning_at_a_million_events(t: TestDb) {
     logs::listen();
-    // The table is faster to fill without these indexes.
-    t.execute(
-        "DROP INDEX hare_outbox_id, hare_outbox_idempotency_key, hare_outbox_pending, \
-         hare_outbox_lane, hare_outbox_previous",
-    )
-    .await;
+    // The table is faster to fill without these indexes. Those of pending events stay, or each
+    // query of the relay would scan the table.
+    t.execute("DROP INDEX hare_outbox_id, hare_outbox_idempotency_key, hare_outbox_previous")
+        .await;
     t.execute(
         "INSERT INTO hare_outbox (id, topic, payload, headers, published_at) \
-         SELECT gen_random_uuid(), 'a', '1', '{}', now() FROM generate_series(1, 999999)",
+         SELECT (SELECT gen_random_uuid()), 'a', '1', '{}', now() FROM generate_series(1, 999999)",
     )
     .await;
     let run = async |relay: OutboxRelay, receiver: &MemoryDelivery, clock: TestClock| {

@@ -142,13 +142,14 @@ async fn assert_isolated_from(t: &TestDb, slow: impl OutboxDelivery, stall: &Sta
         eventually(async || t.count(&unpublished).await == 0).await;
     };
 
-    // The first 200 events of each route are committed one at a time, and the next 200 at once.
-    for number in 0..200 {
+    // A pipeline holds at most four batches of 100. Single commits reach the limit on batches, and
+    // the large commit reaches the limit on events.
+    for number in 0..40 {
         write_and_wake(t, pair(number), &wakeup).await;
         within(until_set(&stall.has_hanging_call)).await;
     }
-    until_recorded(200).await;
-    write_and_wake(t, (200..400).flat_map(pair), &wakeup).await;
+    until_recorded(40).await;
+    write_and_wake(t, (40..400).flat_map(pair), &wakeup).await;
     until_recorded(400).await;
     assert_eq!(t.count(UNPUBLISHED).await, 400);
 

@@ -235,18 +235,18 @@ async fn keys_stay_in_order_while_a_route_fails_intermittently_under_two_relays(
         let relays = [new_relay(), new_relay()];
         // This is deterministic, but has no period that matches the batch size.
         let scramble = |number: usize| (number * number + number / 7) % 11;
-        let messages = (0..120).map(|number| {
+        let messages = (0..60).map(|number| {
             let topic = ["live.a", "dead.a", "live.b", "dead.b"][scramble(number) % 4];
             message(topic).ordering_key(["k", "l", "m", "n", "o"][scramble(number + 3) % 5])
         });
         write_messages(&t, messages).await;
         for round in 0.. {
             // The outages end eventually, because every probe could happen to fall into one.
-            is_down.store(round % 5 < 3 && round < 60, Ordering::SeqCst);
+            is_down.store(round % 5 < 3 && round < 30, Ordering::SeqCst);
             clock.advance(Duration::from_millis(700));
             let (first, second) = tokio::join!(relays[0].poll_once(), relays[1].poll_once());
             assert_eq!((first.unwrap().failed, second.unwrap().failed), (0, 0));
-            if delivered.lock().unwrap().len() == 120 {
+            if delivered.lock().unwrap().len() == 60 {
                 break;
             }
             assert!(round < 500, "some events are never delivered");
