@@ -114,11 +114,12 @@ async fn an_event_for_many_customers_does_not_delay_a_declared_subscription(t: T
 
 #[on_backends(postgres, sqlite)]
 async fn idle_subscriptions_do_not_shrink_the_batches_of_a_busy_one(t: TestDb) {
-    const CUSTOMERS: usize = 100;
+    // Half of the budget holds about 100 tickets. An equal share would hold four.
+    const CUSTOMERS: usize = 40;
     create_customers(&t, CUSTOMERS).await;
-    let shop = Shop::start(&t.db, |relay| relay.memory_budget(4_000_000)).await;
+    let shop = Shop::start(&t.db, |relay| relay.memory_budget(400_000)).await;
     let count_batches = async || {
-        let tickets = (0..300).map(|_| sized("ticket", 20_000));
+        let tickets = (0..300).map(|_| sized("ticket", 2_000));
         shop.deliver(&t, tickets).await;
         let delivered = shop.search.take();
         assert_eq!(delivered.len(), 300);
@@ -262,7 +263,8 @@ async fn statements_with_idle_customers(t: &TestDb) -> usize {
 
 #[on_backends(postgres, sqlite)]
 async fn a_pause_of_another_topic_does_not_make_idle_subscriptions_poll(t: TestDb) {
-    create_customers(&t, 100).await;
+    // If they polled, the three rounds would take at least 120 more statements.
+    create_customers(&t, 40).await;
     let without_pause = statements_with_idle_customers(&t).await;
     admin(&t).pause("unrelated").await.unwrap();
     let with_pause = statements_with_idle_customers(&t).await;

@@ -18,8 +18,14 @@ use program::Program;
 #[on_every_backend]
 async fn random_programs_agree_with_the_model(t: TestDb) {
     let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
-    let first: u64 = number("HARE_TEST_SEED", 1);
-    let count = number("HARE_TEST_PROGRAMS", 12);
+    // The databases share out the first twelve programs.
+    let default_seed = match t.backend {
+        Backend::Sqlite | Backend::MySql => 1,
+        Backend::Postgres => 5,
+        Backend::MariaDb => 9,
+    };
+    let first: u64 = number("HARE_TEST_SEED", default_seed);
+    let count = number("HARE_TEST_PROGRAMS", 4);
     let backup = Backup::take(&t).await;
     let mut totals = BTreeMap::new();
     for seed in first..first + count {

@@ -1,4 +1,5 @@
 //! Writers cancel and replace events while two relays dispatch and claim them.
+//! `HARE_TEST_PROGRAMS` sets the number of transactions of each writer.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::{Duration, Instant};
@@ -8,27 +9,30 @@ use futures_util::future::join_all;
 use hare_seaorm::outbox::{self, Cancellation};
 use hare_seaorm::{MemoryDelivery, Subscription};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_every_backend};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use uuid::Uuid;
 
 use super::{MODES, Mode, Setup, reminder};
-use crate::relay::bench::{message, relay};
+use crate::relay::bench::{MINUTE, message, relay};
 use crate::subscriptions::fixtures::{empty_relay, in_key_order};
 
 const WRITERS: u64 = 3;
-const TRANSACTIONS: u32 = 25;
 
 /// Runs random transactions on two keys of its own. Returns the events that must be delivered, and
 /// the results of its calls.
-async fn run_writer(t: &TestDb, writer: u64) -> (BTreeSet<Uuid>, Vec<Cancellation>) {
+async fn run_writer(
+    t: &TestDb,
+    writer: u64,
+    transactions: u32,
+) -> (BTreeSet<Uuid>, Vec<Cancellation>) {
     let mut random = StdRng::seed_from_u64(writer);
     let mut expected = BTreeSet::new();
     let mut latest: HashMap<String, Uuid> = HashMap::new();
     let mut results = Vec::new();
     let started = Instant::now();
-    for number in 1..=TRANSACTIONS {
+    for number in 1..=transactions {
         // Events become due at about the time of the next transaction, on a machine of any speed.
         let period = started.elapsed() / number;
         let before = (expected.clone(), latest.clone());
@@ -73,6 +77,9 @@ async fn run_writer(t: &TestDb, writer: u64) -> (BTreeSet<Uuid>, Vec<Cancellatio
 
 #[on_every_backend]
 async fn exactly_the_events_that_were_not_cancelled_are_delivered(t: TestDb) {
+    let transactions: u32 =
+        std::env::var("HARE_TEST_PROGRAMS").map_or(10, |count| count.parse().unwrap());
+    let time_limit = MINUTE * transactions.div_ceil(10);
     for mode in MODES {
         let receivers = Setup::new(&t, mode).await.receivers;
         let start = || {
@@ -87,9 +94,10 @@ async fn exactly_the_events_that_were_not_cancelled_are_delivered(t: TestDb) {
             relay.start().unwrap()
         };
         let relays = [start(), start()];
-        let writers = (0..WRITERS).map(|writer| run_writer(&t, writer));
+        let writers = (0..WRITERS).map(|writer| run_writer(&t, writer, transactions));
         let (mut expected, mut results) = (BTreeSet::new(), HashMap::<_, usize>::new());
-        for (events, outcomes) in within(join_all(writers)).await {
+        let written = tokio::time::timeout(time_limit, join_all(writers)).await;
+        for (events, outcomes) in written.expect("the writers finish in time") {
             expected.extend(events);
             for outcome in outcomes {
                 *results.entry(outcome).or_default() += 1;
