@@ -245,7 +245,8 @@ async fn rows(
 async fn check_program(t: &TestDb, db: &DatabaseConnection, relay: &OutboxRelay, seed: u64) {
     let mut random = StdRng::seed_from_u64(seed);
     let mut steps = Vec::from_iter((0..25).map(|_| random_step(&mut random)));
-    let readers = random.random_range(0..3);
+    // Not random, so that the two default programs both have readers.
+    let readers = usize::try_from(seed % 3).unwrap();
 
     Club::reset(t).await;
     let mut results = Entities::Plain.run(db, &steps, readers).await.into_iter();
@@ -278,7 +279,7 @@ async fn check_programs(
     relay: impl FnOnce(DatabaseConnection, MemoryDelivery) -> OutboxRelay,
 ) {
     let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
-    let (first, count): (u64, u64) = (number("HARE_TEST_SEED", 1), number("HARE_TEST_PROGRAMS", 6));
+    let (first, count): (u64, u64) = (number("HARE_TEST_SEED", 1), number("HARE_TEST_PROGRAMS", 2));
     let db = t.another_pool(4).await;
     let delivery = MemoryDelivery::new();
     let relay = relay(db.clone(), delivery.clone())

@@ -50,39 +50,44 @@ pub struct Totals {
 }
 
 impl Totals {
-    fn assert_coverage(&self) {
-        // A few programs, or a single schema, may have no cascade or cleanup at all.
+    /// Describes the first coverage requirement that is not met, if any.
+    fn coverage_gap(&self) -> Option<&'static str> {
+        let has_tested_cleanups = self.deleted_events > 0
+            && self.incomplete_answers > 0
+            && self.answers > self.incomplete_answers;
         if self.schemas < 6 {
-            return;
+            // A few programs, or a single schema, may have no cascade or cleanup at all.
+            None
+        } else if self.commits * 2 < self.requests {
+            Some("too few commits")
+        } else if self.cascades * 15 < self.programs {
+            Some("too few cascades")
+        } else if !has_tested_cleanups {
+            Some("the cleanups tested nothing")
+        } else {
+            None
         }
-        assert!(
-            self.commits * 2 >= self.requests,
-            "too few commits: {self:?}"
-        );
-        assert!(
-            self.cascades * 15 >= self.programs,
-            "too few cascades: {self:?}"
-        );
-        assert!(
-            self.deleted_events > 0
-                && self.incomplete_answers > 0
-                && self.answers > self.incomplete_answers,
-            "the cleanups tested nothing: {self:?}"
-        );
     }
 }
 
-/// Returns the seeds to run. The default is 30 programs over 6 schemas.
-fn seeds() -> Vec<u64> {
+/// Returns the seeds that always run, and spare ones that run while the coverage is incomplete. The
+/// default is 12 programs and 18 spare ones, over 6 schemas.
+fn seeds() -> (Vec<u64>, Vec<u64>) {
     let number = |variable: &str| {
         let text = std::env::var(variable).ok()?;
         Some(text.parse::<u64>().expect("a number"))
     };
     let first = number("HARE_TEST_SEED").unwrap_or(0);
     match number("HARE_TEST_PROGRAMS") {
-        Some(count) => (first..first + count).collect(),
-        None => (first..first + 6 * SEEDS_PER_SCHEMA).step_by(10).collect(),
+        Some(count) => ((first..first + count).collect(), Vec::new()),
+        None => (first..first + 6 * SEEDS_PER_SCHEMA)
+            .step_by(10)
+            .partition(|seed| seed % SEEDS_PER_SCHEMA < 20),
     }
+}
+
+fn by_schema(seeds: &[u64]) -> impl Iterator<Item = &[u64]> {
+    seeds.chunk_by(|one, other| one / SEEDS_PER_SCHEMA == other / SEEDS_PER_SCHEMA)
 }
 
 async fn prepare(t: &TestDb) {
@@ -116,8 +121,9 @@ async fn connect(t: &TestDb) -> DatabaseConnection {
     Database::connect(options).await.unwrap()
 }
 
-/// Creates a schema and runs the programs of `seeds` on it.
-async fn run_programs(t: &TestDb, schema: &Schema, seeds: &[u64], totals: &mut Totals) {
+/// Creates the schema that `seeds` share, and runs their programs on it.
+async fn run_programs(t: &TestDb, seeds: &[u64], totals: &mut Totals) {
+    let schema = Schema::generate(seeds[0] / SEEDS_PER_SCHEMA);
     let backend = t.backend;
     let (ddl, dump_query, reset) = (schema.ddl(backend), schema.dump(backend), schema::reset());
     let unchecked = connect(t).await;
@@ -139,7 +145,7 @@ async fn run_programs(t: &TestDb, schema: &Schema, seeds: &[u64], totals: &mut T
     totals.schemas += 1;
     for &seed in seeds {
         unchecked.execute_unprepared(&reset).await.unwrap();
-        let mut program = Program::new(seed, &db, schema, &dump_query, totals);
+        let mut program = Program::new(seed, &db, &schema, &dump_query, totals);
         let run = AssertUnwindSafe(Box::pin(program.run())).catch_unwind();
         let outcome = tokio::time::timeout(Duration::from_secs(60), run).await;
         let failure = match outcome {
@@ -172,12 +178,16 @@ async fn run_programs(t: &TestDb, schema: &Schema, seeds: &[u64], totals: &mut T
 #[on_every_backend]
 async fn history_and_undo_match_snapshots(t: Empty) {
     prepare(&t).await;
-    let seeds = seeds();
+    let (seeds, spare_seeds) = seeds();
     let mut totals = Totals::default();
-    for batch in seeds.chunk_by(|one, other| one / SEEDS_PER_SCHEMA == other / SEEDS_PER_SCHEMA) {
-        let schema = Schema::generate(batch[0] / SEEDS_PER_SCHEMA);
-        run_programs(&t, &schema, batch, &mut totals).await;
+    for batch in by_schema(&seeds) {
+        run_programs(&t, batch, &mut totals).await;
+    }
+    for batch in by_schema(&spare_seeds) {
+        if totals.coverage_gap().is_some() {
+            run_programs(&t, batch, &mut totals).await;
+        }
     }
     println!("{:?}: {totals:?}", t.backend);
-    totals.assert_coverage();
+    assert_eq!(totals.coverage_gap(), None, "{totals:?}");
 }

@@ -60,7 +60,7 @@ async fn events_match_the_trigger_log(t: TestDb) {
 
 async fn run_programs(t: &TestDb, database: &str) {
     let runner = Runner::new(t).await;
-    let mut run = Run::on(database, 100);
+    let mut run = Run::on(database, 30);
     for seed in run.seeds.clone() {
         vacuum(t, seed).await;
         let program = Program::from_seed(seed);

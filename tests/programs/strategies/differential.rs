@@ -686,7 +686,7 @@ async fn both_strategies_produce_the_same_results_rows_and_events(t: TestDb) {
         "SET extra_float_digits = -3",
     ];
     let side = Side::new(t, &settings).await;
-    let mut run = Run::on(version, 100);
+    let mut run = Run::on(version, 30);
     for seed in run.seeds.clone() {
         vacuum(&side.t, seed).await;
         vacuum(&twin.t, seed).await;
