@@ -20,6 +20,9 @@ pub struct Program {
     pub initial_rows: Vec<Row>,
     /// A transaction that writes before the sessions begin, and ends after them.
     pub enclosing: Option<Step>,
+    /// Whether an insert that fails on a secondary key keeps a gap of the primary key locked until
+    /// its transaction ends, as on MySQL.
+    pub duplicates_lock_gaps: bool,
     pub sessions: Vec<Vec<Step>>,
 }
 
@@ -170,6 +173,7 @@ impl Program {
             contention,
             initial_rows: generator.rows(&initial_rows),
             enclosing: has_enclosing.then(|| generator.transaction(names(sessions), contention)),
+            duplicates_lock_gaps: generator.upserts_lock_gaps,
             sessions: (0..sessions)
                 .map(|session| generator.session(names(session), contention))
                 .collect(),

@@ -171,10 +171,17 @@ impl Runner<'_> {
             returns: false,
         };
         let mut first = vec![self.call(&initial_rows, &self.db.into()).await];
-        let enclosing = match &self.program.enclosing {
+        let mut enclosing = match &self.program.enclosing {
             Some(step) => Some(self.begin(step, &mut first).await),
             None => None,
         };
+        // Otherwise each insert into the locked gap would wait until its lock timeout.
+        if self.program.duplicates_lock_gaps
+            && first.last().is_some_and(|last| last.result.is_err())
+            && let Some((txn, _)) = enclosing.take()
+        {
+            txn.end(false).await;
+        }
         let sessions = self
             .program
             .sessions
