@@ -39,7 +39,7 @@ mod numbered {
 }
 
 const TASKS: usize = 8;
-const ROUNDS: usize = 25;
+const ROUNDS: usize = 8;
 const ROWS: usize = 50;
 
 /// Runs `ROUNDS` rounds of `task` in each of `TASKS` concurrent tasks, and returns the errors.

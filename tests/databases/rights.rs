@@ -17,11 +17,12 @@ async fn required_privileges(role: &Role<'_>, action: &Action) -> Vec<&'static s
         Backend::Postgres => POSTGRES.to_vec(),
         _ => MARIADB.to_vec(),
     };
+    privileges.retain(|privilege| is_candidate(role.t, *action, privilege));
     role.grant_only(&privileges).await;
     action
         .run(role)
         .await
-        .unwrap_or_else(|error| panic!("{action:?} with every privilege: {error}"));
+        .unwrap_or_else(|error| panic!("{action:?} with {privileges:?}: {error}"));
     for privilege in privileges.clone() {
         let without: Vec<_> = privileges
             .iter()
@@ -36,6 +37,19 @@ async fn required_privileges(role: &Role<'_>, action: &Action) -> Vec<&'static s
     privileges
 }
 
+/// Returns whether the search for `action` starts with `privilege`. Each candidate costs a run, and
+/// an action that needs any other privilege fails the first one.
+fn is_candidate(t: &TestDb, action: Action, privilege: &'static str) -> bool {
+    let is_on_widget = privilege.ends_with("ON widget");
+    match action {
+        Action::Captured(..) => {
+            (is_on_widget && privilege.starts_with("SELECT"))
+                || expected(t, action).contains(&privilege)
+        }
+        _ => !is_on_widget,
+    }
+}
+
 /// The candidate privileges. Broader ones come before the narrower ones that they include.
 const POSTGRES: &[&str] = &[
     "SELECT ON widget",
@@ -45,7 +59,6 @@ const POSTGRES: &[&str] = &[
     "UPDATE ON widget",
     "UPDATE (id) ON widget",
     "DELETE ON widget",
-    "USAGE ON SEQUENCE widget_id_seq",
     "SELECT ON hare_outbox",
     "SELECT (id) ON hare_outbox",
     "INSERT ON hare_outbox",

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use hare_seaorm::capture::backfill;
 use hare_seaorm::contract::Contract;
 use hare_seaorm_tests::shop::{Shop, customer, line, order};
-use hare_seaorm_tests::{TestDb, on_backends, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 use sea_orm::prelude::*;
 use sea_orm::sea_query::OnConflict;
 use sea_orm::sea_query::value::prelude::MacAddress;
@@ -124,8 +124,9 @@ pub(crate) async fn assert_events_match(t: &TestDb, contract: Contract, count: u
         .into_iter()
         .map(|event| json!([event.topic, event.payload]))
         .collect();
-    let input =
-        json!({"document": contract.async_api(), "schemas": contract.schemas(), "events": events});
+    // The document is the same on every database, and its parser takes seconds to load.
+    let document = (t.backend == Backend::Postgres).then(|| contract.async_api());
+    let input = json!({"document": document, "schemas": contract.schemas(), "events": events});
     let mut command = Command::new("node");
     command.arg(concat!(
         env!("CARGO_MANIFEST_DIR"),
