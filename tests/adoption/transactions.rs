@@ -34,16 +34,26 @@ fn relay(db: &DatabaseConnection) -> (OutboxRelay, MemoryDelivery) {
     (relay, delivery)
 }
 
+/// Returns how many events a race with the relay should produce. Only on SQLite can any write of
+/// the relay fail a transaction that has read, so that database gets the most chances.
+fn race_events(t: &TestDb) -> usize {
+    if t.is(sea_orm::DbBackend::Sqlite) {
+        300
+    } else {
+        60
+    }
+}
+
 #[on_every_backend]
 async fn paced_transactions_succeed_beside_a_relay(t: Club) {
     let db = t.another_pool(4).await;
     let (relay, delivery) = relay(&db);
     let running = relay.start().unwrap();
-    for _ in 0..300 {
+    for _ in 0..race_events(&t) {
         read_then_write(&db).await.unwrap();
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    within(delivery.wait_for(300)).await;
+    within(delivery.wait_for(race_events(&t))).await;
     running.stop().await;
 }
 
@@ -72,7 +82,7 @@ async fn subscriptions_make_progress_beside_a_continuous_writer(t: Club) {
         .poll_interval(POLL_INTERVAL)
         .start()
         .unwrap();
-    write_until_delivered(&db, &delivery, 300).await;
+    write_until_delivered(&db, &delivery, race_events(&t)).await;
     running.stop().await;
 }
 

@@ -214,11 +214,13 @@ async fn a_refusal_names_the_event_to_include(t: Library) {
 
 #[on_every_backend]
 async fn undoing_many_rows_takes_few_statements(t: Library) {
+    // More than the 500 rows that undo writes in one statement.
+    const ROWS: usize = 520;
     add_shelf(&t.db, "cellar").await;
     let before = rows(&t).await.unwrap();
     let new = shelf::Column::Room.eq("new");
     in_request("import", async {
-        let new = (0..1200).map(|_| shelf::ActiveModel {
+        let new = (0..ROWS).map(|_| shelf::ActiveModel {
             room: Set("new".to_owned()),
             ..Default::default()
         });
@@ -240,7 +242,7 @@ async fn undoing_many_rows_takes_few_statements(t: Library) {
     let statements = Statements::watch(&mut db);
     let undo = async |request: &str, undoing: &str| {
         let changes = changes_of(&t, request).await;
-        assert_eq!(changes.len(), 1200);
+        assert_eq!(changes.len(), ROWS);
         in_request(undoing, history::undo(&changes, &db))
             .await
             .unwrap();

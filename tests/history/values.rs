@@ -404,13 +404,19 @@ async fn undo_refuses_a_required_column_that_was_added_later(t: Items) {
 
 #[on_every_backend]
 async fn undo_restores_more_data_than_fits_in_one_packet(t: Samples) {
-    // 20 MB in total. MariaDB's default `max_allowed_packet` is 16 MiB.
+    // 18 MB exceed MariaDB's default `max_allowed_packet` of 16 MiB. The other databases accept far
+    // more, so 2.4 MB suffice there: undo writes at most 512 KiB in one statement.
+    let count: u16 = if t.backend == Backend::MariaDb {
+        450
+    } else {
+        60
+    };
     let body = if t.backend == Backend::Sqlite {
         "hex(zeroblob(20000))"
     } else {
         "REPEAT('0', 40000)"
     };
-    let ids = numbers(500);
+    let ids = numbers(count.into());
     t.execute(&format!(
         "INSERT INTO cases_sample (id, body) SELECT n, {body} FROM {ids}"
     ))
@@ -419,7 +425,7 @@ async fn undo_restores_more_data_than_fits_in_one_packet(t: Samples) {
     undo_request(&t.db, "one").await;
     assert_eq!(
         t.count(&format!("cases_sample WHERE body = {body}")).await,
-        500
+        i64::from(count)
     );
 }
 
