@@ -487,24 +487,28 @@ async fn a_search_is_exact_in_a_database_of_another_charset(t: TestDb) {
 
 #[on_every_backend]
 async fn a_search_pages_through_a_large_table(t: TestDb) {
-    const EVENTS: usize = 120_000;
+    // More than the 20,000 pending events that the overview reads.
+    const EVENTS: usize = 21_200;
     let wanted = write(&t, "the.oldest", "Needle:1", "fine").await;
     deliver(&t).await;
     let numbers = "WITH RECURSIVE numbers (n) AS \
                    (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 400)";
-    let insert = "INSERT INTO hare_outbox (id, topic, payload, headers, published_at)";
-    let from = "FROM numbers AS a, numbers AS b WHERE a.n <= 300";
+    let insert = "INSERT INTO hare_outbox (id, topic, payload, headers, published_at, sequence)";
+    // A search covers at most 50,000 sequences per query, so this gap uses up its time limit.
+    let sequence = "10000000 + a.n * 400 + b.n";
+    let from = "FROM numbers AS a, numbers AS b WHERE a.n <= 53";
     let rows = match t.backend {
         Backend::Postgres => format!(
-            "{numbers} {insert} SELECT gen_random_uuid(), 't', '{{}}', '{{}}', now() {from}"
+            "{numbers} {insert} SELECT gen_random_uuid(), 't', '{{}}', '{{}}', now(), \
+             {sequence} {from}"
         ),
         Backend::MariaDb | Backend::MySql => format!(
             "{insert} {numbers} SELECT unhex(lpad(hex(a.n * 1000 + b.n), 32, '0')), \
-             't', '{{}}', '{{}}', UTC_TIMESTAMP(6) {from}"
+             't', '{{}}', '{{}}', UTC_TIMESTAMP(6), {sequence} {from}"
         ),
         Backend::Sqlite => format!(
             "{numbers} {insert} SELECT randomblob(16), 't', '{{}}', '{{}}', \
-             strftime('%Y-%m-%d %H:%M:%f000+00:00', 'now') {from}"
+             strftime('%Y-%m-%d %H:%M:%f000+00:00', 'now'), {sequence} {from}"
         ),
     };
     t.execute(&rows).await;
@@ -530,7 +534,7 @@ async fn a_search_pages_through_a_large_table(t: TestDb) {
     assert_contains(
         &site.page("").await,
         &[
-            "<strong>120,000</strong>",
+            "<strong>21,200</strong>",
             "counts cover only 20,000 of the pending events",
         ],
     );

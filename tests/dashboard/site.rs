@@ -32,11 +32,11 @@ impl Site {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         tokio::spawn(async move { axum::serve(listener, router).await });
-        let client = Client::builder()
-            .no_proxy()
-            .redirect(Policy::none())
-            .build()
-            .unwrap();
+        let builder = Client::builder().no_proxy().redirect(Policy::none());
+        // The transports enable TLS, and loading the system's root certificates is slow.
+        #[cfg(feature = "transports")]
+        let builder = builder.tls_certs_only([]);
+        let client = builder.build().unwrap();
         Self { address, client }
     }
 
