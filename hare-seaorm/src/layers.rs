@@ -102,8 +102,8 @@ impl Crate {
     fn dependencies(&self) -> BTreeMap<(Segments, Segments), String> {
         let mut dependencies = BTreeMap::new();
         for (name, module) in &self.0 {
+            let user = layer(name);
             for path in &module.mentions {
-                let user = layer(name);
                 let used = layer(&self.resolve(name, path));
                 // Without a differing segment, one module is the other or one of its ancestors.
                 if let Some(depth) = user.iter().zip(&used).position(|(a, b)| a != b) {
@@ -119,13 +119,17 @@ impl Crate {
     /// Describes each dependency that is part of a cycle, grouped by the folder of the cycle.
     fn cycles(&self) -> BTreeMap<String, Vec<String>> {
         let dependencies = self.dependencies();
+        let mut used_by = BTreeMap::<&Segments, Vec<&Segments>>::new();
+        for (user, used) in dependencies.keys() {
+            used_by.entry(user).or_default().push(used);
+        }
         let mut cycles = BTreeMap::<String, Vec<String>>::new();
         for ((user, used), cause) in &dependencies {
             let mut reachable = BTreeSet::from([used]);
             let mut pending = vec![used];
             while let Some(module) = pending.pop() {
-                for (from, to) in dependencies.keys() {
-                    if from == module && reachable.insert(to) {
+                for &to in used_by.get(module).into_iter().flatten() {
+                    if reachable.insert(to) {
                         pending.push(to);
                     }
                 }

@@ -938,9 +938,14 @@ mod tests {
             before + 2
         );
         assert_eq!(to_json(big_decimal("1", after as i64)).len(), after + 4);
-        let widest = "9".repeat(before + after);
+        // Computed, because parsing this many digits takes quadratic time.
+        let nines = |count: usize, scale: usize| -> Value {
+            let (ten, _) = sea_orm::prelude::BigDecimal::from(10).into_bigint_and_scale();
+            let unscaled = ten.pow(u32::try_from(count).unwrap()) - 1_u32;
+            sea_orm::prelude::BigDecimal::new(unscaled, scale as i64).into()
+        };
         assert_eq!(
-            to_json(big_decimal(&widest, after as i64)).len(),
+            to_json(nines(before + after, after)).len(),
             before + after + 3
         );
 
@@ -951,9 +956,10 @@ mod tests {
             big_decimal("7", i64::MAX),
             big_decimal("0", i64::MAX),
             big_decimal("1", after as i64 + 1),
-            big_decimal(&"9".repeat(before + 1), 0),
-            big_decimal(&"9".repeat(before + after + 1), after as i64),
-            big_decimal(&"7".repeat(2 * (before + after)), 0),
+            nines(before + 1, 0),
+            nines(before + after + 1, after),
+            // More than four bits per allowed digit.
+            nines((before + after) * 5 / 4, 0),
         ] {
             assert_eq!(
                 error_message(value),
