@@ -71,7 +71,7 @@ fn every_block_of_code_is_in_a_source_that_is_run() {
         .iter()
         .map(|path| normalized(&fs::read_to_string(path).unwrap()))
         .collect();
-    let mut pages = vec![root.join("README.md")];
+    let mut pages = vec![root.join("README.md"), root.join("CHANGELOG.md")];
     pages.extend(CRATE_READMES.map(|page| root.join(page)));
     files(&root.join("docs"), &[".md"], &mut pages);
     let mut seen = 0;
@@ -113,6 +113,7 @@ fn every_link_leads_to_a_file_and_a_heading() {
     let mut pages = [
         "README.md",
         "ARCHITECTURE.md",
+        "CHANGELOG.md",
         "CONTRIBUTING.md",
         "SECURITY.md",
         "tests/README.md",
