@@ -92,6 +92,37 @@ struct Tenant {
     db: sea_orm::DatabaseConnection,
 }
 
+/// The keys, profile constants and tenant topics that 6ae9f33 added.
+#[cfg(not(feature = "before-6ae9f33"))]
+mod since_6ae9f33 {
+    use hare_seaorm::capture::{
+        CaptureProfile, CapturedChange, Entities, ProfileColumn, ProfileEntity,
+    };
+
+    use super::length;
+
+    entities! {
+        accepted, "accepted": [not_sensitive(name), uncaptured_columns("keywords")];
+        listed, "listed": [profile = super::Lists];
+        per_tenant, "per_tenant": [payload = "before_and_after", topic_with = super::topic];
+    }
+
+    pub struct Lists;
+
+    impl CaptureProfile for Lists {
+        type Outbox = hare_seaorm::outbox::Entity;
+        type Functions = ();
+        const ENTITIES: Entities = Entities::Only(&[&listed::Entity]);
+        const SENSITIVE: &[&dyn ProfileColumn] = &[&listed::Column::Name];
+        const NOT_SENSITIVE: &[&dyn ProfileColumn] = &[&listed::Column::Text];
+        const UNCAPTURED_COLUMNS: &[(&dyn ProfileEntity, &str)] = &[(&listed::Entity, "keywords")];
+    }
+
+    fn topic(change: &CapturedChange<per_tenant::Entity>) -> Result<String, hare_seaorm::Error> {
+        change.tenant_topic(per_tenant::Column::Name)
+    }
+}
+
 fn length(text: &str) -> usize {
     text.len()
 }

@@ -36,6 +36,8 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
     crate::subscriptions::fill(db).await?;
     #[cfg(not(feature = "before-e72e732"))]
     crate::life_cycle::fill(db).await?;
+    #[cfg(not(feature = "before-6ae9f33"))]
+    crate::handlers::fill(db).await?;
     leased(db).await
 }
 

@@ -8,6 +8,7 @@
 //!   released remove URL      removes the subscription `search`
 //!   released pause URL       pauses `mail.*`
 //!   released resume URL      resumes `mail.*`
+//!   released cancel URL      cancels the schedule key `a`, and prints the result
 //!   released contract URL    prints the AsyncAPI document
 //!
 //! An older baseline is built with the feature `before-COMMIT` for each later baseline.
@@ -29,6 +30,10 @@ mod attributes;
 mod fill;
 #[cfg(not(feature = "before-e72e732"))]
 mod fines;
+#[cfg(not(feature = "before-6ae9f33"))]
+mod handlers;
+#[cfg(not(feature = "before-6ae9f33"))]
+mod holds;
 #[cfg(not(feature = "before-e72e732"))]
 mod life_cycle;
 #[cfg(not(feature = "before-31edf3e"))]
@@ -136,6 +141,8 @@ async fn main() -> Outcome {
         "contract" => operations::contract(),
         #[cfg(not(feature = "before-e72e732"))]
         "remove" => life_cycle::remove(&db).await,
+        #[cfg(not(feature = "before-6ae9f33"))]
+        "cancel" => handlers::cancel(&db).await,
         other => Err(format!("released: unknown command `{other}`").into()),
     }
 }
