@@ -9,11 +9,16 @@ use sea_orm_migration::{MigratorTrait, SchemaManager};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
-use crate::{fines, shipping, tables};
+use crate::{fines, holds, shipping, tables};
 
 /// Returns the path of a program in Cargo's output directory.
 pub(crate) fn program(name: &str) -> PathBuf {
     Path::new(env!("CARGO_BIN_EXE_upgraded")).with_file_name(name)
+}
+
+/// Returns true under `scripts/soak baselines`, which builds the programs of all baselines.
+pub(crate) fn is_soak() -> bool {
+    std::env::var("HARE_TEST_BASELINES").is_ok_and(|value| value == "all")
 }
 
 /// A released commit.
@@ -41,10 +46,22 @@ impl Baseline {
     /// and sets `HARE_TEST_BASELINES=all`.
     pub(crate) fn programs_since(commit: &str) -> Vec<Self> {
         let mut baselines = Self::since(commit);
-        if !std::env::var("HARE_TEST_BASELINES").is_ok_and(|value| value == "all") {
+        if !is_soak() {
             baselines.drain(..baselines.len() - 1);
         }
         baselines
+    }
+
+    /// Like [`programs_since`](Self::programs_since), with a database for each baseline. The newest
+    /// one gets `t`.
+    pub(crate) async fn programs_with_databases(commit: &str, t: TestDb) -> Vec<(Self, TestDb)> {
+        let baselines = Self::programs_since(commit);
+        let mut databases = Vec::new();
+        for _ in 1..baselines.len() {
+            databases.push(t.twin().await);
+        }
+        databases.push(t);
+        baselines.into_iter().zip(databases).collect()
     }
 
     /// Returns true if the baseline has subscriptions and rate limits.
@@ -78,7 +95,9 @@ impl Baseline {
         let session = t.another_pool(1).await;
         session.execute_unprepared(&dump).await.unwrap();
         session.close().await.unwrap();
-        if Self::since("e72e732").contains(&self) {
+        if Self::since("6ae9f33").contains(&self) {
+            holds::Migrator::up(&t.db, None).await.unwrap();
+        } else if Self::since("e72e732").contains(&self) {
             fines::Migrator::up(&t.db, None).await.unwrap();
         } else if self.has_subscriptions() {
             shipping::Migrator::up(&t.db, None).await.unwrap();
@@ -146,6 +165,15 @@ pub(crate) struct DumpsSinceE72e732;
 impl DumpsSinceE72e732 {
     pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
         restore(Baseline::since("e72e732"), backend).await
+    }
+}
+
+/// Like [`EveryDump`], for the baselines that have schedule keys, causes and erased columns.
+pub(crate) struct DumpsSince6ae9f33;
+
+impl DumpsSince6ae9f33 {
+    pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
+        restore(Baseline::since("6ae9f33"), backend).await
     }
 }
 

@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Subscription, outbox};
 use hare_seaorm_tests::{TestDb, on_every_backend};
-use sea_orm_migration::MigratorTrait;
 use serde_json::Value as Json;
 
-use crate::baseline::Baseline;
-use crate::subscriptions::WithSubscriptions;
+use crate::baseline::{Baseline, is_soak};
 
 /// The minimum number of events that each version writes.
-const EVENTS: i64 = 200;
+const MIN_EVENTS: i64 = 40;
+
+/// The current version writes up to this many events in a soak, or while its relay has had none.
+const MAX_EVENTS: i64 = 200;
 
 /// The numbers that one relay delivered for each key, in order.
 type Delivered = BTreeMap<String, Vec<i64>>;
@@ -55,18 +56,21 @@ async fn deploy_beside(
         .poll_interval(Duration::from_millis(10))
         .start()
         .unwrap();
-    for number in 0..EVENTS {
+    let needs_more = || is_soak() || delivery.topics().is_empty();
+    let mut written = 0;
+    while written < MIN_EVENTS || (written < MAX_EVENTS && needs_more()) {
         old_writer.line().await;
-        let message = OutboxMessage::new("today", &number)
+        let message = OutboxMessage::new("today", &written)
             .unwrap()
             .ordering_key("today");
         outbox::enqueue(&t.db, message).await.unwrap();
+        written += 1;
     }
     let last = old_writer
         .end()
         .await
         .pop()
-        .map_or(EVENTS, |last| last.parse().unwrap());
+        .map_or(written, |last| last.parse().unwrap());
 
     let mut old = Delivered::new();
     let record = |line: String| {
@@ -87,15 +91,14 @@ async fn deploy_beside(
             .push(number(event.payload.as_str()));
     }
     let relays = [old, new];
-    check(&relays, "today", 0..EVENTS);
+    check(&relays, "today", 0..written);
     check(&relays, "released", (1..=last).step_by(2));
     check(&relays, "library.Loan:1", (0..=last).step_by(2));
 }
 
 #[on_every_backend]
 async fn old_and_new_processes_lose_nothing(t: TestDb) {
-    for baseline in Baseline::programs_since("543e947") {
-        let t = t.twin().await;
+    for (baseline, t) in Baseline::programs_with_databases("543e947", t).await {
         let relay = |delivery| OutboxRelay::new(t.db.clone(), delivery);
         deploy_beside(baseline, &t, "relay", relay).await;
     }
@@ -103,9 +106,7 @@ async fn old_and_new_processes_lose_nothing(t: TestDb) {
 
 #[on_every_backend]
 async fn old_and_new_relays_share_a_subscription(t: TestDb) {
-    for baseline in Baseline::programs_since("e9e1b68") {
-        let t = t.twin().await;
-        WithSubscriptions::up(&t.db, None).await.unwrap();
+    for (baseline, t) in Baseline::programs_with_databases("e9e1b68", t).await {
         let relay = |delivery| {
             let search = Subscription::new("search", delivery);
             OutboxRelay::with_subscriptions(t.db.clone()).subscribe(search)

@@ -6,7 +6,8 @@ use hare_seaorm_tests::{TestDb, on_backends};
 use reqwest::Client;
 use tokio::net::TcpListener;
 
-use crate::baseline::{DumpsSince31edf3e, DumpsSinceE9e1b68};
+use crate::baseline::{DumpsSince6ae9f33, DumpsSince31edf3e, DumpsSinceE9e1b68};
+use crate::stored_handlers::events;
 
 /// A link, a text that its page shows, and one that it does not. `DEAD` is a dead letter's id.
 const LINKS: [(&str, &str, Option<&str>); 9] = [
@@ -116,5 +117,43 @@ async fn released_links_and_forms_still_work(dumps: DumpsSince31edf3e) {
                 .dead_lettered_at,
             None
         );
+    }
+}
+
+#[on_backends(sqlite)]
+async fn released_cause_links_and_cancel_forms_still_work(dumps: DumpsSince6ae9f33) {
+    for t in dumps {
+        let (url, client) = serve(&t, ["holds_outbox"]).await;
+        let receipt = events(&t, "receipt").await[0].id;
+        let reminder = events(&t, "reminder").await.pop().unwrap().id;
+        for (link, shown) in [
+            (format!("?event={receipt}"), ">notice</a>"),
+            (format!("?act=cancel&event={reminder}"), "undispatched"),
+        ] {
+            let response = client.get(format!("{url}{link}")).send().await.unwrap();
+            let page = response.error_for_status().unwrap().text().await.unwrap();
+            assert!(page.contains(shown), "{link}: {page}");
+        }
+
+        let form = format!("act=cancel&event={reminder}");
+        let response = client.post(&url).body(form).send().await.unwrap();
+        response.error_for_status().unwrap();
+        let reminders = events(&t, "reminder").await;
+        assert!(reminders.iter().all(|event| event.id != reminder));
+    }
+}
+
+#[on_backends(sqlite)]
+async fn the_released_dead_letter_form_still_works(dumps: DumpsSince6ae9f33) {
+    for t in dumps {
+        let (url, client) = serve(&t, ["hare_outbox"]).await;
+        let stored = t.outbox().await;
+        let retrying = stored.iter().find(|event| event.topic == "retried");
+        let id = retrying.unwrap().id;
+        let form = format!("act=dead_letter&state=retrying&event={id}");
+        let response = client.post(&url).body(form).send().await.unwrap();
+        response.error_for_status().unwrap();
+        let shown = OutboxAdmin::new(t.db.clone()).show(id).await.unwrap();
+        assert!(shown.unwrap().event.dead_lettered_at.is_some());
     }
 }

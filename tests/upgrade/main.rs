@@ -12,6 +12,12 @@ mod dashboard;
 )]
 mod fines;
 mod formats;
+#[path = "../released/src/holds.rs"]
+#[expect(
+    elided_lifetimes_in_paths,
+    reason = "migrations are written as SeaORM's examples do"
+)]
+mod holds;
 mod names;
 mod operations;
 mod pauses;
@@ -24,7 +30,9 @@ mod scheduling;
 )]
 mod shipping;
 mod stored;
+mod stored_handlers;
 mod stored_life_cycle;
+mod stored_schedule_keys;
 mod stored_subscriptions;
 mod stored_triggers;
 mod subscriptions;

@@ -1,7 +1,7 @@
 //! The released names that users have in their scripts, alerts and dashboards.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 
 use hare_seaorm::outbox;
 use hare_seaorm_tests::{TestDb, on_backends, within};
@@ -9,7 +9,8 @@ use serde_json::Value as Json;
 use tokio::process::Command;
 
 use crate::baseline::{
-    Baseline, DumpsSince31edf3e, DumpsSinceE9e1b68, DumpsSinceE72e732, EveryDump, program,
+    Baseline, DumpsSince6ae9f33, DumpsSince31edf3e, DumpsSinceE9e1b68, DumpsSinceE72e732,
+    EveryDump, program,
 };
 
 /// Maps each log event, metric or span in a page's tables to its level or kind and its fields.
@@ -57,25 +58,51 @@ fn every_log_event_metric_and_span_keeps_its_name_and_fields() {
     }
 }
 
-/// Returns true if `hare-outbox` knows these subcommands and the flag that follows them.
-fn is_accepted(words: &str) -> bool {
+/// Runs `hare-outbox` with `words` and `--help`.
+fn help(words: &str) -> Output {
     let output = std::process::Command::new(program("outbox-program"))
         .args(words.split_whitespace())
         .arg("--help")
         .output();
+    output.unwrap()
+}
+
+/// Returns the flags that the help of `subcommands` lists.
+fn listed_flags(subcommands: &str) -> Vec<String> {
+    let page = String::from_utf8(help(subcommands).stdout).unwrap();
+    // Descriptions are indented further than flags.
+    let lines = page.lines().filter(|line| !line.starts_with("       "));
+    let flags = lines.flat_map(|line| {
+        line.split_whitespace()
+            .take_while(|word| word.starts_with('-'))
+    });
+    flags.map(|flag| flag.replace(',', "")).collect()
+}
+
+/// Returns true if `hare-outbox` knows these subcommands and the flag that follows them.
+fn is_accepted(words: &str) -> bool {
     // A flag that takes a value fails here as well, with another message.
-    let error = String::from_utf8(output.unwrap().stderr).unwrap();
+    let error = String::from_utf8(help(words).stderr).unwrap();
     !error.contains("unexpected argument") && !error.contains("unrecognized subcommand")
 }
 
 #[test]
 fn every_subcommand_and_flag_is_still_accepted() {
-    assert!(!is_accepted("dead list --no-such-flag"));
-    assert!(!is_accepted("dead no-such-subcommand --json"));
+    // Starts one process per subcommand, and one per flag that its help hides, such as an alias.
+    let mut listed = BTreeMap::new();
+    let mut is_known = |words: &str| {
+        let (subcommands, flag) = words.rsplit_once(' ').unwrap_or(("", words));
+        let flags = listed
+            .entry(subcommands.to_owned())
+            .or_insert_with(|| listed_flags(subcommands));
+        flags.iter().any(|other| other == flag) || is_accepted(words)
+    };
+    assert!(!is_known("dead list --no-such-flag"));
+    assert!(!is_known("dead no-such-subcommand --json"));
     for baseline in Baseline::since("31edf3e") {
         let flags = baseline.read("flags.txt");
         assert!(flags.contains("dead list --limit"), "{flags}");
-        let missing: Vec<_> = flags.lines().filter(|words| !is_accepted(words)).collect();
+        let missing: Vec<_> = flags.lines().filter(|words| !is_known(words)).collect();
         assert!(missing.is_empty(), "{baseline:?}: {missing:?}");
     }
 }
@@ -157,6 +184,23 @@ const COMMANDS_OF_E72E732: [(&str, &str); 3] = [
     ("subscriptions switch-back --yes", "returned"),
 ];
 
+/// The same for 6ae9f33.
+const COMMANDS_OF_6AE9F33: [(&str, &str); 6] = [
+    (
+        "retrying list -n 5 --after 0 --topic retried",
+        "sequence id topic ordering_key created_at attempts last_error next_attempt_at leased",
+    ),
+    ("retrying list --table shipping_outbox", "subscription"),
+    ("retrying dead-letter --topic retried", "dead_lettered"),
+    ("status --table holds_outbox", "unsubscribed_topics"),
+    ("cancel pending --table holds_outbox", "cancelled"),
+    (
+        "subscriptions catch-up mail --topic reminder --since 4w --include-outdated \
+         --table holds_outbox",
+        "name queued outdated repeated erased",
+    ),
+];
+
 async fn assert_prints(t: &TestDb, words: &str, names: &str) {
     let run = Command::new(program("outbox-program"))
         .args(words.split(' '))
@@ -220,6 +264,15 @@ async fn renames_and_switches_are_printed_under_the_same_names(dumps: DumpsSince
     for t in dumps {
         for (words, names) in COMMANDS_OF_E72E732 {
             assert_prints(&t, &format!("{words} --table fines_outbox"), names).await;
+        }
+    }
+}
+
+#[on_backends(sqlite)]
+async fn cancellations_and_retries_are_printed_under_the_same_names(dumps: DumpsSince6ae9f33) {
+    for t in dumps {
+        for (words, names) in COMMANDS_OF_6AE9F33 {
+            assert_prints(&t, words, names).await;
         }
     }
 }

@@ -25,8 +25,7 @@ async fn flush(t: &TestDb) -> Vec<String> {
 
 #[on_every_backend]
 async fn a_running_released_relay_obeys_a_current_pause(t: TestDb) {
-    for baseline in Baseline::programs_since("31edf3e") {
-        let t = t.twin().await;
+    for (baseline, t) in Baseline::programs_with_databases("31edf3e", t).await {
         let admin = OutboxAdmin::new(t.db.clone());
         let mut relay = baseline.start("relay", &t);
         enqueue(&t, "mail.before").await;

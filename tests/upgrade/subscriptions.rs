@@ -25,7 +25,7 @@ const DUE: [&str; 6] = [
 ];
 
 /// The application's migrations after it has added subscriptions.
-pub(crate) struct WithSubscriptions;
+struct WithSubscriptions;
 
 impl MigratorTrait for WithSubscriptions {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
@@ -35,7 +35,7 @@ impl MigratorTrait for WithSubscriptions {
     }
 }
 
-/// Runs the migration, and returns a relay with the subscription `search`.
+/// Adds the tables if a dump lacks them, and returns a relay with the subscription `search`.
 async fn subscribe(t: &TestDb, delivery: &MemoryDelivery, start: Start) -> OutboxRelay {
     add_table::<WithSubscriptions>(t, "hare_subscription").await;
     let search = Subscription::new("search", delivery.clone()).start_at(start);
@@ -167,9 +167,7 @@ async fn the_check_reports_a_released_relay_that_bypasses_subscriptions(t: TestD
 // `scripts/soak baselines` also runs this with e9e1b68, which does not know records.
 #[on_every_backend]
 async fn a_released_relay_dispatches_beside_new_ids_and_records(t: TestDb) {
-    for baseline in Baseline::programs_since("e9e1b68") {
-        let t = t.twin().await;
-        add_table::<WithSubscriptions>(&t, "hare_subscription").await;
+    for (baseline, t) in Baseline::programs_with_databases("e9e1b68", t).await {
         let admin = OutboxAdmin::new(t.db.clone());
         for name in ["mail", "removed"] {
             admin.create_subscription(name).await.unwrap();
@@ -191,8 +189,7 @@ async fn a_released_relay_dispatches_beside_new_ids_and_records(t: TestDb) {
 // A relay that could not read the record would take the removal for a restore, and undo it.
 #[on_every_backend]
 async fn a_running_relay_respects_a_removal_by_a_released_process(t: TestDb) {
-    for baseline in Baseline::programs_since("e72e732") {
-        let t = t.twin().await;
+    for (baseline, t) in Baseline::programs_with_databases("e72e732", t).await {
         let mail = MemoryDelivery::new();
         let relay = subscribe(&t, &MemoryDelivery::new(), Start::Now)
             .await
