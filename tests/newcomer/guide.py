@@ -2,6 +2,10 @@
 
 A comment such as `<!-- guide: write src/main.rs -->` above a code block names the method of
 `Project` that applies the block. Only the port and the PostgreSQL URL are replaced.
+
+To build the library only once, the project has the feature `testing` from the start, and the
+README's example is built and run in the same workspace. With `--verbatim`, the project has only the
+features that the guide has added so far, and the README is left to `run.py`.
 """
 
 import json
@@ -10,6 +14,7 @@ import re
 import shutil
 import socket
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -22,6 +27,8 @@ POSTGRES = os.environ.get("HARE_TEST_POSTGRES_URL", "postgres://postgres@127.0.0
 GUIDE_PORT = "3000"
 GUIDE_URL = "postgres://postgres@localhost/lending"
 BLOCK = re.compile(r"<!-- guide: ([^\n]+) -->\n```\w+\n(.*?)```", re.DOTALL)
+README_BLOCK = re.compile(r"<!-- ((?:run|file): \S+) -->\n```\w+\n(.*?)```", re.DOTALL)
+IS_VERBATIM = "--verbatim" in sys.argv
 SUBSCRIPTIONS = {"billing", "mail", "remind", "search", "welcome"}
 TIMEOUT_SECONDS = 60
 
@@ -95,6 +102,8 @@ class Project:
         (workspace / "Cargo.toml").write_text(f'[workspace]\nresolver = "3"\n{lints}{profiles}')
         shutil.copy(ROOT / "Cargo.lock", workspace)
         shell(script, workspace)
+        if not IS_VERBATIM:
+            self.run('cargo add hare-seaorm --path "$HARE/hare-seaorm" --features testing')
 
     def run(self, script):
         shell(script, self.folder)
@@ -162,6 +171,17 @@ def follow_guide(workspace, postgres):
         project.run("cargo build")
 
 
+def follow_readme(workspace):
+    """Builds the README's example with the libraries of the guide's project, and runs it."""
+    blocks = dict(README_BLOCK.findall((ROOT / "README.md").read_text()))
+    shell(blocks["run: new"], workspace)
+    (workspace / "library/src/main.rs").write_text(blocks["file: new/src/main.rs"])
+    shell("cargo build --workspace", workspace)
+    output = shell(f'timeout {TIMEOUT_SECONDS} "$CARGO_TARGET_DIR/debug/library"', workspace)
+    topics = [line.split()[0] for line in output.splitlines()]
+    assert topics == ["library.loan.inserted", "library.loan.updated"], output
+
+
 def main():
     os.environ.update(HARE=str(ROOT), CARGO_TARGET_DIR=str(TARGET), CARGO_INCREMENTAL="0")
     os.environ.pop("TEST_DATABASE_URL", None)
@@ -170,6 +190,8 @@ def main():
     try:
         with tempfile.TemporaryDirectory() as workspace:
             follow_guide(Path(workspace), f"{POSTGRES.rsplit('/', 1)[0]}/{name}")
+            if not IS_VERBATIM:
+                follow_readme(Path(workspace))
     finally:
         subprocess.run(["psql", "-qc", f"DROP DATABASE {name} WITH (FORCE)", POSTGRES], check=True)
 
