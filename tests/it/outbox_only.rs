@@ -6,7 +6,7 @@ use hare_seaorm::MemoryDelivery;
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::shop::widget;
 use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, on_every_backend};
-use sea_orm::{ActiveModelTrait, Set};
+use sea_orm::Set;
 
 use crate::cli::{objects, run};
 use crate::relay::bench::{MINUTE, at, relay, sequences, write_keys};
