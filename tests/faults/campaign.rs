@@ -108,6 +108,10 @@ impl<T: Topology> Campaign<T> {
             std::env::var(variable).map_or(default, |number| number.parse().expect("a number"))
         };
         let seed = number("HARE_TEST_SEED", 1);
+        let seconds = match consumers {
+            Consumers::Router => 30,
+            Consumers::Subscriptions => 15,
+        };
         let endpoints = servers.endpoints();
         let t = TestDb::on_server(backend, client_url(backend, &endpoints[0].application)).await;
         consumers.prepare(&t).await;
@@ -117,7 +121,7 @@ impl<T: Topology> Campaign<T> {
         let receiver = Receiver::start().await;
         Self {
             seed,
-            length: Duration::from_secs(number("HARE_TEST_FAULT_SECONDS", 0)),
+            length: Duration::from_secs(number("HARE_TEST_FAULT_SECONDS", seconds)),
             rng: StdRng::seed_from_u64(seed),
             started_at: Instant::now(),
             tally: Tally::default(),

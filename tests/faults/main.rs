@@ -18,9 +18,8 @@
 //! On Galera, Group Replication and Citus clusters, nodes die and rejoin instead, and no event may
 //! be lost.
 //!
-//! A campaign ends once every fault has happened and its [`coverage`] is complete.
-//! `HARE_TEST_FAULT_SECONDS` sets a minimum duration on each database. `HARE_TEST_SEED` sets the
-//! order of the faults, not what they hit.
+//! `HARE_TEST_FAULT_SECONDS` sets the duration on each database; the campaign runs longer if a
+//! fault has not happened yet. `HARE_TEST_SEED` sets the order of the faults, not what they hit.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
