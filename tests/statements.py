@@ -25,7 +25,8 @@ VALUE = re.compile(r"'(?:[^'\\]+|\\.|'')*+'|\bhare_test_\w+|\d+")
 VALUES = re.compile(r"\?(?:, ?\?)+")
 TOKEN = re.compile(r"\w+|\S")
 # The library quotes its identifiers, or labels the statement. The tests' own SQL rarely does.
-FROM_LIBRARY = re.compile(r"^(?!CREATE|DROP|SHOW CREATE|LOCK).*(`|/\* hare: )", re.DOTALL)
+FROM_FIXTURES = "CREATE|DROP|EXPLAIN|LOCK|SET foreign_key_checks|SHOW CREATE|SELECT 'row'"
+FROM_LIBRARY = re.compile(rf"(?!{FROM_FIXTURES}).*(`|/\* hare: )", re.DOTALL)
 
 
 def configure(url, sql):

@@ -114,18 +114,12 @@ async fn a_backfill_is_linear_if_only_the_partitions_have_a_key(t: TestDb) {
     assert_linear(&t, &format!(") {PARTITIONS}; {keys}")).await;
 }
 
-#[on_backends(postgres, sqlite)]
+// PostgreSQL takes about a minute to plan the statements with 5,000 composite keys.
+#[on_backends(sqlite, matrix(postgres))]
 async fn a_large_write_sorts_its_rows_only_twice(t: TestDb) {
     // With more than two chunks of 5,000 rows, paging would take a third sort.
     create(&t, KEY, 10_002, 1_000).await;
     let mut db = t.another_pool(1).await;
-    if t.backend == Backend::Postgres {
-        // Otherwise the server can compile the 5,000 keys of a chunk, and compare each with every
-        // row.
-        db.execute_unprepared("SET jit = off; SET enable_seqscan = off")
-            .await
-            .unwrap();
-    }
     let statements = Statements::watch(&mut db);
     let update = payment::Entity::update_many()
         .col_expr(payment::Column::Note, Expr::value("paid"))
