@@ -2,7 +2,7 @@
 
 use hare_seaorm::Connection;
 use hare_seaorm::capture::BypassDetector;
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::{
     ConnectionTrait, DatabaseConnection, DbErr, EntityTrait, Statement, TransactionTrait,
 };
@@ -15,7 +15,7 @@ fn watched(t: &TestDb, detector: &BypassDetector) -> DatabaseConnection {
     db
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn unprepared_writes_on_capturing_connections_are_reported(t: Club) {
     const WRITE: &str = "UPDATE team SET score = score + 1";
     let detector = BypassDetector::new();
@@ -55,7 +55,7 @@ where
     E::insert_many([row]).exec_without_returning(db).await
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_panicking_detector_fails_a_generic_write_until_its_fix_is_applied(t: Club) {
     let db = watched(&t, &BypassDetector::new().panic_on_bypass());
     for id in [2, 3] {
@@ -85,7 +85,7 @@ async fn a_panicking_detector_fails_a_generic_write_until_its_fix_is_applied(t: 
     new_team(1, 1).update(&t.db).await.unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_report_groups_statements_by_table_and_kind(t: Club) {
     let detector = BypassDetector::new();
     let db = watched(&t, &detector);

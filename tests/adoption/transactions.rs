@@ -44,7 +44,7 @@ fn race_events(t: &TestDb) -> usize {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn paced_transactions_succeed_beside_a_relay(t: Club) {
     let db = t.another_pool(4).await;
     let (relay, delivery) = relay(&db);
@@ -103,7 +103,7 @@ async fn transactions_succeed_during_a_backfill(t: Club) {
     assert_eq!(backfill.await.unwrap().unwrap(), 51);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn transactions_succeed_during_inbox_cleanups(t: Club) {
     let db = t.another_pool(4).await;
     let pool = db.clone();

@@ -62,7 +62,7 @@ async fn each_row_keeps_its_before_image(t: Club) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn expressions_that_can_change_the_key_are_still_refused(t: Club) {
     for id in [Expr::col("score"), Expr::cust("id + 1")] {
         assert_refused(set_id(&t.db, id).await);
@@ -112,7 +112,7 @@ async fn upsert_tag(t: &TestDb, name: &str, target: &'static str) -> Result<u64,
     upsert.exec_without_returning(&t.db).await
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn an_upsert_can_assign_a_text_key_unless_it_conflicts_on_another_key(t: Club) {
     upsert_tag(&t, "a", "name").await.unwrap();
     assert_eq!(take_topics(&t).await, ["club.tag.updated"]);

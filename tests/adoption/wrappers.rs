@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use hare_seaorm::connection::{ConnectionWrapper, register_wrapper};
-use hare_seaorm_tests::on_every_backend;
+use hare_seaorm_tests::on_backends;
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr,
     ExecResult, QueryResult, Statement, TransactionTrait,
@@ -74,7 +74,7 @@ impl<const KIND: u8> ConnectionTrait for Counted<Either<'_>, KIND> {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_refusal_names_the_safe_registration(t: Club) {
     let pool = counted::<1>(Either::Pool(Arc::new(t.db.clone())));
     let error = new_team(2, 0).insert(&pool).await.unwrap_err().to_string();
@@ -84,7 +84,7 @@ async fn the_refusal_names_the_safe_registration(t: Club) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_wrapper_is_captured_as_the_connection_that_it_holds(t: Club) {
     register_wrapper::<Counted<Either<'_>>>();
     let pool = counted::<0>(Either::Pool(Arc::new(t.db.clone())));

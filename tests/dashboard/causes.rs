@@ -4,7 +4,7 @@ use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::relay::CAUSE_ID_HEADER;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Subscription, outbox};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm_migration::SchemaManager;
 
 use crate::site::{Site, assert_contains, between, write};
@@ -27,7 +27,7 @@ async fn follow_cause(site: &Site, link: &str) -> String {
     site.page(&link.replace("&amp;", "&")).await
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_event_links_to_a_cause_that_its_subscription_did_not_receive(t: TestDb) {
     let cause = write(&t, "order.<b>paid", "", "body").await;
     let link = write_effect(&t, &cause.id.to_string()).await;

@@ -5,7 +5,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::outbox::Status;
 use hare_seaorm::relay::DeadLetterFilter;
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 use crate::site::{Site, between, deliver, user_from_header, write};
 
@@ -15,7 +15,7 @@ async fn statuses(t: &TestDb) -> Vec<Status> {
     t.outbox().await.iter().map(Status::of).collect()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn changes_are_forbidden_without_an_operator(t: TestDb) {
     let event = write(&t, "mail", "", "gone").await;
     deliver(&t).await;
@@ -41,7 +41,7 @@ async fn changes_are_forbidden_without_an_operator(t: TestDb) {
     assert_eq!(statuses(&t).await, [Status::DeadLettered]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn cross_site_requests_are_rejected(t: TestDb) {
     let event = write(&t, "mail", "", "gone").await;
     deliver(&t).await;
@@ -232,7 +232,7 @@ async fn retry_now_skips_the_backoff(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_topic_is_paused_with_a_reason_and_resumed(t: TestDb) {
     let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
     let event = write(&t, "mail.sent", "", "fine").await;

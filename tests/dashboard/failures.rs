@@ -83,7 +83,7 @@ fn assert_shows_outage(page: &str) {
     assert!(!page.contains("s3cret"), "{page}");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_subscription_is_unavailable_until_its_receiver_recovers(t: TestDb) {
     let partner = failing(outage);
     let clock = TestClock::new();
@@ -139,7 +139,7 @@ async fn an_outage_of_a_direct_relay_or_a_route_raises_an_alert(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_outage_after_throttling_is_reported_and_does_not_restart_max_unavailable(t: TestDb) {
     let partner = failing(outage);
     partner.fail_next_with(throttled());
@@ -173,7 +173,7 @@ async fn a_subscription_with_failed_or_throttled_events_is_retrying(t: TestDb) {
     assert_contains(&overview, &["2 subscriptions are retrying events"]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_subscription_lags_while_dispatching_does(t: TestDb) {
     search_relay(&t, Start::Now).await.flush(10).await.unwrap();
     write(&t, "desk.memo.sent", "", "fine").await;
@@ -182,7 +182,7 @@ async fn a_subscription_lags_while_dispatching_does(t: TestDb) {
     assert_eq!(status(&page(&t, "").await, "search"), ["lagging"]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn no_chart_contradicts_the_pending_tile(t: TestDb) {
     let relay = search_relay(&t, Start::Now)
         .await
@@ -247,7 +247,7 @@ async fn assert_start_fails_until(t: &TestDb, relay: &OutboxRelay, fix: &str) {
     assert_eq!(relay.health().receivers[0].state.as_str(), "idle");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failing_backfill_is_reported(t: TestDb) {
     let relay = search_relay(&t, Start::Backfill).await;
     assert_start_fails_until(&t, &relay, CREATE_MEMO).await;
@@ -261,7 +261,7 @@ async fn a_panicking_backfill_is_reported(t: TestDb) {
     assert_start_fails_until(&t, &relay, "DELETE FROM desk_memo").await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failing_copy_of_retained_events_is_reported(t: TestDb) {
     write(&t, "desk.memo.sent", "", "fine").await;
     deliver(&t).await;

@@ -31,7 +31,7 @@ async fn set_times(t: &TestDb, columns: &[outbox::Column], ago: TimeDelta) {
     update.exec(&t.db).await.unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_overview_shows_alerts_for_failed_events(t: TestDb) {
     let site = Site::of(Dashboard::new(t.db.clone())).await;
     assert_contains(
@@ -134,7 +134,7 @@ async fn a_backlog_alert_links_to_the_oldest_event(t: TestDb) {
     assert_eq!(link.replace("%2D", "-"), format!("?event={}", event.id));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_retry_alert_shows_the_topic_and_the_error(t: TestDb) {
     write(&t, "order", "", "busy").await;
     deliver(&t).await;
@@ -200,7 +200,7 @@ async fn events_with_the_same_error_are_grouped_across_topics(t: TestDb) {
     assert_eq!(listed.matches("<article>").count(), 2, "{listed}");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_event_page_lists_each_failed_attempt(t: TestDb) {
     let event = write(&t, "order", "", "busy").await;
     for _ in 0..2 {
@@ -308,7 +308,7 @@ async fn events_are_found_by_text_topic_key_state_and_id(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_change_shows_its_differences_user_and_reason(t: Shop) {
     let site = Site::of(Dashboard::new(t.db.clone())).await;
     let new = widget::both::ActiveModel {
@@ -547,7 +547,7 @@ async fn a_search_pages_through_a_large_table(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn cached_statistics_do_not_link_to_another_event_with_the_same_sequence(t: TestDb) {
     let late = write(&t, "mail", "", "a").await;
     t.execute("UPDATE hare_outbox SET created_at = '2020-01-01 00:00:00'")

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::{OutboxRelay, Subscription};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use reqwest::StatusCode;
 
 use crate::site::{
@@ -19,7 +19,7 @@ async fn site(t: &TestDb) -> Site {
     Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_retrying_event_is_dead_lettered_and_then_deleted(t: TestDb) {
     let id = write(&t, "bank", "a", "busy").await.id;
     write(&t, "bank", "a", "fine").await;

@@ -3,7 +3,7 @@
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::outbox::{self, Status};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, EntityTrait, QueryFilter};
 
@@ -211,7 +211,7 @@ async fn every_ordering_key_survives_the_forms(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn every_topic_is_paused_exactly_or_with_a_warning(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
     for topic in names(&t) {
@@ -238,7 +238,7 @@ async fn every_topic_is_paused_exactly_or_with_a_warning(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn every_subscription_is_paused_on_its_own(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
     let names = [

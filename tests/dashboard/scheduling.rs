@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Subscription, outbox};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm_migration::SchemaManager;
 use uuid::Uuid;
 
@@ -19,7 +19,7 @@ async fn schedule(t: &TestDb) -> Uuid {
     outbox::enqueue(&t.db, message).await.unwrap().event.id
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_operator_cancels_the_event_on_the_page_and_not_its_replacement(t: TestDb) {
     let (outbox, manager) = (OutboxTable::new("hare_outbox"), SchemaManager::new(&t.db));
     outbox.create_schedule_table(&manager).await.unwrap();

@@ -8,7 +8,7 @@ use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::outbox::Status;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription, outbox};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Backend, OutboxOnly, TestDb, numbers, on_every_backend};
+use hare_seaorm_tests::{Backend, OutboxOnly, TestDb, numbers, on_backends, on_every_backend};
 use sea_orm_migration::SchemaManager;
 
 use crate::site::{
@@ -58,7 +58,7 @@ fn names(page: &str) -> Vec<&str> {
     cells.map(|cell| between(cell, "\">", "</a>")).collect()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_outbox_without_subscriptions_does_not_mention_them(t: OutboxOnly) {
     let event = write(&t, "order", "", "fine").await;
     deliver(&t).await;
@@ -94,7 +94,7 @@ async fn an_outbox_without_subscriptions_does_not_mention_them(t: OutboxOnly) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
     deliver_to_subscriptions(&t).await;
     let page = site(&t).await.page("").await;
@@ -184,7 +184,7 @@ async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn events_that_reach_no_subscription_are_reported(t: TestDb) {
     deliver_to_subscriptions(&t).await;
     let event = write(&t, "user", "", "fine").await;
@@ -343,7 +343,7 @@ async fn the_charts_count_only_the_selected_subscription(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_event_shows_its_state_in_each_subscription(t: TestDb) {
     let [dead, blocked] = fill(&t).await;
     let site = site(&t).await;
@@ -534,7 +534,7 @@ async fn a_subscription_resumes_only_its_own_pauses(t: TestDb) {
     assert_eq!(statuses(&t, &event).await, [Status::Published; 2]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
     OutboxAdmin::new(t.db.clone())
         .create_subscription("customer")
@@ -599,7 +599,7 @@ async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_long_topic_list_is_shortened_and_counted(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
     admin.create_subscription("customer").await.unwrap();
@@ -615,7 +615,7 @@ async fn a_long_topic_list_is_shortened_and_counted(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn topics_without_a_subscription_are_listed_without_an_alert(t: TestDb) {
     for topic in ["order.paid", "<user>", "<user>"] {
         write(&t, topic, "", "fine").await;

@@ -344,7 +344,7 @@ fn on_subscription_tables(t: &TestDb, action: Action) -> Vec<&'static str> {
     }
 }
 
-#[on_backends(postgres, postgres18, mariadb, mysql)]
+#[on_backends(postgres, postgres18, mariadb, matrix(mysql))]
 async fn each_operation_needs_exactly_the_documented_privileges(t: Shop) {
     let role = Role::new(&t).await;
     let mut actions = vec![

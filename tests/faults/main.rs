@@ -54,7 +54,7 @@ use consumers::Consumers;
 use hare_seaorm_tests::{Private, on_backends};
 use topology::Replicated;
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn nothing_is_lost_invented_or_out_of_order_whatever_dies(backend: Private) {
     let servers = Replicated::start(backend).await;
     Campaign::new(backend, servers, Consumers::Router)
@@ -63,7 +63,7 @@ async fn nothing_is_lost_invented_or_out_of_order_whatever_dies(backend: Private
         .await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, matrix(mariadb, mysql))]
 async fn no_subscription_loses_invents_or_reorders_an_event(backend: Private) {
     let servers = Replicated::start(backend).await;
     Campaign::new(backend, servers, Consumers::Subscriptions)

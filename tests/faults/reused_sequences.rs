@@ -21,7 +21,7 @@ async fn commit_events(t: &TestDb) -> Vec<Model> {
     events
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn events_that_reuse_the_sequences_of_a_batch_in_flight_are_delivered(backend: Private) {
     let primary = start_primary(backend).await;
     let proxy = Proxy::start(&primary);

@@ -388,7 +388,7 @@ async fn json_null_is_marked_on_every_write_path(t: Documents) {
     assert_json_nulls!(t, memo, r#","more":1}"#);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn nanoseconds_are_marked_if_the_database_stores_them(t: Documents) {
     let at: DateTimeUtc = "2026-12-01T12:00:00.123456789Z".parse().unwrap();
     note::ActiveModel {

@@ -85,7 +85,7 @@ async fn findings(t: &TestDb) -> Vec<String> {
     warnings
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn check_warns_about_stored_values_of_omitted_fields(t: Clinic) {
     new_patient(1).insert(&t.db).await.unwrap();
     assert!(findings(&t).await.is_empty());
@@ -101,7 +101,7 @@ async fn check_warns_about_stored_values_of_omitted_fields(t: Clinic) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn check_finds_values_under_former_names(t: Clinic) {
     new_patient(1).insert(&t.db).await.unwrap();
     expose(&t, "mail").await;
@@ -170,7 +170,7 @@ async fn expose_where(t: &TestDb, condition: &str) {
     .await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn check_reads_only_the_ends_of_a_table(t: Clinic) {
     add_patients(&t, 2001).await;
     let stored = payloads(&t, "hare_outbox").await;
@@ -206,7 +206,7 @@ async fn a_column_is_erased_under_every_name_and_nothing_else_changes(t: Clinic)
     assert!(findings(&t).await.is_empty());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_erasure_spans_several_batches(t: Clinic) {
     add_patients(&t, 700).await;
     expose_where(&t, "sequence > 0").await;
@@ -216,7 +216,7 @@ async fn an_erasure_spans_several_batches(t: Clinic) {
     assert_eq!(secrets(&t).await, [0, 0]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn another_entity_keeps_a_field_of_the_same_name(t: Clinic) {
     add_item(&t.db, 1, 1).await;
     replace_in_payloads(
@@ -231,7 +231,7 @@ async fn another_entity_keeps_a_field_of_the_same_name(t: Clinic) {
     assert_eq!(counts(&erase(&t.db, "email").await), [0; 4]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn keys_and_unknown_fields_are_refused(t: Clinic) {
     for (field, reason) in [
         ("id", "primary key"),
@@ -344,7 +344,7 @@ async fn concurrent_erasures_do_not_restore_each_others_columns(t: Clinic) {
     assert_eq!(secrets(&t).await, [0, 0]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_replay_sends_the_event_without_the_column(t: Items) {
     add_item(&t.db, 1, 1).await;
     erase_notes(&t).await;
@@ -356,7 +356,7 @@ async fn a_replay_sends_the_event_without_the_column(t: Items) {
     assert_eq!(sent["hare_erased"], serde_json::json!(["note"]));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_erased_column_is_neither_null_nor_a_difference(t: Items) {
     add_item(&t.db, 1, 1).await;
     erase_notes(&t).await;
@@ -368,7 +368,7 @@ async fn an_erased_column_is_neither_null_nor_a_difference(t: Items) {
     assert!(matches!(&differences[..], [only] if only.column == "pos"));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_undo_fails_only_if_it_needs_the_erased_value(t: Items) {
     let row = add_item(&t.db, 1, 1).await;
     in_request("delete", row.delete(&t.db)).await.unwrap();

@@ -144,7 +144,7 @@ async fn assert_reversible(t: &TestDb, request: &str, work: impl Future<Output =
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn a_post_is_restored_with_its_comments_and_their_replies(t: TestDb) {
     // Replies have both lower and higher ids than the comments they answer.
     let comments = [
@@ -159,7 +159,7 @@ async fn a_post_is_restored_with_its_comments_and_their_replies(t: TestDb) {
     assert_reversible(&t, "comment", delete_comment(&t, 3)).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_reply_chain_longer_than_one_statement_is_restored(t: TestDb) {
     // Ids fall along the chain and are shuffled in blocks of eight. The delete then starts near
     // the leaf and stays within the cascade depth of InnoDB (15) and SQLite (1,000).
@@ -170,14 +170,14 @@ async fn a_reply_chain_longer_than_one_statement_is_restored(t: TestDb) {
     assert_reversible(&t, "one", delete_post(&t)).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn rows_with_a_not_null_self_reference_are_restored(t: TestDb) {
     let comments = [(5, Some(5)), (2, Some(5)), (9, Some(2)), (1, Some(9))];
     create_thread(&t, Schema::RequiredReply, &comments).await;
     assert_reversible(&t, "one", delete_post(&t)).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn rows_that_refer_to_each_other_are_restored(t: TestDb) {
     create_thread(&t, Schema::Plain, &[(1, None), (2, Some(1))]).await;
     set_reply_to(&t, 1, 2).await;
@@ -245,7 +245,7 @@ async fn a_cycle_is_restored_inside_the_callers_transaction(t: TestDb) {
     assert_eq!(rows(&t).await, before);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_undo_that_no_order_allows_changes_nothing(t: TestDb) {
     create_thread(&t, Schema::Plain, &[(1, None), (2, Some(1)), (3, None)]).await;
     in_request("one", async {
@@ -274,7 +274,7 @@ async fn an_undo_that_no_order_allows_changes_nothing(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn requests_are_undone_one_after_another(t: TestDb) {
     create_tables(&t, Schema::Plain).await;
     in_request("insert", add_post(&t.db, 1, 1)).await;
@@ -302,7 +302,7 @@ async fn requests_are_undone_one_after_another(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn later_changes_block_an_undo_unless_they_cancel_out(t: TestDb) {
     create_tables(&t, Schema::Plain).await;
     add_post(&t.db, 1, 1).await;
@@ -337,7 +337,7 @@ async fn a_shift_of_a_unique_column_is_undone(t: TestDb) {
     assert_eq!(positions(&t).await, [6, 5, 4, 3, 2]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn unique_values_that_moved_between_rows_are_restored(t: TestDb) {
     create_tables(&t, Schema::UniquePos).await;
     add_post(&t.db, 1, 1).await;
@@ -420,7 +420,7 @@ async fn create_with(t: &TestDb, post_constraints: &str, comment_constraints: &s
     .await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_temporary_value_that_is_now_taken_is_skipped(t: TestDb) {
     create_tables(&t, Schema::UniquePos).await;
     add_post(&t.db, 1, 1).await;

@@ -145,7 +145,7 @@ async fn an_erasure_does_not_restore_what_a_concurrent_one_removed(t: Items) {
     assert!(t.event().await.payload["pk"].is_null());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn unsafe_erasures_change_nothing(t: Items) {
     add_item(&t.db, 1, 1).await;
     move_item(&t.db, 1, 2).await;
@@ -169,7 +169,7 @@ async fn unsafe_erasures_change_nothing(t: Items) {
     assert_eq!(stored_text(&t).await, before);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn with_key_finds_events_under_a_former_template(t: Items) {
     add_item(&t.db, 1, 1).await;
     add_item(&t.db, 11, 1).await;
@@ -183,7 +183,7 @@ async fn with_key_finds_events_under_a_former_template(t: Items) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn with_key_finds_events_that_predate_the_history_option(t: TestDb) {
     create_members(&t, false).await;
     let zoe = add_member(&t, "Zoe").await;
@@ -206,7 +206,7 @@ async fn with_key_compares_spellings_as_the_table_does(t: TestDb) {
     assert_eq!(member_changes(&t, "zoe \"z\" ë").await.len(), 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn with_key_finds_every_owner_of_a_key(t: Library) {
     let cellar = add_shelf(&t.db, "cellar").await;
     let attic = add_shelf(&t.db, "attic").await;
@@ -229,7 +229,7 @@ async fn with_key_finds_every_owner_of_a_key(t: Library) {
     assert_eq!(remains, [false, false, true], "{stored}");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_keys_of_a_deleted_row_are_erased_without_those_of_its_successor(t: Items) {
     add_item(&t.db, 1, 1).await;
     item::Entity::delete_by_id(1).exec(&t.db).await.unwrap();

@@ -7,7 +7,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::history::{self, Change};
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
-use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, IsolationLevel, TransactionTrait};
 use tokio::sync::oneshot;
 
@@ -106,7 +106,7 @@ async fn interrupted_pool<F: Future<Output = ()>>(
     db
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_that_a_catch_up_has_just_queued_is_not_erased(t: Missed) {
     let db = interrupted_pool(&t, QUEUES_CHECKED, async |db| catch_up(&db).await).await;
     let changes = changes(&t).await;
@@ -118,7 +118,7 @@ async fn an_event_that_a_catch_up_has_just_queued_is_not_erased(t: Missed) {
     assert!(!t.event().await.text.contains("private"));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_that_a_catch_up_has_just_queued_keeps_its_column(t: Missed) {
     let db = interrupted_pool(&t, QUEUES_CHECKED, async |db| catch_up(&db).await).await;
     let report = history::erase_column::<item::Entity>("note", &db).await;
@@ -127,7 +127,7 @@ async fn an_event_that_a_catch_up_has_just_queued_keeps_its_column(t: Missed) {
     assert_eq!((report.outbox_events, report.undelivered), (0, 1));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_that_a_switch_back_has_just_returned_is_not_erased(t: Missed) {
     catch_up(&t.db).await;
     let db = interrupted_pool(&t, OUTBOX_CHECKED, async |db| {
@@ -139,7 +139,7 @@ async fn an_event_that_a_switch_back_has_just_returned_is_not_erased(t: Missed) 
     assert!(result.unwrap_err().is_retryable());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_new_subscription_skips_an_event_that_is_erased_after_it_was_read(t: Missed) {
     let (send_checked, checked) = oneshot::channel();
     let (send_page_read, page_read) = oneshot::channel();

@@ -6,12 +6,12 @@ use std::time::Duration;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::history;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, IntoActiveModel, Set};
 
 use crate::library::*;
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn erasing_removes_the_values_and_keeps_the_metadata(t: Library) {
     let ada = in_request("one", add_author(&t, "Ada")).await;
     let bob = add_author(&t, "Bob").await;
@@ -166,7 +166,7 @@ async fn cleanup_deletes_events_older_than_the_retention(t: Library) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn erasing_spares_another_event_that_reuses_the_sequence(t: Library) {
     let ada = add_author(&t, "Ada").await;
     let lost = history::of(&ada, &t.db).await.unwrap().changes;
@@ -182,7 +182,7 @@ async fn erasing_spares_another_event_that_reuses_the_sequence(t: Library) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failover_in_the_middle_of_erasing_or_cleaning_up_spares_new_events(t: Library) {
     let ada = add_author(&t, "Ada").await;
     let changes = history::of(&ada, &t.db).await.unwrap().changes;

@@ -55,7 +55,7 @@ fn versions(history: &History<item::Entity>) -> Vec<Option<i32>> {
         .collect()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_complete_history_is_known_for_all_times(t: Items) {
     // The cleanup deletes only an event of another topic.
     outbox::enqueue(&t.db, OutboxMessage::new("cases.mail", &1).unwrap())
@@ -71,7 +71,7 @@ async fn a_complete_history_is_known_for_all_times(t: Items) {
     assert_eq!(pos_at(&history, Utc::now()), Some(2));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn at_fails_when_a_cleanup_deleted_all_events(t: Items) {
     let written = count_up_to(&t, 2).await;
     deliver_and_clean_up(&t).await;
@@ -91,7 +91,7 @@ async fn at_fails_when_a_cleanup_deleted_all_events(t: Items) {
     assert_eq!(history.differences(since, since).unwrap(), []);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_history_is_known_from_the_cleanup_on(t: Items) {
     let written = count_up_to(&t, 2).await;
     deliver_and_clean_up(&t).await;
@@ -113,7 +113,7 @@ async fn a_history_is_known_from_the_cleanup_on(t: Items) {
     assert_eq!(pos_at(&history, updated), Some(3));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_deleted_row_whose_events_are_gone_is_not_reported_as_absent(t: Items) {
     let written = count_up_to(&t, 1).await;
     item::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
@@ -160,7 +160,7 @@ async fn at_fails_after_a_cleanup_of_hare_history(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn events_that_an_older_release_deleted_are_detected(t: Items) {
     let written = count_up_to(&t, 5).await;
     // Plain SQL records no horizon, like the cleanup of older releases.
@@ -189,7 +189,7 @@ async fn events_that_an_older_release_deleted_are_detected(t: Items) {
     assert_eq!(pos_at(&history, written[4]), Some(5));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_row_without_events_is_known_from_when_its_history_was_loaded(t: Items) {
     let earlier = Utc::now() - TimeDelta::hours(1);
     t.execute("INSERT INTO cases_item (id, pos) VALUES (1, 1)")
@@ -199,7 +199,7 @@ async fn a_row_without_events_is_known_from_when_its_history_was_loaded(t: Items
     assert_eq!(pos_at(&history, history.known_since().unwrap()), Some(1));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_uncaptured_write_between_two_events_is_a_gap(t: Items) {
     count_up_to(&t, 2).await;
     t.execute("UPDATE cases_item SET pos = 7").await;
@@ -220,7 +220,7 @@ async fn an_uncaptured_write_between_two_events_is_a_gap(t: Items) {
     assert_eq!(pos_at(&history, written[2]), Some(3));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_uncaptured_write_after_the_last_event_is_a_gap(t: Items) {
     let written = count_up_to(&t, 2).await;
     t.execute("UPDATE cases_item SET pos = 7").await;

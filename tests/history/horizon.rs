@@ -9,7 +9,7 @@ use hare_seaorm::relay::{DeadLetterFilter, Retention};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Backend, Empty, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, Empty, TestDb, on_backends, on_every_backend, within};
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DatabaseConnection, Set};
 use sea_orm_migration::{MigrationTrait, SchemaManager};
@@ -204,7 +204,7 @@ async fn deleting_other_topics_leaves_the_history_complete(t: Library) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn deleting_an_older_event_does_not_move_the_horizon_back(t: Library) {
     let row = write_loan(&t, &["open", "lost", "open"]).await;
     let insert = t.outbox().await[0].sequence;
@@ -238,7 +238,7 @@ async fn events_are_deleted_without_the_table(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn nothing_is_deleted_if_the_horizon_cannot_be_written(t: TestDb) {
     t.execute("ALTER TABLE hare_horizon RENAME COLUMN deleted_until TO broken")
         .await;
@@ -256,7 +256,7 @@ async fn nothing_is_deleted_if_the_horizon_cannot_be_written(t: TestDb) {
     assert_eq!(t.count("hare_outbox").await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn deletion_on_delivery_records_the_horizon_once_for_many_batches(t: TestDb) {
     for _ in 0..3 {
         write_event(&t, "mail.sent").await;
@@ -273,7 +273,7 @@ async fn deletion_on_delivery_records_the_horizon_once_for_many_batches(t: TestD
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_table_exists_while_either_list_of_migrations_is_applied(t: Empty) {
     let db = t.another_pool(1).await;
     let manager = SchemaManager::new(&db);

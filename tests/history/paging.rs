@@ -7,7 +7,7 @@ use hare_seaorm::capture::CapturedEntity;
 use hare_seaorm::history::{self, Change, Cursor, HistoryPage, PageOptions};
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
 use hare_seaorm_tests::statements::{Statements, pool_interrupted_by};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, DatabaseConnection, EntityTrait, PrimaryKeyTrait, QueryFilter, Set};
@@ -206,7 +206,7 @@ fn assert_invalid(error: &Error, text: &str) {
     assert!(is_invalid && error.to_string().contains(text), "{error:?}");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_pages_of_a_row_concatenate_to_its_history(t: Tables) {
     let row = write_item(&t, 1, 18).await;
     write_item(&t, 2, 2).await;
@@ -231,7 +231,7 @@ async fn the_pages_of_a_row_concatenate_to_its_history(t: Tables) {
     assert_invalid(&first.at(Utc::now()).unwrap_err(), "outside this page");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn pages_follow_changes_of_the_primary_key(t: Tables) {
     // Key 1 has an earlier and a later owner, and the row returns to key 2.
     add_item(&t.db, 1, 9).await;
@@ -249,7 +249,7 @@ async fn pages_follow_changes_of_the_primary_key(t: Tables) {
     assert_same_history(&t, 3, &[2]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn pages_report_gaps_and_deleted_events(t: Tables) {
     write_item(&t, 1, 4).await;
     t.execute("UPDATE cases_item SET pos = 7").await;
@@ -272,7 +272,7 @@ async fn pages_report_gaps_and_deleted_events(t: Tables) {
     assert_same_history(&t, 1, &[1, 3]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_cleanup_between_two_pages_is_reported(t: Tables) {
     write_item(&t, 1, 4).await;
     let written = times(&item_history(&t.db, 1).await.changes);
@@ -290,7 +290,7 @@ async fn a_cleanup_between_two_pages_is_reported(t: Tables) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_page_reads_the_horizon_after_its_own_events(t: Tables) {
     write_item(&t, 1, 3).await;
     let first = item_page(&t, 1, PageOptions::new(1)).await;
@@ -313,7 +313,7 @@ async fn a_page_reads_the_horizon_after_its_own_events(t: Tables) {
     assert!(last_events < horizon, "{statements:#?}");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_that_is_deleted_during_a_read_does_not_end_it(t: Tables) {
     for id in 1..=3 {
         in_request("one", add_post(&t.db, id, 1)).await;
@@ -421,7 +421,7 @@ async fn a_page_ends_at_the_memory_budget_and_an_oversized_change_is_alone(t: Ta
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn invalid_limits_and_cursors_are_rejected(t: Tables) {
     in_request("one", write_item(&t, 1, 2)).await;
     in_request("two", write_item(&t, 2, 2)).await;

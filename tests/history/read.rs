@@ -5,7 +5,7 @@ use hare_seaorm::capture::{self, ContextHeaders, Operation, backfill, with_conte
 use hare_seaorm::history::{self, Change, Difference};
 use hare_seaorm::{Connection, Error, OutboxMessage, outbox};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{
     ColumnTrait, ConnectionTrait, EntityTrait, IntoActiveModel, QueryFilter, QueryOrder,
@@ -187,7 +187,7 @@ async fn at_returns_the_row_as_it_was_at_that_time(t: Library) {
     assert_eq!(history::of(&first, &t.db).await.unwrap().changes.len(), 4);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn columns_omitted_from_events_are_not_set(t: Library) {
     let ada = add_author(&t, "Ada").await;
     let history = history::of(&ada, &t.db).await.unwrap();
@@ -282,7 +282,7 @@ async fn a_row_that_predates_its_events_is_known_only_since_them(t: Library) {
     assert_eq!((nobody.changes.len(), nobody.at(now).unwrap()), (0, None));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_row_with_a_composite_key_has_a_history(t: Library) {
     let (ada, shelf) = (
         add_author(&t, "Ada").await,
@@ -310,7 +310,7 @@ async fn a_row_with_a_composite_key_has_a_history(t: Library) {
     assert_eq!(operations(&history.changes), [Operation::Insert]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn history_follows_a_change_of_the_primary_key(t: Library) {
     let cellar = add_shelf(&t.db, "cellar").await;
     let attic = shelf::ActiveModel {
@@ -418,7 +418,7 @@ async fn a_reused_key_has_the_history_of_its_latest_row(t: Library) {
     assert_eq!(history.at(chrono::Utc::now()).unwrap(), None);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_transaction_sees_its_own_changes(t: Library) {
     let txn = t.db.begin().await.unwrap();
     let shelf = add_shelf(&txn, "cellar").await;
@@ -431,7 +431,7 @@ async fn a_transaction_sees_its_own_changes(t: Library) {
     txn.commit().await.unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn with_header_returns_the_changes_of_a_request_in_order(t: Library) {
     let shelf = add_shelf(&t.db, "cellar").await;
     in_request("a'b\\", async {
@@ -499,7 +499,7 @@ async fn from_event_converts_only_captured_events(t: Library) {
     assert!(Change::from_event(&own.event).is_none());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn header_values_are_compared_exactly(t: Library) {
     let values = [
         json!(17),
@@ -529,7 +529,7 @@ async fn header_values_are_compared_exactly(t: Library) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_default_payload_records_only_new_values(t: Library) {
     let new = loan::ActiveModel {
         status: Set("open".to_owned()),
@@ -579,7 +579,7 @@ async fn the_default_payload_records_only_new_values(t: Library) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn history_reads_cloudevents_envelopes(t: Library) {
     let new = cloud::ActiveModel {
         status: Set("open".to_owned()),
@@ -598,7 +598,7 @@ async fn history_reads_cloudevents_envelopes(t: Library) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn history_refuses_entities_without_the_default_ordering_key(t: Library) {
     let refusals = [
         history::of_id::<unordered::Entity>(1, &t.db).await.err(),

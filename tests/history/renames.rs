@@ -2,7 +2,7 @@
 
 use chrono::Utc;
 use hare_seaorm::history::{self, History};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::{EntityTrait, NotSet, Set, Unchanged};
 
 use crate::entities::*;
@@ -105,7 +105,7 @@ async fn write_under_each_label(t: &TestDb) -> loan::Model {
     row
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn history_spans_the_declared_names_of_an_entity(t: Loans) {
     let row = write_under_each_label(&t).await;
     let history = history::of(&row, &t.db).await.unwrap();
@@ -123,7 +123,7 @@ async fn history_spans_the_declared_names_of_an_entity(t: Loans) {
         .unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn erase_reaches_events_under_former_names(t: Loans) {
     write_under_each_label(&t).await;
     history::erase(&loan_history(&t).await.changes, &t.db)
@@ -140,7 +140,7 @@ async fn erase_reaches_events_under_former_names(t: Loans) {
     assert_eq!(loan_history(&t).await.changes.len(), 3);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn undo_reverts_changes_under_former_names(t: Loans) {
     let row = write_under_each_label(&t).await;
     let later = changes_of(&t.db, "two").await[0].event_id;
@@ -185,7 +185,7 @@ async fn history_spans_the_declared_names_of_a_field(t: Loans) {
     assert_eq!(restored.status, "overdue");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_delete_is_undone_after_the_entity_and_a_field_were_renamed(t: Loans) {
     let row = add_loan(&t).await;
     in_request("one", row.clone().delete(&t.db)).await.unwrap();
@@ -222,7 +222,7 @@ async fn a_removed_field_is_not_mistaken_for_a_renamed_one(t: Loans) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_undeclared_entity_rename_is_reported(t: Items) {
     let row = add_item(&t.db, 1, 1).await;
     move_item(&t.db, 1, 2).await;
@@ -247,7 +247,7 @@ async fn an_undeclared_entity_rename_is_reported(t: Items) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_undeclared_field_rename_is_reported(t: Items) {
     let row = add_item(&t.db, 1, 1).await;
     in_request("one", row.delete(&t.db)).await.unwrap();

@@ -85,7 +85,7 @@ async fn columns_that_the_entity_lacks_are_reported(t: Items) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_value_that_a_trigger_overwrites_is_reported(t: Items) {
     logs::listen();
     let mut id = 0;
@@ -107,7 +107,7 @@ async fn a_value_that_a_trigger_overwrites_is_reported(t: Items) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_updated_at_trigger_is_not_a_conflict(t: Items) {
     for (id, timing) in (1..).zip(timings(&t)) {
         add_stamped_item(&t, timing, id).await;
@@ -132,7 +132,7 @@ async fn an_updated_at_trigger_is_not_a_conflict(t: Items) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_version_trigger_is_not_a_conflict(t: Items) {
     set_trigger(&t, timings(&t)[0], "UPDATE", "pos", "OLD.pos + 1").await;
     add_item(&t.db, 1, 0).await;
@@ -145,7 +145,7 @@ async fn a_version_trigger_is_not_a_conflict(t: Items) {
     assert_eq!(t.count(restored).await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn other_changes_of_a_time_are_conflicts(t: Items) {
     let timing = timings(&t)[0];
     add_stamped_item(&t, timing, 1).await;
@@ -164,7 +164,7 @@ async fn other_changes_of_a_time_are_conflicts(t: Items) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn a_sum_that_a_trigger_maintains_is_a_conflict(t: Items) {
     for (id, value, is_counter) in [(1, "OLD.pos + 10", false), (2, "NEW.pos + 1", true)] {
         set_trigger(&t, timings(&t)[0], "UPDATE", "pos", value).await;
@@ -176,7 +176,7 @@ async fn a_sum_that_a_trigger_maintains_is_a_conflict(t: Items) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_stamp_between_two_changes_reveals_an_uncaptured_write(t: Items) {
     add_stamped_item(&t, timings(&t)[0], 1).await;
     t.execute("UPDATE cases_item SET pos = pos").await;

@@ -3,7 +3,7 @@
 use hare_seaorm::Error;
 use hare_seaorm::history::{self, Change};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{Migrator, Private, Server, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Migrator, Private, Server, TestDb, on_backends};
 use sea_orm::{
     ConnectOptions, ConnectionTrait, Database, DatabaseConnection, EntityTrait, Set,
     TransactionTrait,
@@ -220,7 +220,7 @@ async fn an_outbox_in_each_schema_keeps_tenants_apart(t: TestDb) {
     assert_eq!(t.count("public.hare_outbox").await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_outbox_in_each_database_keeps_tenants_apart(a: TestDb) {
     let b = a.twin().await;
     a.execute(CREATE_ITEM).await;

@@ -146,7 +146,7 @@ async fn dependent_rows_are_restored_after_their_parent_across_outboxes(t: Libra
     txn.rollback().await.unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_last_changes_of_a_row_are_undone(t: Library) {
     let shelf = add_shelf(&t.db, "cellar").await;
     for room in ["attic", "hall"] {
@@ -182,7 +182,7 @@ async fn the_last_changes_of_a_row_are_undone(t: Library) {
     assert_eq!(t.count("archive_shelf").await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_refusal_names_the_event_to_include(t: Library) {
     let shelf = add_shelf(&t.db, "cellar").await;
     for room in ["attic", "hall"] {
@@ -418,7 +418,7 @@ async fn generated_columns_are_left_to_the_database(t: Library) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn undo_refuses_a_row_with_a_conflicting_change(t: Library) {
     let (cellar, attic) = fill(&t).await;
     in_request("one", async {
@@ -569,7 +569,7 @@ async fn undoing_an_insert_does_not_cascade_to_rows_added_later(t: Library) {
     assert_eq!(t.count("archive_shelf").await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn undo_joins_the_callers_transaction_and_a_refusal_leaves_it_usable(t: Library) {
     let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
     let changes = changes_of(&t, "one").await;
@@ -602,7 +602,7 @@ async fn undo_joins_the_callers_transaction_and_a_refusal_leaves_it_usable(t: Li
     assert_eq!(rooms, ["hall"]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_constraint_violation_rolls_back_the_whole_undo(t: Library) {
     t.execute("CREATE UNIQUE INDEX one_room ON archive_shelf (room)")
         .await;
@@ -683,7 +683,7 @@ async fn a_change_lost_in_a_restore_is_not_undone_on_a_later_row(t: Library) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn undo_sees_a_later_change_under_a_new_ordering_key_template(t: Library) {
     in_request("one", add_author(&t, "Ada")).await;
     t.execute("UPDATE hare_history SET ordering_key = 'authors'")

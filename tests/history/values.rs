@@ -2,7 +2,7 @@
 
 use chrono::Utc;
 use hare_seaorm::history;
-use hare_seaorm_tests::{Backend, TestDb, numbers, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, numbers, on_backends, on_every_backend};
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::Expr;
 use sea_orm::{EntityTrait, Set, TransactionTrait, TryIntoModel};
@@ -132,7 +132,7 @@ async fn remove_field(t: &TestDb, table: &str, field: &str) {
     .await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn undoing_a_delete_keeps_json_null_and_sql_null_apart(t: Samples) {
     let docs = [
         Some(Json::Null),
@@ -153,7 +153,7 @@ async fn undoing_a_delete_keeps_json_null_and_sql_null_apart(t: Samples) {
     assert_eq!(t.count("cases_sample WHERE doc IS NULL").await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn undoing_an_update_keeps_json_null_and_sql_null_apart(t: Samples) {
     // The images of the first two updates show no difference.
     let docs = [Some(Json::Null), None, Some(Json::Null), Some(json!([1]))];
@@ -282,7 +282,7 @@ async fn undo_refuses_an_enum_variant_that_the_entity_no_longer_has(t: Samples) 
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn undo_refuses_null_for_a_field_that_is_no_longer_optional(t: TestDb) {
     t.execute("CREATE TABLE cases_item (id INT PRIMARY KEY, pos INT, note TEXT)")
         .await;
@@ -392,7 +392,7 @@ async fn undo_restores_rows_deleted_before_and_after_a_column_was_added(t: Sampl
     assert_eq!(warnings(changes[1].event_id, "`body`"), 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn undo_refuses_a_required_column_that_was_added_later(t: Items) {
     let deleted = add_item(&t.db, 1, 7).await;
     in_request("one", deleted.delete(&t.db)).await.unwrap();
@@ -429,7 +429,7 @@ async fn undo_restores_more_data_than_fits_in_one_packet(t: Samples) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_later_change_of_an_added_column_blocks_an_undo(t: Items) {
     in_request("one", add_item(&t.db, 1, 1)).await;
     replace_in_payloads(&t, "hare_outbox", r#","note":"private""#, "").await;

@@ -34,7 +34,7 @@ fn state_counts(counts: &Counts) -> [u64; 4] {
     ]
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_status_counts_each_state_by_topic(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
     assert_eq!(admin.status().await.unwrap(), Default::default());
@@ -104,7 +104,7 @@ async fn the_status_counts_each_state_by_topic(t: TestDb) {
     assert_eq!(state_counts(&filtered.total), [1, 0, 0, 1]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn show_reports_why_an_event_is_waiting(t: TestDb) {
     let keys = [
         "dead", "dead", "later", "later", "", "", "", "skipped", "skipped",
@@ -325,7 +325,7 @@ async fn a_custom_outbox_is_selected_by_its_table_name(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn check_reports_missing_tables_columns_and_indexes(t: TestDb) {
     let missing = check_table(&t, "no_such_outbox").await;
     assert!(
@@ -370,7 +370,7 @@ async fn check_reports_missing_tables_columns_and_indexes(t: TestDb) {
     );
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_tail_returns_an_event_that_commits_late(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
     let (mut early, mut late) = (admin.tail(0), admin.tail(10));
@@ -439,7 +439,7 @@ async fn drain(tail: &mut hare_seaorm::admin::Tail<'_>) -> Vec<i64> {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_tail_returns_new_events_that_reuse_sequences(t: TestDb) {
     insert_from(&t, 1, 2000).await;
     t.execute(&format!(
@@ -462,7 +462,7 @@ async fn a_tail_returns_new_events_that_reuse_sequences(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_tail_repeats_nothing_after_events_are_deleted_or_reloaded(t: TestDb) {
     insert_from(&t, 1, 300).await;
     let admin = OutboxAdmin::new(t.db.clone());

@@ -105,7 +105,7 @@ async fn dead(t: &TestDb, topic: &str) -> i64 {
     sequence
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn status_prints_counts_as_a_table_and_as_json(t: TestDb) {
     write(&t, "a", None).await;
     write(&t, "b", None).await;
@@ -218,7 +218,7 @@ async fn the_history_table_is_shown_as_an_audit_log(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn status_counts_scheduled_and_retrying_events_separately(t: TestDb) {
     for (sequence, attempts) in write_keys(&t, [""; 3]).await.into_iter().zip([0, 1, 1]) {
         set(
@@ -282,7 +282,7 @@ async fn every_command_warns_about_an_unknown_topic(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn pause_prints_when_the_pause_ends(t: TestDb) {
     write(&t, "mail.sent", None).await;
     let (_, output, errors) = run(&t.url, &["pause", "mail.sent", "--for", "2h"]).await;
@@ -327,7 +327,7 @@ async fn pause_prints_when_the_pause_ends(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_dashboard_is_served_on_loopback_and_rejects_other_host_names(t: TestDb) {
     write(&t, "mail.sent", None).await;
     let mut server = program(&t.url, &["serve", "--listen", "127.0.0.1:0"])
@@ -386,7 +386,7 @@ async fn tail_follows_until_it_is_stopped(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn show_explains_why_an_event_is_not_delivered(t: TestDb) {
     let [first, _] = write_keys(&t, ["key", "key"]).await;
     set(
@@ -446,7 +446,7 @@ async fn show_explains_why_an_event_is_not_delivered(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn show_lists_failed_attempts(t: TestDb) {
     write(&t, "mail.sent", None).await;
     let receiver = MemoryDelivery::new();
@@ -472,7 +472,7 @@ async fn show_lists_failed_attempts(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_topic_is_paused_and_resumed(t: TestDb) {
     write(&t, "mail.sent", None).await;
     let pause = [
@@ -624,7 +624,7 @@ async fn a_replay_delivers_to_a_broker_by_its_url(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn dead_letters_are_listed_shown_retried_and_deleted(t: TestDb) {
     let mut letters = Vec::new();
     for topic in ["a", "a", "b", "c", "c"] {
@@ -712,7 +712,7 @@ async fn dead_letters_are_listed_shown_retried_and_deleted(t: TestDb) {
     assert_eq!(sequences(&t.outbox().await), [letters[0], letters[2]]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_dead_letter_that_is_named_twice_counts_once(t: TestDb) {
     for (command, done) in [
         ("retry", json!({"retried": 1})),
@@ -758,7 +758,7 @@ async fn cleanup_deletes_only_after_confirmation(t: TestDb) {
     assert_eq!(sequences(&t.outbox().await), [recent]);
 }
 
-#[on_backends(postgres, mariadb, mysql, sqlite_with_services)]
+#[on_backends(postgres, sqlite_with_services, matrix(mariadb, mysql))]
 async fn cleanup_asks_for_confirmation_and_shows_progress_at_a_terminal(t: TestDb) {
     let [old] = write_keys(&t, [""]).await;
     set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
@@ -782,7 +782,7 @@ async fn cleanup_asks_for_confirmation_and_shows_progress_at_a_terminal(t: TestD
     assert_eq!(t.count("hare_outbox").await, 0);
 }
 
-#[on_backends(postgres, mariadb, mysql, sqlite_with_services)]
+#[on_backends(postgres, sqlite_with_services, matrix(mariadb, mysql))]
 async fn a_delete_asks_again_if_dead_letters_appear_while_it_waits(t: TestDb) {
     dead(&t, "a").await;
     let mut terminal = start_at_a_terminal(&t.url, &["dead", "delete", "--all"]);
@@ -803,7 +803,7 @@ async fn a_delete_asks_again_if_dead_letters_appear_while_it_waits(t: TestDb) {
     assert_eq!(t.count("hare_outbox").await, 3);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_suggested_command_quotes_its_topic_for_the_shell(t: TestDb) {
     let (_, output, _) = run(&t.url, &["pause", "--", "-it's"]).await;
     assert!(

@@ -7,7 +7,7 @@ use hare_seaorm::connection::{ConnectionRef, register};
 use hare_seaorm::{Connection, Error};
 use hare_seaorm_tests::shop::widget;
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Shop, on_every_backend};
+use hare_seaorm_tests::{Shop, on_backends};
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DatabaseConnection, DatabaseExecutor, DatabaseTransaction,
     DbBackend, DbErr, EntityTrait, ExecResult, MockDatabase, MockExecResult, QueryResult, Set,
@@ -62,7 +62,7 @@ fn register_wrappers() {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_unregistered_connection_type_is_rejected(t: Shop) {
     let error = new()
         .insert(&UnregisteredPool(t.db.clone()))
@@ -102,7 +102,7 @@ async fn an_unregistered_connection_type_is_rejected(t: Shop) {
     assert_eq!(statements.take(), Vec::<String>::new());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_capturing_pool_forwards_ping_metric_callbacks_and_close(t: Shop) {
     let mut db = Connection::new(t.another_pool(1).await);
     db.ping().await.unwrap();
@@ -117,7 +117,7 @@ async fn a_capturing_pool_forwards_ping_metric_callbacks_and_close(t: Shop) {
     db.ping().await.unwrap_err();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn registered_pool_and_transaction_types_are_captured(t: Shop) {
     register_wrappers();
     new().insert(&RegisteredPool(t.db.clone())).await.unwrap();
@@ -127,7 +127,7 @@ async fn registered_pool_and_transaction_types_are_captured(t: Shop) {
     assert_eq!(t.take_events().await.len(), 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_executor_is_treated_as_the_connection_that_it_wraps(t: Shop) {
     new().insert(&DatabaseExecutor::from(&t.db)).await.unwrap();
     let txn = t.db.begin().await.unwrap();
@@ -143,7 +143,7 @@ async fn an_executor_is_treated_as_the_connection_that_it_wraps(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn writes_in_transaction_closures_are_captured(t: Shop) {
     let done =
         t.db.transaction::<_, _, DbErr>(|txn| Box::pin(async move { new().insert(txn).await }));

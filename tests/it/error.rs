@@ -7,7 +7,7 @@ use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DbErr, EntityTrait, Set, SqlErr, TransactionTrait, Unchanged,
 };
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_conflict_in_the_outbox_is_not_reported_as_a_conflict_in_the_captured_table(t: Shop) {
     // Makes the second event conflict with the first.
     t.execute("CREATE UNIQUE INDEX one_topic ON hare_outbox (topic)")

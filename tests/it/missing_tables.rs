@@ -6,7 +6,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::inbox::Inbox;
 use hare_seaorm::{Error, MemoryDelivery, Subscription, history};
 use hare_seaorm_migration::{rate_limit_migrations, subscription_migrations};
-use hare_seaorm_tests::{Empty, OutboxOnly, on_backends, on_every_backend};
+use hare_seaorm_tests::{Empty, OutboxOnly, on_backends};
 use sea_orm::DbErr;
 use sea_orm_migration::SchemaManager;
 
@@ -22,7 +22,7 @@ fn assert_names_the_fix(error: &Error, detail: &str) {
     assert!(text.contains(detail), "{text}");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_inbox_names_its_migration(t: Empty) {
     let inbox = Inbox::new("billing");
     let processed = inbox.process_once(&t.db, EVENT, async |_| Ok::<_, DbErr>(()));
@@ -54,7 +54,7 @@ async fn history_and_operator_calls_name_the_migration(t: Empty) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn registering_needs_the_rate_limit_table_only_for_a_rate_limit(t: OutboxOnly) {
     let manager = SchemaManager::new(&t.db);
     for migration in subscription_migrations() {

@@ -132,7 +132,7 @@ async fn commit_fails_and_later_statements_are_not_kept(t: OneConnection) {
     assert_nothing_committed(&t).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_closure_that_ignores_the_error_does_not_succeed(t: OneConnection) {
     let db = Connection::new(t.db.clone());
     let outcome = db.transaction::<_, (), DbErr>(|txn| {
@@ -149,7 +149,7 @@ async fn a_closure_that_ignores_the_error_does_not_succeed(t: OneConnection) {
     assert_nothing_committed(&t).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failure_on_the_inner_seaorm_transaction_fails_the_commit(t: OneConnection) {
     let txn = begin(&t.db).await.unwrap();
     let inner: &DatabaseTransaction = &txn;
@@ -159,7 +159,7 @@ async fn a_failure_on_the_inner_seaorm_transaction_fails_the_commit(t: OneConnec
     assert_nothing_committed(&t).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_nested_commit_fails_too(t: OneConnection) {
     let outer = begin(&t.db).await.unwrap();
     let nested = outer.begin().await.unwrap();
@@ -171,7 +171,7 @@ async fn a_nested_commit_fails_too(t: OneConnection) {
     assert_nothing_committed(&t).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failure_that_leaves_the_transaction_open_does_not_prevent_the_commit(t: OneConnection) {
     let txn = begin(&t.db).await.unwrap();
     let inner: &DatabaseTransaction = &txn;
@@ -188,7 +188,7 @@ async fn a_failure_that_leaves_the_transaction_open_does_not_prevent_the_commit(
     assert_eq!(t.count("work").await, 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_sink_that_ignores_the_error_fails_the_write(t: OneConnection) {
     with_sink::ActiveModel { id: Set(1) }
         .insert(&t.db)
@@ -197,7 +197,7 @@ async fn a_sink_that_ignores_the_error_fails_the_write(t: OneConnection) {
     assert_nothing_committed(&t).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_extension_that_ignores_the_error_leaves_no_event(t: OneConnection) {
     extended::ActiveModel { id: Set(1) }
         .insert(&t.db)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use hare_seaorm::outbox::{enqueue, set_wakeup};
 use hare_seaorm::{OutboxMessage, Transaction, signal_after_commit};
 use hare_seaorm_tests::wakeup::RecordingWakeup;
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, StreamTrait, TransactionTrait};
 use serde_json::json;
 use tokio::process::Command;
@@ -73,12 +73,12 @@ fn message(topic: &str, wakeup: &RecordingWakeup) -> OutboxMessage {
         .wakeup(Arc::new(wakeup.clone()))
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_manual_signal_is_sent_immediately_or_after_the_commit(t: TestDb) {
     in_another_process(&t, "transaction::manual_signals").await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn signals_are_merged_by_topic_and_discarded_with_their_savepoint(t: TestDb) {
     let recorded = RecordingWakeup::default();
     let shared: Arc<dyn hare_seaorm::OutboxWakeup> = Arc::new(recorded.clone());
@@ -102,7 +102,7 @@ async fn signals_are_merged_by_topic_and_discarded_with_their_savepoint(t: TestD
     assert_eq!(recorded.take(), [["a", "c"]]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_dropped_or_rolled_back_transaction_sends_no_signal(t: TestDb) {
     let wakeup = RecordingWakeup::default();
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
@@ -122,7 +122,7 @@ async fn a_dropped_or_rolled_back_transaction_sends_no_signal(t: TestDb) {
     assert_eq!(t.take_events().await.len(), 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_capturing_transaction_implements_seaorms_transaction_traits(t: TestDb) {
     use futures_util::TryStreamExt;
     use sea_orm::{EntityTrait, TransactionSession};

@@ -7,7 +7,7 @@ use hare_seaorm::{ConfigError, Error, InProcessWakeup, MemoryDelivery, OutboxMes
 use hare_seaorm_tests::shop::outbox::{Notifying, RecordedSignals};
 use hare_seaorm_tests::shop::widget::{after, notified, recorded, refused};
 use hare_seaorm_tests::wakeup::RecordingWakeup;
-use hare_seaorm_tests::{Shop, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{Shop, TestDb, on_backends, within};
 use sea_orm::prelude::Uuid;
 use sea_orm::{
     ActiveModelTrait, DbErr, EntityTrait, IntoActiveModel, ModelTrait, Set, TransactionTrait,
@@ -38,7 +38,7 @@ fn assert_refused<T: std::fmt::Debug>(outcome: Result<T, DbErr>) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failing_signal_is_logged_and_does_not_fail_the_write(t: TestDb) {
     logs::listen();
     let fails = RecordingWakeup {
@@ -94,7 +94,7 @@ async fn a_wakeup_may_refuse_the_database_before_anything_is_written(t: TestDb) 
     assert_eq!(wakeup.take(), NO_SIGNALS);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_captured_write_on_the_pool_signals_once_after_its_commit(t: Shop) {
     let signals = RecordedSignals::from_now_on().await;
     let row = new().insert(&t.db).await.unwrap();
@@ -122,7 +122,7 @@ async fn a_captured_write_on_the_pool_signals_once_after_its_commit(t: Shop) {
     assert_eq!(signals.take(), NO_SIGNALS);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn captured_writes_in_a_transaction_signal_together_after_its_commit(t: Shop) {
     let signals = RecordedSignals::from_now_on().await;
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
@@ -140,7 +140,7 @@ async fn captured_writes_in_a_transaction_signal_together_after_its_commit(t: Sh
     assert_eq!(t.take_events().await.len(), 3);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn captured_writes_that_are_rolled_back_signal_nothing(t: Shop) {
     let signals = RecordedSignals::from_now_on().await;
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
@@ -160,7 +160,7 @@ async fn captured_writes_that_are_rolled_back_signal_nothing(t: Shop) {
     assert_eq!(t.take_events().await.len(), 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn captured_writes_in_a_plain_transaction_signal_nothing(t: Shop) {
     let signals = RecordedSignals::from_now_on().await;
     let txn = t.db.begin().await.unwrap();
@@ -175,7 +175,7 @@ async fn captured_writes_in_a_plain_transaction_signal_nothing(t: Shop) {
 }
 
 // The relay's poll interval is a day, so a regular poll cannot find the events.
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_in_process_relay_finds_events_committed_in_a_plain_transaction(t: Shop) {
     let wakeup = Arc::new(InProcessWakeup::new());
     let _notifying = Notifying::through(wakeup.clone()).await;
@@ -208,7 +208,7 @@ async fn an_in_process_relay_finds_events_committed_in_a_plain_transaction(t: Sh
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_wakeup_may_refuse_the_database_before_a_captured_write(t: Shop) {
     let kept = after::ActiveModel {
         name: Set("nut".to_owned()),

@@ -189,7 +189,7 @@ fn respell(mut events: Vec<outbox::Model>) -> Vec<outbox::Model> {
     events
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn events_equal_those_of_both_strategies_whatever_the_session_settings(t: TestDb) {
     create(&t).await;
     let capturing = Connection::new(t.db.clone());
@@ -218,7 +218,7 @@ async fn events_equal_those_of_both_strategies_whatever_the_session_settings(t: 
     }
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn events_satisfy_the_contract_and_decode_as_models(t: TestDb) {
     create(&t).await;
     t.execute("INSERT INTO specimen TABLE sample").await;
@@ -267,7 +267,7 @@ async fn undo_restores_every_column_type(t: TestDb) {
     assert_eq!(images().await, original);
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn changed_lists_values_that_differ_but_compare_as_equal(t: TestDb) {
     create(&t).await;
     t.execute(

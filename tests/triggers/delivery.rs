@@ -47,7 +47,7 @@ async fn install_gift(t: &TestDb) {
     install(t, "CREATE TABLE gift (id int PRIMARY KEY)", &["Gift"]).await;
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn a_notification_wakes_a_relay_that_filters_topics(t: TestDb) {
     install_gift(&t).await;
     let topics = ["inserted", "updated", "deleted"].map(|verb| format!("library.gift.{verb}"));

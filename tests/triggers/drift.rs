@@ -90,7 +90,7 @@ pub fn assert_stale<T: std::fmt::Debug>(result: Result<T, DbErr>) {
     }
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn a_write_after_a_breaking_change_fails_the_migration_but_not_the_session(t: TestDb) {
     install_loan(&t).await;
     for steps in [
@@ -233,7 +233,7 @@ macro_rules! write_on_every_path {
 }
 pub(crate) use write_on_every_path;
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn stale_triggers_do_not_affect_the_librarys_writes(t: TestDb) {
     let names = ["Loan", "Card"];
     let ddl = format!("{CREATE_LOAN}; CREATE TABLE card (LIKE loan INCLUDING ALL)");

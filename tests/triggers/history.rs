@@ -81,7 +81,7 @@ async fn contents(t: &TestDb) -> String {
     t.rows(sql).await[0].try_get_by_index(0).unwrap()
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn raw_cascades_are_undone(t: TestDb) {
     for mode in ["", "INITIALLY DEFERRED"] {
         let ddl = format!(

@@ -50,7 +50,7 @@ fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn special_characters_reach_events_unchanged(t: TestDb) {
     let name = "B'\"\\ $hare$ %s ? $1 {0}";
     let table = quoted(odd_branch::Entity.table_name());

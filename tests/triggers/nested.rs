@@ -37,7 +37,7 @@ async fn assert_warns(t: &TestDb, ddl: &str, expected: &[&str]) {
     }
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn writes_to_another_table_are_captured(t: TestDb) {
     set_up(&t).await;
     seed(&t, "INSERT INTO reader VALUES (7)").await;
@@ -138,7 +138,7 @@ async fn events_include_assignments_to_new(t: TestDb) {
     assert_eq!(take_statuses(&t).await, ["INSERT", "UPDATE"]);
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn a_nested_write_to_a_later_row_reverses_its_events(t: TestDb) {
     set_up(&t).await;
     let body = "UPDATE reader SET status = 'final' WHERE id = NEW.id + 1";
@@ -149,7 +149,7 @@ async fn a_nested_write_to_a_later_row_reverses_its_events(t: TestDb) {
     assert_eq!(take_statuses(&t).await, ["open", "final", "open"]);
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn check_warns_if_a_statement_and_its_trigger_can_write_one_table(t: TestDb) {
     set_up(&t).await;
     add_parent(&t, "renewal", "shelf_room", "CASCADE").await;
@@ -209,7 +209,7 @@ async fn check_treats_a_partition_as_its_table(t: TestDb) {
     }
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn check_reports_nested_writes_to_entities_without_triggers(t: TestDb) {
     set_up(&t).await;
     add_parent(&t, "shelf", "reader", "CASCADE").await;
@@ -222,7 +222,7 @@ async fn check_reports_nested_writes_to_entities_without_triggers(t: TestDb) {
     }
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn check_notes_the_rows_that_a_mark_can_hide(t: TestDb) {
     set_up(&t).await;
     add_parent(&t, "renewal", "reader", "CASCADE").await;
@@ -246,7 +246,7 @@ async fn check_notes_the_rows_that_a_mark_can_hide(t: TestDb) {
     }
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn check_notes_unfinished_writes_only_on_a_plain_connection(t: TestDb) {
     set_up(&t).await;
     let plain = check_only(&t.db, named(&["Renewal"])).await;

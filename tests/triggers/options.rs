@@ -126,7 +126,7 @@ async fn key_payloads_unordered_and_the_operation_options_apply(t: TestDb) {
     assert_eq!(normalized(&events[0]), expected);
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn cloud_events_templates_and_fields_apply(t: TestDb) {
     t.execute(CREATE_HUE).await;
     write_twice(&t, "donor_card", "DonorCard").await;

@@ -141,7 +141,7 @@ async fn refresh_gives_the_function_to_the_tables_new_owner(t: TestDb) {
     owner.drop().await;
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn errors_name_the_schema_that_the_owner_cannot_use(t: TestDb) {
     let owner = Role::new(&t).await;
     let name = &owner.name;

@@ -99,7 +99,7 @@ async fn an_entity_inherits_the_option_from_its_profile_unless_it_opts_out(t: Te
     assert_eq!(take_summaries(&t).await, ["insert Notice:1"]);
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn a_table_whose_changes_triggers_cannot_see_is_refused(t: TestDb) {
     let mut cases = vec![
         (

@@ -74,7 +74,7 @@ writers! {
     write_editor, editor;
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn writes_through_the_former_name_get_one_event(t: TestDb) {
     install(&t, &create("author"), &["Author"]).await;
     write_author(&t.db).await;
@@ -104,7 +104,7 @@ async fn writes_through_the_former_name_get_one_event(t: TestDb) {
     assert_finding(&t.db, "Writer", "warning", "are not installed").await;
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn writes_through_the_former_schema_get_one_event(t: TestDb) {
     let ddl = format!(
         "{} PARTITION BY RANGE (id); CREATE TABLE editor_all PARTITION OF editor DEFAULT",

@@ -47,7 +47,7 @@ const DAMAGE: [(&str, &str); 9] = [
     ("ALTER FUNCTION hare_capture_loan RESET ALL", "are stale"),
 ];
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn check_reports_damaged_triggers_and_refresh_repairs_them(t: TestDb) {
     t.execute(CREATE_PARTITIONED_LOAN).await;
     assert_finding(&t.db, "Loan", "warning", "triggers::install").await;
@@ -138,7 +138,7 @@ async fn refresh_names_an_entity_that_was_added_after_the_installation() {
 /// Gives all events one time, so that a slow machine cannot affect the search for duplicates.
 const ALIGN_TIMES: &str = "UPDATE hare_outbox SET created_at = now()";
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn check_reports_duplicates_from_an_entity_without_the_option(t: TestDb) {
     let ddl = "CREATE TABLE fine (id int PRIMARY KEY, cents int NOT NULL)";
     install(&t, ddl, &["Fine"]).await;

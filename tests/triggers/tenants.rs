@@ -71,7 +71,7 @@ async fn changing_a_copy_keeps_the_triggers_of_the_original(t: Empty) {
     );
 }
 
-#[on_backends(postgres, postgres18)]
+#[on_backends(postgres, matrix(postgres18))]
 async fn changing_the_original_keeps_the_triggers_of_a_copy(t: Empty) {
     let [north, south] = tenants(&t).await;
     for (setup, events, functions) in [(triggers::refresh(), 2, 2), (triggers::remove(), 0, 1)] {

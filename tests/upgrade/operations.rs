@@ -3,7 +3,7 @@
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::backfill;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, history, outbox};
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::{EntityTrait, QueryOrder};
 use serde_json::Value as Json;
 
@@ -61,7 +61,7 @@ async fn stored_history_is_read_and_undone(dumps: DumpsSince31edf3e) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_backfill_writes_the_released_event(dumps: DumpsSince31edf3e) {
     for t in dumps {
         t.execute("UPDATE reader SET name = 'Zoe'").await;
@@ -71,7 +71,7 @@ async fn a_backfill_writes_the_released_event(dumps: DumpsSince31edf3e) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn stored_events_are_replayed(dumps: EveryDump) {
     for t in dumps {
         let delivery = MemoryDelivery::new();
@@ -113,7 +113,7 @@ async fn stored_pauses_are_listed_obeyed_and_resumed(dumps: DumpsSince31edf3e) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn stored_attempts_are_shown(dumps: DumpsSince31edf3e) {
     for t in dumps {
         let dead = t

@@ -2,7 +2,7 @@
 
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 
 use crate::baseline::Baseline;
 
@@ -23,7 +23,7 @@ async fn flush(t: &TestDb) -> Vec<String> {
         .collect()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_running_released_relay_obeys_a_current_pause(t: TestDb) {
     for (baseline, t) in Baseline::programs_with_databases("31edf3e", t).await {
         let admin = OutboxAdmin::new(t.db.clone());
@@ -58,7 +58,7 @@ async fn a_running_released_relay_obeys_a_current_pause(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_current_relay_obeys_a_released_pause(t: TestDb) {
     for baseline in Baseline::programs_since("31edf3e") {
         baseline.start("pause", &t).end().await;
@@ -70,7 +70,7 @@ async fn the_current_relay_obeys_a_released_pause(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_released_resume_ends_a_current_pause(t: TestDb) {
     for baseline in Baseline::programs_since("31edf3e") {
         OutboxAdmin::new(t.db.clone())
@@ -83,7 +83,7 @@ async fn a_released_resume_ends_a_current_pause(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_current_resume_ends_a_released_pause(t: TestDb) {
     for baseline in Baseline::programs_since("31edf3e") {
         baseline.start("pause", &t).end().await;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Receiver};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 use crate::baseline::{EveryDump, add_table};
@@ -36,7 +36,7 @@ pub(crate) async fn row_counts(t: &TestDb) -> Vec<i64> {
     counts
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_migration_keeps_the_stored_data_and_the_limit_applies_to_it(dumps: EveryDump) {
     for t in dumps {
         let events = t.outbox().await;

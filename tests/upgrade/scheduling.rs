@@ -4,7 +4,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::outbox::{self, Cancellation};
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_migration::schedule_migrations;
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm_migration::SchemaManager;
 
 use crate::baseline::{Baseline, EveryDump};
@@ -27,7 +27,7 @@ fn reminder(topic: &str, hours: i64) -> OutboxMessage {
     message(topic).not_before(due).schedule_key("a")
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_migration_keeps_the_stored_data(dumps: EveryDump) {
     for t in dumps {
         let (events, counts) = (t.outbox().await, row_counts(&t).await);
@@ -64,14 +64,14 @@ async fn assert_only_the_replacement_is_sent(baseline: Baseline, t: &TestDb, com
 
 // `scripts/soak baselines` also runs these two with e9e1b68 and e72e732, which do not know
 // `hare_schedule`.
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_released_relay_sends_only_the_replacement(t: TestDb) {
     for (baseline, t) in Baseline::programs_with_databases("e9e1b68", t).await {
         assert_only_the_replacement_is_sent(baseline, &t, "relay").await;
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_released_subscription_gets_only_the_replacement(t: TestDb) {
     for (baseline, t) in Baseline::programs_with_databases("e9e1b68", t).await {
         let admin = OutboxAdmin::new(t.db.clone());
@@ -80,7 +80,7 @@ async fn a_released_subscription_gets_only_the_replacement(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_released_process_cancels_a_current_key_unless_it_is_too_late(t: TestDb) {
     for (baseline, t) in Baseline::programs_with_databases("6ae9f33", t).await {
         let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());

@@ -8,7 +8,7 @@ use hare_seaorm::relay::{CAUSE_DEPTH_HEADER, CAUSE_ID_HEADER};
 use hare_seaorm::{
     EntityChange, MemoryDelivery, OutboxRelay, Start, Subscription, Transaction, history,
 };
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::{ColumnTrait, DbErr, EntityTrait, QueryFilter, QueryOrder};
 use serde_json::Value as Json;
 use uuid::Uuid;
@@ -98,7 +98,7 @@ async fn stored_causes_are_read_and_count_towards_max_depth(dumps: DumpsSince6ae
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn an_erased_column_stays_erased(dumps: DumpsSince6ae9f33) {
     for t in dumps {
         let history = history::of_id::<patron::Entity>(1, &t.db).await.unwrap();

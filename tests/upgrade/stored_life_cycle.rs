@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 use crate::baseline::DumpsSinceE72e732;
 use crate::fines::{REMINDER_DUE_AT, fines_outbox};
@@ -58,7 +58,7 @@ async fn a_recreated_subscription_gets_retained_but_not_expired_events(dumps: Du
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_scheduled_event_survives_a_cleanup_and_arrives_when_due(dumps: DumpsSinceE72e732) {
     const HOUR: Duration = Duration::from_secs(60 * 60);
     let due_at: DateTime<Utc> = REMINDER_DUE_AT.parse().unwrap();

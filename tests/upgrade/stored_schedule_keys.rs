@@ -3,7 +3,7 @@
 use chrono::{DateTime, TimeDelta, Utc};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Cancellation, CustomEvent, MemoryDelivery, ReceivedEvent, Subscription, outbox};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 use crate::baseline::DumpsSince6ae9f33;
 use crate::fines::REMINDER_DUE_AT;
@@ -35,7 +35,7 @@ async fn cancel(t: &TestDb, key: &str) -> Cancellation {
     result.unwrap()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn only_the_pending_events_arrive_when_due(dumps: DumpsSince6ae9f33) {
     for t in dumps {
         assert_eq!(flush(&t, -1).await, [""; 0]);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription, history};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::EntityTrait;
 
 use crate::baseline::DumpsSinceE9e1b68;
@@ -61,7 +61,7 @@ async fn stored_subscriptions_keep_their_topics_and_backlogs(dumps: DumpsSinceE9
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_stored_queue_is_delivered_in_order(dumps: DumpsSinceE9e1b68) {
     for t in dumps {
         let labels = |courier: Subscription<_>| courier.topics(["label"]);

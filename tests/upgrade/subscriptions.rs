@@ -6,7 +6,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Start, Subscription, outbox};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 use crate::baseline::{Baseline, EveryDump, add_table};
@@ -165,7 +165,7 @@ async fn the_check_reports_a_released_relay_that_bypasses_subscriptions(t: TestD
 }
 
 // `scripts/soak baselines` also runs this with e9e1b68, which does not know records.
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_released_relay_dispatches_beside_new_ids_and_records(t: TestDb) {
     for (baseline, t) in Baseline::programs_with_databases("e9e1b68", t).await {
         let admin = OutboxAdmin::new(t.db.clone());

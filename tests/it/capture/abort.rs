@@ -147,7 +147,7 @@ where
     assert!(awaits >= 4, "{write:?} was dropped at only {awaits} points");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_cancelled_write_on_a_pool_is_atomic_and_leaves_the_connection_clean(t: Shop) {
     slow_down(&t, &SLOW_WRITES).await;
     let mut one = t.another_pool(1).await;
@@ -182,7 +182,7 @@ async fn a_cancelled_write_on_a_pool_is_atomic_and_leaves_the_connection_clean(t
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_write_on_a_pool_is_atomic_when_cancelled_at_any_await(t: Shop) {
     let (one, gate) = t.gated_pool(1).await;
     for write in WRITES {
@@ -203,7 +203,7 @@ async fn a_write_on_a_pool_is_atomic_when_cancelled_at_any_await(t: Shop) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_cancelled_write_makes_a_capturing_transaction_rollback_only(t: Shop) {
     let (db, gate) = t.gated_pool(5).await;
     for write in ALL_WRITES {
@@ -282,7 +282,7 @@ async fn a_write_cancelled_on_the_inner_seaorm_transaction_also_prevents_the_com
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_cancelled_write_rolls_back_only_its_nested_transaction(t: Shop) {
     let (db, gate) = t.gated_pool(5).await;
     for write in ALL_WRITES {
@@ -341,7 +341,7 @@ async fn a_rolled_back_transaction_keeps_nothing(t: Shop) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_cancelled_nested_begin_leaves_the_outer_transaction_intact(t: Shop) {
     let (db, gate) = t.gated_pool(5).await;
     for polls in 0.. {
@@ -359,7 +359,7 @@ async fn a_cancelled_nested_begin_leaves_the_outer_transaction_intact(t: Shop) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_write_cancelled_while_waiting_for_a_connection_never_starts(t: Shop) {
     let mut one = t.another_pool(1).await;
     let statements = Statements::watch(&mut one);

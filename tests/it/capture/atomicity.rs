@@ -2,7 +2,7 @@
 
 use hare_seaorm::Error;
 use hare_seaorm_tests::shop::{plain, widget};
-use hare_seaorm_tests::{Backend, Shop, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DbErr, EntityTrait, IntoActiveModel, ModelTrait, Set,
     TransactionTrait, Unchanged,
@@ -42,7 +42,7 @@ async fn rows(t: &TestDb) -> Vec<widget::portable::Model> {
     widget::portable::Entity::find().all(&t.db).await.unwrap()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn on_the_pool_a_failing_event_undoes_the_row(t: Shop) {
     let row = new().insert(&t.db).await.unwrap();
     break_the_outbox(&t).await;
@@ -80,7 +80,7 @@ async fn on_the_pool_a_failing_event_undoes_the_row(t: Shop) {
     assert_eq!(rows(&t).await, [row]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn in_a_plain_transaction_a_failing_event_undoes_only_its_row(t: Shop) {
     let row = new().insert(&t.db).await.unwrap();
     break_the_outbox(&t).await;
@@ -102,7 +102,7 @@ async fn in_a_plain_transaction_a_failing_event_undoes_only_its_row(t: Shop) {
     assert_eq!(t.count("plain").await, 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn in_a_capturing_transaction_a_failing_event_undoes_only_its_row(t: Shop) {
     break_the_outbox(&t).await;
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
@@ -117,7 +117,7 @@ async fn in_a_capturing_transaction_a_failing_event_undoes_only_its_row(t: Shop)
     assert_eq!(t.count("plain").await, 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn in_a_generic_write_a_failing_event_undoes_only_its_row(t: Shop) {
     let row = new().insert(&t.db).await.unwrap();
     break_the_outbox(&t).await;
@@ -179,7 +179,7 @@ async fn a_topic_too_long_for_the_table_leaves_no_row(t: Shop) {
     assert_eq!(t.events().await, []);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_dropped_outbox_table_leaves_no_row(t: Shop) {
     t.execute("DROP TABLE hare_outbox").await;
     new().insert(&t.db).await.unwrap_err();
@@ -192,7 +192,7 @@ async fn a_dropped_outbox_table_leaves_no_row(t: Shop) {
     assert_eq!(t.count("plain").await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_rollback_discards_the_row_and_its_event(t: Shop) {
     let txn = t.db.begin().await.unwrap();
     new().insert(&txn).await.unwrap();
@@ -209,7 +209,7 @@ async fn a_rollback_discards_the_row_and_its_event(t: Shop) {
     assert_eq!(t.take_events().await.len(), 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failing_write_between_good_ones_leaves_the_good_ones(t: Shop) {
     let txn = t.db.begin().await.unwrap();
     let row = new().insert(&txn).await.unwrap();
@@ -250,7 +250,7 @@ async fn a_failing_write_between_good_ones_leaves_the_good_ones(t: Shop) {
     assert_eq!(operations, ["insert", "update"]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_pool_of_one_connection_is_enough(t: Shop) {
     let one = t.another_pool(1).await;
     let row = new().insert(&one).await.unwrap();

@@ -73,7 +73,7 @@ async fn replace_with_view(t: &TestDb, table: &str) {
     .await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_trigger_that_writes_captured_rows_is_a_warning(t: Market) {
     t.execute("CREATE TABLE log (id INT)").await;
     let harmless = "INSERT INTO log SELECT id FROM volume; /* DELETE FROM volume; */ \
@@ -164,7 +164,7 @@ async fn a_constraint_that_replaces_rows_is_a_warning(t: TestDb) {
     assert_warnings(&t.db, "shop.Volume", &expected).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_cascade_into_the_table_of_a_view_is_a_warning(t: Market) {
     replace_with_view(&t, "volume").await;
     shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();

@@ -242,7 +242,7 @@ async fn no_captured_write_is_reported(t: Shop) {
     detector.assert_none();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn no_captured_write_that_fails_or_is_refused_is_reported(t: Shop) {
     let (db, detector) = watched(&t).await;
     let row = new("nut").insert(&db).await.unwrap();
@@ -443,7 +443,7 @@ async fn a_generic_write_on_another_pool_hides_no_later_bypass(t: Shop) {
 
 // If a write is cancelled between the hook and its statement, the detector still expects that one
 // statement, but only from the same task.
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_cancelled_generic_write_hides_only_its_own_statement(t: Shop) {
     let (db, detector) = watched(&t).await;
     let txn = db.begin().await.unwrap();
@@ -498,7 +498,7 @@ async fn an_uncaptured_write_in_a_hook_is_reported(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn chained_metric_callbacks_are_called(t: Shop) {
     t.create_table(parcel::Entity).await;
     let mut db = t.another_pool(1).await;
@@ -526,7 +526,7 @@ async fn chained_metric_callbacks_are_called(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_repeated_bypass_is_logged_once(t: Shop) {
     logs::listen();
     let (db, _detector) = watched(&t).await;

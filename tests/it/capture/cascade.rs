@@ -551,7 +551,7 @@ async fn a_cascading_generic_delete_is_refused_on_a_plain_transaction(t: Market)
     assert_eq!(event_summaries(&t.take_events().await), ["delete Buyer 4"]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failing_event_rolls_back_the_whole_cascade(t: Market) {
     t.execute("ALTER TABLE hare_outbox RENAME TO gone").await;
     let txn = t.db.begin().await.unwrap();

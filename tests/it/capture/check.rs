@@ -127,7 +127,7 @@ async fn a_migrated_database_has_no_problems_or_warnings(t: Shop) {
     report.into_result().unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn every_missing_table_is_reported_as_a_problem(t: Empty) {
     let report = report_for(&t, "shop.Customer").await;
     assert_eq!(report.problems().len(), 2, "{report}");
@@ -164,7 +164,7 @@ async fn every_missing_table_is_reported_as_a_problem(t: Empty) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn missing_columns_are_problems(t: Shop) {
     t.execute("ALTER TABLE hare_outbox DROP COLUMN claims")
         .await;
@@ -254,7 +254,7 @@ async fn a_missing_unique_key_is_a_problem_and_a_missing_index_a_warning(t: Shop
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_custom_outbox_is_checked_for_its_own_unique_key(t: Shop) {
     t.create_table(tenant::Entity).await;
     let table = OutboxTable::new("tenants_outbox").column(

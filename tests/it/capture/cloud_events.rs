@@ -2,7 +2,7 @@
 
 use hare_seaorm::capture::{CaptureProfile, CapturedChange, EnvelopeForm, Extension};
 use hare_seaorm::{Error, outbox};
-use hare_seaorm_tests::{Shop, on_every_backend};
+use hare_seaorm_tests::{Shop, on_backends, on_every_backend};
 use sea_orm::prelude::Uuid;
 use sea_orm::{ConnectionTrait, Set};
 use serde_json::{Value as Json, json};
@@ -60,7 +60,7 @@ fn parsed(body: &str) -> Json {
     (0..body.len()).fold(json!(1), |inner, _| json!([inner]))
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_envelope_is_the_data_of_a_cloud_event(t: Shop) {
     let row = new_widget!(by_attribute).insert(&t.db).await.unwrap();
     let event = t.event().await;

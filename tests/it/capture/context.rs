@@ -3,7 +3,7 @@
 use hare_seaorm::capture::{CapturedChange, ContextHeaders, Extension, with_context};
 use hare_seaorm::{Error, OutboxMessage, outbox};
 use hare_seaorm_tests::shop::widget;
-use hare_seaorm_tests::{Shop, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Shop, TestDb, on_backends};
 use opentelemetry::trace::{SpanContext, SpanId, TraceContextExt, TraceFlags, TraceId, TraceState};
 use sea_orm::{
     ActiveModelBehavior, ActiveModelTrait, ConnectionTrait, DbErr, EntityTrait, IntoActiveModel,
@@ -62,7 +62,7 @@ async fn headers(t: &TestDb) -> Vec<String> {
     headers
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn every_event_in_a_context_has_its_headers(t: Shop) {
     let work = async {
         let row = new().insert(&t.db).await.unwrap();
@@ -96,7 +96,7 @@ async fn every_event_in_a_context_has_its_headers(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_inner_context_adds_to_the_outer_one_and_wins(t: Shop) {
     let both = ContextHeaders::new()
         .header("actor", &1)
@@ -122,7 +122,7 @@ async fn an_inner_context_adds_to_the_outer_one_and_wins(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_header_of_the_event_itself_wins(t: Shop) {
     with_context(actor(17).header("tenant", "a").unwrap(), async {
         outbox::enqueue(&t.db, message().header("actor", "message").unwrap())
@@ -140,7 +140,7 @@ async fn a_header_of_the_event_itself_wins(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_trace_context_is_added_to_the_headers_with_the_lowest_precedence(t: Shop) {
     logs::listen();
     let state = TraceState::from_key_value([("vendor", "1")]).unwrap();

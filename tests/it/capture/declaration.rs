@@ -20,7 +20,7 @@ macro_rules! new_widget {
     };
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_default_captures_every_operation_with_the_after_image(t: Shop) {
     let row = new_widget!(after).insert(&t.db).await.unwrap();
     let mut changed = row.clone().into_active_model();
@@ -87,7 +87,7 @@ async fn operations_that_are_not_captured_keep_their_sql(t: Shop) {
     assert_eq!(t.take_events().await, []);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn fields_are_emitted_once_in_the_declared_order(t: Shop) {
     let row = new_widget!(fields).insert(&t.db).await.unwrap();
     let event = t.event().await;
@@ -131,7 +131,7 @@ async fn sensitive_columns_are_emitted_only_when_named(t: Shop) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn excluded_columns_are_left_out(t: Shop) {
     let row = new_widget!(exclude).insert(&t.db).await.unwrap();
     assert_eq!(
@@ -140,7 +140,7 @@ async fn excluded_columns_are_left_out(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn templates_expand_their_placeholders(t: Shop) {
     let row = new_widget!(templates).insert(&t.db).await.unwrap();
     let event = t.event().await;
@@ -174,7 +174,7 @@ async fn a_long_key_from_a_template_is_shortened(t: Shop) {
     assert_ne!(keys[0], keys[1]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn before_and_after_emits_both_images_without_extra_entity_code(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     let mut change = row.into_active_model();
@@ -212,7 +212,7 @@ async fn an_entity_without_the_derive_runs_seaorms_statements(t: Shop) {
     assert_eq!(t.events().await, []);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn every_entity_format_is_captured_under_its_own_name(t: Shop) {
     let customer = customer::ActiveModel {
         name: Set("Ada".to_owned()),

@@ -337,7 +337,7 @@ async fn double<C: ConnectionTrait>(
     Ok(Some(extension))
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn extend_sees_the_uncommitted_row_and_typed_images(t: Shop) {
     let row = new_widget!(seen).insert(&t.db).await.unwrap();
     let txn = t.db.begin().await.unwrap();
@@ -451,7 +451,7 @@ async fn extend_can_set_the_tenant_from_the_row(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_invalid_extension_is_refused_and_the_write_is_undone(t: Shop) {
     let mut scenarios: Vec<_> = [
         "model",
@@ -569,7 +569,7 @@ async fn a_callback_error_undoes_the_write_and_reaches_the_caller(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_wrong_number_of_extensions_undoes_the_write(t: Shop) {
     for count in ["count fewer", "count more"] {
         let error = row_with_scenario(count).insert(&t.db).await.unwrap_err();
@@ -588,7 +588,7 @@ async fn a_wrong_number_of_extensions_undoes_the_write(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn topic_with_and_ordering_key_with_set_the_topic_and_key(t: Shop) {
     let row = new_widget!(functions).insert(&t.db).await.unwrap();
     let row = functions::ActiveModel {
@@ -617,7 +617,7 @@ async fn topic_with_and_ordering_key_with_set_the_topic_and_key(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_invalid_topic_or_key_from_a_function_is_refused_not_shortened(t: Shop) {
     let new = |note: &str| functions::ActiveModel {
         note: Set(Some(note.to_owned())),
@@ -648,7 +648,7 @@ async fn an_invalid_topic_or_key_from_a_function_is_refused_not_shortened(t: Sho
     assert_eq!(t.event().await.ordering_key.unwrap().chars().count(), 255);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn extend_may_write_captured_rows_and_enqueue_events(t: Shop) {
     let topics = [
         "rows.insert",
@@ -683,7 +683,7 @@ async fn extend_may_write_captured_rows_and_enqueue_events(t: Shop) {
     assert_eq!((t.count("widget").await, t.count("plain").await), (10, 5));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_writes_of_a_failing_callback_are_undone_with_the_write(t: Shop) {
     let failing = || writing::ActiveModel {
         note: Set(Some("fail".to_owned())),
@@ -717,7 +717,7 @@ async fn the_writes_of_a_failing_callback_are_undone_with_the_write(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_callback_receives_only_captured_operations(t: Shop) {
     let row = new_widget!(deletes).insert(&t.db).await.unwrap();
     assert_eq!(CALLS.load(Ordering::SeqCst) / 1000, 0);

@@ -1,7 +1,7 @@
 //! An entity's four hooks run around a captured write, as often as they do in plain SeaORM.
 
 use hare_seaorm_tests::shop::hooked::{self, hooks_of};
-use hare_seaorm_tests::{Shop, TestDb, on_every_backend};
+use hare_seaorm_tests::{Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::{
     ActiveModelBehavior, ActiveModelTrait, ConnectionTrait, EntityTrait, IntoActiveModel, NotSet,
     Set, TransactionTrait, Unchanged,
@@ -190,7 +190,7 @@ async fn hooks_run_once_each_in_generic_code(t: Shop) {
     assert_eq!(operations, ["insert", "update", "delete"]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn writes_in_hooks_are_captured(t: Shop) {
     t.create_table(busy::Entity).await;
     write_busy(&t.db).await;
@@ -225,7 +225,7 @@ async fn writes_in_hooks_are_captured_in_generic_code(t: Shop) {
 }
 
 // An error in `after_save` does not undo the row in SeaORM, so the event is also kept.
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_error_after_the_write_leaves_row_and_event(t: Shop) {
     let txn = t.db.begin().await.unwrap();
     new("refuse").insert(&txn).await.unwrap_err();

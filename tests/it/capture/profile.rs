@@ -6,7 +6,7 @@ use hare_seaorm::capture::{
 };
 use hare_seaorm::{Error, outbox};
 use hare_seaorm_tests::shop::outbox::audit;
-use hare_seaorm_tests::{Shop, on_every_backend};
+use hare_seaorm_tests::{Shop, on_backends, on_every_backend};
 use sea_orm::{ConnectionTrait, EntityTrait, IntoActiveModel, Set};
 use serde_json::json;
 
@@ -186,7 +186,7 @@ async fn entities_of_a_profile_differ_only_in_their_names(t: Shop) {
     assert_eq!(labels, ["Consts.Nut", "Consts.Nut", "Consts.Bolt"]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn entity_overrides_take_effect_in_the_events(t: Shop) {
     let row = new_widget!(own).insert(&t.db).await.unwrap();
     let event = t.event().await;
@@ -215,7 +215,7 @@ async fn entity_overrides_take_effect_in_the_events(t: Shop) {
     assert_eq!(t.count("plain").await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn profile_functions_apply_to_its_entities(t: Shop) {
     let row = new_widget!(with).insert(&t.db).await.unwrap();
     let event = t.event().await;

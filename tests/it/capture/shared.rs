@@ -3,7 +3,7 @@
 use hare_seaorm::Error;
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::shop::{plain, widget};
-use hare_seaorm_tests::{Shop, on_backends, on_every_backend};
+use hare_seaorm_tests::{Shop, on_backends};
 use sea_orm::{ActiveModelTrait, ConnectionTrait, DbErr, Set, TransactionTrait, Unchanged};
 
 type Widget = widget::both::ActiveModel;
@@ -30,7 +30,7 @@ fn missing_row() -> Widget {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn concurrent_captured_writes_are_all_committed(t: Shop) {
     let capturing = hare_seaorm::begin(&t.db).await.unwrap();
     let (a, b, c) = tokio::join!(
@@ -55,7 +55,7 @@ async fn concurrent_captured_writes_are_all_committed(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failing_captured_write_does_not_undo_concurrent_writes(t: Shop) {
     let existing = new("existing").insert(&t.db).await.unwrap();
     // The multi-statement strategy uses a savepoint on every database.
@@ -85,7 +85,7 @@ async fn a_failing_captured_write_does_not_undo_concurrent_writes(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_update_of_a_missing_row_undoes_nothing_in_a_plain_transaction(t: Shop) {
     for _ in 0..10 {
         let txn = t.db.begin().await.unwrap();
@@ -97,7 +97,7 @@ async fn an_update_of_a_missing_row_undoes_nothing_in_a_plain_transaction(t: Sho
     assert_eq!(t.count("plain").await, 10);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_write_during_an_unfinished_generic_write_is_refused(t: Shop) {
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     let (generic, second, third) = tokio::join!(
@@ -122,7 +122,7 @@ async fn a_write_during_an_unfinished_generic_write_is_refused(t: Shop) {
     assert!(t.count("widget").await >= 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_generic_write_that_cannot_be_undone_alone_prevents_the_commit(t: Shop) {
     t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
         .await;

@@ -38,7 +38,7 @@ fn envelope_keys(event: &Event) -> Vec<String> {
     positions.into_iter().map(|(_, key)| key).collect()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_envelope_matches_the_expected_json_byte_for_byte(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     let event = t.event().await;
@@ -55,7 +55,7 @@ async fn an_envelope_matches_the_expected_json_byte_for_byte(t: Shop) {
     assert_eq!(event.text, expected);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn each_payload_mode_emits_its_images(t: Shop) {
     macro_rules! insert_update_delete {
         ($module:ident) => {{
@@ -153,7 +153,7 @@ async fn a_composite_key_is_an_object_and_joined_by_colons(t: Shop) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn occurred_at_is_a_timestamp_with_an_offset(t: Shop) {
     let before = chrono::Utc::now();
     new_widget!(after).insert(&t.db).await.unwrap();
@@ -181,7 +181,7 @@ async fn changed_lists_the_columns_that_the_caller_set(t: Shop) {
     assert_eq!(changed, [json!(null), json!(["name", "note"]), json!(null)]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_rows_events_share_a_key_in_order(t: Shop) {
     let row = new_widget!(after).insert(&t.db).await.unwrap();
     let id = row.id;
@@ -202,7 +202,7 @@ async fn a_rows_events_share_a_key_in_order(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_insert_emits_generated_keys_and_defaults(t: Shop) {
     let row = new_widget!(after).insert(&t.db).await.unwrap();
     assert_eq!((row.id, row.size), (1, 7));
@@ -211,7 +211,7 @@ async fn an_insert_emits_generated_keys_and_defaults(t: Shop) {
     assert_eq!(event.payload["after"]["size"], json!(7));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_update_emits_the_stored_row(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     t.take_events().await;
@@ -290,7 +290,7 @@ async fn a_full_save_emits_the_stored_before_image(t: Shop) {
     assert_eq!(event.payload["after"]["name"], json!("nut"));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_update_that_writes_no_row_emits_no_event(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     t.take_events().await;
@@ -341,7 +341,7 @@ async fn an_update_that_writes_no_row_emits_no_event(t: Shop) {
     assert_eq!(t.events().await, []);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn find_or_insert_emits_the_operation_that_ran(t: Shop) {
     for round in 0..2 {
         let found = widget::after::Entity::find_by_id(1)
@@ -360,7 +360,7 @@ async fn find_or_insert_emits_the_operation_that_ran(t: Shop) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_delete_emits_the_stored_row_and_nothing_for_a_missing_row(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     t.take_events().await;
@@ -385,7 +385,7 @@ async fn a_delete_emits_the_stored_row_and_nothing_for_a_missing_row(t: Shop) {
     assert_eq!(t.events().await, []);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn save_inserts_without_a_key_and_updates_with_one(t: Shop) {
     let saved = new_widget!(after).save(&t.db).await.unwrap();
     assert_eq!(t.event().await.operation(), "insert");
@@ -396,7 +396,7 @@ async fn save_inserts_without_a_key_and_updates_with_one(t: Shop) {
     assert_eq!(t.event().await.operation(), "update");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn update_without_returning_counts_rows_and_emits_an_event(t: Shop) {
     let row = new_widget!(keys).insert(&t.db).await.unwrap();
     t.take_events().await;
@@ -436,7 +436,7 @@ async fn update_without_returning_counts_rows_and_emits_an_event(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_unique_violation_on_the_captured_table_is_returned_as_seaorms_error(t: Shop) {
     let new = || customer::ActiveModel {
         name: Set("Ada".to_owned()),
@@ -456,7 +456,7 @@ async fn a_unique_violation_on_the_captured_table_is_returned_as_seaorms_error(t
     assert_eq!(t.take_events().await.len(), 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_enum_and_a_decimal_are_emitted_as_strings(t: Shop) {
     let customer = customer::ActiveModel {
         name: Set("Ada".to_owned()),

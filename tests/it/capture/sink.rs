@@ -3,7 +3,7 @@
 use hare_seaorm::Error;
 use hare_seaorm::capture::{BoxError, CapturedChange, CapturedEntity, ChangeSink};
 use hare_seaorm_tests::shop::plain;
-use hare_seaorm_tests::{Shop, on_every_backend};
+use hare_seaorm_tests::{Shop, on_backends, on_every_backend};
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, EntityTrait, IntoActiveModel, QueryOrder, Set,
     TransactionTrait,
@@ -97,7 +97,7 @@ async fn a_sink_receives_the_changes_instead_of_the_outbox(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_sink_error_undoes_the_write(t: Shop) {
     let refused = || audited::ActiveModel {
         name: Set("refused".to_owned()),

@@ -255,7 +255,7 @@ async fn every_builder_returns_the_same_result_as_on_a_plain_connection(t: Shop)
     ]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn generic_code_is_captured_once_on_a_connection_and_may_insert_and_delete(t: Shop) {
     t.create_table(part::Entity).await;
     let db = Connection::new(t.db.clone());
@@ -287,7 +287,7 @@ async fn generic_code_is_captured_once_on_a_connection_and_may_insert_and_delete
     assert_eq!(operations(&t).await, ["insert", "delete"]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_capturing_transaction_captures_writes_and_rolls_back_their_events(t: Shop) {
     t.create_table(part::Entity).await;
     let db = Connection::new(t.db.clone());
@@ -458,7 +458,7 @@ async fn an_uncapturable_statement_is_refused_before_it_runs(t: Shop) {
     assert_eq!(t.events().await, []);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_composite_key_is_resolved_from_the_table_name(t: Shop) {
     let db = Connection::new(t.db.clone());
     let new = line::ActiveModel {

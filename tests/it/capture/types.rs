@@ -385,7 +385,7 @@ async fn json_with_sets_a_custom_json_form_for_a_column(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_value_without_a_json_form_fails_the_write(t: TestDb) {
     t.create_table(money::Entity).await;
     let row = named_money::ActiveModel {

@@ -5,7 +5,7 @@ use futures_util::TryStreamExt;
 use hare_seaorm::Connection;
 use hare_seaorm::capture::{BypassDetector, BypassKind};
 use hare_seaorm_tests::shop::customer;
-use hare_seaorm_tests::{Backend, Shop, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::{Expr, ExprTrait, Query};
 use sea_orm::{
     ActiveModelAction, ActiveModelBehavior, ActiveModelTrait, ConnectionTrait, DatabaseConnection,
@@ -184,7 +184,7 @@ async fn typed_statements_are_captured_on_a_capturing_connection(t: Shop) {
     detector.assert_none();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn raw_statements_bypass_capture_on_every_connection(t: Shop) {
     let (db, detector) = watched(&t).await;
     let plain = db.begin().await.unwrap();
@@ -203,7 +203,7 @@ async fn raw_statements_bypass_capture_on_every_connection(t: Shop) {
     assert_eq!(operations(&t).await, Vec::<String>::new());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_generic_update_without_returning_is_captured_but_counts_no_row_on_a_pool(t: Shop) {
     let (db, detector) = watched(&t).await;
     let change = Part {
@@ -232,7 +232,7 @@ async fn a_generic_update_without_returning_is_captured_but_counts_no_row_on_a_p
 }
 
 // With before images, only PostgreSQL 18 and later support an update with a join.
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_update_from_another_table_is_refused(t: Shop) {
     let (db, _detector) = watched(&t).await;
     let db = Connection::new(db);

@@ -95,7 +95,7 @@ impl Reads {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn large_payloads_that_no_listener_wants_are_not_read(t: TestDb) {
     let (feed, reads) = Reads::of_new_feed(&t).await;
     let mut listener = listen_to(&feed, "wanted").await;
@@ -112,7 +112,7 @@ async fn large_payloads_that_no_listener_wants_are_not_read(t: TestDb) {
     expect_sized(&mut later, &other, &[MIB]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_page_is_bounded_in_bytes(t: TestDb) {
     let (feed, reads) = Reads::of_new_feed(&t).await;
     let mut listener = listen(&feed).await;
@@ -142,7 +142,7 @@ async fn a_resuming_listener_reads_one_bounded_page_at_a_time(t: TestDb) {
     assert!(is_bounded, "{bytes:?}");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_event_that_is_larger_than_a_page_is_delivered(t: TestDb) {
     let feed = on_demand(&t);
     let mut listener = listen(&feed).await;
@@ -154,7 +154,7 @@ async fn an_event_that_is_larger_than_a_page_is_delivered(t: TestDb) {
     expect_sized(&mut resumed, &sequences, &sizes).await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn late_commits_are_delivered_in_order_across_pages(t: TestDb) {
     let feed = on_demand(&t);
     let mut listener = listen(&feed).await;
@@ -179,7 +179,7 @@ async fn late_commits_are_delivered_in_order_across_pages(t: TestDb) {
     expect(&mut resumed, &[second, large]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_event_that_is_deleted_before_its_payload_is_read_blocks_no_others(t: TestDb) {
     let mut db = t.another_pool(1).await;
     let pending = Arc::new(Mutex::new(None::<String>));
@@ -237,7 +237,7 @@ async fn an_event_that_is_larger_than_the_queue_displaces_no_others(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_tail_with_payloads_is_bounded_in_bytes(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
     let mut tail = admin.tail(0).with_payload();
@@ -251,7 +251,7 @@ async fn a_tail_with_payloads_is_bounded_in_bytes(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn many_resuming_listeners_run_two_statements_at_a_time(t: TestDb) {
     const POOL_SIZE: u32 = 8;
     // Without the limit, they would occupy the pool several times over.

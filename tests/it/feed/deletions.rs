@@ -37,7 +37,7 @@ async fn listen_to(feed: &LiveFeed, topic: &str, position: &str) -> Listener {
     within(builder.start()).await.unwrap()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_deletion_before_the_feed_started_causes_no_notice(t: TestDb) {
     clean_up(&t, write_old(&t, "a", HOUR).await).await;
     write(&t, "a", None).await;
@@ -52,7 +52,7 @@ async fn a_deletion_before_the_feed_started_causes_no_notice(t: TestDb) {
     expect(&mut resume(&t, &position).await, &[second]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_position_from_a_new_feed_survives_the_retention_of_older_events(t: TestDb) {
     clean_up(&t, write_old(&t, "a", 2.0 * HOUR).await).await;
     let older = write_old(&t, "a", HOUR).await;
@@ -63,7 +63,7 @@ async fn a_position_from_a_new_feed_survives_the_retention_of_older_events(t: Te
     expect(&mut resume(&t, listener.start_position()).await, &[next]).await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_new_feed_receives_a_late_commit_below_an_old_event(t: TestDb) {
     let (slow, late) = write_uncommitted(&t).await;
     write_old(&t, "a", HOUR).await;
@@ -72,7 +72,7 @@ async fn a_new_feed_receives_a_late_commit_below_an_old_event(t: TestDb) {
     expect(&mut listener, &[late]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_position_in_an_emptied_outbox_causes_a_notice_only_after_a_loss(t: TestDb) {
     let old = write_old(&t, "a", HOUR).await;
     let running = on_demand(&t);
@@ -90,7 +90,7 @@ async fn a_position_in_an_emptied_outbox_causes_a_notice_only_after_a_loss(t: Te
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_position_in_an_emptied_outbox_detects_reused_sequences(t: TestDb) {
     let old = write_old(&t, "a", HOUR).await;
     let feed = on_demand(&t);
@@ -105,7 +105,7 @@ async fn a_position_in_an_emptied_outbox_detects_reused_sequences(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_retention_of_other_topics_causes_no_notice(t: TestDb) {
     let old = write_old(&t, "busy", HOUR).await;
     let listener = listen_to(&on_demand(&t), "quiet", "").await;
@@ -140,7 +140,7 @@ async fn the_position_of_a_quiet_listener_outlives_retention(t: TestDb) {
     }
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_deleted_late_commit_below_the_horizon_causes_a_notice(t: TestDb) {
     clean_up(&t, write_old(&t, "t", HOUR).await).await;
     let (slow, late) = write_uncommitted(&t).await;
@@ -155,7 +155,7 @@ async fn a_deleted_late_commit_below_the_horizon_causes_a_notice(t: TestDb) {
     assert_eq!(next_notice(&mut resumed).await, MissedReason::Deleted);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn deletion_on_delivery_notifies_the_listeners_of_that_topic(t: TestDb) {
     let feed = on_demand(&t);
     let mut mail = listen_to(&feed, "mail", "").await;
@@ -188,7 +188,7 @@ async fn deleting_a_late_commit_on_delivery_renews_the_horizon(t: TestDb) {
     assert_eq!(t.count(&renewed).await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_feed_works_without_the_table_of_horizons(t: TestDb) {
     t.execute("DROP TABLE hare_horizon").await;
     let listener = listen(&on_demand(&t)).await;
@@ -196,7 +196,7 @@ async fn a_feed_works_without_the_table_of_horizons(t: TestDb) {
     expect(&mut resume(&t, listener.start_position()).await, &[next]).await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, matrix(mariadb, mysql))]
 async fn a_feed_that_may_not_read_the_horizon_logs_a_warning(t: TestDb) {
     logs::listen();
     let role = Role::new(&t).await;
@@ -208,7 +208,7 @@ async fn a_feed_that_may_not_read_the_horizon_logs_a_warning(t: TestDb) {
     role.drop().await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_cleanup_notifies_a_connected_listener_only_of_unread_events(t: TestDb) {
     let feed = on_demand(&t);
     let mut listener = listen(&feed).await;
@@ -225,7 +225,7 @@ async fn a_cleanup_notifies_a_connected_listener_only_of_unread_events(t: TestDb
     expect(&mut listener, &[next]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_cleanup_of_an_old_unread_event_notifies_a_connected_listener(t: TestDb) {
     write_old(&t, "a", 2.0 * HOUR).await;
     let feed = on_demand(&t);
@@ -240,7 +240,7 @@ async fn close_gaps(feed: &LiveFeed) {
     eventually(async || listen(feed).await.start_position().split('.').count() <= 5).await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_cleanup_of_a_late_commit_notifies_a_connected_listener(t: TestDb) {
     let expired = write_old(&t, "other", 3.0 * HOUR).await;
     let feed = on_demand(&t);
@@ -267,7 +267,7 @@ async fn a_cleanup_of_a_late_commit_notifies_a_connected_listener(t: TestDb) {
     expect(&mut other, &[next]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_retention_of_all_but_a_very_old_event_causes_no_notice(t: TestDb) {
     insert(&t, &t.db, &[1, 1000, 2000]).await;
     t.execute(&format!(
@@ -284,7 +284,7 @@ async fn the_retention_of_all_but_a_very_old_event_causes_no_notice(t: TestDb) {
     expect(&mut listener, &[2001]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn one_notice_replaces_erased_events(t: TestDb) {
     const ERASED: &str = concat!(
         r#"{"changed":null,"model":"a.Loan","occurred_at":"2026-12-01T12:00:00+00:00","#,

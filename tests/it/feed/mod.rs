@@ -20,7 +20,7 @@ use hare_seaorm_tests::shop::{customer, widget};
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::wakeup::RecordingWakeup;
-use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, within};
 use sea_orm::prelude::Uuid;
 use sea_orm::{ConnectionTrait, DatabaseTransaction, Set, TransactionTrait};
 
@@ -111,7 +111,7 @@ fn with_many_gaps() -> Vec<i64> {
     (3..=3001).step_by(2).collect()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_signal_delivers_new_events_to_each_matching_listener(t: Shop) {
     write(&t, "mail.before", None).await;
     let wakeup = Arc::new(InProcessWakeup::new());
@@ -158,7 +158,7 @@ async fn a_signal_delivers_new_events_to_each_matching_listener(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn rollbacks_cause_no_notice(t: TestDb) {
     let mut listener = listen(&polling(&t)).await;
     let start = listener.start_position().to_owned();
@@ -173,7 +173,7 @@ async fn rollbacks_cause_no_notice(t: TestDb) {
     expect(&mut resumed, &[1_000_000]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_listener_resumes_after_any_event(t: TestDb) {
     let mut listener = listen(&polling(&t)).await;
     let first = write(&t, "a", None).await;
@@ -189,7 +189,7 @@ async fn a_listener_resumes_after_any_event(t: TestDb) {
     expect(&mut resume(&t, &position).await, &[second, third]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_unusable_position_causes_a_notice(t: TestDb) {
     let mut listener = listen(&polling(&t)).await;
     let first = write(&t, "a", None).await;
@@ -209,7 +209,7 @@ async fn an_unusable_position_causes_a_notice(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn only_the_deletion_of_needed_events_causes_a_notice(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
     let published = format!("published_at = {}", at(&t, -60.0));
@@ -238,7 +238,7 @@ async fn only_the_deletion_of_needed_events_causes_a_notice(t: TestDb) {
     expect(&mut builder.start().await.unwrap(), &[second]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_resume_covers_sequences_that_are_far_apart(t: TestDb) {
     let mut listener = listen(&polling(&t)).await;
     let start = listener.start_position().to_owned();
@@ -248,7 +248,7 @@ async fn a_resume_covers_sequences_that_are_far_apart(t: TestDb) {
     expect(&mut resume(&t, &start).await, &sequences).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn deleting_the_newest_event_causes_no_notice(t: TestDb) {
     let mut listener = listen(&polling(&t)).await;
     for sequence in 1..=3 {
@@ -258,7 +258,7 @@ async fn deleting_the_newest_event_causes_no_notice(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn reused_sequences_are_delivered_after_a_notice(t: TestDb) {
     let feed = on_demand(&t);
     let mut listener = listen(&feed).await;
@@ -278,7 +278,7 @@ async fn reused_sequences_are_delivered_after_a_notice(t: TestDb) {
     expect(&mut resume(&t, &position).await, &[3]).await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_late_commit_reaches_live_and_resuming_listeners(t: TestDb) {
     let mut live = listen(&polling(&t)).await;
     let (slow, late) = write_uncommitted(&t).await;
@@ -295,7 +295,7 @@ async fn a_late_commit_reaches_live_and_resuming_listeners(t: TestDb) {
     }
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_late_commit_that_reuses_a_sequence_is_delivered_after_a_notice(t: TestDb) {
     let feed = on_demand(&t);
     let mut listener = listen(&feed).await;
@@ -318,7 +318,7 @@ async fn a_late_commit_that_reuses_a_sequence_is_delivered_after_a_notice(t: Tes
     expect(&mut listener, &[2]).await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_late_commit_outlasts_the_closing_of_other_gaps(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
     let mut tail = admin.tail(0);
@@ -334,7 +334,7 @@ async fn a_late_commit_outlasts_the_closing_of_other_gaps(t: TestDb) {
     assert_eq!(tail.next().await.unwrap()[0].sequence, late);
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_transaction_that_is_older_than_the_feed_is_not_missed(t: TestDb) {
     let (slow, late) = write_uncommitted(&t).await;
     insert(&t, &t.db, &[2, 10_000]).await;
@@ -347,7 +347,7 @@ async fn a_transaction_that_is_older_than_the_feed_is_not_missed(t: TestDb) {
     }
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn the_rollback_of_a_transaction_that_is_older_than_the_feed_causes_no_notice(t: TestDb) {
     let (slow, _) = write_uncommitted(&t).await;
     // Too many sequences for a checksum.
@@ -407,7 +407,7 @@ async fn a_commit_in_a_gap_that_looked_empty_causes_a_notice(t: TestDb) {
     expect(&mut listener, &[4000]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failover_to_a_server_with_a_slow_clock_causes_a_notice(t: TestDb) {
     insert(&t, &t.db, &[1, 1000, 2000]).await;
     let feed = on_demand(&t);

@@ -9,7 +9,7 @@ use axum::response::sse::Event;
 use futures_util::StreamExt;
 use hare_seaorm::LiveFeed;
 use hare_seaorm::feed::{FeedEvent, SseAction};
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 
 use super::{expect, polling, resume};
 use crate::relay::bench::write;
@@ -61,7 +61,7 @@ impl Client {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_caller_skips_events_and_ends_the_stream(t: TestDb) {
     let mut client = Client::connect(&polling(&t), "").await;
     write(&t, "secret", None).await;
@@ -73,7 +73,7 @@ async fn the_caller_skips_events_and_ends_the_stream(t: TestDb) {
     expect(&mut resume(&t, &message["id"]).await, &[logout]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_notice_replaces_an_unusable_position(t: TestDb) {
     let feed = polling(&t);
     for id in ["1.ffff.0.10000", "malformed", "ä"] {

@@ -10,7 +10,7 @@ use hare_seaorm::{MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::shop::customer;
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{Shop, TestDb, on_backends, on_every_backend, unique_name};
+use hare_seaorm_tests::{Shop, TestDb, on_backends, unique_name};
 use sea_orm::{ConnectionTrait, Set, TransactionTrait};
 use tracing::instrument::WithSubscriber;
 use tracing::{Event, Level, Subscriber};
@@ -74,7 +74,7 @@ async fn a_tail_warns_once_of_a_failover_to_a_server_with_a_slow_clock(t: TestDb
     assert!(drain(&mut tail).await.is_empty());
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_tail_returns_a_late_commit_that_reuses_a_sequence(t: TestDb) {
     insert(&t, &t.db, &[1, 2]).await;
     let admin = OutboxAdmin::new(t.db.clone());
@@ -90,7 +90,7 @@ async fn a_tail_returns_a_late_commit_that_reuses_a_sequence(t: TestDb) {
     assert_eq!(tail.next().await.unwrap()[0].sequence, 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_tail_warns_once_if_its_events_are_deleted_on_delivery(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone()).topics(["mail"]);
     let mut tail = admin.tail(0);
@@ -104,7 +104,7 @@ async fn a_tail_warns_once_if_its_events_are_deleted_on_delivery(t: TestDb) {
     }
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, matrix(mariadb, mysql))]
 async fn a_tail_that_may_not_read_the_horizon_warns_only_of_that(t: TestDb) {
     write(&t, "kept", None).await;
     write(&t, "mail", None).await;
@@ -172,7 +172,7 @@ async fn a_relay_warns_once_if_it_deletes_previous_events_on_delivery(t: TestDb)
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_cli_warns_of_a_cleanup_without_the_table_of_horizons(t: TestDb) {
     t.execute("DROP TABLE hare_horizon").await;
     let published = format!("published_at = {}", at(&t, -7200.0));

@@ -6,7 +6,7 @@ use hare_seaorm::{Error, OutboxMessage};
 use hare_seaorm_tests::gate::{Cut, Gate, drop_after, slow_down};
 use hare_seaorm_tests::shop::plain;
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Shop, TestDb, on_every_backend};
+use hare_seaorm_tests::{Shop, TestDb, on_backends};
 use sea_orm::{ActiveModelTrait, ConnectionTrait, Set, TransactionTrait};
 
 /// Returns messages that need three statements: some have a new idempotency key, one has none, and
@@ -80,7 +80,7 @@ async fn is_cancelled<C: ConnectionTrait>(gate: &Gate, round: usize, cut: Cut, d
         .is_none()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_cancelled_call_on_a_pool_is_atomic_and_leaves_no_open_transaction(t: Shop) {
     slow_down(&t, &[("hare_outbox", "INSERT")]).await;
     let mut pool = t.another_pool(1).await;
@@ -117,7 +117,7 @@ async fn a_cancelled_call_on_a_pool_is_atomic_and_leaves_no_open_transaction(t: 
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_capturing_transaction_commits_all_events_or_none(t: Shop) {
     let (db, gate) = t.gated_pool(5).await;
     let mut refused = 0;
@@ -153,7 +153,7 @@ async fn a_capturing_transaction_commits_all_events_or_none(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn cancellation_in_a_nested_transaction_leaves_the_outer_one_usable(t: Shop) {
     let (db, gate) = t.gated_pool(5).await;
     at_every_await(&t, async |round, cut| {
@@ -179,7 +179,7 @@ async fn cancellation_in_a_nested_transaction_leaves_the_outer_one_usable(t: Sho
     .await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_cancelled_enqueue_on_a_pool_stores_the_event_and_its_key_or_neither(t: Shop) {
     let (pool, gate) = t.gated_pool(1).await;
     for polls in 0.. {

@@ -153,7 +153,7 @@ async fn a_required_column_that_is_not_set_is_refused(t: Shop) {
     assert_eq!(t.count("tenants_outbox").await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn built_in_columns_cannot_be_set_even_to_null(t: Shop) {
     t.create_outboxes().await;
     let library = outbox::Column::iter().map(|column| column.as_str());
@@ -226,7 +226,7 @@ async fn a_conflict_on_a_custom_column_is_not_deduplicated(t: Shop) {
     assert_eq!(t.count("billing_outbox").await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_outbox_without_a_unique_key_rejects_idempotency_keys(t: Shop) {
     t.create_outboxes().await;
     let mut db = t.another_pool(1).await;
@@ -320,7 +320,7 @@ async fn a_key_without_its_tenant_is_refused(t: Shop) {
     assert_eq!(t.count("tenants_outbox").await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn another_tenants_key_is_refused_and_not_shown_where_keys_are_unique_across_tenants(
     t: Shop,
 ) {
@@ -343,7 +343,7 @@ async fn another_tenants_key_is_refused_and_not_shown_where_keys_are_unique_acro
     assert_eq!(t.count("tenants_outbox").await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_unique_key_on_other_columns_is_a_configuration_error(t: Shop) {
     t.create_outboxes().await;
     // The table's unique key is (tenant, idempotency_key), but the entity declares only

@@ -22,7 +22,7 @@ fn relay(t: &TestDb) -> (OutboxRelay, MemoryDelivery, TestClock) {
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_is_not_delivered_before_its_time_and_holds_its_key(t: TestDb) {
     let in_an_hour = Utc::now() + TimeDelta::hours(1);
     let delayed = enqueue(
@@ -51,7 +51,7 @@ async fn an_event_is_not_delivered_before_its_time_and_holds_its_key(t: TestDb) 
     assert_eq!(delivery.topics(), ["free", "delayed", "behind it"]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn not_before_accepts_any_time_zone_and_precision(t: TestDb) {
     let zoned: DateTime<chrono::FixedOffset> = "2020-02-29T01:02:03.5+05:30".parse().unwrap();
     let past = SystemTime::UNIX_EPOCH;
@@ -135,7 +135,7 @@ async fn an_events_max_attempts_overrides_the_relays_limit(t: TestDb) {
     assert_eq!(t.count("hare_outbox").await, 3);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn ordering_keys_are_compared_byte_for_byte(t: TestDb) {
     let keys = [
         "Order-1",

@@ -41,7 +41,7 @@ async fn an_event_commits_or_rolls_back_with_its_transaction(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn enqueue_returns_the_event_as_stored(t: TestDb) {
     let message = message("t")
         .ordering_key("k")
@@ -53,7 +53,7 @@ async fn enqueue_returns_the_event_as_stored(t: TestDb) {
     assert_eq!(enqueued.event.ordering_key.as_deref(), Some("k"));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn enqueue_signals_the_topic_after_a_commit_and_never_after_a_rollback(t: TestDb) {
     let wakeup = RecordingWakeup::default();
     let with_wakeup = |topic| message(topic).wakeup(Arc::new(wakeup.clone()));
@@ -72,7 +72,7 @@ async fn enqueue_signals_the_topic_after_a_commit_and_never_after_a_rollback(t: 
     assert_eq!(wakeup.take(), Vec::<Vec<String>>::new());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_id_has_version_7_and_is_used_once(t: TestDb) {
     let event = enqueue(&t.db, message("t")).await.unwrap().event;
     assert_eq!(event.id.get_version_num(), 7);
@@ -103,7 +103,7 @@ async fn an_id_has_version_7_and_is_used_once(t: TestDb) {
     assert_eq!(t.count("hare_outbox").await, 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn topic_and_key_are_neither_empty_nor_longer_than_255_characters(t: TestDb) {
     let limit = "ä".repeat(255);
     enqueue(&t.db, message(&limit).ordering_key(limit.clone()))
@@ -129,7 +129,7 @@ async fn topic_and_key_are_neither_empty_nor_longer_than_255_characters(t: TestD
     assert_eq!(t.count("hare_outbox").await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn every_kind_of_payload_is_stored_unchanged(t: TestDb) {
     for payload in [
         json!({"a": [1, null]}),
@@ -151,7 +151,7 @@ async fn every_kind_of_payload_is_stored_unchanged(t: TestDb) {
     OutboxMessage::new("t", &()).unwrap_err();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn headers_are_an_object_of_named_values(t: TestDb) {
     assert_eq!(
         enqueue(&t.db, message("t"))
@@ -183,7 +183,7 @@ async fn headers_are_an_object_of_named_values(t: TestDb) {
     ));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn text_is_compact_and_not_escaped(t: TestDb) {
     let payload = BTreeMap::from([("größe", "12 €")]);
     let event = enqueue(&t.db, OutboxMessage::new("t", &payload).unwrap())
@@ -196,7 +196,7 @@ async fn text_is_compact_and_not_escaped(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn no_digit_is_lost(t: TestDb) {
     let payload = (1_i128 << 70, i64::MAX, u64::MAX);
     let event = enqueue(&t.db, OutboxMessage::new("t", &payload).unwrap())
@@ -239,7 +239,7 @@ async fn values_that_json_cannot_represent_are_rejected_before_any_write(t: Test
     assert_eq!(t.count("hare_outbox").await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_refused_event_leaves_the_transaction_usable(t: TestDb) {
     let txn = t.db.begin().await.unwrap();
     enqueue(&txn, message("")).await.unwrap_err();
@@ -248,7 +248,7 @@ async fn a_refused_event_leaves_the_transaction_usable(t: TestDb) {
     assert_eq!(t.event().await.topic, "good");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_message_leaves_the_delivery_state_columns_at_their_defaults(t: TestDb) {
     // The builder cannot set any other column, so the columns that a relay maintains start with the
     // table's defaults.

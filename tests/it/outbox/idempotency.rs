@@ -25,7 +25,7 @@ async fn make_topics_unique(t: &TestDb) {
         .await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_key_has_at_most_one_event(t: TestDb) {
     let wakeup = Arc::new(RecordingWakeup::default());
     let first = enqueue(&t.db, message("first", "k").wakeup(wakeup.clone()))
@@ -47,7 +47,7 @@ async fn a_key_has_at_most_one_event(t: TestDb) {
     assert_eq!(wakeup.take(), [["first"]]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_duplicate_leaves_the_transaction_usable(t: Shop) {
     use hare_seaorm_tests::shop::plain;
 
@@ -69,7 +69,7 @@ async fn a_duplicate_leaves_the_transaction_usable(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_rollback_frees_the_key(t: TestDb) {
     let txn = t.db.begin().await.unwrap();
     enqueue(&txn, message("undone", "k")).await.unwrap();
@@ -87,7 +87,7 @@ async fn a_rollback_frees_the_key(t: TestDb) {
     assert_eq!(t.event().await.topic, "kept");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_holds_its_key_when_it_is_delivered_or_dead(t: TestDb) {
     let done = enqueue(&t.db, message("t", "done")).await.unwrap().event.id;
     let dead = enqueue(&t.db, message("t", "dead")).await.unwrap().event.id;
@@ -103,7 +103,7 @@ async fn an_event_holds_its_key_when_it_is_delivered_or_dead(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn cleaning_up_frees_the_key(t: TestDb) {
     let first = enqueue(&t.db, message("t", "k")).await.unwrap().event;
     let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
@@ -120,7 +120,7 @@ async fn cleaning_up_frees_the_key(t: TestDb) {
     assert!(again.is_new && again.event.id != first.id);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn only_the_key_is_deduplicated(t: TestDb) {
     let first = enqueue(&t.db, message("taken", "k1")).await.unwrap().event;
     let refused = enqueue(&t.db, message("t", "k2").id(first.id))
@@ -156,7 +156,7 @@ async fn only_the_key_is_deduplicated(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_constraint_violation_is_not_hidden_by_a_later_message_with_the_same_key(t: TestDb) {
     make_topics_unique(&t).await;
     enqueue(&t.db, message("taken", "k0")).await.unwrap();
@@ -176,7 +176,7 @@ async fn a_constraint_violation_is_not_hidden_by_a_later_message_with_the_same_k
     assert_eq!(t.count("hare_outbox").await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_insert_result_determines_whether_an_event_is_new(t: TestDb) {
     let wakeup = Arc::new(RecordingWakeup::default());
     let id = Uuid::now_v7();
@@ -226,7 +226,7 @@ async fn a_table_without_a_unique_index_on_the_key_is_rejected(t: TestDb) {
         .unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn keys_are_compared_byte_for_byte(t: TestDb) {
     let keys = [
         "Order-1",
@@ -257,7 +257,7 @@ async fn keys_are_compared_byte_for_byte(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_key_is_neither_empty_nor_longer_than_255_characters(t: TestDb) {
     assert!(
         enqueue(&t.db, message("t", &"ä".repeat(255)))

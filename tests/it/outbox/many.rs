@@ -70,7 +70,7 @@ impl OutboxWakeup for CountingWakeup {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn events_are_returned_in_the_order_of_the_messages(t: TestDb) {
     let messages =
         (0..1000).map(|n| message(format!("topic {n}")).ordering_key(format!("key {}", n % 7)));
@@ -99,7 +99,7 @@ async fn an_empty_batch_runs_no_statement(t: TestDb) {
     assert_eq!(statements.take(), Vec::<String>::new());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failed_batch_writes_nothing_and_leaves_the_transaction_usable(t: Shop) {
     t.execute("CREATE UNIQUE INDEX one_topic ON hare_outbox (topic)")
         .await;
@@ -147,7 +147,7 @@ async fn a_failed_batch_writes_nothing_and_leaves_the_transaction_usable(t: Shop
     assert_eq!(t.count("hare_outbox").await, 3);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn messages_with_and_without_idempotency_keys_are_delivered_in_order(t: TestDb) {
     let messages = keyed(&["d", "b", "", "", "c", "", "a", ""])
         .into_iter()
@@ -193,7 +193,7 @@ async fn consecutive_messages_of_the_same_kind_share_an_insert(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_batch_over_the_bind_parameter_limit_is_split(t: TestDb) {
     let enqueued = enqueue_many(&t.db, (0..9000).map(|n| message(n.to_string())))
         .await
@@ -208,7 +208,7 @@ async fn a_batch_over_the_bind_parameter_limit_is_split(t: TestDb) {
     assert_eq!(t.count("hare_outbox").await, 9000);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_batch_over_the_statement_size_limit_is_split(t: TestDb) {
     // Four of these fit into a statement of 4 MiB.
     let long = "x".repeat(1_000_000);
@@ -238,7 +238,7 @@ async fn a_batch_over_the_statement_size_limit_is_split(t: TestDb) {
     assert_eq!(t.count("hare_outbox").await, 18);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_existing_or_repeated_key_returns_the_same_event(t: TestDb) {
     let known: Vec<_> = enqueue_many(&t.db, keyed(&["k1", "k2", "k3"]))
         .await
@@ -262,7 +262,7 @@ async fn an_existing_or_repeated_key_returns_the_same_event(t: TestDb) {
     assert_eq!(t.count("hare_outbox").await, 5);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_repeated_id_does_not_return_another_messages_event(t: TestDb) {
     let known = enqueue(&t.db, message("known").idempotency_key("k"))
         .await
@@ -287,7 +287,7 @@ async fn a_repeated_id_does_not_return_another_messages_event(t: TestDb) {
     assert_eq!((&enqueued[0].event, enqueued[1].event.id), (&known, id));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_batch_that_violates_another_constraint_reports_that_constraint(t: TestDb) {
     let known = enqueue(&t.db, message("known").idempotency_key("k"))
         .await
@@ -363,7 +363,7 @@ async fn each_events_wakeup_is_signalled_after_the_commit(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn one_signal_names_the_topics_that_were_written(t: TestDb) {
     let wakeup = Arc::new(RecordingWakeup::default());
     let with_wakeup =
@@ -468,7 +468,7 @@ async fn one_of_two_deadlocked_calls_gets_a_retryable_error(t: TestDb) {
     assert_eq!(t.count("hare_outbox").await, 2);
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn calls_that_write_keys_in_the_same_order_do_not_deadlock(t: TestDb) {
     for round in 0..100 {
         let barrier = Arc::new(Barrier::new(2));

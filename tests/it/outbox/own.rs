@@ -215,7 +215,7 @@ async fn extra_columns_and_relations_are_read_from_a_delivered_event(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_per_tenant_key_and_its_tenant_are_compared_byte_for_byte(t: Shop) {
     t.create_outboxes().await;
     let conflict: Vec<_> = tenants::Entity::conflict_columns()

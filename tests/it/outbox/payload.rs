@@ -2,7 +2,7 @@
 
 use hare_seaorm::outbox::{Model, enqueue};
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::prelude::Decimal;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -20,7 +20,7 @@ async fn delivered(t: &TestDb, payload: &impl Serialize) -> Model {
     delivery.events().pop().expect("the event is delivered")
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn numbers_reach_the_receiver_without_losing_digits(t: TestDb) {
     assert_eq!(
         delivered(&t, &(1_i128 << 70)).await.payload.as_str(),
@@ -44,7 +44,7 @@ async fn numbers_reach_the_receiver_without_losing_digits(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_decimal_keeps_its_scale_with_serde_and_with_as_column(t: TestDb) {
     #[derive(Serialize)]
     struct Fee {
@@ -67,7 +67,7 @@ async fn a_decimal_keeps_its_scale_with_serde_and_with_as_column(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_megabyte_of_text_is_delivered_unchanged(t: TestDb) {
     let text: String = "añ漢😀\"\\\n\u{1}/ "
         .chars()

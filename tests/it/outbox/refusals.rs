@@ -55,7 +55,7 @@ fn assert_validation_error(error: &Error, name: &str) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_validation_error_names_the_field_and_leaves_the_transaction_usable(t: TestDb) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);

@@ -6,13 +6,13 @@ use hare_seaorm::MemoryDelivery;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::testing::TestClock;
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 use super::bench::{MINUTE, relay, relay_with_clock, row, write};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn show_lists_the_failed_attempts_of_an_event(t: TestDb) {
     let event = write(&t, "mail.sent", None).await;
     let receiver = MemoryDelivery::new();
@@ -88,7 +88,7 @@ async fn attempts_are_kept_for_a_month(t: TestDb) {
     assert_eq!(kept, [0, 2]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn events_are_delivered_without_the_attempts_table(t: TestDb) {
     let event = write(&t, "mail.sent", None).await;
     t.execute("DROP TABLE hare_attempt").await;
@@ -110,7 +110,7 @@ async fn events_are_delivered_without_the_attempts_table(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_relay_records_attempts_once_their_table_exists(t: TestDb) {
     write(&t, "mail.sent", None).await;
     let receiver = MemoryDelivery::new();

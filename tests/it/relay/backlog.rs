@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use hare_seaorm::{Error, MemoryDelivery};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 use super::bench::{
     MINUTE, Seen, at, foreign_token, is_for, relay, relay_with_clock, set, write, write_keys,
 };
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_backlog_counts_each_state_in_one_statement(t: TestDb) {
     let mut db = t.another_pool(1).await;
     let mut seen = Seen::watch(&mut db);
@@ -65,7 +65,7 @@ async fn the_backlog_counts_each_state_in_one_statement(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_age_uses_the_lowest_pending_sequence_and_the_database_clock(t: TestDb) {
     let [published, dead, first, older] = write_keys(&t, [""; 4]).await;
     set(

@@ -7,7 +7,7 @@ use std::pin::pin;
 use std::task::Poll;
 
 use hare_seaorm::MemoryDelivery;
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend};
 
 use super::bench::{MINUTE, open_transactions, relay_with_clock, write_keys};
@@ -50,7 +50,7 @@ async fn acquire(pool: &DatabaseConnection) -> Box<dyn Any> {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_poll_dropped_at_any_await_leaves_no_transaction_open(t: TestDb) {
     let pool = t.another_pool(1).await;
     let receiver = MemoryDelivery::new();

@@ -11,7 +11,7 @@ use super::bench::{
     open_transactions, relay, relay_with_clock, row, sequences, set, write, write_keys,
 };
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_batch_is_leased_while_it_is_delivered_and_no_transaction_is_open(t: TestDb) {
     let [first] = write_keys(&t, [""]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -67,7 +67,7 @@ async fn only_deliverable_events_are_claimed_lowest_sequence_first(t: TestDb) {
     assert_eq!(row(&t, foreign).await.claims, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn due_times_compare_at_whole_seconds_and_fractions(t: TestDb) {
     let [whole, half, soon] = write_keys(&t, [""; 3]).await;
     set(&t, whole, &format!("next_attempt_at = {}", at(&t, -1.0))).await;
@@ -83,7 +83,7 @@ async fn due_times_compare_at_whole_seconds_and_fractions(t: TestDb) {
     assert_eq!(sequences(&receiver.take()), [soon]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_waits_for_every_earlier_unpublished_one_of_its_key(t: TestDb) {
     let future = at(&t, 60.0);
     let states = [
@@ -120,7 +120,7 @@ async fn an_event_waits_for_every_earlier_unpublished_one_of_its_key(t: TestDb) 
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_dead_letter_that_releases_its_key_blocks_nothing(t: TestDb) {
     let [dead, first, second] = write_keys(&t, ["a"; 3]).await;
     set(
@@ -134,7 +134,7 @@ async fn a_dead_letter_that_releases_its_key_blocks_nothing(t: TestDb) {
     assert_eq!(sequences(&receiver.take()), [first, second]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_batch_holds_a_prefix_of_each_key_and_a_call_one_event_of_a_key(t: TestDb) {
     let [a1, a2, free, a3, b1] = write_keys(&t, ["a", "a", "", "a", "b"]).await;
     let batches = Batches::accepting();
@@ -147,7 +147,7 @@ async fn a_batch_holds_a_prefix_of_each_key_and_a_call_one_event_of_a_key(t: Tes
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn lane_length_limits_the_events_claimed_per_key(t: TestDb) {
     let [a1, a2, _, _, b1, free] = write_keys(&t, ["a", "a", "a", "a", "b", ""]).await;
     let receiver = MemoryDelivery::new();
@@ -161,7 +161,7 @@ async fn lane_length_limits_the_events_claimed_per_key(t: TestDb) {
     assert_eq!(delivered, [a1, a2, b1, free]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_lane_ends_before_the_first_event_that_cannot_be_delivered(t: TestDb) {
     let [first, waiting, last] = write_keys(&t, ["a"; 3]).await;
     set(&t, waiting, &format!("next_attempt_at = {}", at(&t, 60.0))).await;
@@ -197,7 +197,7 @@ async fn an_event_waits_for_an_earlier_one_of_a_topic_that_is_not_served(t: Test
     assert_eq!(row(&t, again).await.published_at, None);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_parked_event_is_unparked_when_claimed_with_its_head(t: TestDb) {
     let [head, parked] = write_keys(&t, ["a"; 2]).await;
     let zone = if t.backend.is_mysql_family() {
@@ -220,7 +220,7 @@ async fn a_parked_event_is_unparked_when_claimed_with_its_head(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_leased_event_is_claimed_only_after_its_lease_expires(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     set(
@@ -236,7 +236,7 @@ async fn a_leased_event_is_claimed_only_after_its_lease_expires(t: TestDb) {
     assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn due_times_and_leases_use_the_database_clock(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     let receiver = MemoryDelivery::new();
@@ -261,7 +261,7 @@ async fn due_times_and_leases_use_the_database_clock(t: TestDb) {
     assert!((60..62).contains(&ahead.num_minutes()), "{ahead}");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn events_are_delivered_in_sequence_order(t: TestDb) {
     let mut written = Vec::new();
     for number in 0..20 {
@@ -282,7 +282,7 @@ async fn events_are_delivered_in_sequence_order(t: TestDb) {
     assert_eq!(sequences(&receiver.take()), written);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn keys_differ_by_case_and_trailing_space(t: TestDb) {
     let [upper, lower, padded] = write_keys(&t, ["Key", "key", "key "]).await;
     set(&t, upper, &format!("next_attempt_at = {}", at(&t, 60.0))).await;
@@ -301,7 +301,7 @@ async fn keys_differ_by_case_and_trailing_space(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_unreadable_row_fails_alone_and_holds_its_key(t: TestDb) {
     if t.backend == Backend::Postgres {
         return; // PostgreSQL's `json` type rejects invalid JSON.
@@ -331,7 +331,7 @@ async fn last_error(t: &TestDb, sequence: i64) -> String {
     t.rows(&sql).await[0].try_get_by_index(0).unwrap()
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_claim_skips_locked_rows_without_waiting(t: TestDb) {
     let [locked, free, key_first, key_locked, key_last] =
         write_keys(&t, ["", "", "a", "a", "a"]).await;
@@ -358,7 +358,7 @@ async fn a_claim_skips_locked_rows_without_waiting(t: TestDb) {
     assert_eq!(sequences(&receiver.take()), [locked, key_locked, key_last]);
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_locked_row_ends_its_own_lane_and_no_other(t: TestDb) {
     let [a1, b1, c1, a2, b2, _, _, b3, _, d1, d2] =
         write_keys(&t, ["a", "b", "c", "a", "b", "c", "a", "b", "b", "d", "d"]).await;
@@ -382,7 +382,7 @@ async fn a_locked_row_ends_its_own_lane_and_no_other(t: TestDb) {
     other.rollback().await.unwrap();
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn an_uncommitted_event_is_neither_claimed_nor_waited_for(t: TestDb) {
     let [first] = write_keys(&t, ["a"]).await;
     let other = t.db.begin().await.unwrap();
@@ -490,7 +490,7 @@ async fn after_two_slow_claims_the_next_resumes_where_they_found_their_events(t:
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn keyed_events_after_a_long_keyless_queue_are_delivered_once_and_in_order(t: TestDb) {
     let messages = (0..900).map(|number| {
         let message = hare_seaorm::OutboxMessage::new("shop.order", &number).unwrap();

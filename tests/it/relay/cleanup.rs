@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, outbox};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
 use super::bench::{
@@ -54,7 +54,7 @@ async fn published_events_are_deleted_batch_by_batch_once_they_are_old_enough(t:
     assert_eq!(relay.cleanup_published(60 * MINUTE).await.unwrap(), 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_age_cutoff_is_strict_and_uses_the_database_clock(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
@@ -158,7 +158,7 @@ async fn cleanups_honour_topics_and_exclusions(t: TestDb) {
     assert_eq!(sequences(&t.outbox().await), kept);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_batch_size_of_a_cleanup_has_a_range(t: TestDb) {
     let relay = relay(&t.db, MemoryDelivery::new());
     for bad in [0, 10_001] {
@@ -187,7 +187,7 @@ async fn the_batch_size_of_a_cleanup_has_a_range(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_running_relay_deletes_nothing_by_itself(t: TestDb) {
     let [old, dead_letter, next] = write_keys(&t, [""; 3]).await;
     published(&t, old, -720_000.0).await;
@@ -201,7 +201,7 @@ async fn a_running_relay_deletes_nothing_by_itself(t: TestDb) {
     assert_eq!(sequences(&t.outbox().await), [old, dead_letter, next]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_cleanup_does_not_wait_for_a_writer(t: TestDb) {
     if t.backend == Backend::Sqlite {
         return; // SQLite allows only one writer at a time.

@@ -38,7 +38,7 @@ async fn drain(t: &TestDb, relays: impl IntoIterator<Item = OutboxRelay>) {
     within(async { while polling.join_next().await.transpose().unwrap().is_some() {} }).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn four_relays_deliver_each_event_once(t: TestDb) {
     let mut written = write_keys(&t, [""; 40]).await.to_vec();
     let receiver = MemoryDelivery::new();
@@ -53,7 +53,7 @@ async fn four_relays_deliver_each_event_once(t: TestDb) {
     assert_eq!(delivered, written);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn three_relays_deliver_a_key_in_order(t: TestDb) {
     let written = write_keys(&t, ["a"; 10]).await;
     let receiver = MemoryDelivery::new();
@@ -65,7 +65,7 @@ async fn three_relays_deliver_a_key_in_order(t: TestDb) {
     assert_eq!(sequences(&receiver.take()), written);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_relay_skips_the_events_that_another_relay_is_delivering(t: TestDb) {
     let [first] = write_keys(&t, ["a"]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -84,7 +84,7 @@ async fn a_relay_skips_the_events_that_another_relay_is_delivering(t: TestDb) {
     assert_eq!(sequences(&receiver.take()), [behind]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn relays_of_different_topics_claim_only_their_own_events(t: TestDb) {
     let (a, b) = (write(&t, "a", None).await, write(&t, "b", None).await);
     let receiver = MemoryDelivery::new();

@@ -295,7 +295,7 @@ async fn the_events_of_a_blocked_key_are_not_read_by_every_claim(t: TestDb) {
     }
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn many_blocked_keys_are_not_read_by_every_claim(t: TestDb) {
     fill(&t, async |blocked| {
         let (now, later) = (at(&t, 0.0), at(&t, 3600.0));
@@ -340,7 +340,7 @@ async fn many_blocked_keys_are_not_read_by_every_claim(t: TestDb) {
     );
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_backlog_on_a_few_failing_keys_does_not_delay_other_events(t: TestDb) {
     assert_failing_backlog_is_skipped(&t).await;
 }
@@ -488,7 +488,7 @@ async fn poll_sequences(t: &TestDb) -> Vec<i64> {
     delivered
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_claim_finds_every_head_between_blocked_events(t: TestDb) {
     obstruct(&t).await;
     let key = "CASE n % 64 WHEN 0 THEN CONCAT('free-', n) WHEN 1 THEN NULL ELSE 'blocked' END";
@@ -499,7 +499,7 @@ async fn a_claim_finds_every_head_between_blocked_events(t: TestDb) {
     assert_eq!(poll_sequences(&t).await, free[100..]);
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_claim_skips_locked_heads_behind_blocked_events(t: TestDb) {
     obstruct(&t).await;
     write(&t, 300, "ordering_key", "CONCAT('free-', n)").await;
@@ -514,7 +514,7 @@ async fn a_claim_skips_locked_heads_behind_blocked_events(t: TestDb) {
     other.rollback().await.unwrap();
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn naming_previous_events_does_not_read_all_events_of_a_key(t: TestDb) {
     write(
         &t,
@@ -541,7 +541,7 @@ async fn naming_previous_events_does_not_read_all_events_of_a_key(t: TestDb) {
     one.close().await.unwrap();
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mysql, matrix(mariadb))]
 async fn taking_over_a_key_does_not_read_all_its_events(t: TestDb) {
     let published = format!("CONCAT('key-', n % 5), {}", at(&t, 0.0));
     write(&t, 10_000, "ordering_key, published_at", &published).await;
@@ -562,7 +562,7 @@ async fn taking_over_a_key_does_not_read_all_its_events(t: TestDb) {
 }
 
 // Parking costs an update per event, so only events that obstruct claims are parked.
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_long_queue_is_not_parked_whether_its_keys_are_many_or_few(t: TestDb) {
     for keys in [1_000, 100, 50, 10] {
         t.execute("DELETE FROM hare_outbox").await;
@@ -587,7 +587,7 @@ async fn a_long_queue_is_not_parked_whether_its_keys_are_many_or_few(t: TestDb) 
     }
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn events_of_keys_leased_after_a_scan_are_parked_by_the_next_scan(t: TestDb) {
     write(&t, 5_000, "ordering_key", "CONCAT('key-', n % 450)").await;
     let mut slow = t.another_pool(2).await;
@@ -629,7 +629,7 @@ async fn events_of_keys_leased_after_a_scan_are_parked_by_the_next_scan(t: TestD
     slow.close().await.unwrap();
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_claim_does_not_wait_until_all_blocked_events_are_parked(t: TestDb) {
     write(
         &t,
@@ -696,7 +696,7 @@ async fn blocked_events_that_are_due_are_not_read_by_every_claim(t: TestDb) {
 }
 
 // A manual DELETE neither unparks events nor notifies a relay.
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_parked_event_is_found_after_its_head_is_deleted_manually(t: TestDb) {
     write(
         &t,
@@ -723,7 +723,7 @@ async fn a_parked_event_is_found_after_its_head_is_deleted_manually(t: TestDb) {
     assert_eq!(sequences(&receiver.take()), freed);
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn an_unblocked_event_is_found_behind_many_other_parked_events(t: TestDb) {
     write(
         &t,

@@ -113,7 +113,7 @@ fn parse_delivery(line: &str) -> (i64, &str, u32) {
     (sequence.parse().unwrap(), key, process.parse().unwrap())
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mysql, matrix(mariadb))]
 async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_repeatedly(t: TestDb) {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("deliveries");
@@ -189,7 +189,7 @@ async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_repeatedly(t: Te
     );
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn only_the_event_that_crashes_the_process_becomes_a_dead_letter(t: TestDb) {
     for number in 0..10 {
         let topic = if number == 4 { POISON } else { "shop.order" };

@@ -46,7 +46,7 @@ async fn listed(relay: &OutboxRelay, filter: &DeadLetterFilter) -> Vec<i64> {
     page.iter().map(|letter| letter.sequence).collect()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn retrying_a_dead_letter_resets_its_attempts_and_keeps_its_error(t: TestDb) {
     let [dead, behind, pending, published] = write_keys(&t, ["a", "a", "", ""]).await;
     mark_dead(&t, &[dead]).await;
@@ -127,7 +127,7 @@ async fn retry_waiting_makes_events_in_backoff_due_immediately(t: TestDb) {
     assert_eq!(relay.retry_waiting().await.unwrap(), 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_retried_dead_letter_is_found_by_the_next_claim_despite_the_cursor(t: TestDb) {
     let [dead, ..] = write_keys(&t, [""; 12]).await;
     mark_dead(&t, &[dead]).await;
@@ -171,7 +171,7 @@ async fn a_retried_dead_letter_is_found_by_the_next_claim_despite_the_cursor(t: 
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_retry_wakes_the_running_relay_and_signals_the_topics_retried(t: TestDb) {
     let first = write(&t, "a.one", None).await;
     let second = write(&t, "a.two", None).await;
@@ -217,7 +217,7 @@ async fn a_retry_wakes_the_running_relay_and_signals_the_topics_retried(t: TestD
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_removal_wakes_the_running_relay_for_the_unblocked_events(t: TestDb) {
     let [removed, behind, old, behind_old] = write_keys(&t, ["a", "a", "b", "b"]).await;
     mark_dead(&t, &[removed, old]).await;
@@ -364,7 +364,7 @@ async fn topics_and_ids_combine_within_the_relays_own_topics(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn list_returns_pages_with_every_field_except_the_body(t: TestDb) {
     let all = write_keys(&t, ["a", "b", "", "a", "b"]).await;
     mark_dead(&t, &all).await;
@@ -415,7 +415,7 @@ async fn list_returns_pages_with_every_field_except_the_body(t: TestDb) {
     assert!(!letters[3].releases_key && letters[4].releases_key);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_dead_letter_that_cannot_be_read_is_listed_and_can_be_removed(t: TestDb) {
     if t.backend == Backend::Postgres {
         return; // PostgreSQL's `json` type rejects invalid JSON.
@@ -504,7 +504,7 @@ async fn more_than_one_batch_is_retried_and_removed(t: TestDb) {
     assert_eq!(sequences(&t.outbox().await), [first]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_concurrently_retried_dead_letter_is_neither_removed_nor_retried_again(t: TestDb) {
     let t = Arc::new(t);
     for removes in [true, false] {
@@ -528,7 +528,7 @@ async fn a_concurrently_retried_dead_letter_is_neither_removed_nor_retried_again
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_lease_survives_a_retry(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     mark_dead(&t, &[event]).await;
@@ -641,7 +641,7 @@ async fn retrying_and_removing_may_run_in_a_task() {
     });
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn another_dead_letter_that_reuses_the_sequence_is_left_alone(t: TestDb) {
     let t = Arc::new(t);
     for is_retry in [true, false] {

@@ -7,7 +7,7 @@ use hare_seaorm::{Error, InProcessWakeup, MemoryDelivery, OutboxRelay, OutboxWak
 use hare_seaorm_tests::database::{until_sessions_wait_for_a_lock, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::silence::Silence;
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{Backend, Server, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{Backend, Server, TestDb, on_backends, within};
 use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection};
 
 use super::bench::{
@@ -51,22 +51,22 @@ async fn survives_silence_at(t: &TestDb, text: &str) {
     assert_eq!(delivered, events, "each event is delivered once");
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_connection_that_goes_silent_in_a_claim_is_replaced(t: TestDb) {
     survives_silence_at(&t, "hare: claiming events").await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_connection_that_goes_silent_while_recording_is_replaced(t: TestDb) {
     survives_silence_at(&t, "hare: recording deliveries").await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_connection_that_goes_silent_while_unparking_is_replaced(t: TestDb) {
     survives_silence_at(&t, "hare: checking parked events").await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_connection_that_goes_silent_in_the_schema_check_is_replaced(t: TestDb) {
     let catalogue = if t.backend == Backend::Postgres {
         "attisdropped"
@@ -76,7 +76,7 @@ async fn a_connection_that_goes_silent_in_the_schema_check_is_replaced(t: TestDb
     survives_silence_at(&t, catalogue).await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn one_timeout_replaces_all_idle_connections(t: TestDb) {
     let (pool, silence) = Silence::pool(&t, 10).await;
     let relay = relay(&pool, MemoryDelivery::new());
@@ -99,7 +99,7 @@ async fn one_timeout_replaces_all_idle_connections(t: TestDb) {
     assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_renewal_on_a_silent_connection_keeps_the_lease(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let (pool, silence) = Silence::pool(&t, 3).await;
@@ -114,7 +114,7 @@ async fn a_renewal_on_a_silent_connection_keeps_the_lease(t: TestDb) {
     assert_eq!(within(polling).await.unwrap().unwrap().delivered, 1);
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_relay_stops_behind_a_table_lock(t: TestDb) {
     let pool = t.another_pool(3).await;
     let (relay, clock) = relay_with_clock(&pool, MemoryDelivery::new());
@@ -138,7 +138,7 @@ async fn a_relay_stops_behind_a_table_lock(t: TestDb) {
     lock.close().await.unwrap();
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_relay_stops_when_it_cannot_record_a_delivery(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let (pool, silence) = Silence::pool(&t, 3).await;
@@ -167,7 +167,7 @@ async fn a_relay_stops_when_it_cannot_record_a_delivery(t: TestDb) {
     );
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_stopping_relay_waits_for_a_connection_that_its_handlers_hold(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let pool = t.another_pool(1).await;
@@ -229,7 +229,7 @@ async fn timeouts_behind_a_table_lock_do_not_pile_up_sessions(t: TestDb) {
     lock.close().await.unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_poll_that_times_out_on_a_lock_names_the_statement_timeout_option(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let lock = lock_outbox(&t).await;
@@ -243,7 +243,7 @@ async fn a_poll_that_times_out_on_a_lock_names_the_statement_timeout_option(t: T
     lock.close().await.unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failed_poll_is_repeated_before_a_long_poll_interval_ends(t: TestDb) {
     write_keys(&t, ["a"]).await;
     t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")

@@ -7,12 +7,12 @@ use std::time::Duration;
 use hare_seaorm::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{CallableDelivery, MemoryDelivery};
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::{ConnectionTrait, EntityTrait, PaginatorTrait};
 
 use super::bench::{Batches, relay, row, sequences, write_keys};
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_delivery_runs_outside_any_transaction_and_holds_no_connection(t: TestDb) {
     write_keys(&t, ["", "a", "a", "b"]).await;
     let pool = t.another_pool(1).await;
@@ -30,7 +30,7 @@ async fn a_delivery_runs_outside_any_transaction_and_holds_no_connection(t: Test
     assert_eq!((outcome.claimed, outcome.delivered), (4, 4));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn concurrency_limits_the_sends_in_flight(t: TestDb) {
     write_keys(&t, [""; 12]).await;
     let (in_flight, peak) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
@@ -58,7 +58,7 @@ async fn concurrency_limits_the_sends_in_flight(t: TestDb) {
     assert_eq!((outcome.delivered, peak.load(Ordering::SeqCst)), (12, 3));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_send_that_takes_too_long_fails_alone(t: TestDb) {
     let [slow, fast] = write_keys(&t, ["", ""]).await;
     let delivery = CallableDelivery::new(move |event: Model| async move {
@@ -77,7 +77,7 @@ async fn a_send_that_takes_too_long_fails_alone(t: TestDb) {
     assert!(row(&t, fast).await.published_at.is_some());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_batch_delivery_returns_a_result_for_each_event(t: TestDb) {
     let [first, refused, last] = write_keys(&t, [""; 3]).await;
     let batches = Batches::refusing(&[refused]);
@@ -91,7 +91,7 @@ async fn a_batch_delivery_returns_a_result_for_each_event(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_batch_delivery_that_panics_fails_its_events_and_nothing_else(t: TestDb) {
     let [head, behind, free] = write_keys(&t, ["a", "a", ""]).await;
     let outcome = relay(&t.db, Batches::new(|_| panic!("out of cheese")))
@@ -106,7 +106,7 @@ async fn a_batch_delivery_that_panics_fails_its_events_and_nothing_else(t: TestD
     assert_eq!(row(&t, behind).await.attempts, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_wrong_number_of_results_fails_the_batch_and_names_both_counts(t: TestDb) {
     let all = write_keys(&t, [""; 3]).await;
     let short = Batches::new(|events| {
@@ -123,7 +123,7 @@ async fn a_wrong_number_of_results_fails_the_batch_and_names_both_counts(t: Test
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn not_started_is_a_failure_unless_the_relay_is_stopping(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     let batches = Batches::new(|events| {
@@ -145,7 +145,7 @@ async fn not_started_is_a_failure_unless_the_relay_is_stopping(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failing_event_does_not_block_other_keys(t: TestDb) {
     let [failing, behind, other, free] = write_keys(&t, ["a", "a", "b", ""]).await;
     let receiver = MemoryDelivery::new();
@@ -179,7 +179,7 @@ async fn a_failing_event_does_not_block_other_keys(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_panic_in_a_send_fails_that_event_alone(t: TestDb) {
     let [panics, fine] = write_keys(&t, ["", ""]).await;
     let delivery = CallableDelivery::new(move |event: Model| async move {
@@ -193,7 +193,7 @@ async fn a_panic_in_a_send_fails_that_event_alone(t: TestDb) {
     assert!(row(&t, fine).await.published_at.is_some());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_delivery_that_keeps_order_gets_whole_lanes(t: TestDb) {
     let [a1, b1, a2, free, a3, b2] = write_keys(&t, ["a", "b", "a", "", "a", "b"]).await;
     let batches = Batches {
@@ -214,7 +214,7 @@ async fn a_delivery_that_keeps_order_gets_whole_lanes(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_success_after_a_failure_in_the_same_lane_is_recorded(t: TestDb) {
     let [first, second] = write_keys(&t, ["a", "a"]).await;
     let batches = Batches {
@@ -226,7 +226,7 @@ async fn a_success_after_a_failure_in_the_same_lane_is_recorded(t: TestDb) {
     assert!(row(&t, second).await.published_at.is_some());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_database_error_inside_a_delivery_fails_only_its_event(t: TestDb) {
     let [clashes, fine] = write_keys(&t, ["", ""]).await;
     let db = t.db.clone();

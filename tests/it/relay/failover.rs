@@ -69,7 +69,7 @@ impl OutboxDelivery<reported::Model> for ReportsAfterRestore {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_outcome_does_not_touch_a_new_event_with_the_same_sequence(t: TestDb) {
     let deleted = Retention::new().published(Duration::ZERO);
     for (topics, succeeds) in [("none", true), ("*", true), ("mail", true), ("none", false)] {
@@ -144,7 +144,7 @@ async fn deleting_after_publishing_spares_a_new_event_with_the_same_sequence(t: 
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn only_a_delivery_without_a_key_is_recorded_if_the_database_forgot_its_claim(t: TestDb) {
     let events = write_keys(&t, ["", "a", "a"]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -162,7 +162,7 @@ async fn only_a_delivery_without_a_key_is_recorded_if_the_database_forgot_its_cl
     assert_eq!(sequences(&receiver.take()), events[1..]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn deliveries_that_the_database_forgot_are_repeated_in_order(t: TestDb) {
     let [earlier] = write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
@@ -249,7 +249,7 @@ async fn an_event_does_not_name_the_predecessor_of_a_new_event_with_the_same_seq
     );
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_relay_replaces_connections_that_became_read_only(t: TestDb) {
     let read_only = match t.backend {
         Backend::Postgres => "SET default_transaction_read_only = on",

@@ -10,13 +10,13 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::{
     CallableDelivery, InProcessWakeup, MemoryDelivery, OutboxMessage, OutboxRelay, outbox,
 };
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 
 use super::bench::{
     MINUTE, SECOND, manual_delivery, relay, relay_with_clock, row, sequences, write, write_keys,
 };
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_slow_send_blocks_only_its_key(t: TestDb) {
     let [slow, behind] = write_keys(&t, ["a", "a"]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -49,7 +49,7 @@ async fn a_slow_send_blocks_only_its_key(t: TestDb) {
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn slow_sends_block_no_other_event_while_a_send_slot_is_free(t: TestDb) {
     let (delivery, mut sends) = manual_delivery();
     let wakeup = Arc::new(InProcessWakeup::new());
@@ -83,7 +83,7 @@ async fn slow_sends_block_no_other_event_while_a_send_slot_is_free(t: TestDb) {
     assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_long_queue_drains_despite_a_slow_send_in_each_of_many_batches(t: TestDb) {
     write_keys(&t, [""; 100]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -110,7 +110,7 @@ async fn a_long_queue_drains_despite_a_slow_send_in_each_of_many_batches(t: Test
 
 // The busy keys fill the front of the queue, and a claim scans no further while that part makes
 // progress.
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_key_behind_many_events_of_few_others_does_not_wait_for_their_slow_sends(t: TestDb) {
     let message = |key: String| {
         OutboxMessage::new("shop.order", &key)
@@ -151,7 +151,7 @@ async fn a_key_behind_many_events_of_few_others_does_not_wait_for_their_slow_sen
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_concurrency_limit_applies_across_batches(t: TestDb) {
     for _ in 0..60 {
         write(&t, "shop.order", None).await;
@@ -185,7 +185,7 @@ async fn the_concurrency_limit_applies_across_batches(t: TestDb) {
     assert_eq!(peak.load(Ordering::SeqCst), 3);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_pool_of_one_connection_is_enough_for_a_relay_and_its_delivery(t: TestDb) {
     let one = t.another_pool(1).await;
     for number in 0..150 {
@@ -209,7 +209,7 @@ async fn a_pool_of_one_connection_is_enough_for_a_relay_and_its_delivery(t: Test
 }
 
 // The poll interval is a day.
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failed_event_is_retried_when_its_backoff_ends(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
@@ -226,7 +226,7 @@ async fn a_failed_event_is_retried_when_its_backoff_ends(t: TestDb) {
 }
 
 // Some retries become due during a claim. The poll interval is a day.
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_relay_that_often_waits_for_a_connection_misses_no_retry(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
@@ -256,7 +256,7 @@ async fn a_relay_that_often_waits_for_a_connection_misses_no_retry(t: TestDb) {
     one.close().await.unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_long_outage_loses_none_of_1000_events_and_keeps_their_order(t: TestDb) {
     let messages = (0..1_000).map(|number| {
         OutboxMessage::new("shop.order", &number)

@@ -9,14 +9,14 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::ReceiverState;
 use hare_seaorm::{CallableDelivery, MemoryDelivery, Receiver, Subscription, TopicRouter};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 use tokio::sync::watch;
 
 use super::bench::{MINUTE, SECOND, Seen, is_for, manual_handler, relay};
 use super::consumers::{LEASED, Mode, PUBLISHED};
 use crate::subscriptions::fixtures::empty_relay;
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn only_the_calls_in_flight_are_unrecorded_when_a_relay_is_dropped(t: TestDb) {
     for mode in Mode::ALL {
         let queue = mode.queue(&t).await;
@@ -34,7 +34,7 @@ async fn only_the_calls_in_flight_are_unrecorded_when_a_relay_is_dropped(t: Test
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn relays_that_have_just_started_share_slow_calls(t: TestDb) {
     for mode in Mode::ALL {
         let queue = mode.queue(&t).await;
@@ -49,7 +49,7 @@ async fn relays_that_have_just_started_share_slow_calls(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn events_are_released_without_a_trace_when_calls_become_slow(t: TestDb) {
     for mode in Mode::ALL {
         let queue = mode.queue(&t).await;
@@ -78,7 +78,7 @@ async fn events_are_released_without_a_trace_when_calls_become_slow(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_slow_call_delays_neither_the_next_events_nor_the_retries_of_other_keys(t: TestDb) {
     for mode in Mode::ALL {
         let queue = mode.queue(&t).await;
@@ -103,7 +103,7 @@ async fn a_slow_call_delays_neither_the_next_events_nor_the_retries_of_other_key
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_recorded_event_frees_its_capacity_while_its_batch_is_in_flight(t: TestDb) {
     let queue = Mode::Direct.queue(&t).await;
     queue.write(0..12).await;
@@ -117,7 +117,7 @@ async fn a_recorded_event_frees_its_capacity_while_its_batch_is_in_flight(t: Tes
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn instant_calls_share_their_statements(t: TestDb) {
     Mode::Direct.queue(&t).await.write(0..100).await;
     let mut db = t.another_pool(2).await;

@@ -6,7 +6,7 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::{PREVIOUS_HEADER, REPLAY_HEADER};
 use hare_seaorm::testing::event;
 use hare_seaorm::{MemoryDelivery, OutboxDelivery, Receiver, TopicRouter};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use serde_json::{Value, json};
 
 use super::bench::{MINUTE, message, relay, write_messages};
@@ -28,7 +28,7 @@ async fn write_with_headers(t: &TestDb, topics: [&str; 2]) {
     write_messages(t, messages).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_list_affects_neither_other_receivers_nor_the_outbox(t: TestDb) {
     write_with_headers(&t, ["partner", "audit"]).await;
     let (filtered, unfiltered) = (MemoryDelivery::new(), MemoryDelivery::new());
@@ -49,7 +49,7 @@ async fn the_list_affects_neither_other_receivers_nor_the_outbox(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_replay_is_filtered_and_keeps_the_headers_of_the_relay(t: TestDb) {
     write_with_headers(&t, ["a", "a"]).await;
     let delivery = MemoryDelivery::new();

@@ -10,7 +10,7 @@ use hare_seaorm::relay::{ReceiverState, RelayHealth};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, OutboxWakeup, RelayHandle, TopicRouter};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, DatabaseConnection};
 use serde_json::{Value, json};
 
@@ -52,7 +52,7 @@ async fn advance_until(
     .await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_state_follows_a_receiver_through_an_outage(t: TestDb) {
     let (delivery, mut sends) = manual_delivery();
     let wakeup = Arc::new(InProcessWakeup::new());
@@ -88,7 +88,7 @@ async fn the_state_follows_a_receiver_through_an_outage(t: TestDb) {
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failed_poll_makes_the_relay_unhealthy_until_a_claim_succeeds(t: TestDb) {
     let wakeup = Arc::new(InProcessWakeup::new());
     let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
@@ -112,7 +112,7 @@ async fn a_failed_poll_makes_the_relay_unhealthy_until_a_claim_succeeds(t: TestD
 }
 
 // The poll interval is a day, so only the relay's background queries can prove the connection.
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_idle_relay_is_healthy_only_while_the_database_answers(t: TestDb) {
     let (db, gate) = t.gated_pool(2).await;
     let (handle, clock) = start_idle(&db).await;
@@ -207,7 +207,7 @@ async fn pending_events_and_lag_are_measured_per_receiver(t: TestDb) {
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_lag_is_unknown_while_it_cannot_be_measured(t: TestDb) {
     let (handle, clock) = start_idle(&t.db).await;
     let is_measured = |health: &RelayHealth| health.receivers[0].lag.is_some();
@@ -222,7 +222,7 @@ async fn the_lag_is_unknown_while_it_cannot_be_measured(t: TestDb) {
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn health_runs_no_query(t: TestDb) {
     let mut db = t.another_pool(1).await;
     let mut seen = Seen::watch(&mut db);

@@ -49,7 +49,7 @@ pub(super) async fn until_renewed(t: &TestDb, clock: &TestClock) {
     .await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn leases_are_renewed_while_handlers_hold_every_connection(t: TestDb) {
     write_keys(&t, [""; 10]).await;
     let pool = t.another_pool(10).await;
@@ -102,7 +102,7 @@ async fn the_spare_connection_has_the_session_settings_of_the_pool() {
     assert_eq!(within(polling).await.unwrap().unwrap().delivered, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_lease_is_renewed_three_times_per_length_while_delivering(t: TestDb) {
     let [event, behind] = write_keys(&t, ["a", "a"]).await;
     let mut db = t.another_pool(3).await;
@@ -138,7 +138,7 @@ async fn a_lease_is_renewed_three_times_per_length_while_delivering(t: TestDb) {
     assert_eq!(receiver.events(), []);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_stolen_lease_is_not_taken_back_and_its_event_is_not_sent(t: TestDb) {
     logs::listen();
     let [event, behind] = write_keys(&t, ["a", "a"]).await;
@@ -163,7 +163,7 @@ async fn a_stolen_lease_is_not_taken_back_and_its_event_is_not_sent(t: TestDb) {
     assert_eq!(row(&t, behind).await, before[1]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_that_is_taken_over_before_its_send_starts_is_not_sent(t: TestDb) {
     logs::listen();
     let [sent, taken] = write_keys(&t, ["", ""]).await;
@@ -190,7 +190,7 @@ async fn an_event_that_is_taken_over_before_its_send_starts_is_not_sent(t: TestD
     assert_eq!(row(&t, taken).await, before);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failed_renewal_is_retried(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let mut db = t.another_pool(3).await;
@@ -250,7 +250,7 @@ async fn an_event_whose_lease_has_expired_is_not_sent(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_lease_that_expires_in_mid_delivery_causes_a_duplicate_and_one_publication(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let (delivery, mut sends) = manual_delivery();

@@ -9,7 +9,7 @@ use hare_seaorm::outbox::{self, Model};
 use hare_seaorm::wakeup::{InProcessWakeup, OutboxWakeup, Signals, WakeupError};
 use hare_seaorm::{ConfigError, Error, MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::wakeup::RecordingWakeup;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::DatabaseConnection;
 use tokio::sync::{Semaphore, oneshot};
 
@@ -53,7 +53,7 @@ impl OutboxWakeup for CountingWakeup {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_relay_keeps_polling_while_events_are_due(t: TestDb) {
     write_keys(&t, [""; 10]).await;
     let receiver = MemoryDelivery::new();
@@ -66,7 +66,7 @@ async fn a_relay_keeps_polling_while_events_are_due(t: TestDb) {
     assert_eq!(receiver.take().len(), 10);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_signal_ends_the_wait_and_one_during_a_poll_causes_one_more(t: TestDb) {
     let wakeup = Arc::new(InProcessWakeup::new());
     let (delivery, mut sends) = manual_delivery();
@@ -109,7 +109,7 @@ async fn only_signals_of_its_topics_wake_a_relay(t: TestDb) {
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn without_a_wakeup_polling_delivers(t: TestDb) {
     write_keys(&t, ["a", "a"]).await;
     let receiver = MemoryDelivery::new();
@@ -123,7 +123,7 @@ async fn without_a_wakeup_polling_delivers(t: TestDb) {
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failing_poll_does_not_end_the_relay(t: TestDb) {
     let wakeup = Arc::new(InProcessWakeup::new());
     t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
@@ -139,7 +139,7 @@ async fn a_failing_poll_does_not_end_the_relay(t: TestDb) {
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn start_and_stop_may_be_repeated(t: TestDb) {
     let receiver = MemoryDelivery::new();
     let relay = relay(&t.db, receiver.clone());
@@ -157,7 +157,7 @@ async fn start_and_stop_may_be_repeated(t: TestDb) {
     within(next.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn stop_finishes_in_flight_sends_releases_the_rest_and_then_closes_the_delivery(t: TestDb) {
     let [sent, behind, free] = write_keys(&t, ["a", "a", ""]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -196,7 +196,7 @@ async fn stop_finishes_in_flight_sends_releases_the_rest_and_then_closes_the_del
     assert!(sends.is_empty());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_delivery_whose_close_hangs_does_not_block_stop(t: TestDb) {
     struct NeverClosed;
 
@@ -217,7 +217,7 @@ async fn a_delivery_whose_close_hangs_does_not_block_stop(t: TestDb) {
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_cancelled_stop_still_records_the_outcome(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -235,7 +235,7 @@ async fn a_cancelled_stop_still_records_the_outcome(t: TestDb) {
     assert!(row(&t, event).await.published_at.is_some());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_dropped_handle_loses_nothing_but_lease_time(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -253,7 +253,7 @@ async fn a_dropped_handle_loses_nothing_but_lease_time(t: TestDb) {
     assert_eq!(receiver.take()[0].id, send.event.id);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_relay_may_run_as_one_future_until_a_shutdown(t: TestDb) {
     write_keys(&t, ["a", "a"]).await;
     let receiver = MemoryDelivery::new();

@@ -36,7 +36,7 @@ fn undo_record(t: &TestDb, event: &Model, seconds: f64) -> String {
 /// Creates a delivery that is sent rounds, and one that is called individually.
 const DELIVERIES: [fn() -> (ManualDelivery, Sends); 2] = [manual_delivery, manual_handler];
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_relay_that_claims_its_own_events_again_does_not_overlap_their_sends(t: TestDb) {
     logs::listen();
     for mode in Mode::ALL {
@@ -61,7 +61,7 @@ async fn a_relay_that_claims_its_own_events_again_does_not_overlap_their_sends(t
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_key_is_not_freed_while_another_claim_holds_it(t: TestDb) {
     logs::listen();
     let taken_over = format!(
@@ -110,7 +110,7 @@ async fn a_lane_is_repeated_to_its_end_if_another_relay_has_repeated_its_head(t:
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_record_that_a_crash_has_undone_is_repeated_with_the_next_of_its_lane(t: TestDb) {
     for mode in Mode::ALL {
         let queue = mode.queue(&t).await;
@@ -209,7 +209,7 @@ async fn a_dead_letter_is_not_recorded_if_an_undone_record_cannot_be_repeated(t:
 }
 
 // After a switchover, a query can still reach the old primary, which has the record.
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_late_record_repeats_an_earlier_one_that_an_outdated_query_has_found(t: TestDb) {
     let t = Arc::new(t);
     let queue = Mode::Direct.queue(&t).await;
@@ -255,7 +255,7 @@ async fn a_takeover_is_released_and_retried_if_its_query_does_not_find_the_claim
     assert_eq!(sequences(&receiver.take()), events[1..]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn the_followers_of_a_possible_poison_event_are_released_with_it(t: TestDb) {
     let queue = Mode::Direct.queue(&t).await;
     let events = queue.write([0, 0, 1]).await;
@@ -270,7 +270,7 @@ async fn the_followers_of_a_possible_poison_event_are_released_with_it(t: TestDb
     polling.abort();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_late_record_covers_a_whole_lane_or_only_its_head(t: TestDb) {
     let t = Arc::new(t);
     let undo_renewal = format!("UPDATE hare_outbox SET lease_until = {}", at(&t, 0.0));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, TopicRouter};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 
 use super::bench::{
     Batches, LEASED, Seen, Send, Sends, UNPUBLISHED, manual_delivery, relay, sequences,
@@ -47,7 +47,7 @@ fn accept(sends: Vec<Send>) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn overlapping_batches_fill_the_budget_and_do_not_exceed_it(t: TestDb) {
     write_sizes(&t, "a", &[1_000; 24]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -71,7 +71,7 @@ async fn overlapping_batches_fill_the_budget_and_do_not_exceed_it(t: TestDb) {
     assert_eq!(t.count(UNPUBLISHED).await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn events_of_mixed_sizes_stay_within_the_budget_and_arrive_intact_and_in_order(t: TestDb) {
     const BUDGET: usize = 8_000;
     let messages = (0..56).map(|number| {
@@ -142,7 +142,7 @@ async fn events_of_mixed_sizes_stay_within_the_budget_and_arrive_intact_and_in_o
     assert_eq!(t.count(UNPUBLISHED).await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_event_that_exceeds_the_budget_is_sent_alone_and_is_not_overtaken(t: TestDb) {
     let written = write_sizes(&t, "a", &[500, 500, 500, 10_000, 500, 500, 500, 500]).await;
     let mut db = t.another_pool(3).await;
@@ -182,7 +182,7 @@ async fn the_smallest_budget_delivers_one_event_at_a_time(t: TestDb) {
     assert_eq!(*batches.lock().unwrap(), Vec::from_iter(written.chunks(1)));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_hanging_receiver_leaves_another_its_share_of_the_budget(t: TestDb) {
     write_sizes(&t, "slow", &[1_000; 24]).await;
     write_sizes(&t, "healthy", &[1_000; 24]).await;
@@ -210,7 +210,7 @@ async fn a_hanging_receiver_leaves_another_its_share_of_the_budget(t: TestDb) {
     assert_eq!(t.count(UNPUBLISHED).await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_batches_of_a_replay_stay_within_the_budget(t: TestDb) {
     let written = write_sizes(
         &t,

@@ -7,12 +7,12 @@ use hare_seaorm::relay::Retention;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::role::Role;
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name, within};
+use hare_seaorm_tests::{TestDb, on_backends, unique_name, within};
 
 use super::bench::{SECOND, at, foreign_token, sequences, set, write_keys};
 use super::logs;
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_starting_relay_logs_the_leases_that_other_relays_hold(t: TestDb) {
     logs::listen();
     let [held, retried, ended, free] = write_keys(&t, [""; 4]).await;
@@ -48,7 +48,7 @@ async fn a_starting_relay_logs_the_leases_that_other_relays_hold(t: TestDb) {
     assert!((20_000..=40_000).contains(&ends_in), "{ends_in}");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_start_and_the_end_of_an_outage_are_logged(t: TestDb) {
     logs::listen();
     write_keys(&t, [""]).await;
@@ -109,7 +109,7 @@ async fn an_outbox_without_retention_logs_a_warning_at_a_million_events(t: TestD
     relay.stop().await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, matrix(mariadb, mysql))]
 async fn a_relay_that_may_not_read_pauses_warns_once(t: TestDb) {
     logs::listen();
     let warnings_of = async |db: &sea_orm::DatabaseConnection| {

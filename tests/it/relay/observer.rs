@@ -10,7 +10,7 @@ use hare_seaorm::relay::{
     DeadLettered, Delivered, Failed, LeasesLost, PollFailed, RelayObserver, Released,
 };
 use hare_seaorm::{CallableDelivery, DeadLetterPolicy, MemoryDelivery, TopicRouter};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 use sea_orm::{DatabaseConnection, EntityTrait};
 use tokio::sync::Semaphore;
 
@@ -140,7 +140,7 @@ impl RelayObserver for Counting {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_delivery_is_reported_after_it_is_stored_and_counts_earlier_failures(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     set(&t, event, &format!("created_at = {}", at(&t, -100.0))).await;
@@ -177,7 +177,7 @@ async fn a_delivery_is_reported_after_it_is_stored_and_counts_earlier_failures(t
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_delay_counts_the_time_that_the_delivery_took(t: TestDb) {
     write_keys(&t, [""]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -193,7 +193,7 @@ async fn the_delay_counts_the_time_that_the_delivery_took(t: TestDb) {
     assert!((10.0..40.0).contains(&delay), "{delay}");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_delivery_is_reported_although_another_relay_published_it_first(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -212,7 +212,7 @@ async fn a_delivery_is_reported_although_another_relay_published_it_first(t: Tes
     assert_eq!(observer.delivered.lock().unwrap().len(), 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn failures_are_reported_with_their_attempt_number_and_the_last_as_a_dead_letter(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
@@ -278,7 +278,7 @@ async fn failures_are_reported_with_their_attempt_number_and_the_last_as_a_dead_
     assert!(seen.as_ref().unwrap().dead_lettered_at.is_some());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_unreadable_event_is_reported_with_its_readable_fields(t: TestDb) {
     if t.backend == Backend::Postgres {
         return; // PostgreSQL's `json` type rejects invalid JSON.
@@ -306,7 +306,7 @@ async fn an_unreadable_event_is_reported_with_its_readable_fields(t: TestDb) {
     assert!(report.delay.is_some() && report.error.contains("cannot be read"));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failure_that_was_not_recorded_is_not_reported(t: TestDb) {
     let [stolen, own] = write_keys(&t, ["", ""]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -331,7 +331,7 @@ async fn a_failure_that_was_not_recorded_is_not_reported(t: TestDb) {
     assert_eq!(failed, [own]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn nothing_is_reported_until_all_outcomes_of_the_poll_are_stored(t: TestDb) {
     let (delivery, mut sends) = manual_delivery();
     let seen = Arc::new(Mutex::new(Vec::new()));
@@ -374,7 +374,7 @@ async fn nothing_is_reported_until_all_outcomes_of_the_poll_are_stored(t: TestDb
     assert!(row(&t, dead).await.published_at.is_some());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_observer_is_notified_of_released_events(t: TestDb) {
     let [failing, behind] = write_keys(&t, ["a", "a"]).await;
     let observer = RecordingObserver::default();
@@ -389,7 +389,7 @@ async fn the_observer_is_notified_of_released_events(t: TestDb) {
     assert_eq!(*observer.released.lock().unwrap(), [behind]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_observer_is_notified_of_lost_leases(t: TestDb) {
     let [stolen, kept] = write_keys(&t, ["", ""]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -413,7 +413,7 @@ async fn the_observer_is_notified_of_lost_leases(t: TestDb) {
     assert_eq!(*observer.leases_lost.lock().unwrap(), [stolen]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_observer_is_notified_of_a_failed_poll_of_a_running_relay(t: TestDb) {
     let observer = RecordingObserver::default();
     t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
@@ -430,7 +430,7 @@ async fn the_observer_is_notified_of_a_failed_poll_of_a_running_relay(t: TestDb)
     assert!(observer.polls_failed.lock().unwrap()[0].contains("hare_outbox"));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_observer_that_panics_is_logged_and_stops_nothing(t: TestDb) {
     logs::listen();
     let all = write_keys(&t, ["", "", ""]).await;
@@ -450,7 +450,7 @@ async fn an_observer_that_panics_is_logged_and_stops_nothing(t: TestDb) {
     assert!(lines.iter().any(is_warning), "{lines:?}");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_observer_that_hangs_times_out_after_every_event_is_settled(t: TestDb) {
     logs::listen();
     let all = write_keys(&t, ["", "", ""]).await;
@@ -477,7 +477,7 @@ async fn an_observer_that_hangs_times_out_after_every_event_is_settled(t: TestDb
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn failures_are_logged_under_fixed_names_with_every_cause(t: TestDb) {
     #[derive(Debug)]
     struct NoAnswer(std::io::Error);

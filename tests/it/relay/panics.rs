@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use hare_seaorm::delivery::{DeliveryError, OutboxDelivery, Receipt};
 use hare_seaorm::outbox::{self, Model};
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, OutboxMessage};
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 
 use super::bench::{
     MINUTE, foreign_token, relay, relay_with_clock, row, sequences, set, write, write_keys,
@@ -70,7 +70,7 @@ async fn enqueue(t: &TestDb, topic: &str, wakeup: &Arc<InProcessWakeup>) {
     outbox::enqueue(&t.db, message).await.unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_started_relay_continues_after_a_panic(t: TestDb) {
     for panic_at in [PanicAt::Event, PanicAt::Batch] {
         let (receiver, wakeup) = (MemoryDelivery::new(), Arc::new(InProcessWakeup::new()));
@@ -85,7 +85,7 @@ async fn a_started_relay_continues_after_a_panic(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_event_for_whose_topic_the_delivery_panics_fails_alone(t: TestDb) {
     let before = write(&t, "a", Some("key")).await;
     let poison = write(&t, POISON, Some("key")).await;
@@ -116,7 +116,7 @@ async fn an_event_for_whose_topic_the_delivery_panics_fails_alone(t: TestDb) {
     assert_eq!(row(&t, behind).await.claims, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn only_the_event_that_makes_each_batch_panic_becomes_a_dead_letter(t: TestDb) {
     let before = write(&t, "a", None).await;
     let poison = write(&t, POISON, None).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hare_seaorm::admin::{OutboxAdmin, WaitsFor};
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay};
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 
 use super::bench::{
     SECOND, at, foreign_token, manual_delivery, relay, relay_with_clock, row, run_after, sequences,
@@ -96,7 +96,7 @@ async fn a_paused_topic_waits_until_it_is_resumed_while_others_are_delivered(t: 
     assert_eq!(row(&t, sms).await.published_at, None);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_timed_pause_of_all_topics_stops_claims_until_it_expires(t: TestDb) {
     write_keys(&t, ["a", ""]).await;
     let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
@@ -135,7 +135,7 @@ async fn events_that_are_paused_during_their_claim_are_released(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn pause_rejects_invalid_topics_and_needs_a_table_that_relays_do_not(t: TestDb) {
     let admin = admin(&t);
     for topic in ["", "a*b", &"a".repeat(256)] {

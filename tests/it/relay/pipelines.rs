@@ -11,7 +11,7 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::ReceiverState;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, Receiver, TopicRouter};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use tokio::sync::watch;
 
 use super::bench::{
@@ -199,7 +199,7 @@ async fn publish_all(t: &TestDb) {
         .await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_route_whose_sends_hang_does_not_delay_another(t: TestDb) {
     let stall = Stall::default();
     assert_isolated_from(&t, HangingSends(stall.clone()), &stall).await;
@@ -292,7 +292,7 @@ async fn a_key_that_alternates_between_routes_needs_no_poll_interval(t: TestDb) 
     assert_eq!(sequences(&received.take()), written);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn one_poll_follows_a_key_across_routes_up_to_the_batch_size(t: TestDb) {
     let written = write_alternating_key(&t).await;
     let received = MemoryDelivery::new();
@@ -306,7 +306,7 @@ async fn one_poll_follows_a_key_across_routes_up_to_the_batch_size(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn a_receiver_can_override_the_concurrency_of_the_relay(t: TestDb) {
     write_messages(&t, ["own", "other"].repeat(10).into_iter().map(message)).await;
     let (own, own_sends) = manual_delivery();
@@ -343,7 +343,7 @@ async fn a_receiver_can_override_the_concurrency_of_the_relay(t: TestDb) {
     assert_eq!(t.count(UNPUBLISHED).await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn max_in_flight_bounds_the_claimed_events_across_batches(t: TestDb) {
     write_keys(&t, [""; 10]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -364,7 +364,7 @@ async fn max_in_flight_bounds_the_claimed_events_across_batches(t: TestDb) {
     assert_eq!(t.count(UNPUBLISHED).await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_outage_stops_the_remaining_sends_of_the_same_call(t: TestDb) {
     for error in [
         DeliveryError::unavailable("refused"),
@@ -391,7 +391,7 @@ async fn an_outage_stops_the_remaining_sends_of_the_same_call(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_success_of_an_earlier_send_does_not_end_a_retry_after_delay(t: TestDb) {
     let (delivery, mut sends) = manual_delivery();
     let (relay, clock) = relay_with_clock(&t.db, delivery);
@@ -416,7 +416,7 @@ async fn the_success_of_an_earlier_send_does_not_end_a_retry_after_delay(t: Test
     assert_eq!(tokio::join!(poll(), accepting).0.delivered, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_throttled_event_is_deferred_without_an_attempt_and_blocks_only_its_key(t: TestDb) {
     let [throttled, blocked, other_key, keyless] = write_keys(&t, ["a", "a", "b", ""]).await;
     let received = MemoryDelivery::new();
@@ -447,7 +447,7 @@ async fn a_throttled_event_is_deferred_without_an_attempt_and_blocks_only_its_ke
     assert_eq!(sequences(&received.take()), [throttled, blocked]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_throttled_event_counts_as_lag_while_it_is_deferred(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     set(&t, event, &format!("created_at = {}", at(&t, -100.0))).await;
@@ -470,7 +470,7 @@ async fn a_throttled_event_counts_as_lag_while_it_is_deferred(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_wrapper_can_fall_back_when_its_primary_is_unavailable(t: TestDb) {
     let keys = ["a", "b", "a", "", "b", "a"];
     let secondary = MemoryDelivery::new();
@@ -496,7 +496,7 @@ async fn a_wrapper_can_fall_back_when_its_primary_is_unavailable(t: TestDb) {
     assert_eq!(received().len(), 12);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_operator_sees_and_retries_a_deferred_event(t: TestDb) {
     let events = write_keys(&t, ["a", "a"]).await;
     let received = MemoryDelivery::new();
@@ -515,7 +515,7 @@ async fn an_operator_sees_and_retries_a_deferred_event(t: TestDb) {
     assert_eq!(sequences(&received.take()), events);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn an_event_that_stays_throttled_fails_after_max_unavailable(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     let delivery = MemoryDelivery::new();
@@ -590,7 +590,7 @@ async fn an_idle_relay_with_many_routes_polls_without_claiming(t: TestDb) {
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_replay_sends_no_further_event_while_the_receiver_is_unavailable(t: TestDb) {
     let written = write_keys(&t, [""; 5]).await;
     publish_all(&t).await;
@@ -606,7 +606,7 @@ async fn a_replay_sends_no_further_event_while_the_receiver_is_unavailable(t: Te
     assert_eq!(sequences(&received.take()), written);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_replay_does_not_count_throttled_sends_as_attempts(t: TestDb) {
     let written = write_keys(&t, ["a", "a"]).await;
     publish_all(&t).await;

@@ -3,12 +3,12 @@
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{DeadLetterPolicy, Error, MemoryDelivery};
-use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends};
 
 use super::bench::{MINUTE, relay, relay_with_clock, row, sequences, set, write, write_keys};
 use super::logs;
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn by_default_a_dead_letter_blocks_only_its_key(t: TestDb) {
     let [dead, behind, other, free] = write_keys(&t, ["a", "a", "b", ""]).await;
     let receiver = MemoryDelivery::new();
@@ -29,7 +29,7 @@ async fn by_default_a_dead_letter_blocks_only_its_key(t: TestDb) {
     assert_eq!(row(&t, behind).await.attempts, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_skipped_dead_letter_releases_its_key(t: TestDb) {
     let mut all = Vec::new();
     for topic in [
@@ -79,7 +79,7 @@ async fn a_skipped_dead_letter_releases_its_key(t: TestDb) {
     assert_eq!(sequences(&receiver.take()), [all[0]]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn a_skipped_event_that_fails_before_its_last_attempt_holds_its_key(t: TestDb) {
     let [_, behind] = write_keys(&t, ["a", "a"]).await;
     let receiver = MemoryDelivery::new();
@@ -95,7 +95,7 @@ async fn a_skipped_event_that_fails_before_its_last_attempt_holds_its_key(t: Tes
     assert_eq!(sequences(&receiver.take()), [behind]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_unreadable_event_follows_the_policy_too(t: TestDb) {
     if t.backend == Backend::Postgres {
         return; // PostgreSQL's `json` type rejects invalid JSON.
@@ -111,7 +111,7 @@ async fn an_unreadable_event_follows_the_policy_too(t: TestDb) {
     assert_eq!(sequences(&receiver.take()), [behind]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_max_attempts_of_an_event_decides_when_it_becomes_a_dead_letter(t: TestDb) {
     logs::listen();
     let [custom_limit, default_limit] = write_keys(&t, ["a", "b"]).await;

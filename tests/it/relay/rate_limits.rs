@@ -8,7 +8,7 @@ use hare_seaorm::relay::ReceiverState;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, Receiver, TopicRouter};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{OutboxOnly, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, on_every_backend, within};
 use sea_orm::DatabaseConnection;
 use sea_orm_migration::SchemaManager;
 
@@ -67,7 +67,7 @@ fn sequences_of_key(events: &[Model], key: &str) -> Vec<i64> {
         .collect()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_burst_is_sent_and_the_rest_is_released_without_an_attempt(t: TestDb) {
     write_many(&t, "mail", 5).await;
     let delivery = MemoryDelivery::new();
@@ -89,7 +89,7 @@ async fn the_burst_is_sent_and_the_rest_is_released_without_an_attempt(t: TestDb
     assert_eq!(within(relay.poll_once()).await.unwrap().claimed, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn tokens_are_refilled_at_the_rate_and_up_to_the_burst(t: TestDb) {
     write_many(&t, "mail", 12).await;
     let clock = TestClock::new();
@@ -106,7 +106,7 @@ async fn tokens_are_refilled_at_the_rate_and_up_to_the_burst(t: TestDb) {
     assert_pending_and_untouched(&t, 3).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_burst_can_differ_from_the_rate_and_bounds_a_claim(t: TestDb) {
     write_many(&t, "mail", 8).await;
     let receiver = Receiver::new("mail", MemoryDelivery::new())
@@ -119,7 +119,7 @@ async fn the_burst_can_differ_from_the_rate_and_bounds_a_claim(t: TestDb) {
     assert_eq!(flush(&relay).await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn concurrent_relays_share_one_limit(t: TestDb) {
     write_many(&t, "mail", 24).await;
     let delivery = MemoryDelivery::new();
@@ -143,7 +143,7 @@ async fn concurrent_relays_share_one_limit(t: TestDb) {
     assert_pending_and_untouched(&t, 10).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_new_relay_finds_the_bucket_empty_and_does_not_change_it(t: TestDb) {
     write_many(&t, "mail", 4).await;
     let delivery = MemoryDelivery::new();
@@ -154,7 +154,7 @@ async fn a_new_relay_finds_the_bucket_empty_and_does_not_change_it(t: TestDb) {
     assert_eq!(stored_time(&t).await, before);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn events_of_a_key_stay_in_order(t: TestDb) {
     let [a1, b1, a2, a3, b2, a4, b3] = write_keys(&t, ["a", "b", "a", "a", "b", "a", "b"]).await;
     let delivery = MemoryDelivery::new();
@@ -169,7 +169,7 @@ async fn events_of_a_key_stay_in_order(t: TestDb) {
     assert_eq!(sequences_of_key(&events, "b"), [b1, b2, b3]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn other_routes_are_not_limited(t: TestDb) {
     write_many(&t, "mail", 5).await;
     write_many(&t, "search", 5).await;
@@ -190,7 +190,7 @@ async fn other_routes_are_not_limited(t: TestDb) {
     assert_pending_and_untouched(&t, 2).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn each_name_has_its_own_bucket(t: TestDb) {
     write_many(&t, "mail", 5).await;
     // MySQL's default collations consider the first three names equal.
@@ -202,7 +202,7 @@ async fn each_name_has_its_own_bucket(t: TestDb) {
     assert_eq!(t.count("hare_rate_limit").await, 4);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_raised_limit_applies_at_once(t: TestDb) {
     write_many(&t, "mail", 5).await;
     let delivery = MemoryDelivery::new();
@@ -231,7 +231,7 @@ async fn a_clock_that_steps_back_blocks_for_one_interval(t: TestDb) {
     assert_eq!(flush(&relay).await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_started_relay_resumes_when_tokens_are_refilled(t: TestDb) {
     write_many(&t, "mail", 5).await;
     let delivery = MemoryDelivery::new();
@@ -284,14 +284,14 @@ async fn without_the_table_nothing_is_sent_and_the_error_names_the_migration(t: 
     assert_eq!(sequences(&delivery.take()), written);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_receiver_without_a_limit_needs_no_table(t: OutboxOnly) {
     write_many(&t, "mail", 2).await;
     let receiver = Receiver::new("mail", MemoryDelivery::new()).concurrency(2);
     assert_eq!(flush(&relay(&t.db, receiver)).await, 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_replay_waits_for_the_limit(t: TestDb) {
     let written = write_keys(&t, ["a"; 5]).await;
     assert_eq!(flush(&relay(&t.db, MemoryDelivery::new())).await, 5);
@@ -316,7 +316,7 @@ async fn a_replay_waits_for_the_limit(t: TestDb) {
     assert_eq!(sequences(&delivery.take()), written);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_short_wait_keeps_the_claim(t: TestDb) {
     write_many(&t, "mail", 3).await;
     let receiver = Receiver::new("mail", MemoryDelivery::new())
@@ -329,7 +329,7 @@ async fn a_short_wait_keeps_the_claim(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_rate_holds_in_real_time(t: TestDb) {
     write_many(&t, "mail", 30).await;
     let receiver = Receiver::new("mail", MemoryDelivery::new())

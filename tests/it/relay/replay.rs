@@ -7,7 +7,7 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::PREVIOUS_HEADER;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, history};
 use hare_seaorm_tests::shop::widget;
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::{IntoActiveModel, Set};
 
 use super::bench::{at, relay, sequences, set, write, write_keys};
@@ -88,7 +88,7 @@ async fn erased_events_are_skipped_and_counted(t: TestDb) {
     assert_eq!(replayed, [all[2], all[3]]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_skipped_event_is_not_named_as_a_predecessor(t: TestDb) {
     t.create_table(widget::both::Entity).await;
     let mut row = add_widget(&t, "0").await;
@@ -127,7 +127,7 @@ async fn a_skipped_event_is_not_named_as_a_predecessor(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_replay_resends_published_events_in_order_with_replay_headers(t: TestDb) {
     let delivered = write_keys(&t, ["a", "b", "a", "", "b", "a"]).await;
     deliver(&t).await;
@@ -206,7 +206,7 @@ async fn events_are_chosen_by_topic_key_sequence_and_time(t: TestDb) {
     assert_eq!(sequences(&receiver.take()), [mail]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_replay_retries_a_failed_event_before_the_later_events_of_its_key(t: TestDb) {
     let [a1, b1, a2] = write_keys(&t, ["a", "b", "a"]).await;
     deliver(&t).await;
@@ -221,7 +221,7 @@ async fn a_replay_retries_a_failed_event_before_the_later_events_of_its_key(t: T
     assert_eq!(sequences(&receiver.take()), [b1, a1, a2]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_undeliverable_event_ends_the_replay_and_is_named_in_the_error(t: TestDb) {
     let [a1, b1, a2, b2] = write_keys(&t, ["a", "b", "a", "b"]).await;
     deliver(&t).await;
@@ -256,7 +256,7 @@ async fn an_undeliverable_event_ends_the_replay_and_is_named_in_the_error(t: Tes
     assert_eq!(sequences(&receiver.take()), [a2, b2]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_replay_delivers_the_events_before_an_undeliverable_one(t: TestDb) {
     let [a1, a2, b1, a3] = write_keys(&t, ["a", "a", "b", "a"]).await;
     deliver(&t).await;
@@ -276,7 +276,7 @@ async fn a_replay_delivers_the_events_before_an_undeliverable_one(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_delivery_that_starts_no_send_ends_the_replay(t: TestDb) {
     write_keys(&t, ["a", "b"]).await;
     deliver(&t).await;

@@ -3,7 +3,7 @@
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::{Error, MemoryDelivery};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::{ConnectionTrait, DatabaseConnection};
 use sea_orm_migration::SchemaManager;
 
@@ -159,7 +159,7 @@ async fn a_pause_applies_however_the_table_name_is_capitalised(t: TestDb) {
     assert!(admin(&t.db).resume("mail.*").await.unwrap());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn only_an_existing_outbox_can_be_paused(t: TestDb) {
     for table in ["no_such_table", "hare_attempt", "nowhere.hare_outbox"] {
         let admin = admin(&t.db).table(table);

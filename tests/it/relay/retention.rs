@@ -65,7 +65,7 @@ async fn retention_deletes_only_expired_events(t: TestDb) {
     assert_eq!(sequences(&t.outbox().await), [recent_dead, pending]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn deleting_an_expired_dead_letter_wakes_relays_for_the_unblocked_events(t: TestDb) {
     let heard = RecordedSignals::from_now_on().await;
     let [dead, behind] = write_keys(&t, ["a", "a"]).await;
@@ -97,7 +97,7 @@ async fn deleting_an_expired_dead_letter_wakes_relays_for_the_unblocked_events(t
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_retention_signals_the_wakeup_that_the_relay_was_given(t: TestDb) {
     let [old, recent] = write_keys(&t, [""; 2]).await;
     set(
@@ -154,7 +154,7 @@ async fn the_most_specific_pattern_determines_the_retention_of_a_topic(t: TestDb
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn zero_retention_deletes_an_event_on_delivery(t: TestDb) {
     let [first, refused, behind, other] = write_keys(&t, ["a", "b", "b", ""]).await;
     let kept = write(&t, "billing.paid", Some("a")).await;
@@ -221,7 +221,7 @@ async fn an_event_with_zero_retention_is_not_redelivered_if_its_deletion_fails(t
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn more_than_a_batch_is_deleted_at_once(t: TestDb) {
     let message = |number: i32| OutboxMessage::new("a", &number).unwrap();
     outbox::enqueue_many(&t.db, (0..1100).map(message).collect::<Vec<_>>())
@@ -241,7 +241,7 @@ async fn more_than_a_batch_is_deleted_at_once(t: TestDb) {
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failed_cleanup_is_logged_and_the_relay_continues(t: TestDb) {
     logs::listen();
     let [old, delivered] = write_keys(&t, [""; 2]).await;

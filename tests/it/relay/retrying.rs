@@ -7,7 +7,7 @@ use hare_seaorm::admin::{OutboxAdmin, RetryingEvent};
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::DeadLetterFilter;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use serde_json::json;
 
 use super::bench::{at, execute_after, foreign_token, manual_delivery, row, sequences, write};
@@ -63,7 +63,7 @@ fn selecting<'a>(mode: Mode, arguments: &[&'a str]) -> Vec<&'a str> {
     arguments
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_cli_lists_and_clears_an_event_that_can_never_succeed(t: TestDb) {
     for mode in Mode::ALL {
         let queue = mode.queue(&t).await;
@@ -127,7 +127,7 @@ async fn deleting_a_retrying_event_names_the_command_that_allows_it(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_cli_reports_the_events_that_it_leaves(t: TestDb) {
     let queue = Mode::Direct.queue(&t).await;
     let events = queue.write([0, 0, 1]).await;
@@ -146,7 +146,7 @@ async fn the_cli_reports_the_events_that_it_leaves(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn only_unleased_retrying_events_become_dead_letters(t: TestDb) {
     for mode in Mode::ALL {
         let queue = mode.queue(&t).await;
@@ -184,7 +184,7 @@ async fn only_unleased_retrying_events_become_dead_letters(t: TestDb) {
     assert_eq!(t.count(entries).await, 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn parked_followers_wait_until_the_dead_letter_is_retried_or_deleted(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone()).all_subscriptions();
     for mode in Mode::ALL {
@@ -205,7 +205,7 @@ async fn parked_followers_wait_until_the_dead_letter_is_retried_or_deleted(t: Te
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_event_that_is_claimed_after_it_was_selected_is_skipped(t: TestDb) {
     let t = Arc::new(t);
     let queue = Mode::Direct.queue(&t).await;
@@ -223,7 +223,7 @@ async fn an_event_that_is_claimed_after_it_was_selected_is_skipped(t: TestDb) {
     assert!(claimed.dead_lettered_at.is_none() && claimed.lease_token.is_some());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_late_outcome_changes_the_dead_letter_only_if_it_was_delivered_without_a_key(t: TestDb) {
     for mode in Mode::ALL {
         let queue = mode.queue(&t).await;

@@ -9,7 +9,7 @@ use hare_seaorm::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt}
 use hare_seaorm::outbox::{self, Model};
 use hare_seaorm::{OutboxMessage, Receiver, TopicRouter};
 use hare_seaorm_tests::wakeup::RecordingWakeup;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 
 use super::bench::relay;
 
@@ -149,7 +149,7 @@ async fn wildcards_respect_case_spaces_line_breaks_and_unicode(t: TestDb) {
     assert_sql_matches_like_the_router(&t, &patterns, &topics).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn sets_contain_exactly_their_members(t: TestDb) {
     let patterns = [
         "[a-c]",

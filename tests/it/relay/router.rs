@@ -7,7 +7,7 @@ use std::time::Duration;
 use hare_seaorm::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{CallableDelivery, ConfigError, Error, MemoryDelivery, TopicRouter};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 
 use super::bench::{
     Batches, Layout, MINUTE, manual_delivery, manual_handler, relay, relay_with_clock, row,
@@ -155,7 +155,7 @@ async fn a_batch_is_split_per_delivery_object_and_each_gets_one_batch(t: TestDb)
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_group_that_panics_or_miscounts_fails_only_its_own_events(t: TestDb) {
     for layout in Layout::ALL {
         layout.reset(&t).await;
@@ -186,7 +186,7 @@ async fn a_group_that_panics_or_miscounts_fails_only_its_own_events(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_group_that_hangs_fails_only_its_own_events(t: TestDb) {
     let hangs = write(&t, "hangs", None).await;
     let fine = write(&t, "fine", None).await;

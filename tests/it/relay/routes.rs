@@ -13,7 +13,7 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, OutboxRelay, PollOutcome, TopicRouter};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use tokio::task::JoinHandle;
 
 use super::bench::{
@@ -108,7 +108,7 @@ async fn an_unavailable_route_waits_alone_and_is_probed_after_each_backoff(t: Te
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_new_topic_of_an_unavailable_route_costs_at_most_one_claim_and_no_attempt(t: TestDb) {
     // A shared pipeline learns the topics of a destination from the events that it claims.
     for (layout, released) in [(Layout::PipelinePerRoute, 0), (Layout::SharedPipeline, 1)] {
@@ -164,7 +164,7 @@ async fn an_event_of_an_unavailable_route_blocks_only_its_key(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_unavailable_route_without_events_takes_no_share_of_a_poll(t: TestDb) {
     for layout in Layout::ALL {
         layout.reset(&t).await;
@@ -331,7 +331,7 @@ async fn two_unavailable_routes_are_probed_separately_and_within_the_limit(t: Te
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_slow_probe_does_not_delay_recording_the_other_routes(t: TestDb) {
     for layout in Layout::ALL {
         layout.reset(&t).await;
@@ -361,7 +361,7 @@ async fn a_slow_probe_does_not_delay_recording_the_other_routes(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn new_events_are_delivered_while_many_probes_hang(t: TestDb) {
     for layout in Layout::ALL {
         layout.reset(&t).await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{CallableDelivery, Error, MemoryDelivery};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 
 use super::bench::{
     MINUTE, SECOND, at, execute_after, foreign_token, manual_delivery, relay, relay_with_clock,
@@ -26,7 +26,7 @@ async fn steal(t: &TestDb, sequence: i64) {
     .await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_success_keeps_the_record_of_earlier_failures(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
@@ -67,7 +67,7 @@ async fn a_success_keeps_the_record_of_earlier_failures(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_success_without_a_key_is_recorded_although_the_lease_was_lost(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -82,7 +82,7 @@ async fn a_success_without_a_key_is_recorded_although_the_lease_was_lost(t: Test
     assert_eq!(published.lease_token, None);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_first_publication_time_stays(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -96,7 +96,7 @@ async fn the_first_publication_time_stays(t: TestDb) {
     assert_eq!(row(&t, event).await.published_at, by_hand);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_late_success_clears_the_dead_letter_state(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -115,7 +115,7 @@ async fn a_late_success_clears_the_dead_letter_state(t: TestDb) {
     assert!(row.published_at.is_some() && row.dead_lettered_at.is_none());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failure_after_the_lease_was_lost_changes_nothing_and_is_not_logged(t: TestDb) {
     logs::listen();
     let [stolen, published, own] = write_keys(&t, [""; 3]).await;
@@ -149,7 +149,7 @@ async fn a_failure_after_the_lease_was_lost_changes_nothing_and_is_not_logged(t:
     assert_eq!(log_counts, [0, 0, 1]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_is_not_released_once_another_relay_holds_its_lease(t: TestDb) {
     let [head, behind] = write_keys(&t, ["a", "a"]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -166,7 +166,7 @@ async fn an_event_is_not_released_once_another_relay_holds_its_lease(t: TestDb) 
     assert_eq!(row(&t, behind).await, before);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_backoff_doubles_up_to_retry_max(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
@@ -194,7 +194,7 @@ async fn the_backoff_doubles_up_to_retry_max(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_that_failed_for_the_last_time_is_a_dead_letter(t: TestDb) {
     logs::listen();
     let [event, behind] = write_keys(&t, ["a", "a"]).await;
@@ -248,7 +248,7 @@ async fn an_event_that_failed_for_the_last_time_is_a_dead_letter(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_max_attempts_of_an_event_overrides_that_of_the_relay(t: TestDb) {
     let [once, often] = write_keys(&t, ["", ""]).await;
     set(&t, once, "max_attempts = 1").await;
@@ -265,7 +265,7 @@ async fn the_max_attempts_of_an_event_overrides_that_of_the_relay(t: TestDb) {
     assert!(row(&t, often).await.next_attempt_at.is_some());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_last_error_is_truncated_and_has_no_nul_characters(t: TestDb) {
     let [long, nul, silent] = write_keys(&t, [""; 3]).await;
     #[derive(Debug)]
@@ -295,7 +295,7 @@ async fn the_last_error_is_truncated_and_has_no_nul_characters(t: TestDb) {
     assert!(silent.ends_with("::Silent"), "{silent}");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn retry_after_delays_the_next_attempt(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     let receiver = MemoryDelivery::new();
@@ -309,7 +309,7 @@ async fn retry_after_delays_the_next_attempt(t: TestDb) {
     assert_eq!(row(&t, event).await.attempts, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_delivery_that_cannot_be_recorded_fails_the_poll_and_is_repeated(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -350,7 +350,7 @@ async fn a_delivery_that_cannot_be_recorded_fails_the_poll_and_is_repeated(t: Te
     assert!(row(&t, event).await.published_at.is_some());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_poll_returns_its_counts_or_its_database_error(t: TestDb) {
     let [_, failing, _] = write_keys(&t, [""; 3]).await;
     let receiver = MemoryDelivery::new();
@@ -370,7 +370,7 @@ async fn a_poll_returns_its_counts_or_its_database_error(t: TestDb) {
     ));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_flush_delivers_due_events_up_to_its_limit(t: TestDb) {
     write_keys(&t, ["a", "a", "a", "b", "", "", ""]).await;
     let receiver = MemoryDelivery::new();

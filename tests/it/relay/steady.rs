@@ -64,7 +64,7 @@ fn assert_cheap(statements: &[String], deliveries: usize) {
     assert_eq!(statements.iter().find(is_key_lookup), None);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_lone_event_takes_one_claim(t: TestDb) {
     let mut db = t.another_pool(4).await;
     let statements = Statements::watch(&mut db);
@@ -74,7 +74,7 @@ async fn a_lone_event_takes_one_claim(t: TestDb) {
     assert_cheap(&seen, LONE_EVENTS);
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, matrix(mariadb, mysql))]
 async fn unused_subscription_tables_cost_no_query_and_can_be_dropped(t: TestDb) {
     let migrations = hare_seaorm_migration::subscription_migrations();
     let schema = SchemaManager::new(&t.db);
@@ -95,7 +95,7 @@ async fn unused_subscription_tables_cost_no_query_and_can_be_dropped(t: TestDb) 
     assert_eq!(count_lookups_for_one_event().await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_lone_event_takes_one_claim_per_subscription(t: TestDb) {
     let mut db = t.another_pool(4).await;
     let statements = Statements::watch(&mut db);
@@ -142,7 +142,7 @@ async fn deliver_blocked_event(t: &TestDb, assignments: Option<&str>) {
     assert_eq!(t.count(UNPUBLISHED).await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_behind_one_in_flight_is_delivered_without_a_poll(t: TestDb) {
     deliver_blocked_event(&t, None).await;
 }
@@ -158,7 +158,7 @@ async fn a_parked_event_behind_one_in_flight_is_delivered_without_a_poll(t: Test
     deliver_blocked_event(&t, Some(&park)).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_scheduled_event_is_delivered_without_a_poll(t: TestDb) {
     let delivery = MemoryDelivery::new();
     let wakeup = Arc::new(InProcessWakeup::new());

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{CallableDelivery, MemoryDelivery};
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 use tokio::sync::Notify;
 
 use super::bench::{
@@ -13,7 +13,7 @@ use super::bench::{
     write_keys,
 };
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_poison_event_is_isolated_and_then_becomes_a_dead_letter(t: TestDb) {
     let [before, poison, after] = write_keys(&t, ["a", "b", "c"]).await;
     let crashed = Arc::new(Notify::new());
@@ -62,7 +62,7 @@ async fn a_poison_event_is_isolated_and_then_becomes_a_dead_letter(t: TestDb) {
 }
 
 // If the first event crashed the process, the crash would also count against the second.
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn relays_of_one_process_deliver_possible_poison_events_one_at_a_time(t: TestDb) {
     let [first, second] = [write(&t, "a", None).await, write(&t, "b", None).await];
     for suspect in [first, second] {

@@ -35,7 +35,7 @@ async fn config_error(relay: OutboxRelay) -> String {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_relay_claims_the_included_topics_except_the_excluded_ones(t: TestDb) {
     for topic in [
         "library",

@@ -6,7 +6,7 @@ use hare_seaorm::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt}
 use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::{DeadLetterFilter, ReceiverState};
 use hare_seaorm::{MemoryDelivery, OutboxRelay, TopicRouter};
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 
 use super::bench::{
     Batches, MINUTE, SECOND, at, relay, relay_with_clock, row, sequences, set, write_keys,
@@ -194,7 +194,7 @@ async fn a_replay_learns_only_once_that_a_wrapper_masks_outages(t: TestDb) {
     assert_eq!(sent.try_iter().count(), 4, "only the first round repeats");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_outage_counts_no_attempts_and_is_probed_with_one_event_after_each_backoff(t: TestDb) {
     let all = write_keys(&t, ["a", "a", "b", ""]).await;
     let receiver = MemoryDelivery::new();
@@ -238,7 +238,7 @@ async fn an_outage_counts_no_attempts_and_is_probed_with_one_event_after_each_ba
     assert_eq!(delivered.len(), 4);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn an_event_that_always_finds_its_receiver_busy_blocks_no_other_key(t: TestDb) {
     let [poison, behind, next] = write_keys(&t, ["a", "a", "b"]).await;
     let receiver = MemoryDelivery::new();
@@ -275,7 +275,7 @@ async fn an_event_that_always_finds_its_receiver_busy_blocks_no_other_key(t: Tes
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_event_that_found_its_receiver_busy_is_the_probe_if_there_is_no_other(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
@@ -295,7 +295,7 @@ async fn the_event_that_found_its_receiver_busy_is_the_probe_if_there_is_no_othe
     assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_outage_is_logged_with_its_truncated_error(t: TestDb) {
     logs::listen();
     write_keys(&t, [""]).await;
@@ -316,7 +316,7 @@ async fn an_outage_is_logged_with_its_truncated_error(t: TestDb) {
     assert_eq!(lines[0].fields["error"].chars().count(), 4000);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn deliveries_before_an_outage_are_recorded(t: TestDb) {
     let [first, second, third] = write_keys(&t, ["a", "a", "a"]).await;
     let receiver = MemoryDelivery::new();
@@ -336,7 +336,7 @@ async fn deliveries_before_an_outage_are_recorded(t: TestDb) {
     assert_eq!(relay.flush(100).await.unwrap().delivered, 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_that_waited_too_long_for_its_receiver_fails_like_any_other(t: TestDb) {
     let [old, fresh, delayed] = write_keys(&t, ["", "", ""]).await;
     set(&t, old, &format!("created_at = {}", at(&t, -7200.0))).await;
@@ -380,7 +380,7 @@ async fn an_event_that_waited_too_long_for_its_receiver_fails_like_any_other(t: 
     assert_eq!(row(&t, old).await.attempts, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_outage_does_not_make_a_scheduled_event_overdue(t: TestDb) {
     let [scheduled] = write_keys(&t, [""]).await;
     let (old, due) = (at(&t, -7200.0), at(&t, -1.0));
@@ -404,7 +404,7 @@ async fn an_outage_does_not_make_a_scheduled_event_overdue(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn retrying_an_old_dead_letter_restarts_its_max_unavailable_period(t: TestDb) {
     let [dead] = write_keys(&t, [""]).await;
     let (old, since) = (at(&t, -7200.0), at(&t, -3700.0));
@@ -435,7 +435,7 @@ async fn retrying_an_old_dead_letter_restarts_its_max_unavailable_period(t: Test
     assert_eq!(row(&t, dead).await.attempts, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_started_relay_resumes_after_the_backoff(t: TestDb) {
     write_keys(&t, ["a", "a", "b"]).await;
     let receiver = MemoryDelivery::new();

@@ -4,7 +4,7 @@ use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 use super::fixtures::{admin, assert_error, flush, permanent, relay_for};
 use crate::relay::bench::write;
@@ -33,7 +33,7 @@ fn take_warnings() -> usize {
     logs::take_own("hare.subscriptions_not_covered").len()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_call_that_leaves_out_the_subscriptions_warns_once_per_handle(t: TestDb) {
     logs::listen();
     let early = admin(&t);
@@ -66,7 +66,7 @@ async fn a_call_that_leaves_out_the_subscriptions_warns_once_per_handle(t: TestD
     assert_eq!(take_warnings(), 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn one_handle_covers_all_subscriptions_including_later_ones(t: TestDb) {
     logs::listen();
     let handle = admin(&t).all_subscriptions();

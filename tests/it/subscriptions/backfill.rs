@@ -8,7 +8,7 @@ use hare_seaorm::{
 };
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::shop::outbox::billing;
-use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 use sea_orm::prelude::Uuid;
 use sea_orm::{ConnectionTrait, DbErr, Set, TransactionTrait};
 use serde_json::Value as Json;
@@ -96,7 +96,7 @@ pub(super) fn backfilling(t: &TestDb, search: &MemoryDelivery) -> OutboxRelay {
     OutboxRelay::with_subscriptions(t.db.clone()).subscribe(subscription)
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn only_the_new_subscription_receives_one_complete_snapshot_per_row(t: Notebook) {
     insert_uncaptured(&t, 3).await;
     let feed = LiveFeed::new(t.db.clone())
@@ -129,7 +129,7 @@ async fn only_the_new_subscription_receives_one_complete_snapshot_per_row(t: Not
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failed_backfill_is_retried(t: Notebook) {
     insert_uncaptured(&t, 2).await;
     t.execute("UPDATE notebook_note SET text = 'poison' WHERE id = 2")
@@ -146,7 +146,7 @@ async fn a_failed_backfill_is_retried(t: Notebook) {
     assert_eq!(t.count("hare_subscription WHERE is_started").await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_backfill_waits_until_one_of_its_tables_exists(t: Notebook) {
     t.execute("DROP TABLE notebook_note").await;
     let search = MemoryDelivery::new();

@@ -37,7 +37,7 @@ async fn counts(catch_up: CatchUp<'_>) -> [u64; 4] {
     ]
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn missed_events_are_queued_once_and_in_order(t: TestDb) {
     write(&t, "had", Some("a")).await;
     let first = write(&t, "missed", Some("a")).await;
@@ -65,7 +65,7 @@ async fn missed_events_are_queued_once_and_in_order(t: TestDb) {
     assert_eq!(flush(&search_relay).await.claimed, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_outdated_event_is_left_out_or_followed_by_the_later_ones(t: TestDb) {
     logs::listen();
     write(&t, "had", Some("a")).await;
@@ -108,7 +108,7 @@ async fn an_event_before_a_deleted_one_is_outdated(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_erased_event_is_never_queued(t: Notebook) {
     let row = new_note(1, "secret").insert(&t.db).await.unwrap();
     row.delete(&t.db).await.unwrap();
@@ -124,7 +124,7 @@ async fn an_erased_event_is_never_queued(t: Notebook) {
     assert_eq!(counts(catch_up().include_outdated()).await, [1, 1, 0, 1]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_later_event_in_flight_is_awaited(t: TestDb) {
     let missed = write(&t, "missed", Some("a")).await;
     drop(add_topics(&t).await);
@@ -206,7 +206,7 @@ async fn an_interrupted_catch_up_leaves_each_key_on_its_latest_event(t: TestDb) 
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_concurrent_change_of_the_subscription_ends_the_catch_up(t: TestDb) {
     write(&t, "missed", None).await;
     drop(add_topics(&t).await);
@@ -242,7 +242,7 @@ async fn a_topic_that_the_subscription_lacks_is_refused(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn only_a_dead_letter_that_holds_its_key_follows_a_missed_event(t: TestDb) {
     for (topic, key) in [("missed", "a"), ("missed", "b"), ("had", "a"), ("had", "b")] {
         write(&t, topic, Some(key)).await;
@@ -266,7 +266,7 @@ async fn only_a_dead_letter_that_holds_its_key_follows_a_missed_event(t: TestDb)
     assert_eq!(status_of(&t, "mail").await.dead_lettered, 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_event_that_is_erased_meanwhile_is_not_queued(t: Notebook) {
     new_note(1, "secret").insert(&t.db).await.unwrap();
     drop(add_topics(&t).await);

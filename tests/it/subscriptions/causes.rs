@@ -10,7 +10,7 @@ use hare_seaorm::testing::TestClock;
 use hare_seaorm::{CallableDelivery, MemoryDelivery, OutboxDelivery, OutboxMessage, Subscription};
 use hare_seaorm_tests::shop::widget::{after, portable};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::{DatabaseConnection, Set};
 use serde_json::{Value as Json, json};
 
@@ -64,7 +64,7 @@ async fn assert_effects(t: &TestDb, count: usize) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn captured_writes_of_both_strategies_get_the_cause_and_inherited_headers(t: TestDb) {
     t.create_table(after::Entity).await;
     let db = t.db.clone();
@@ -270,7 +270,7 @@ async fn a_loop_is_reported_once_a_minute_for_the_subscription_that_writes(t: Te
     assert_eq!(run_to_depth(23).await.len(), 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn max_depth_ends_a_loop_and_a_retry_needs_a_higher_limit(t: TestDb) {
     let limited = |depth| empty_relay(&t.db).subscribe(looping(&t).max_depth(depth));
     let retry = async || {

@@ -119,7 +119,7 @@ async fn status_covers_every_subscription_and_reports_unserved_ones(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn show_has_the_state_in_each_subscription(t: TestDb) {
     let [a, b] = deliver_two_events(&t).await;
     let shown = objects(&t.url, &["show", &a]).await;
@@ -245,7 +245,7 @@ async fn dead_letters_and_retries_cover_all_subscriptions_or_the_selected_one(t:
     assert_eq!(t.count("hare_outbox").await, 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_subscription_is_created_changed_and_removed(t: TestDb) {
     let create = [
         "subscriptions",
@@ -463,7 +463,7 @@ async fn the_option_is_rejected_where_it_cannot_apply(t: OutboxOnly) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_commands_switch_rename_and_switch_back(t: TestDb) {
     for topic in ["billing", "mail", "sms", "obsolete"] {
         write(&t, topic, None).await;

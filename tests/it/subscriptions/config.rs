@@ -6,7 +6,7 @@ use std::time::Duration;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, MemoryDelivery, Subscription};
-use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
 use super::fixtures::{admin, empty_relay, migrate, relay_for, taken};
@@ -132,7 +132,7 @@ async fn an_operation_on_the_wrong_handle_or_name_is_refused(t: TestDb) {
     assert_config_error(admin.set_subscription_topics("mail", ["a*b"]).await, "a*b");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn without_the_tables_a_relay_names_the_migration_and_waits_for_it(t: OutboxOnly) {
     let written = write_keys(&t, ["k"]).await;
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);

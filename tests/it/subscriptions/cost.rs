@@ -13,7 +13,7 @@ const HISTORY: usize = 15_000;
 /// How many index entries and rows may be read to dispatch and deliver 100 events.
 const BOUND: i64 = 8_000;
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_poll_reads_neither_the_history_nor_the_backlog_of_another_subscription(t: TestDb) {
     let tables = ["hare_outbox", "hare_delivery"];
     let keep_statistics = match t.backend {

@@ -15,7 +15,7 @@ use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::shop::outbox::billing;
 use hare_seaorm_tests::shop::widget;
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::Set;
 use sea_orm_migration::SchemaManager;
 use serde_json::{Value, json};
@@ -62,7 +62,7 @@ async fn statements_of_a_write(t: &TestDb) -> Vec<String> {
     statements.take()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn each_subscription_gets_its_topics_unchanged_and_in_order_per_key(t: TestDb) {
     let (relay, [all]) = relay_for(&t.db, ["all"]);
     let orders = MemoryDelivery::new();
@@ -117,7 +117,7 @@ async fn each_subscription_gets_its_topics_unchanged_and_in_order_per_key(t: Tes
     assert_eq!(t.count(UNPUBLISHED).await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_writer_inserts_one_row_and_runs_no_extra_statement(t: TestDb) {
     t.create_table(widget::after::Entity).await;
     let without = statements_of_a_write(&t).await;
@@ -136,7 +136,7 @@ async fn a_writer_inserts_one_row_and_runs_no_extra_statement(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_delayed_event_and_its_key_wait_in_every_subscription(t: TestDb) {
     let delayed = message("a")
         .ordering_key("k")
@@ -269,7 +269,7 @@ async fn the_previous_event_is_the_one_that_the_subscription_received(t: TestDb)
     assert_eq!(previous(&new), [None, ids[1].clone()]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_poll_shares_its_limit_and_the_subscriptions_take_turns(t: TestDb) {
     let written = write_keys(&t, [""; 4]).await;
     let (relay, deliveries) = relay_for(&t.db, ["a", "b", "c"]);
@@ -293,7 +293,7 @@ async fn a_poll_shares_its_limit_and_the_subscriptions_take_turns(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_event_is_found_behind_more_unwanted_events_than_one_dispatch_takes(t: TestDb) {
     let mail = MemoryDelivery::new();
     let relay =
@@ -314,7 +314,7 @@ async fn an_event_is_found_behind_more_unwanted_events_than_one_dispatch_takes(t
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn stopping_finishes_the_sends_in_flight_and_releases_the_other_events(t: TestDb) {
     let written = write_keys(&t, ["k"; 3]).await;
     let (delivery, mut sends) = manual_delivery();

@@ -13,7 +13,7 @@ use super::fixtures::{admin, empty_relay, flush, relay_for, status_of, taken, ta
 use crate::relay::bench::{SECOND, message, write, write_and_wake, write_keys};
 use crate::relay::logs;
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_process_that_does_not_know_a_subscription_keeps_its_events(t: TestDb) {
     let (old, [old_search]) = relay_for(&t.db, ["search"]);
     write_keys(&t, ["k"]).await;
@@ -80,7 +80,7 @@ async fn relays_only_widen_the_topics_and_an_operator_narrows_them(t: TestDb) {
     assert_eq!(status_of(&t, &name).await.pending, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn two_relays_deliver_each_event_once_and_in_order(t: TestDb) {
     let deliveries = [
         ("mail", MemoryDelivery::new()),
@@ -120,7 +120,7 @@ async fn two_relays_deliver_each_event_once_and_in_order(t: TestDb) {
 }
 
 // SQLite has one writer at a time, and dispatches without a transaction.
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_late_commit_reaches_even_a_subscription_that_was_created_meanwhile(t: TestDb) {
     let transaction = t.db.begin().await.unwrap();
     let unsignalled = message("a").wakeup(Arc::new(InProcessWakeup::new()));
@@ -144,7 +144,7 @@ async fn a_late_commit_reaches_even_a_subscription_that_was_created_meanwhile(t:
 }
 
 // The server's timeout is at least 5 s, and does not follow the test clock.
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_relay_that_freezes_while_it_dispatches_loses_its_locks(t: TestDb) {
     let written = write_keys(&t, ["k", "k"]).await;
     let (db, silence) = Silence::pool(&t, 2).await;

@@ -7,7 +7,7 @@ use hare_seaorm::relay::{DeadLetterFilter, Retention};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, InProcessWakeup, MemoryDelivery, OutboxWakeup};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{OutboxOnly, TestDb, on_every_backend, unique_name, within};
+use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, on_every_backend, unique_name, within};
 
 use super::fixtures::{
     HOUR, admin, dead_letters_of, flush, migrate, relay_for, taken, taken_by_key,
@@ -27,7 +27,7 @@ fn parked(t: &TestDb) -> &'static str {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_running_direct_relay_delivers_only_while_there_is_no_subscription(t: OutboxOnly) {
     let direct = MemoryDelivery::new();
     let wakeup = Arc::new(InProcessWakeup::new());
@@ -134,7 +134,7 @@ async fn the_backlog_of_a_direct_relay_keeps_its_state_in_each_subscription(t: T
     assert!(search.events().is_empty());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn zero_retention_spares_an_event_that_was_dispatched_during_its_direct_delivery(t: TestDb) {
     // A batch with mixed retentions is recorded by other statements.
     for pattern in ["*", "short"] {
@@ -168,7 +168,7 @@ async fn zero_retention_spares_an_event_that_was_dispatched_during_its_direct_de
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn events_that_a_released_relay_took_are_reported(t: TestDb) {
     logs::listen();
     let publish = async |sequence: i64, written_in: f64| {
@@ -225,7 +225,7 @@ async fn events_that_a_released_relay_took_are_reported(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn a_relay_that_bypasses_subscriptions_and_deletes_on_delivery_is_reported(t: TestDb) {
     logs::listen();
     let topic = unique_name();

@@ -222,7 +222,7 @@ impl Shop {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn no_event_vanishes_if_the_writer_is_deployed_first(shop: Shop) {
     let mut shop = shop;
     shop.write(NEW).await;
@@ -231,7 +231,7 @@ async fn no_event_vanishes_if_the_writer_is_deployed_first(shop: Shop) {
     shop.recover().await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn no_event_vanishes_if_the_relay_is_deployed_first(shop: Shop) {
     let mut shop = shop;
     shop.flush(NEW).await;
@@ -241,7 +241,7 @@ async fn no_event_vanishes_if_the_relay_is_deployed_first(shop: Shop) {
     shop.recover().await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn no_event_vanishes_in_a_rollback(shop: Shop) {
     let mut shop = shop;
     shop.flush(NEW).await;

@@ -3,7 +3,7 @@
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, Start, Subscription, history};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::{ConnectionTrait, Set, TransactionTrait, Unchanged};
 
 use super::backfill::{Notebook, backfilling, insert_uncaptured, new_note, note};
@@ -33,7 +33,7 @@ async fn events_with_secret(t: &TestDb) -> usize {
         .count()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_erasure_waits_for_every_subscription_and_clears_their_errors(t: Notebook) {
     let mail = MemoryDelivery::new();
     mail.fail_next(1);

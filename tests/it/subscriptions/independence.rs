@@ -9,7 +9,7 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::{DeadLetterFilter, REPLAY_HEADER, ReceiverState};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{DeadLetterPolicy, InProcessWakeup, MemoryDelivery, Subscription};
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 
 use super::fixtures::{
     HOUR, admin, dead_letters_of, flush, health_of, relay_for, status_of, taken, taken_by_key,
@@ -61,7 +61,7 @@ async fn each_subscription_retries_on_its_own_schedule(t: TestDb) {
     assert_eq!(taken(&partner), [first, second]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn each_subscription_has_its_own_dead_letters_and_policy(t: TestDb) {
     let [dead, blocked] = write_keys(&t, ["a", "a"]).await;
     let (mut relay, [healthy]) = relay_for(&t.db, ["healthy"]);
@@ -212,7 +212,7 @@ async fn a_replay_repeats_only_the_events_that_its_subscription_received(t: Test
     assert!(search.events().is_empty());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_rate_limit_slows_only_its_subscription(t: TestDb) {
     let written = write_keys(&t, ["k"; 5]).await;
     let (relay, [search]) = relay_for(&t.db, ["search"]);
@@ -241,7 +241,7 @@ async fn a_rate_limit_slows_only_its_subscription(t: TestDb) {
     assert_eq!(taken(&mail), written[2..3]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_subscription_that_hangs_or_is_unavailable_delays_no_other(t: TestDb) {
     let (relay, [healthy, down]) = relay_for(&t.db, ["healthy", "down"]);
     down.fail_when(|_: &Model| Some(DeliveryError::unavailable("refused").retry_after(MINUTE)));

@@ -24,7 +24,7 @@ fn assert_printable(error: &Error, part: &str) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_invalid_topic_list_is_refused_before_any_write(t: TestDb) {
     let admin = admin(&t);
     let stored = numbered(1_000, "\x1b[2J");

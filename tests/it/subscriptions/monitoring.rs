@@ -9,7 +9,7 @@ use hare_seaorm::relay::{DeadLettered, Delivered, Failed, PollFailed, ReceiverSt
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, RelayObserver, Start};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, unique_name, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, unique_name, within};
 
 use super::fixtures::{admin, flush, health_of, relay_for, status_of, taken};
 use crate::relay::bench::{MINUTE, SECOND, at, message, row, set, write_and_wake, write_keys};
@@ -66,7 +66,7 @@ async fn create_unserved(t: &TestDb, name: &str) {
     .await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_admin_the_observer_and_the_log_show_each_subscription(t: TestDb) {
     logs::listen();
     let [first, second] = write_keys(&t, ["k", "k"]).await;
@@ -188,7 +188,7 @@ async fn the_admin_the_observer_and_the_log_show_each_subscription(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn the_health_lists_served_subscriptions_and_those_that_no_relay_serves(t: TestDb) {
     logs::listen();
     let name = unique_name();
@@ -235,7 +235,7 @@ async fn the_health_lists_served_subscriptions_and_those_that_no_relay_serves(t:
     within(handle.stop()).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failed_dispatch_is_reported_and_retried(t: TestDb) {
     logs::listen();
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);

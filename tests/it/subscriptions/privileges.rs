@@ -30,7 +30,7 @@ fn assert_names_the_table<T: Debug>(result: Result<T, Error>) {
     );
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mysql, matrix(mariadb))]
 async fn a_cleanup_without_the_grants_deletes_nothing(t: TestDb) {
     let role = Role::new(&t).await;
     role.grant_only(&[OUTBOX, HORIZON]).await;
@@ -58,7 +58,7 @@ async fn a_cleanup_without_the_grants_deletes_nothing(t: TestDb) {
     role.drop().await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, matrix(mariadb, mysql))]
 async fn a_direct_relay_without_the_grant_takes_no_event(t: TestDb) {
     let role = Role::new(&t).await;
     role.grant_only(&[OUTBOX]).await;
@@ -76,7 +76,7 @@ async fn a_direct_relay_without_the_grant_takes_no_event(t: TestDb) {
     role.drop().await;
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, matrix(mariadb, mysql))]
 async fn an_erasure_without_the_grants_erases_nothing(t: Notebook) {
     let role = Role::new(&t).await;
     role.grant_only(&[OUTBOX, "SELECT, UPDATE ON hare_history"])

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{CallableDelivery, Subscription};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 
 use super::fixtures::{HOUR, admin, empty_relay, flush, write_bulk};
 use crate::relay::bench::{manual_delivery, write_keys};
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn an_event_is_either_sent_or_counted_as_discarded(t: TestDb) {
     const EVENTS: usize = 200;
     for removes_subscription in [true, false] {

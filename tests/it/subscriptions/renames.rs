@@ -5,7 +5,7 @@ use std::sync::Arc;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, Subscription};
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 
 use super::backup::Backup;
 use super::fixtures::{
@@ -51,7 +51,7 @@ async fn a_rename_keeps_the_backlog_dead_letters_and_pauses(t: TestDb) {
     assert_eq!(taken_by_key(&email), [dead, blocked, scheduled]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn running_relays_deliver_each_event_once_during_a_rolling_deploy(t: TestDb) {
     let delivery = MemoryDelivery::new();
     let wakeup = Arc::new(InProcessWakeup::new());
@@ -84,7 +84,7 @@ async fn running_relays_deliver_each_event_once_during_a_rolling_deploy(t: TestD
     assert_eq!(admin(&t).subscriptions().await.unwrap().len(), 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn both_names_share_one_rate_limit(t: TestDb) {
     admin(&t).create_subscription("mail").await.unwrap();
     admin(&t)
@@ -103,7 +103,7 @@ async fn both_names_share_one_rate_limit(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_former_name_is_reserved_until_a_new_subscription_takes_it(t: TestDb) {
     let admin = admin(&t);
     flush(&relay_for(&t.db, ["mail", "search"]).0).await;
@@ -137,7 +137,7 @@ async fn a_former_name_is_reserved_until_a_new_subscription_takes_it(t: TestDb) 
     assert!(status_of(&t, "email").await.former_names.is_empty());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_relay_repeats_a_rename_that_a_restore_has_lost(t: TestDb) {
     admin(&t).create_subscription("mail").await.unwrap();
     let written = write_keys(&t, ["k"]).await;

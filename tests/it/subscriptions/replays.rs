@@ -4,7 +4,7 @@ use hare_seaorm::json::JsonText;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, Start, Subscription, outbox};
-use hare_seaorm_tests::{TestDb, on_every_backend, unique_name};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name};
 
 use super::backfill::{Notebook, new_note};
 use super::fixtures::{
@@ -14,7 +14,7 @@ use super::fixtures::{
 use crate::relay::bench::{manual_delivery, relay, set, write, write_keys};
 use crate::relay::logs;
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_that_outlives_its_successors_goes_only_to_the_subscription_that_kept_it(
     t: TestDb,
 ) {
@@ -100,7 +100,7 @@ async fn only_its_own_subscription_replays_a_backfill(t: Notebook) {
     assert_eq!(search.replay().await.unwrap(), 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_replay_warns_when_a_cleanup_overtakes_it(t: TestDb) {
     logs::listen();
     write_keys(&t, ["k", "k"]).await;
@@ -130,7 +130,7 @@ const ERASED_DELETE: &str = concat!(
     r#""operation":"delete","pk":7}"#
 );
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_custom_event_that_looks_erased_is_not_skipped(t: TestDb) {
     let payload = JsonText::from_text(ERASED_DELETE).unwrap();
     outbox::enqueue(&t.db, OutboxMessage::new("custom", &payload).unwrap())
@@ -148,7 +148,7 @@ async fn a_custom_event_that_looks_erased_is_not_skipped(t: TestDb) {
     assert_eq!(delivery.events()[0].payload.as_str(), ERASED_DELETE);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_replay_warns_if_it_skips_an_erased_update_or_delete(t: TestDb) {
     logs::listen();
     let name = unique_name();

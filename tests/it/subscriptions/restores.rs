@@ -5,14 +5,14 @@ use std::sync::Arc;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, Subscription};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_every_backend, unique_name, within};
+use hare_seaorm_tests::{TestDb, on_backends, unique_name, within};
 
 use super::backup::Backup;
 use super::fixtures::{admin, empty_relay, flush, relay_for, relay_of, status_of, taken};
 use crate::relay::bench::{SECOND, message, write, write_and_wake, write_keys};
 use crate::relay::logs;
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_customer_never_gets_the_events_of_one_that_was_created_after_a_restore(t: TestDb) {
     let backup = Backup::take(&t).await;
     // Earlier releases take ids from the table's counter, which a restore resets.
@@ -56,7 +56,7 @@ async fn a_customer_never_gets_the_events_of_one_that_was_created_after_a_restor
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_handle_of_a_lost_subscription_does_not_affect_a_new_one(t: TestDb) {
     let backup = Backup::take(&t).await;
     admin(&t).create_subscription("a").await.unwrap();
@@ -70,7 +70,7 @@ async fn the_handle_of_a_lost_subscription_does_not_affect_a_new_one(t: TestDb) 
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_relay_stores_a_lost_subscription_and_a_lost_topic_again(t: TestDb) {
     let (other, _) = relay_for(&t.db, ["other"]);
     other.register_subscriptions().await.unwrap();
@@ -112,7 +112,7 @@ async fn a_relay_stores_a_lost_subscription_and_a_lost_topic_again(t: TestDb) {
     assert!(admin(&t).subscription("mail").await.is_err());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_relay_stores_its_only_subscription_again(t: TestDb) {
     let backup = Backup::take(&t).await;
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);
@@ -123,7 +123,7 @@ async fn a_relay_stores_its_only_subscription_again(t: TestDb) {
     assert_eq!(taken(&mail), written);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_unrecorded_removal_is_logged_and_repeats_no_earlier_event(t: TestDb) {
     logs::listen();
     let customer = unique_name();

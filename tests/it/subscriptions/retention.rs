@@ -8,7 +8,7 @@ use hare_seaorm::relay::{DeadLetterFilter, Retention};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, Start, Subscription};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 
 use super::fixtures::{
     HOUR, admin, clean_up, dead_letters_of, empty_relay, flush, permanent, relay_for, taken,
@@ -72,7 +72,7 @@ async fn a_cleanup_keeps_the_pending_events_and_dead_letters_of_any_subscription
     assert_eq!(t.count("hare_delivery").await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn retention_keeps_an_event_until_an_unserved_subscription_has_received_it(t: TestDb) {
     admin(&t)
         .create_subscription("mail")
@@ -108,7 +108,7 @@ async fn retention_keeps_an_event_until_an_unserved_subscription_has_received_it
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn an_expired_dead_letter_is_deleted_from_its_subscription_and_unblocks_its_key(t: TestDb) {
     let [dead, blocked] = write_keys(&t, ["k", "k"]).await;
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);
@@ -130,7 +130,7 @@ async fn an_expired_dead_letter_is_deleted_from_its_subscription_and_unblocks_it
     assert_eq!(sequences(&t.outbox().await), [dead, blocked]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_event_that_was_deleted_by_hand_becomes_a_dead_letter(t: TestDb) {
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);
     relay.register_subscriptions().await.unwrap();
@@ -166,7 +166,7 @@ async fn an_event_that_was_deleted_by_hand_becomes_a_dead_letter(t: TestDb) {
     assert_eq!(taken(&mail), [blocked]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_event_with_a_reused_sequence_replaces_the_rows_of_the_old_one(t: TestDb) {
     let [sequence] = write_keys(&t, ["old"]).await;
     let old_id = row(&t, sequence).await.id;
@@ -194,7 +194,7 @@ async fn an_event_with_a_reused_sequence_replaces_the_rows_of_the_old_one(t: Tes
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn retention_returns_to_the_events_that_expired_while_a_copy_suspended_it(t: TestDb) {
     let admin = admin(&t);
     admin

@@ -8,7 +8,7 @@ use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, Subscription};
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, numbers, on_every_backend, unique_name, within};
+use hare_seaorm_tests::{TestDb, numbers, on_backends, unique_name, within};
 
 use super::fixtures::{admin, empty_relay, flush, health_of, relay_for, status_of, taken};
 use crate::relay::bench::{
@@ -56,7 +56,7 @@ async fn statements_of_a_run(t: &TestDb) -> usize {
     until_idle + periodic.len() + statements.take_all().len()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_running_relay_serves_a_subscription_from_its_creation_to_its_removal(t: TestDb) {
     let (delivery, mut sends) = manual_delivery();
     let delivery = Arc::new(delivery);
@@ -129,7 +129,7 @@ async fn a_running_relay_serves_a_subscription_from_its_creation_to_its_removal(
     assert!(sends.is_empty());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_invalid_definition_keeps_its_events_and_delays_no_other_subscription(t: TestDb) {
     logs::listen();
     let name = unique_name();
@@ -175,7 +175,7 @@ async fn an_invalid_definition_keeps_its_events_and_delays_no_other_subscription
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_thousand_idle_subscriptions_cost_about_as_many_statements_as_one(t: TestDb) {
     admin(&t)
         .create_subscription("busy")
@@ -198,7 +198,7 @@ async fn a_thousand_idle_subscriptions_cost_about_as_many_statements_as_one(t: T
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn one_of_several_concurrent_calls_creates_the_subscription(t: TestDb) {
     let admin = admin(&t);
     for name in ["first", "second", "third"] {

@@ -7,7 +7,7 @@ use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::relay::ReceiverState;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, OutboxRelay, Start, Subscription};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, unique_name, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, unique_name, within};
 use sea_orm::DatabaseConnection;
 
 use super::fixtures::{
@@ -42,7 +42,7 @@ fn retained_relay(db: &DatabaseConnection, name: &str, delivery: &MemoryDelivery
         .lease(MINUTE)
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn starting_now_skips_the_events_that_were_delivered_or_dispatched(t: TestDb) {
     write_keys(&t, ["k"]).await;
     assert_eq!(
@@ -65,7 +65,7 @@ async fn starting_now_skips_the_events_that_were_delivered_or_dispatched(t: Test
     assert_eq!(taken(&second), [later]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn retained_events_come_before_those_that_are_written_during_the_start(t: TestDb) {
     logs::listen();
     let mut written = write_history(&t).await;
@@ -148,7 +148,7 @@ async fn an_interrupted_start_keeps_all_events_until_another_relay_completes_it(
     assert_eq!(clean_up(&relay, &clock).await, 1_107);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_removed_subscription_leaves_nothing_to_a_new_one_of_the_same_name(t: TestDb) {
     logs::listen();
     // The name sorts last, so the subscription has the highest id, which must not be reused.

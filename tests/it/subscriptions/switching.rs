@@ -6,7 +6,7 @@ use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::relay::Retention;
 use hare_seaorm::{MemoryDelivery, Subscription};
 use hare_seaorm_tests::role::Role;
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 
 use super::fixtures::{
     HOUR, admin, assert_error, empty_relay, flush, permanent, relay_for, relay_of, status_of,
@@ -23,7 +23,7 @@ async fn expire_the_event(t: &TestDb) {
     assert_eq!(admin(t).cleanup_published(Duration::ZERO).await.unwrap(), 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_switch_that_leaves_out_the_topics_of_a_direct_relay_is_refused(t: TestDb) {
     let throttled = DeliveryError::throttled("429", HOUR);
     for failure in [
@@ -68,7 +68,7 @@ async fn a_switch_that_leaves_out_the_topics_of_a_direct_relay_is_refused(t: Tes
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn topics_that_never_had_a_direct_relay_need_no_subscriber(t: TestDb) {
     for name in ["first", "second"] {
         write(&t, "unwanted", None).await;
@@ -80,7 +80,7 @@ async fn topics_that_never_had_a_direct_relay_need_no_subscriber(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_direct_relay_that_deletes_on_delivery_prevents_the_switch(t: TestDb) {
     let direct = relay(&t.db, MemoryDelivery::new())
         .topics(["mail.*"])
@@ -113,7 +113,7 @@ async fn leave_only_a_horizon(t: &TestDb) {
     .await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_switch_warns_of_an_idle_direct_relay_that_deletes_on_delivery(t: TestDb) {
     logs::listen();
     leave_only_a_horizon(&t).await;
@@ -122,7 +122,7 @@ async fn a_switch_warns_of_an_idle_direct_relay_that_deletes_on_delivery(t: Test
     assert_switch_warning("`mail.welcome`");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_first_run_time_subscription_warns_of_the_topics_of_deleted_events(t: TestDb) {
     logs::listen();
     leave_only_a_horizon(&t).await;
@@ -139,7 +139,7 @@ async fn a_first_run_time_subscription_warns_of_the_topics_of_deleted_events(t: 
     assert_switch_warning("`mail.welcome`");
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, matrix(mariadb, mysql))]
 async fn a_switch_by_a_role_that_cannot_read_the_horizon_warns(t: TestDb) {
     logs::listen();
     leave_only_a_horizon(&t).await;
@@ -159,7 +159,7 @@ async fn a_switch_by_a_role_that_cannot_read_the_horizon_warns(t: TestDb) {
     assert_switch_warning("`hare_horizon`");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_rare_topic_whose_events_have_expired_prevents_the_switch(t: TestDb) {
     let direct = relay(&t.db, MemoryDelivery::new());
     write(&t, "mail.monthly", None).await;
@@ -174,7 +174,7 @@ async fn a_rare_topic_whose_events_have_expired_prevents_the_switch(t: TestDb) {
     billing.register_subscriptions().await.unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn expired_events_that_were_dispatched_to_nobody_do_not_prevent_a_switch(t: TestDb) {
     let customers = empty_relay(&t.db)
         .serve_subscriptions("*", |name| Subscription::new(name, MemoryDelivery::new()));
@@ -187,7 +187,7 @@ async fn expired_events_that_were_dispatched_to_nobody_do_not_prevent_a_switch(t
     assert!(created.unwrap());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_backoff_of_a_direct_relay_ends_with_the_switch(t: TestDb) {
     for failure in [
         DeliveryError::failed("500"),
@@ -204,7 +204,7 @@ async fn the_backoff_of_a_direct_relay_ends_with_the_switch(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn two_services_switch_one_at_a_time_once_both_have_a_subscription(t: TestDb) {
     let failing = MemoryDelivery::new();
     failing.fail_next_with(permanent());
@@ -244,7 +244,7 @@ async fn two_services_switch_one_at_a_time_once_both_have_a_subscription(t: Test
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_evidence_of_a_direct_relay_is_found_behind_a_large_backlog(t: TestDb) {
     write(&t, "mail", None).await;
     flush(&relay(&t.db, MemoryDelivery::new())).await;

@@ -9,7 +9,7 @@ use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, Start, Subscription};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 
 use super::fixtures::{
     HOUR, admin, assert_error, empty_relay, flush, permanent, relay_for, relay_of, taken,
@@ -19,7 +19,7 @@ use crate::relay::bench::{
     UNPUBLISHED, manual_delivery, message, relay, run_after, write, write_and_wake, write_keys,
 };
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn direct_relays_get_the_backlog_dead_letters_and_scheduled_events(t: TestDb) {
     let admin = admin(&t);
     admin
@@ -62,7 +62,7 @@ async fn direct_relays_get_the_backlog_dead_letters_and_scheduled_events(t: Test
     admin.check().await.unwrap().into_result().unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_switch_back_that_direct_relays_could_not_continue_is_refused(t: TestDb) {
     let admin = admin(&t);
     admin
@@ -100,7 +100,7 @@ async fn a_switch_back_that_direct_relays_could_not_continue_is_refused(t: TestD
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_interrupted_switch_back_is_reported_and_can_be_completed(t: TestDb) {
     let written = write_keys(&t, ["k"; 3]).await;
     let (delivery, mut sends) = manual_delivery();
@@ -136,7 +136,7 @@ async fn an_interrupted_switch_back_is_reported_and_can_be_completed(t: TestDb) 
     assert_eq!(taken(&direct), written);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn a_dispatch_that_began_before_the_switch_back_takes_no_returned_event(t: TestDb) {
     let t = Arc::new(t);
     let written = write_keys(&t, ["k", "k"]).await;
@@ -152,7 +152,7 @@ async fn a_dispatch_that_began_before_the_switch_back_takes_no_returned_event(t:
     assert_eq!(taken(&direct), written);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn switching_back_and_forth_under_load_loses_and_reorders_nothing(t: TestDb) {
     let delivery = MemoryDelivery::new();
     let wakeup = Arc::new(InProcessWakeup::new());
@@ -203,7 +203,7 @@ async fn switching_back_and_forth_under_load_loses_and_reorders_nothing(t: TestD
     assert_eq!(first_deliveries, written);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn concurrent_calls_return_every_event(t: TestDb) {
     let admin = admin(&t);
     admin.create_subscription("mail").await.unwrap();

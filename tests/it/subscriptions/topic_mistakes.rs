@@ -2,7 +2,7 @@
 
 use hare_seaorm::{MemoryDelivery, capture};
 use hare_seaorm_tests::role::Role;
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 use serde_json::json;
 use tracing::Level;
@@ -46,7 +46,7 @@ async fn suggestions(t: &TestDb) -> (usize, usize) {
     )
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_misspelled_topic_gets_a_suggestion_unless_events_have_it(t: Notebook) {
     logs::listen();
     assert_eq!(suggestions(&t).await, (1, 1));
@@ -63,7 +63,7 @@ async fn a_direct_relay_gets_the_suggestion_too(t: Notebook) {
     running.stop().await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn topics_without_a_subscription_are_information(t: TestDb) {
     logs::listen();
     let (relay, _) = relay_of(&t, "mail", &["mail.welcom", "mail.bill"]);
@@ -97,7 +97,7 @@ async fn topics_without_a_subscription_are_information(t: TestDb) {
     report.into_result().unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_command_catches_up_on_a_corrected_topic(t: TestDb) {
     let missed = write(&t, "order.inserted", Some("1")).await;
     let outdated = write(&t, "order.inserted", Some("2")).await;

@@ -140,7 +140,7 @@ async fn plain_tables(t: TestDb) {
 async fn generated_columns(t: TestDb) {
     compare_programs(t, Kind::Generated).await;
 }
-#[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
+#[on_backends(postgres, postgres18, mariadb, sqlite, matrix(mysql))]
 async fn triggers(t: TestDb) {
     compare_programs(t, Kind::Triggers).await;
 }

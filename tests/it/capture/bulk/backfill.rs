@@ -50,7 +50,7 @@ async fn stored(t: &TestDb) -> BTreeMap<i64, Json> {
         .collect()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn a_backfill_emits_a_snapshot_of_each_row_in_key_order(t: Shop) {
     insert_widgets(&t, 5).await;
     let mut progress = Vec::new();
@@ -158,7 +158,7 @@ async fn replaying_the_events_yields_the_stored_rows_despite_concurrent_writes(t
     assert_eq!(replayed(&t.events().await), stored(&t).await);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_backfill_rejects_a_transaction_and_an_overlong_topic(t: Shop) {
     insert_widgets(&t, 1).await;
     let plain = t.db.begin().await.unwrap();

@@ -181,7 +181,7 @@ async fn a_batch_ends_at_the_budget_and_an_oversized_row_is_alone(t: Documents) 
     assert_emitted(&t, (1..=8).chain(10..=12)).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_backfill_resumes_after_a_batch_that_the_budget_ended(t: Documents) {
     set_sizes(&t, &[OVERSIZED, LARGE, LARGE, LARGE]).await;
     let limited = || backfill::<document::Entity>(&t.db).memory_budget(BUDGET);
@@ -221,7 +221,7 @@ async fn text_binary_and_json_are_measured_in_uncompressed_bytes(t: Documents) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn rows_are_measured_once_however_many_batches_they_need(t: Documents) {
     set_sizes(&t, &[9; 6]).await;
     let mut db = t.another_pool(1).await;

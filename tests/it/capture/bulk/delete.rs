@@ -200,7 +200,7 @@ async fn each_payload_mode_runs_only_the_statements_that_it_needs(t: Shop) {
     assert_eq!(events[1].payload["before"]["size"], json!(2));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failed_event_insert_rolls_back_the_delete(t: Shop) {
     insert_widgets!(t, [1, 2]);
     t.execute("DROP TABLE hare_outbox").await;

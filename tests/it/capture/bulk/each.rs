@@ -54,7 +54,7 @@ const LINE: [line::Column; 4] = [
     line::Column::Quantity,
 ];
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn each_row_gets_its_own_values_and_emits_its_own_event(t: Shop) {
     insert_five_widgets(&t).await;
     let rows = update_each(&t.db, [resized(4, 40), resized(2, 20), resized(4, 44)])
@@ -93,7 +93,7 @@ async fn each_row_gets_its_own_values_and_emits_its_own_event(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_missing_row_rolls_back_all_updates(t: Shop) {
     insert_five_widgets(&t).await;
     let models = || {
@@ -157,7 +157,7 @@ async fn a_constraint_violation_rolls_back_all_updates(t: Shop) {
     assert_eq!(t.count("part WHERE code IN ('a', 'b', 'c')").await, 3);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_model_without_changes_emits_no_event(t: Shop) {
     insert_five_widgets(&t).await;
     let mut db = t.another_pool(1).await;
@@ -226,7 +226,7 @@ async fn hooks_run_for_each_model_in_the_callers_task(t: Shop) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn uncaptured_updates_are_atomic_too(t: Shop) {
     insert_five_widgets(&t).await;
     let resized = |id, size| widget::deletes::ActiveModel {
@@ -249,7 +249,7 @@ async fn uncaptured_updates_are_atomic_too(t: Shop) {
     assert_eq!(t.take_events().await, []);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_select_is_inserted_with_an_event_for_each_row(t: Shop) {
     line::Entity::insert_many([
         new_line(1, 1, "nut"),
@@ -304,7 +304,7 @@ async fn a_select_is_inserted_with_an_event_for_each_row(t: Shop) {
     assert_eq!(t.count("order_line").await, 5);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_select_of_no_rows_inserts_none(t: Shop) {
     assert_eq!(
         insert_select::<line::Entity, _>(&t.db, LINE, copied())

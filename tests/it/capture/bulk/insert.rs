@@ -231,7 +231,7 @@ async fn each_insert_many_method_returns_the_same_result_as_seaorm(t: Shop) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_empty_insert_many_runs_no_statement(t: Shop) {
     type Entity = widget::both::Entity;
     let mut db = t.another_pool(1).await;
@@ -331,7 +331,7 @@ async fn events_have_the_stored_values_of_defaults_and_expressions(t: Shop) {
     assert_eq!(after, [json!(22), json!(4)]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failing_insert_of_many_leaves_neither_rows_nor_events(t: Shop) {
     t.create_table(part::Entity).await;
     let txn = t.db.begin().await.unwrap();
@@ -363,7 +363,7 @@ async fn a_failing_insert_of_many_leaves_neither_rows_nor_events(t: Shop) {
     assert_eq!(operations(&t.take_events().await), ["insert", "insert"]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failed_event_insert_rolls_back_every_row(t: Shop) {
     t.execute("DROP TABLE hare_outbox").await;
     let many = widget::both::Entity::insert_many([new_widget("a", 1), new_widget("b", 1)]);
@@ -371,7 +371,7 @@ async fn a_failed_event_insert_rolls_back_every_row(t: Shop) {
     assert_eq!(t.count("widget").await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn each_row_inserted_from_a_select_emits_an_event(t: Shop) {
     line::Entity::insert_many([
         new_line(1, 1, "nut"),
@@ -427,7 +427,7 @@ async fn each_row_inserted_from_a_select_emits_an_event(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_uncaptured_insert_runs_only_seaorms_statements(t: Shop) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);

@@ -89,7 +89,7 @@ async fn assert_linear(t: &TestDb, rest: &str) {
     assert!(per_row < 15, "{per_row} reads per row");
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_backfill_is_linear(t: TestDb) {
     assert_linear(&t, KEY).await;
 }

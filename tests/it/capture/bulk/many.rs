@@ -215,7 +215,7 @@ async fn a_chunked_update_matches_composite_keys(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn as_many_rows_as_seaorm_inserts_at_once_are_captured(t: Shop) {
     let limit = max_lines(&t);
     let rows = |order, count| (0..count).map(move |number| new_line(order, number, "nut"));
@@ -242,7 +242,7 @@ async fn as_many_rows_as_seaorm_inserts_at_once_are_captured(t: Shop) {
     assert!(numbers.is_sorted());
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn as_many_rows_as_seaorm_upserts_at_once_are_captured(t: Shop) {
     let limit = max_lines(&t);
     t.execute(&format!(

@@ -3,7 +3,7 @@
 
 use hare_seaorm::capture::backfill;
 use hare_seaorm_tests::shop::widget;
-use hare_seaorm_tests::{Backend, Shop, TestDb, numbers, on_every_backend};
+use hare_seaorm_tests::{Backend, Shop, TestDb, numbers, on_backends};
 use sea_orm::sea_query::Expr;
 
 use super::backfill_budget::{Documents, document};
@@ -28,7 +28,7 @@ async fn insert_widgets(t: &TestDb, rows: i64) {
 }
 
 // `scripts/soak memory` runs this test with 1,000,000 rows.
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_update_of_very_many_rows_stays_under_300_mb(t: Shop) {
     let rows = std::env::var("HARE_TEST_ROWS").map_or(50_000, |rows| rows.parse().unwrap());
     insert_widgets(&t, rows).await;
@@ -45,7 +45,7 @@ async fn an_update_of_very_many_rows_stays_under_300_mb(t: Shop) {
 }
 
 // Set `HARE_TEST_LARGE_ROWS` to 1000 to measure a full page of keys.
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_backfill_of_large_rows_stays_under_300_mb(t: Documents) {
     let rows: usize =
         std::env::var("HARE_TEST_LARGE_ROWS").map_or(16, |rows| rows.parse().unwrap());

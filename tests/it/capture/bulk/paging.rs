@@ -145,7 +145,7 @@ async fn composite_keys_in_another_character_set(t: TestDb) {
     }
 }
 
-#[on_backends(mariadb, mysql)]
+#[on_backends(mysql, matrix(mariadb))]
 async fn a_whole_chunk_of_non_ascii_composite_keys(t: TestDb) {
     create::<by_text::Entity>(&t, "VARCHAR(9) CHARACTER SET latin1", &["'Ä'"], 5_000).await;
     assert_eq!(

@@ -41,7 +41,7 @@ macro_rules! insert_widgets {
     }};
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn each_matched_row_emits_an_event_even_if_it_is_unchanged(t: Shop) {
     insert_widgets!(t, both, [1, 2, 3]);
     let update = Entity::update_many()
@@ -279,7 +279,7 @@ async fn a_single_row_update_returns_the_same_results_and_errors_as_seaorm(t: Sh
     assert_eq!(t.take_events().await, []);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_update_without_values_returns_the_same_result_as_seaorm(t: Shop) {
     insert_widgets!(t, both, [1]);
     let ours = Entity::update_many().exec(&t.db).await;

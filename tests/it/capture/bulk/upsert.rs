@@ -240,7 +240,7 @@ async fn on_conflict_do_nothing_returns_the_same_result_as_seaorm(t: Shop) {
     assert_eq!(t.count("part").await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_repeated_key_is_inserted_and_then_updated(t: Shop) {
     insert_parts(&t).await;
     let twice = || {
@@ -266,7 +266,7 @@ async fn a_repeated_key_is_inserted_and_then_updated(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_composite_key_can_be_the_conflict_target(t: Shop) {
     let numbered = |number: i32, product: &str| new_line(1, number, product);
     line::Entity::insert_many([numbered(1, "nut"), numbered(2, "bolt")])

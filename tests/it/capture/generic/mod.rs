@@ -5,7 +5,7 @@ mod save;
 
 use hare_seaorm::Error;
 use hare_seaorm_tests::shop::{line, widget};
-use hare_seaorm_tests::{Shop, on_every_backend};
+use hare_seaorm_tests::{Shop, on_backends, on_every_backend};
 use sea_orm::{
     ActiveModelBehavior, ActiveModelTrait, ConnectionTrait, DbErr, EntityTrait, IntoActiveModel,
     ModelTrait, Set, TransactionTrait, Unchanged,
@@ -46,7 +46,7 @@ fn new() -> widget::both::ActiveModel {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_generic_write_is_captured_once_in_a_plain_transaction(t: Shop) {
     let plain = t.db.begin().await.unwrap();
     let row = insert(&plain, new()).await.unwrap();
@@ -74,7 +74,7 @@ async fn a_generic_write_is_captured_once_in_a_plain_transaction(t: Shop) {
     assert_eq!(events[2].payload["before"]["size"], json!(8));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_generic_write_is_captured_once_in_a_capturing_transaction(t: Shop) {
     let capturing = hare_seaorm::begin(&t.db).await.unwrap();
     let row = insert(&capturing, new()).await.unwrap();
@@ -91,7 +91,7 @@ async fn a_generic_write_is_captured_once_in_a_capturing_transaction(t: Shop) {
     assert_eq!(operations, ["insert", "delete"]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_generic_write_to_a_missing_row_emits_no_event(t: Shop) {
     let txn = t.db.begin().await.unwrap();
     let row = insert(&txn, new()).await.unwrap();
@@ -114,7 +114,7 @@ async fn a_generic_write_to_a_missing_row_emits_no_event(t: Shop) {
     assert_eq!(t.take_events().await.len(), 2);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_insert_and_a_delete_on_the_pool_are_refused_before_anything_is_written(t: Shop) {
     let error = insert(&t.db, new()).await.unwrap_err();
     assert!(
@@ -145,7 +145,7 @@ async fn an_insert_and_a_delete_on_the_pool_are_refused_before_anything_is_writt
     assert_eq!(t.event().await.payload["after"]["size"], json!(9));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn on_pool_non_atomic_allows_generic_writes_on_a_pool(t: Shop) {
     let new = widget::non_atomic::ActiveModel {
         name: Set("nut".to_owned()),
@@ -176,7 +176,7 @@ async fn a_generic_write_captures_a_composite_key(t: Shop) {
 
 // If SeaORM's statement fails between the hooks, the transaction stays usable on the databases that
 // allow it.
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failing_statement_between_the_hooks_leaves_no_event(t: Shop) {
     let existing = new().insert(&t.db).await.unwrap();
     t.take_events().await;

@@ -2,7 +2,7 @@
 
 use hare_seaorm::Error;
 use hare_seaorm_tests::shop::widget;
-use hare_seaorm_tests::{Shop, on_every_backend};
+use hare_seaorm_tests::{Shop, on_backends};
 use sea_orm::{
     ActiveModelBehavior, ActiveModelTrait, ConnectionTrait, DbErr, EntityTrait, IntoActiveModel,
     Set, TransactionTrait,
@@ -37,7 +37,7 @@ fn new() -> widget::both::ActiveModel {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_save_is_captured_as_an_insert_or_an_update(t: Shop) {
     let plain = t.db.begin().await.unwrap();
     let saved = save_twice(&plain, new(), |saved| saved.size = Set(8))
@@ -78,7 +78,7 @@ async fn a_save_is_captured_as_an_insert_or_an_update(t: Shop) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_save_on_a_pool_follows_the_rules_of_its_insert_or_update(t: Shop) {
     let error = save(&t.db, new()).await.unwrap_err();
     let hare_error = Error::find(&error);
@@ -129,7 +129,7 @@ async fn a_save_on_a_pool_follows_the_rules_of_its_insert_or_update(t: Shop) {
     assert_eq!(events[1].payload["before"]["size"], json!(7));
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_rollback_discards_the_row_and_its_events(t: Shop) {
     let plain = t.db.begin().await.unwrap();
     save_twice(&plain, new(), |saved| saved.size = Set(8))

@@ -6,7 +6,7 @@ use hare_seaorm::inbox::Inbox;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{DeliveryError, OutboxRelay, Retention, Subscription, Transaction, outbox};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::sea_query::Query;
 use sea_orm::{ConnectionTrait, DbErr};
 
@@ -43,7 +43,7 @@ async fn redeliver(t: &TestDb, relay: &OutboxRelay) {
     assert!(flush(relay).await.delivered > 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn a_failure_is_rolled_back_and_a_duplicate_or_replay_is_skipped(t: Club) {
     async fn invite(faults: Calls<()>, txn: &Transaction, change: Change) -> Result<(), BoxError> {
         new_member(change.key() + 1, Plan::Free).insert(txn).await?;
@@ -109,7 +109,7 @@ async fn a_delivery_error_keeps_its_meaning(t: Club) {
     assert_eq!(t.count("hare_inbox").await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_inbox_survives_a_rename_and_a_rollback(t: Club) {
     let calls = Calls::new();
     let version = |name| relay(&t, counting(&t, name, &calls));

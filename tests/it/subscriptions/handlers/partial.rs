@@ -3,8 +3,8 @@
 use hare_seaorm::{
     EntityChange, MemoryDelivery, OutboxRelay, PartialChange, Subscription, history,
 };
+use hare_seaorm_tests::on_backends;
 use hare_seaorm_tests::shop::widget;
-use hare_seaorm_tests::{on_backends, on_every_backend};
 use sea_orm::prelude::PgVector;
 use sea_orm::{NotSet, Set};
 use serde_json::json;
@@ -49,7 +49,7 @@ mod article {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_sensitive_field_is_not_set_and_an_enum_is_decoded(t: Club) {
     let (subscription, calls) = members("crm");
     let ada = join(&t, 1, Plan::Free).await;

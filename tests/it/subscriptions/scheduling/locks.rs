@@ -23,7 +23,7 @@ async fn snapshot(db: &sea_orm::DatabaseConnection) -> DatabaseTransaction {
     txn
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn an_open_cancellation_delays_only_its_own_key(t: TestDb) {
     for (mode, is_dispatched) in [(MODES[0], false), (MODES[1], false), (MODES[1], true)] {
         let setup = Setup::new(&t, mode).await;
@@ -104,7 +104,7 @@ async fn a_relay_that_acts_after_the_snapshot_causes_no_wrong_result(t: TestDb) 
     assert_eq!(t.count(undelivered).await, 0);
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_subscription_that_starts_after_the_snapshot_is_not_missed(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     schedule(&t.db, reminder("a")).await;
@@ -125,7 +125,7 @@ async fn a_subscription_that_starts_after_the_snapshot_is_not_missed(t: TestDb) 
     assert_eq!(t.count("hare_delivery").await, 0);
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_cancellation_waits_for_the_transaction_that_schedules_its_key(t: TestDb) {
     let txn = t.db.begin().await.unwrap();
     schedule(&txn, reminder("a")).await;

@@ -46,7 +46,7 @@ async fn a_restricted_handle_cancels_nothing_outside_its_scope(t: TestDb) {
     }
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, matrix(mariadb, mysql))]
 async fn exactly_the_documented_privileges_are_needed(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     schedule(&t.db, reminder("a")).await;

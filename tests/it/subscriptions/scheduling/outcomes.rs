@@ -21,7 +21,7 @@ use crate::subscriptions::fixtures::{
 
 const NOW: Duration = Duration::ZERO;
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_cancelled_event_is_never_sent_and_frees_its_keys(t: TestDb) {
     for mode in MODES {
         let setup = Setup::new(&t, mode).await;
@@ -50,7 +50,7 @@ async fn a_cancelled_event_is_never_sent_and_frees_its_keys(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_replacement_is_written_even_if_it_is_too_late(t: TestDb) {
     for mode in MODES {
         let setup = Setup::new(&t, mode).await;
@@ -93,7 +93,7 @@ async fn a_batch_replaces_in_order_and_a_duplicate_replaces_nothing(t: TestDb) {
     setup.assert_sends(2 * HOUR, &expected).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_event_that_one_subscription_has_tried_stays_in_all(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     let sms = admin(&t).subscription("sms").await.unwrap();
@@ -106,7 +106,7 @@ async fn an_event_that_one_subscription_has_tried_stays_in_all(t: TestDb) {
     setup.assert_sends(HOUR, &[event]).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_released_event_may_have_been_sent(t: TestDb) {
     write(&t, "other", Some("k")).await;
     schedule(&t.db, overdue("a").ordering_key("k")).await;
@@ -117,7 +117,7 @@ async fn a_released_event_may_have_been_sent(t: TestDb) {
     assert_eq!(cancel(&t.db, "a").await, TooLate);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_cancellation_neither_waits_for_a_delivery_nor_delays_its_record(t: TestDb) {
     for mode in MODES {
         Setup::new(&t, Mode::Direct).await;
@@ -146,7 +146,7 @@ async fn a_cancellation_neither_waits_for_a_delivery_nor_delays_its_record(t: Te
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_replay_leaves_out_an_event_that_can_still_be_cancelled(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     let sent = schedule(&t.db, overdue("sent")).await.event.sequence;
@@ -161,7 +161,7 @@ async fn a_replay_leaves_out_an_event_that_can_still_be_cancelled(t: TestDb) {
     assert_eq!(cancel(&t.db, "waiting").await, Cancelled);
 }
 
-#[on_backends(postgres, mariadb, mysql)]
+#[on_backends(postgres, matrix(mariadb, mysql))]
 async fn a_replay_leaves_out_an_event_that_is_cancelled_after_it_was_read(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     admin(&t).pause("*").await.unwrap();
@@ -181,7 +181,7 @@ async fn a_replay_leaves_out_an_event_that_is_cancelled_after_it_was_read(t: Tes
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn cancelling_an_event_that_may_be_a_change_raises_the_horizon(t: TestDb) {
     let change = json!({"model": "shop.Order", "operation": "update", "pk": 1});
     let message = OutboxMessage::new("shop.order.updated", &change).unwrap();
@@ -207,7 +207,7 @@ async fn a_cleanup_prunes_the_keys_of_deleted_events(t: TestDb) {
     assert_eq!(cancel(&t.db, "waiting").await, Cancelled);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn an_application_without_schedule_keys_runs_no_statement_on_their_table(t: TestDb) {
     let mut db = t.another_pool(2).await;
     let mut seen = Seen::watch(&mut db);
@@ -242,7 +242,7 @@ async fn each_outbox_has_its_own_keys(t: TestDb) {
     assert_eq!(t.count("hare_outbox").await, 1);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failed_call_names_the_fix_and_leaves_the_transaction_usable(t: OutboxOnly) {
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     let undated = message("reminder").schedule_key("a");

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use hare_seaorm::outbox::{self, Cancellation};
 use hare_seaorm::{MemoryDelivery, Subscription};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use uuid::Uuid;
@@ -75,7 +75,7 @@ async fn run_writer(
     (expected, results)
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn exactly_the_events_that_were_not_cancelled_are_delivered(t: TestDb) {
     let transactions: u32 =
         std::env::var("HARE_TEST_PROGRAMS").map_or(10, |count| count.parse().unwrap());
