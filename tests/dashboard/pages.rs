@@ -494,7 +494,7 @@ async fn a_search_pages_through_a_large_table(t: TestDb) {
     let numbers = "WITH RECURSIVE numbers (n) AS \
                    (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 400)";
     let insert = "INSERT INTO hare_outbox (id, topic, payload, headers, published_at, sequence)";
-    // A search covers at most 50,000 sequences per query, so this gap uses up its time limit.
+    // A search covers at most 50,000 sequences per query, so this gap takes it 200 queries.
     let sequence = "10000000 + a.n * 400 + b.n";
     let from = "FROM numbers AS a, numbers AS b WHERE a.n <= 53";
     let rows = match t.backend {

@@ -736,10 +736,13 @@ async fn a_killed_broker_loses_and_reorders_nothing() {
             (next, unavailable_count)
         }
     });
-    let has_progressed = |now: &usize| *now > 20 * KEYS;
-    within(delivered.wait_for(has_progressed)).await.unwrap();
-    node.kill();
-    node.start_again().await;
+    for _ in 0..2 {
+        let before = *delivered.borrow();
+        let has_progressed = |now: &usize| *now > before + 20 * KEYS;
+        within(delivered.wait_for(has_progressed)).await.unwrap();
+        node.kill();
+        node.start_again().await;
+    }
     let before = *delivered.borrow();
     within(delivered.wait_for(|now| *now > before))
         .await

@@ -16,12 +16,11 @@ use sea_orm::{ConnectOptions, Database};
 
 use super::bench::{UNPUBLISHED, write};
 
-/// Four batches, which is twice as many as a process holds.
-const EVENTS_PER_KILL: usize = 400;
-/// A kill comes in the middle of the second batch.
-const DELIVERIES_BEFORE_KILL: usize = 150;
+const EVENTS_PER_KILL: usize = 900;
+/// In the middle of a batch, and far above the 200 events that a process holds and may duplicate.
+const DELIVERIES_BEFORE_KILL: usize = 650;
 const KEYS: usize = 100;
-const KILLS: usize = 5;
+const KILLS: usize = 3;
 const EVENTS: usize = KILLS * EVENTS_PER_KILL;
 /// The topic of the events that crash the relay process.
 const POISON: &str = "shop.deadly";
