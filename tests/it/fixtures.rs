@@ -1,6 +1,7 @@
 //! The fixtures themselves: a reused database must not show what an earlier test did.
 
-use hare_seaorm_tests::{Backend, Private, Shop, TestDb, on_backends};
+use hare_seaorm_tests::waiting::eventually;
+use hare_seaorm_tests::{Backend, Empty, Shop, TestDb, on_backends};
 use tokio::process::Command;
 
 const BACKEND: &str = "HARE_TEST_REUSE_BACKEND";
@@ -38,7 +39,7 @@ async fn texts(t: &TestDb, column: &str, view: &str, schema: &str) -> Vec<String
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_reused_database_equals_a_new_one(backend: Private) {
+async fn a_reused_database_equals_a_new_one(t: Empty) {
     // The processes share their databases only with each other.
     let folder = tempfile::tempdir().unwrap();
     let run = async |changes: &str| {
@@ -46,7 +47,7 @@ async fn a_reused_database_equals_a_new_one(backend: Private) {
             .args(["fixtures::user_of_a_database", "--exact"])
             .args(["--ignored", "--nocapture", "--quiet"])
             .env("TMPDIR", folder.path())
-            .env(BACKEND, format!("{backend:?}"))
+            .env(BACKEND, format!("{:?}", t.backend))
             .env(CHANGES, changes)
             .output()
             .await
@@ -55,7 +56,11 @@ async fn a_reused_database_equals_a_new_one(backend: Private) {
         assert!(process.status.success(), "{errors}");
         let output = String::from_utf8(process.stdout).unwrap();
         let lines = |prefix| Vec::from_iter(output.lines().filter(|it| it.starts_with(prefix)));
-        (lines("database: ").concat(), lines("state: ").join("\n"))
+        let (_, name) = lines("database: ")[0].rsplit_once('/').unwrap();
+        // The server ends the sessions of a process a little later, and they prevent a reuse.
+        let sessions = format!("{} WHERE db = '{name}'", t.backend.processlist());
+        eventually(async || t.count(&sessions).await == 0).await;
+        (name.to_owned(), lines("state: ").join("\n"))
     };
 
     // The first process runs the migrations, and leaves the template.

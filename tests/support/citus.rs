@@ -46,7 +46,7 @@ impl Cluster {
         }
     }
 
-    /// Returns a distributed database with the library's default tables.
+    /// Returns a distributed database with all of the library's tables.
     pub async fn database(&self) -> TestDb {
         let t = TestDb::on_server(Backend::Postgres, self.coordinator.url()).await;
         self.join(&t).await;

@@ -1,11 +1,11 @@
 //! Reuses databases on MariaDB and MySQL, which cannot copy a template and are slow to run DDL.
 //!
 //! A test process leases the database of an earlier one, and recreates only the tables that were
-//! written or altered. Invariant: the result cannot be told from a new database. Tested in
+//! written or altered. Invariant: the result is indistinguishable from a new database. Tested in
 //! `tests/it/fixtures.rs`.
 
 use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Read;
 use std::os::unix::fs::FileExt;
@@ -29,8 +29,8 @@ pub(crate) struct Lease {
     admin: String,
     name: String,
     /// A locked file. It has the database's name only after a test has released it, so the database
-    /// of a killed test is not reused. It is never closed, because the test's tasks and child
-    /// processes may outlive the lease.
+    /// of a killed test is not reused. It is never closed, because the test's tasks may outlive the
+    /// lease.
     slot: &'static File,
 }
 
@@ -99,10 +99,15 @@ fn lock_free_slot(server: &str) -> File {
     options.read(true).write(true).create(true);
     let paths = (0..).map(|n| std::env::temp_dir().join(format!("hare_test_slot_{server:x}_{n}")));
     let mut slots = paths.map(|path| options.open(path).unwrap());
-    slots.find(|slot| slot.try_lock().is_ok()).unwrap()
+    let is_locked_now = |slot: &File| match slot.try_lock() {
+        Ok(()) => true,
+        Err(TryLockError::WouldBlock) => false,
+        Err(error) => panic!("cannot lock a file in the temporary directory: {error}"),
+    };
+    slots.find(is_locked_now).unwrap()
 }
 
-/// Returns true if the database exists with its original settings, and has nothing but tables.
+/// Returns true if the database exists with its original collation, no sessions, and only tables.
 async fn is_reusable(backend: Backend, admin: &str, name: &str) -> bool {
     let others = [
         ("information_schema.views", "table_schema"),
