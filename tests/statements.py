@@ -47,6 +47,8 @@ def entries(log):
                 entry = list(start.groups())
             elif entry:
                 entry.append(line)
+    if entry:
+        yield *entry[:2], "".join(entry[2:]).strip()
 
 
 def entries_of_tests(log):
@@ -90,7 +92,7 @@ def record(folder):
         return subprocess.run(run, env=environment, check=False).returncode == 0
     finally:
         for url in SERVERS.values():
-            configure(url, "SET GLOBAL general_log = OFF")
+            configure(url, "SET GLOBAL general_log = OFF, GLOBAL general_log_file = DEFAULT")
 
 
 def main():

@@ -82,7 +82,7 @@ fn compile(source: &str, libraries: &[PathBuf; 2]) -> String {
 }
 
 /// Removes what depends on the machine, or changes with unrelated edits to the library: absolute
-/// paths, line numbers in other files, and the number of a trait's other implementations.
+/// paths, line numbers in other files, and the lists of a trait's other implementations.
 fn normalize(messages: &str, source: &str) -> String {
     let workspace = Path::new(PACKAGE).ancestors().nth(2).unwrap();
     let workspace = regex_lite::escape(&workspace.to_string_lossy());
@@ -102,7 +102,7 @@ fn normalize(messages: &str, source: &str) -> String {
         (r"/rustc/[0-9a-f]{40}/library/", "$$RUST/"),
         (r"/\S*/registry/src/[^/]+/([\w-]+)-\d[^/]*/", "$$CARGO/$1/"),
         (r"(\$[A-Z]+/\S+\.rs):\d+:\d+", "$1"),
-        (r"and \d+ others", "and $$N others"),
+        (r"(other types implement trait .*:\n)(?: {10,}.*\n)+", "$1"),
     ];
     let mut messages = messages.to_owned();
     for (pattern, replacement) in replacements {
