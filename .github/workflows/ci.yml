@@ -58,6 +58,7 @@ jobs:
         with:
           tool: cargo-nextest
       - run: scripts/in-memory scripts/test
+      - run: scripts/in-memory scripts/matrix repeats
       - run: scripts/soak baselines
       - run: scripts/soak applications --no-loco
 
