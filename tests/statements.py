@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 from collections import defaultdict
+from itertools import pairwise
 from pathlib import Path
 from urllib.parse import urlparse
 
@@ -66,7 +67,7 @@ def entries_of_tests(log):
 def shape(sql):
     """Returns a key that ignores a statement's values, and how often it repeats a clause."""
     tokens = TOKEN.findall(VALUES.sub("?", VALUE.sub("?", sql)))
-    return frozenset(zip(tokens, tokens[1:], strict=False))
+    return frozenset(pairwise(tokens))
 
 
 def tests_by_statement(log):
