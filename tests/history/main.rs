@@ -10,6 +10,7 @@ mod erasure_races;
 mod forget;
 mod gaps;
 mod horizon;
+mod key_cascades;
 mod library;
 #[expect(dead_code, reason = "shared with the tests of the relay")]
 #[path = "../it/relay/logs.rs"]
