@@ -65,7 +65,8 @@ fn built_libraries() -> [PathBuf; 2] {
 fn compile(source: &str, libraries: &[PathBuf; 2]) -> String {
     let out = tempfile::tempdir().unwrap();
     let mut rustc = Command::new(std::env::var_os("RUSTC").unwrap_or("rustc".into()));
-    rustc.args([source, "--edition=2024", "--crate-name=ui"]);
+    rustc.arg(Path::new(PACKAGE).join(source));
+    rustc.args(["--edition=2024", "--crate-name=ui"]);
     rustc.args(["--emit=metadata", "--allow=dead_code"]);
     // Without `--verbose`, rustc writes long type names to a file with a random name.
     rustc.args(["--verbose", "--color=never", "--diagnostic-width=140"]);
@@ -76,7 +77,9 @@ fn compile(source: &str, libraries: &[PathBuf; 2]) -> String {
         rustc.arg(format!("-Ldependency={}", folder.display()));
     }
     rustc.env("CARGO_PKG_NAME", env!("CARGO_PKG_NAME"));
-    let output = rustc.current_dir(PACKAGE).output().unwrap();
+    // The library's source paths are relative to the workspace.
+    let workspace = Path::new(PACKAGE).join("../..");
+    let output = rustc.current_dir(workspace).output().unwrap();
     assert!(!output.status.success(), "{source} compiles");
     String::from_utf8(output.stderr).unwrap()
 }
@@ -84,34 +87,30 @@ fn compile(source: &str, libraries: &[PathBuf; 2]) -> String {
 /// Removes what depends on the machine, or changes with unrelated edits to the library: absolute
 /// paths, line numbers in other files, and the lists of a trait's other implementations.
 fn normalize(messages: &str, source: &str) -> String {
-    let workspace = Path::new(PACKAGE).ancestors().nth(2).unwrap();
-    let workspace = regex_lite::escape(&workspace.to_string_lossy());
     let replacements = [
         (
             r"(?m)^(error: aborting due|For more information|Some errors have).*\n",
             "",
         ),
+        (r"(-->|:::) hare-", "$1 $$WORKSPACE/hare-"),
         (
-            &format!("(-->|:::) ({workspace}/)?hare-"),
-            "$1 $$WORKSPACE/hare-",
-        ),
-        (
-            r"/\S*/(rustc/[0-9a-f]{40}|rustlib/src/rust)/library/",
+            r"/\S*(rustc/[0-9a-f]{40}|rustlib/src/rust)/library/",
             "$$RUST/",
         ),
-        (r"/rustc/[0-9a-f]{40}/library/", "$$RUST/"),
         (r"/\S*/registry/src/[^/]+/([\w-]+)-\d[^/]*/", "$$CARGO/$1/"),
         (r"(\$[A-Z]+/\S+\.rs):\d+:\d+", "$1"),
         (r"(other types implement trait .*:\n)(?: {10,}.*\n)+", "$1"),
     ];
-    let mut messages = messages.to_owned();
+    let mut messages = messages.replace(&format!("{PACKAGE}/"), "");
     for (pattern, replacement) in replacements {
         let pattern = Regex::new(pattern).unwrap();
         messages = pattern.replace_all(&messages, replacement).into_owned();
     }
     let diagnostics = messages.trim_end().split("\n\n");
     let diagnostics = diagnostics.map(|diagnostic| without_other_line_numbers(diagnostic, source));
-    Vec::from_iter(diagnostics).join("\n")
+    let mut diagnostics = Vec::from_iter(diagnostics);
+    diagnostics.dedup(); // as Cargo does
+    diagnostics.join("\n")
 }
 
 /// Keeps only the line numbers of `source`, and narrows the margin to fit them.
