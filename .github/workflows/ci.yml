@@ -19,6 +19,7 @@ env:
   CARGO_INCREMENTAL: "0"
   CARGO_PROFILE_DEV_DEBUG: "false"
   CARGO_PROFILE_TEST_DEBUG: "false"
+  CARGO_PROFILE_DEV_STRIP: symbols
   CFLAGS: "-O0 -g0"
 
 # The Rust version is pinned because Clippy's lints and the compiler messages that the UI tests
