@@ -4,7 +4,7 @@ use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::Poll;
 
 use sea_orm::DatabaseConnection;
@@ -21,13 +21,14 @@ pub struct Gate {
     open: Arc<watch::Sender<bool>>,
     /// The number of write statements that have completed on the gated pool.
     writes: Arc<AtomicUsize>,
+    round_trips: Arc<AtomicUsize>,
 }
 
 impl Gate {
     /// Starts a proxy for `server` on its own thread. Returns its address and its gate.
     pub fn before(server: SocketAddr) -> (SocketAddr, Self) {
         let gate = Self::unused();
-        let open = gate.open.subscribe();
+        let (open, round_trips) = (gate.open.subscribe(), Arc::clone(&gate.round_trips));
         let (sender, receiver) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
@@ -40,7 +41,7 @@ impl Gate {
                     .send(listener.local_addr().expect("an address"))
                     .expect("the caller waits for the address");
                 while let Ok((client, _)) = listener.accept().await {
-                    tokio::spawn(pass(client, server, open.clone()));
+                    tokio::spawn(pass(client, server, open.clone(), Arc::clone(&round_trips)));
                 }
             });
         });
@@ -52,7 +53,13 @@ impl Gate {
         Self {
             open: Arc::new(watch::Sender::new(true)),
             writes: Arc::default(),
+            round_trips: Arc::default(),
         }
+    }
+
+    /// Returns how many requests the server has answered through the proxy since the last call.
+    pub fn take_round_trips(&self) -> usize {
+        self.round_trips.swap(0, Ordering::SeqCst)
     }
 
     /// Counts the write statements on this pool, for [`Cut::AfterWrite`].
@@ -99,19 +106,35 @@ impl Gate {
     }
 }
 
-async fn pass(client: TcpStream, server: SocketAddr, mut open: watch::Receiver<bool>) {
+async fn pass(
+    client: TcpStream,
+    server: SocketAddr,
+    mut open: watch::Receiver<bool>,
+    round_trips: Arc<AtomicUsize>,
+) {
     let Ok(server) = TcpStream::connect(server).await else {
         return;
     };
     let _ = (client.set_nodelay(true), server.set_nodelay(true));
     let (mut from_client, mut to_client) = client.into_split();
     let (mut from_server, mut to_server) = server.into_split();
+    let has_request = Arc::new(AtomicBool::new(false));
+    let has_sent = Arc::clone(&has_request);
     tokio::spawn(async move {
-        let _ = tokio::io::copy(&mut from_client, &mut to_server).await;
+        let mut request = vec![0; 64 * 1024];
+        while let Ok(length @ 1..) = from_client.read(&mut request).await {
+            has_sent.store(true, Ordering::SeqCst);
+            if to_server.write_all(&request[..length]).await.is_err() {
+                break;
+            }
+        }
         let _ = to_server.shutdown().await;
     });
     let mut response = vec![0; 64 * 1024];
     while let Ok(length @ 1..) = from_server.read(&mut response).await {
+        if has_request.swap(false, Ordering::SeqCst) {
+            round_trips.fetch_add(1, Ordering::SeqCst);
+        }
         if open.wait_for(|open| *open).await.is_err()
             || to_client.write_all(&response[..length]).await.is_err()
         {

@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use hare_seaorm::outbox::Cancellation::{Cancelled, NotFound, TooLate};
 use hare_seaorm::{MemoryDelivery, Start, Subscription, outbox};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use sea_orm::{ConnectionTrait, DatabaseTransaction, IsolationLevel, TransactionTrait};
 
 use super::{MODES, Mode, Setup, cancel, overdue, reminder, schedule};
@@ -135,6 +138,42 @@ async fn a_cancellation_waits_for_the_transaction_that_schedules_its_key(t: Test
     txn.commit().await.unwrap();
     assert_eq!(within(cancelling).await.unwrap(), Cancelled);
     assert_eq!(t.count("hare_outbox").await, 0);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn an_earlier_event_that_follows_the_snapshot_is_not_taken_for_a_deleted_one(t: TestDb) {
+    let setup = Setup::new(&t, Mode::Direct).await;
+    let txn = snapshot(&t.db).await;
+    setup.receivers[0].fail_next(1);
+    schedule(&t.db, overdue("a")).await;
+    assert_eq!(flush(&setup.relay).await.failed, 1);
+    assert_eq!(cancel(&txn, "a").await, TooLate);
+    for _ in 0..2 {
+        assert_eq!(schedule(&txn, reminder("a")).await.replaced, TooLate);
+    }
+    assert_eq!(cancel(&txn, "a").await, TooLate);
+    txn.commit().await.unwrap();
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn transactions_that_each_use_one_key_do_not_deadlock(t: TestDb) {
+    let transactions: usize =
+        std::env::var("HARE_TEST_PROGRAMS").map_or(120, |count| count.parse().unwrap());
+    let db = t.another_pool(8).await;
+    let writer = async |writer: usize| {
+        let mut random = StdRng::seed_from_u64(writer as u64);
+        for _ in 0..transactions {
+            let key = format!("k{}", random.random_range(0..4));
+            let txn = db.begin().await.unwrap();
+            if random.random_bool(0.4) {
+                cancel(&txn, &key).await;
+            } else {
+                schedule(&txn, reminder(&key)).await;
+            }
+            txn.commit().await.unwrap();
+        }
+    };
+    join_all((0..8).map(writer)).await;
 }
 
 #[on_backends(postgres)]

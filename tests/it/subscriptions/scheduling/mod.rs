@@ -1,9 +1,11 @@
 //! Cancelling and replacing scheduled events, for direct relays and subscriptions.
 
+mod cost;
 mod locks;
 mod operators;
 mod outcomes;
 mod races;
+mod successors;
 
 use std::time::Duration;
 

@@ -106,6 +106,54 @@ async fn an_event_that_one_subscription_has_tried_stays_in_all(t: TestDb) {
     setup.assert_sends(HOUR, &[event]).await;
 }
 
+#[on_every_backend]
+async fn a_key_is_not_cancelled_while_an_earlier_event_awaits_a_retry(t: TestDb) {
+    for mode in MODES {
+        let setup = Setup::new(&t, mode).await;
+        setup.receivers[0].fail_next(1);
+        let failed = schedule(&t.db, overdue("a")).await.event.sequence;
+        assert_eq!(flush(&setup.relay).await.failed, 1);
+        for _ in 0..2 {
+            assert_eq!(schedule(&t.db, reminder("a")).await.replaced, TooLate);
+        }
+        for _ in 0..2 {
+            assert_eq!(cancel(&t.db, "a").await, TooLate);
+        }
+        // The events that no relay had claimed are deleted all the same.
+        assert_eq!(t.count("hare_outbox").await, 1);
+
+        assert_eq!(schedule(&t.db, reminder("a")).await.replaced, TooLate);
+        setup.clock.advance(HOUR / 2);
+        flush(&setup.relay).await;
+        for receiver in &setup.receivers {
+            assert_eq!(taken(receiver), [failed]);
+        }
+        assert_eq!(cancel(&t.db, "a").await, Cancelled);
+        assert_eq!(cancel(&t.db, "a").await, NotFound);
+        setup.assert_sends(2 * HOUR, &[]).await;
+    }
+}
+
+#[on_every_backend]
+async fn a_cleanup_keeps_a_key_whose_earlier_event_awaits_a_retry(t: TestDb) {
+    let setup = Setup::new(&t, Mode::Direct).await;
+    setup.receivers[0].fail_next(1);
+    let failed = schedule(&t.db, overdue("a")).await.event.sequence;
+    assert_eq!(flush(&setup.relay).await.failed, 1);
+    let sent = schedule(&t.db, overdue("a")).await.event.sequence;
+    setup.assert_sends(NOW, &[sent]).await;
+    if t.backend.is_mysql_family() {
+        t.rows("ANALYZE TABLE hare_schedule").await;
+    }
+    assert_eq!(clean_up(&setup.relay, &setup.clock).await, 1);
+    assert_eq!(schedule(&t.db, overdue("a")).await.replaced, TooLate);
+    assert_eq!(cancel(&t.db, "a").await, TooLate);
+
+    setup.assert_sends(HOUR, &[failed]).await;
+    assert_eq!(clean_up(&setup.relay, &setup.clock).await, 1);
+    assert_eq!(t.count("hare_schedule").await, 0);
+}
+
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_released_event_may_have_been_sent(t: TestDb) {
     write(&t, "other", Some("k")).await;
