@@ -4,4 +4,5 @@ mod conditions;
 mod custom_events;
 mod fixtures;
 mod once;
+mod once_pool;
 mod partial;

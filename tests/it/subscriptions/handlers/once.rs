@@ -4,7 +4,9 @@ use std::error::Error;
 
 use hare_seaorm::inbox::Inbox;
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{DeliveryError, OutboxRelay, Retention, Subscription, Transaction, outbox};
+use hare_seaorm::{
+    DeliveryError, OutboxRelay, Retention, Start, Subscription, Transaction, outbox,
+};
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::sea_query::Query;
@@ -12,6 +14,7 @@ use sea_orm::{ConnectionTrait, DbErr};
 
 use super::fixtures::{Calls, Change, Club, Plan, join, member, new_member, relay, set_plan};
 use crate::relay::bench::{MINUTE, write};
+use crate::relay::logs;
 use crate::subscriptions::fixtures::{
     HOUR, admin, assert_error, dead_letters_of, empty_relay, flush, permanent,
 };
@@ -143,6 +146,30 @@ async fn the_ids_of_an_inbox_of_the_same_name_count(t: Club) {
         1
     );
     assert!(calls.take().is_empty());
+}
+
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
+async fn a_subscription_that_is_created_again_warns_of_the_ids_that_it_inherits(t: TestDb) {
+    logs::listen();
+    let warnings = || logs::take_own("hare.inbox_inherited");
+    let calls = Calls::new();
+    let version = || relay(&t, counting(&t, "totals", &calls).start_at(Start::Retained));
+    write(&t, "mail", None).await;
+    write(&t, "mail", None).await;
+    flush(&version()).await;
+    redeliver(&t, &version()).await;
+    assert_eq!((calls.take().len(), warnings().len()), (2, 0));
+
+    admin(&t).remove_subscription("totals").await.unwrap();
+    let relay = version();
+    assert_eq!(flush(&relay).await.delivered, 2);
+    assert_eq!((calls.take().len(), warnings().len()), (0, 1));
+
+    // The fix that the warning names.
+    t.execute("DELETE FROM hare_inbox WHERE consumer = 'totals'")
+        .await;
+    replay(&relay, "totals").await;
+    assert_eq!(calls.take().len(), 2);
 }
 
 #[on_backends(sqlite)]
