@@ -9,6 +9,7 @@
 
 mod column_types;
 mod comparison;
+mod conditions;
 mod delivery;
 mod drift;
 mod fixture;

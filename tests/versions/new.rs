@@ -13,7 +13,7 @@ pub(crate) enum Status {
 
 program::cases! {
     add_option::order in "orders" (app = "add_option") {
-        note: [Option<String>] = None
+        note: [Option<String>] = Some("gift".into())
     }.strict();
     add_column::order in "orders" (app = "add_column") {
         #[sea_orm(default_value = "plain")] note: [String] = "gift".into()

@@ -24,8 +24,12 @@ pub(crate) struct Case {
     pub(crate) name: &'static str,
     pub(crate) subscription: fn() -> Subscription,
     /// Inserts and deletes the row with this id.
-    pub(crate) write: fn(&DatabaseConnection, i32) -> LocalBoxFuture<'_, Result<(), DbErr>>,
+    pub(crate) write: fn(&DatabaseConnection, i32) -> Written<'_>,
+    /// Updates the row with this id. If the flag is set, it also stores the version's values.
+    pub(crate) update: fn(&DatabaseConnection, i32, bool) -> Written<'_>,
 }
+
+pub(crate) type Written<'a> = LocalBoxFuture<'a, Result<(), DbErr>>;
 
 /// Declares `CASES`. Each has a module, a table, capture options, fields with the values that the
 /// version writes, and the options of its subscription.
@@ -63,6 +67,7 @@ macro_rules! cases {
                         $(.$method $arguments)*
                 },
                 write: |db, id| Box::pin(write(db, id)),
+                update: |db, id, stores_values| Box::pin(update(db, id, stores_values)),
             };
 
             async fn handle(change: EntityChange<Entity>) -> std::io::Result<()> {
@@ -70,13 +75,27 @@ macro_rules! cases {
                 Ok(())
             }
 
-            async fn write(db: &DatabaseConnection, id: i32) -> Result<(), DbErr> {
-                let row = ActiveModel {
+            fn new_row(id: i32) -> ActiveModel {
+                ActiveModel {
                     id: Set(id),
                     kind: Set(stringify!($case).to_owned()),
                     $($field: Set($value),)*
-                };
-                row.insert(db).await?.delete(db).await.map(drop)
+                }
+            }
+
+            async fn write(db: &DatabaseConnection, id: i32) -> Result<(), DbErr> {
+                new_row(id).insert(db).await?.delete(db).await.map(drop)
+            }
+
+            async fn update(
+                db: &DatabaseConnection,
+                id: i32,
+                stores_values: bool,
+            ) -> Result<(), DbErr> {
+                let mut row = if stores_values { new_row(id) } else { Default::default() };
+                row.id = sea_orm::Unchanged(id);
+                row.kind = Set(stringify!($case).to_owned());
+                row.update(db).await.map(drop)
             }
         } })*
     };
@@ -122,6 +141,16 @@ pub(crate) async fn run(cases: &[Case]) {
                 (case.write)(&db, arguments[2].parse().unwrap())
                     .await
                     .unwrap();
+            }
+        }
+        // The other arguments name the cases of the rows 1, 2 and so on.
+        command @ ("update" | "store") => {
+            for (id, name) in (1..).zip(&arguments[2..]) {
+                let case = cases
+                    .iter()
+                    .find(|case| case.name == name.as_str())
+                    .unwrap();
+                (case.update)(&db, id, command == "store").await.unwrap();
             }
         }
         "check" => println!("{}", capture::check(&db).await.unwrap()),

@@ -121,18 +121,21 @@ struct Shop {
 }
 
 impl Shop {
-    async fn make(backend: Backend) -> Self {
-        let t = TestDb::new(backend).await;
+    async fn without_rows(t: TestDb) -> Self {
         for table in ["orders", "purchases"] {
             let columns =
                 "id integer PRIMARY KEY, kind text, note text, amount integer, status text";
             t.execute(&format!("CREATE TABLE {table} ({columns})"))
                 .await;
         }
-        let mut shop = Self {
+        Self {
             t,
             events: Vec::new(),
-        };
+        }
+    }
+
+    async fn make(backend: Backend) -> Self {
+        let mut shop = Self::without_rows(TestDb::new(backend).await).await;
         shop.write(OLD).await;
         shop.flush(OLD).await;
         shop.write(OLD).await;
@@ -249,6 +252,33 @@ async fn no_event_vanishes_in_a_rollback(shop: Shop) {
     shop.write(OLD).await;
     shop.flush(OLD).await;
     shop.recover().await;
+}
+
+#[on_backends(sqlite, matrix(postgres, mariadb, mysql))]
+async fn a_handler_gets_true_values_if_a_field_is_deployed_before_its_values(t: TestDb) {
+    const WARNING: &str = "hare.field_substituted";
+    let shop = Shop::without_rows(t).await;
+    // The migration has given each row the value that its handler substitutes.
+    let rows = "INSERT INTO orders (id, kind, note) VALUES (1, '', NULL), (2, '', 'none')";
+    shop.t.execute(rows).await;
+    let deliver = async |writes: &[(&str, &str)]| {
+        for &(program, command) in writes {
+            shop.run(program, &[command, "add_option", "add_with_default"])
+                .await;
+        }
+        let output = shop.run(NEW, &["flush"]).await;
+        let calls = ["note: None", r#"note: "none""#, "gift"];
+        let calls = calls.map(|model| count(&output, &["handled ", model]));
+        (calls, count(&output, &[WARNING, r#"field="note""#]))
+    };
+
+    // The guide's order: values are stored only after the last old process has stopped.
+    let in_two_deploys = [(NEW, "update"), (OLD, "update"), (NEW, "store")];
+    assert_eq!(deliver(&in_two_deploys).await, ([2, 2, 2], 0));
+
+    // Both rows have `gift` throughout, which the handlers do not get from the old version.
+    let in_one_deploy = [(NEW, "store"), (OLD, "update")];
+    assert_eq!(deliver(&in_one_deploy).await, ([1, 1, 2], 2));
 }
 
 #[on_every_backend]

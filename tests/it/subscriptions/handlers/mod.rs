@@ -6,3 +6,5 @@ mod fixtures;
 mod once;
 mod once_pool;
 mod partial;
+mod rolling_deploys;
+mod stored_forms;
