@@ -57,7 +57,8 @@ async fn missed_events_are_queued_once_and_in_order(t: TestDb) {
         counts(catch_up().written_since(chrono::Utc::now() + HOUR)).await,
         [0; 4]
     );
-    assert_eq!(counts(catch_up()).await, [3, 0, 0, 0]);
+    // The subscription got the scheduled event together with its topic.
+    assert_eq!(counts(catch_up()).await, [2, 0, 0, 0]);
     flush(&relay).await;
     assert_eq!(taken_by_key(&mail), [first, unordered, pending]);
     assert_eq!(counts(catch_up()).await, [0; 4]);
