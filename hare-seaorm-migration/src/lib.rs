@@ -60,6 +60,7 @@ mod m20261226_000002_hare_create_history_horizon;
 mod m20261227_000001_hare_create_rate_limit;
 mod m20261227_000002_hare_create_subscription;
 mod m20261230_000001_hare_create_schedule;
+mod m20270101_000001_hare_extend_schedule;
 mod outbox_table;
 
 use sea_orm_migration::MigrationTrait;
@@ -214,5 +215,8 @@ pub fn subscription_migrations() -> Vec<Box<dyn MigrationTrait>> {
 #[doc(alias = "reminder", alias = "debounce")]
 #[must_use]
 pub fn schedule_migrations() -> Vec<Box<dyn MigrationTrait>> {
-    vec![Box::new(m20261230_000001_hare_create_schedule::Migration)]
+    vec![
+        Box::new(m20261230_000001_hare_create_schedule::Migration),
+        Box::new(m20270101_000001_hare_extend_schedule::Migration),
+    ]
 }

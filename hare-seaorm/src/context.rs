@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-use sea_orm::prelude::DateTimeUtc;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use uuid::Uuid;
@@ -42,13 +42,20 @@ pub(crate) struct Cause {
     pub(crate) id: Uuid,
     /// The depth of this event. Its effects are one deeper.
     pub(crate) depth: u32,
+    /// How far the relay's test clock is ahead of the database.
+    pub(crate) clock_offset: Duration,
     inherited: Headers,
     has_effects: AtomicBool,
 }
 
 impl Cause {
     /// Describes a stored event. Its effects inherit those of its `headers` that `names` lists.
-    pub(crate) fn new(id: Uuid, headers: &JsonText, names: &[String]) -> Self {
+    pub(crate) fn new(
+        id: Uuid,
+        headers: &JsonText,
+        names: &[String],
+        clock_offset: Duration,
+    ) -> Self {
         let mut inherited = Headers::default();
         if !names.is_empty() {
             // Headers that are not a JSON object have nothing to inherit.
@@ -63,6 +70,7 @@ impl Cause {
         Self {
             id,
             depth: cause::depth(headers),
+            clock_offset,
             inherited,
             has_effects: AtomicBool::new(false),
         }
@@ -219,12 +227,11 @@ pub(crate) fn headers() -> Headers {
 ///
 /// An event that is due in the future restarts the depth, because a reminder that schedules its
 /// successor is not a loop.
-pub(crate) fn message_headers(own: &Headers, not_before: Option<DateTimeUtc>) -> Headers {
+pub(crate) fn message_headers(own: &Headers, is_due_later: bool) -> Headers {
     let mut headers = headers_without_cause();
     headers.extend(own);
     if let Some(cause) = current_cause() {
-        let is_scheduled = not_before.is_some_and(|time| time > chrono::Utc::now());
-        let depth = if is_scheduled { 0 } else { cause.next_depth() };
+        let depth = if is_due_later { 0 } else { cause.next_depth() };
         cause.stamp(&mut headers, depth);
     }
     headers
@@ -245,7 +252,8 @@ pub(crate) fn add_cause(headers: &mut Headers) {
     }
 }
 
-fn current_cause() -> Option<Arc<Cause>> {
+/// Returns the event that the current task handles, if there is one.
+pub(crate) fn current_cause() -> Option<Arc<Cause>> {
     CONTEXT.try_with(|context| context.cause.clone()).ok()?
 }
 

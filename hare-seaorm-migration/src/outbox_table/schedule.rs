@@ -1,18 +1,23 @@
-//! The DDL of `hare_schedule`, which maps each schedule key to its latest event.
+//! The DDL of `hare_schedule`, which maps each schedule key to its events.
 
 use sea_orm_migration::prelude::*;
 use sea_orm_migration::sea_orm::DbBackend;
 
 use super::OutboxTable;
+use crate::ddl::Goal;
 use crate::dialect::Dialect;
 
 const TABLE: &str = "hare_schedule";
+
+/// The columns of [`OutboxTable::extend_schedule_table`]. The library checks for the last one.
+const EXTENSION: [&str; 3] = ["late_events", "cause_id", "due_by"];
 
 impl OutboxTable {
     /// Creates `hare_schedule` in this outbox's schema, if it is missing.
     ///
     /// All outboxes of a schema share this table. Use this method for an outbox that has a
     /// [`schema`](Self::schema), and [`schedule_migrations`](crate::schedule_migrations) otherwise.
+    /// Then call [`extend_schedule_table`](Self::extend_schedule_table).
     ///
     /// # Errors
     /// Returns the database's error if a statement fails.
@@ -41,6 +46,46 @@ impl OutboxTable {
         }
         let indexes = vec![index("event", &["outbox", "sequence"])];
         self.sibling(manager, TABLE).create(table, indexes).await
+    }
+
+    /// Adds three nullable columns to the table of
+    /// [`create_schedule_table`](Self::create_schedule_table), if they are missing.
+    ///
+    /// They record the events that were cancelled or replaced too late, and the maximum wait of a
+    /// debounce. The stored keys are unchanged, and earlier versions can still use the table.
+    ///
+    /// # Errors
+    /// Returns the database's error if a statement fails.
+    pub async fn extend_schedule_table(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        let dialect = Dialect::detect(manager).await?;
+        let ddl = self.sibling(manager, TABLE);
+        let [late_events, cause_id, due_by] = EXTENSION;
+        let columns = [
+            dialect.text_column(late_events),
+            ColumnDef::new(cause_id).uuid().take(),
+            dialect.timestamp_column(due_by),
+        ];
+        for (name, column) in EXTENSION.into_iter().zip(columns) {
+            let sql = ddl.sql(Table::alter().table(ddl.table_ref()).add_column(column));
+            ddl.ensure(Goal::Column(name), &sql).await?;
+        }
+        Ok(())
+    }
+
+    /// Drops the columns of [`extend_schedule_table`](Self::extend_schedule_table).
+    ///
+    /// # Errors
+    /// Returns the database's error if a statement fails.
+    pub async fn revert_schedule_extension(
+        &self,
+        manager: &SchemaManager<'_>,
+    ) -> Result<(), DbErr> {
+        let ddl = self.sibling(manager, TABLE);
+        for name in EXTENSION.into_iter().rev() {
+            let sql = ddl.sql(Table::alter().table(ddl.table_ref()).drop_column(name));
+            ddl.ensure(Goal::NoColumn(name), &sql).await?;
+        }
+        Ok(())
     }
 
     /// Drops the table of [`create_schedule_table`](Self::create_schedule_table). The scheduled

@@ -8,6 +8,7 @@ use crate::error::{ConfigError, Error};
 use crate::outbox::{Cancellation, check_key};
 use crate::relay::Scope;
 use crate::store::operations::Action;
+use crate::store::schedule::Outcome;
 
 impl OutboxAdmin {
     /// Cancels the event with this [schedule key](crate::OutboxMessage::schedule_key), like
@@ -38,7 +39,7 @@ impl OutboxAdmin {
             if topic.is_some_and(|topic| !topics.includes(topic)) {
                 break;
             }
-            match self.cancel_event(key, event.id, topic).await? {
+            match self.cancel_event(key, event.id, topic).await?.cancellation {
                 Cancellation::NotFound => {}
                 result => return Ok(result),
             }
@@ -52,15 +53,15 @@ impl OutboxAdmin {
         key: &str,
         id: Uuid,
         topic: Option<&str>,
-    ) -> Result<Cancellation, Error> {
+    ) -> Result<Outcome, Error> {
         let outbox = self.outbox.with_scope(Scope::Outbox);
         let (store, _) = outbox.checked_store()?;
         let result = store.cancel_scheduled(key, id).await?;
-        if result == Cancellation::Cancelled {
+        if result.has_effect {
             let topic = topic.unwrap_or_default();
             let description = format!("the event {id} (topic {topic}, schedule key {key})");
             outbox
-                .record_operation(Action::Cancel, description, 1)
+                .record_operation(Action::Cancel, description, result.has_deleted.into())
                 .await;
             outbox.wake_relays().await;
         }

@@ -204,6 +204,22 @@ pub(crate) fn is_unknown_or_denied(error: &DbErr) -> bool {
         .is_some_and(|code| code.starts_with("42"))
 }
 
+/// Returns true if a column does not exist on MySQL (`ER_BAD_FIELD_ERROR`) or SQLite.
+pub(crate) fn is_unknown_column(error: &DbErr) -> bool {
+    let details = driver_details(error);
+    details.mysql_number == Some(1054) || details.message.starts_with("no such column: ")
+}
+
+/// Returns true if MySQL does not know a setting (`ER_UNKNOWN_SYSTEM_VARIABLE`).
+pub(crate) fn is_unknown_variable(error: &DbErr) -> bool {
+    driver_details(error).mysql_number == Some(1193)
+}
+
+/// Returns true for PostgreSQL's `serialization_failure`.
+pub(crate) fn is_serialization_failure(error: &DbErr) -> bool {
+    driver_details(error).postgres_code == "40001"
+}
+
 /// Returns true if the result of a MySQL function exceeded `max_allowed_packet`.
 pub(crate) fn is_too_large(error: &DbErr) -> bool {
     driver_details(error).mysql_number == Some(1301)

@@ -17,6 +17,7 @@ use crate::connection::{Conn, Kind, in_new_transaction, run_to_completion};
 use crate::error::Error;
 use crate::event::{OutboxEntity, OutboxEvent};
 use crate::store::insert::NewEvent;
+use crate::store::schedule::{Attempt, KeyRequest};
 use crate::transaction::{Written, atomic};
 use crate::wakeup::{OutboxWakeup, SignalBatch};
 
@@ -60,8 +61,8 @@ use crate::wakeup::{OutboxWakeup, SignalBatch};
 ///
 /// - the topic or a key is empty or longer than 255 characters;
 /// - the id is not a UUIDv7;
-/// - `not_before` or `max_attempts` is out of range;
-/// - the message has a schedule key, but no `not_before`;
+/// - the due time, the maximum wait or `max_attempts` is out of range;
+/// - the message has a schedule key, but no due time;
 /// - the message sets a built-in column, or sets a custom column to a value of the wrong type;
 /// - any text contains a NUL character, on PostgreSQL.
 ///
@@ -218,12 +219,13 @@ async fn write_many<E: OutboxEntity>(
         return Ok(Vec::new());
     }
     let prepared = Arc::new(prepared);
-    let attempt = || {
+    let run = |attempt| {
         let prepared = Arc::clone(&prepared);
         atomic(conn, move |conn| {
             Box::pin(async move {
                 let value = if prepared.has_schedule_keys() {
-                    schedule::write::<E>(conn, &prepared.events, &prepared.schedule_keys).await?
+                    let (events, keys) = (&prepared.events, &prepared.schedule_keys);
+                    schedule::write::<E>(conn, attempt, events, keys).await?
                 } else {
                     idempotency::write::<E>(conn, &prepared.events).await?
                 };
@@ -233,7 +235,7 @@ async fn write_many<E: OutboxEntity>(
         })
         .map_err(|source| Error::database("writing events", source))
     };
-    retry_on_conflict(conn, attempt).await
+    retry_on_conflict(conn, || Attempt::repeat(run)).await
 }
 
 /// Validated messages that are ready to be inserted.
@@ -243,7 +245,7 @@ struct PreparedMessages {
     /// The wakeup to signal for the event at the same index, if there is one.
     wakeups: Vec<Option<Arc<dyn OutboxWakeup>>>,
     /// The schedule key of the event at the same index, if it has one.
-    schedule_keys: Vec<Option<String>>,
+    schedule_keys: Vec<Option<KeyRequest>>,
 }
 
 impl PreparedMessages {

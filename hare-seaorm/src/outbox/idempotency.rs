@@ -27,7 +27,6 @@ use crate::error::{
 use crate::event::{OutboxEntity, OutboxEvent};
 use crate::store::idempotency::{find, has_snapshot_isolation, has_unique_key, key_of};
 use crate::store::insert::{InsertOutcome, NewEvent, insert_new};
-use crate::store::schedule::Cancellation;
 
 /// The operation that errors name when writing an event fails.
 pub(super) const DURING: &str = "writing an event";
@@ -84,11 +83,7 @@ pub(super) async fn write<E: OutboxEntity>(
             let event = row
                 .or_else(|| holders.remove(&index))
                 .ok_or_else(|| Error::database(DURING, DbErr::RecordNotInserted))?;
-            Ok(Enqueued {
-                event,
-                is_new,
-                replaced: Cancellation::NotFound,
-            })
+            Ok(Enqueued::new(event, is_new))
         })
         .collect()
 }

@@ -2,6 +2,7 @@
 
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::time::Duration;
 
 use derive_where::derive_where;
 use sea_orm::prelude::DateTimeUtc;
@@ -12,15 +13,16 @@ use uuid::Uuid;
 use super::columns::{CustomColumns, MANAGED_COLUMN_REASON};
 use super::entity;
 use super::validation::{
-    check_conflict_columns, check_id, check_key, check_not_before, checked_max_attempts,
-    reject_nul_in,
+    check_conflict_columns, check_id, check_key, check_max_wait, check_not_before,
+    checked_max_attempts, reject_nul_in,
 };
 use crate::context;
 use crate::error::Error;
 use crate::event::{Headers, OutboxEntity};
 use crate::json::to_text;
 use crate::store::conventions::erased::{NOT_ERASED_HEADER, looks_erased};
-use crate::store::insert::NewEvent;
+use crate::store::insert::{DueTime, NewEvent};
+use crate::store::schedule::KeyRequest;
 use crate::wakeup::OutboxWakeup;
 
 /// A custom event, to be written with [`enqueue`](super::enqueue()) or
@@ -65,8 +67,10 @@ struct Draft {
     headers: Headers,
     ordering_key: Option<String>,
     idempotency_key: Option<String>,
-    not_before: Option<DateTimeUtc>,
+    not_before: Option<DueTime>,
     schedule_key: Option<String>,
+    /// The maximum wait of a debounce.
+    max_wait: Option<Duration>,
     max_attempts: Option<u32>,
     custom_columns: CustomColumns,
     wakeup: Option<Arc<dyn OutboxWakeup>>,
@@ -161,9 +165,19 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     ///
     /// An idle relay polls when the event becomes due. If no wakeup notified the relay of the
     /// event, delivery can be up to one [`poll_interval`](crate::OutboxRelay::poll_interval) late.
-    #[doc(alias = "delay", alias = "schedule", alias = "run_at")]
+    #[doc(alias = "schedule", alias = "run_at")]
     pub fn not_before(mut self, time: impl Into<DateTimeUtc>) -> Self {
-        self.draft.not_before = Some(time.into());
+        self.draft.not_before = Some(DueTime::At(time.into()));
+        self
+    }
+
+    /// Like [`not_before`](Self::not_before), for the time `delay` after the event is written. The
+    /// last of the two calls applies.
+    ///
+    /// In a handler, the delay starts at the time of the relay's test clock, if it has one.
+    #[doc(alias = "run_in", alias = "schedule_in", alias = "countdown")]
+    pub fn delay(mut self, delay: Duration) -> Self {
+        self.draft.not_before = Some(DueTime::After(delay));
         self
     }
 
@@ -173,12 +187,41 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     /// that event. The new event is written in either case, with an id of its own. A duplicate of
     /// an [idempotency key](Self::idempotency_key) is not written, and replaces nothing.
     ///
-    /// The message needs [`not_before`](Self::not_before). The key must have 1 to 255 characters,
-    /// and is stored in the table `hare_schedule` of `hare_seaorm_migration::all_migrations()`.
-    #[doc(alias = "job_key", alias = "debounce", alias = "reschedule")]
+    /// The handler of an event can schedule its successor with the same key. If the application has
+    /// cancelled or replaced that event meanwhile, the successor
+    /// [is not written](super::Enqueued::is_superseded).
+    ///
+    /// The message needs [`not_before`](Self::not_before) or [`delay`](Self::delay). The key must
+    /// have 1 to 255 characters, and is stored in the table `hare_schedule` of
+    /// `hare_seaorm_migration::all_migrations()`.
+    #[doc(alias = "job_key", alias = "reschedule")]
     pub fn schedule_key(mut self, key: impl Into<String>) -> Self {
         self.draft.schedule_key = Some(key.into());
         self
+    }
+
+    /// Delivers only the last message of a burst that has this [key](Self::schedule_key).
+    ///
+    /// The event is due after `delay`, unless another message replaces it. However often that
+    /// happens, an event is due at most `max_wait` after the first message of the burst. `max_wait`
+    /// must be at least `delay`.
+    ///
+    /// The key is also the [ordering key](Self::ordering_key), unless you set another. A retry
+    /// therefore never delivers an old value after a new one.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # fn main() -> Result<(), hare_seaorm::Error> {
+    /// let (delay, max_wait) = (Duration::from_secs(2), Duration::from_secs(30));
+    /// let message = hare_seaorm::OutboxMessage::new("search.reindex", &7)?
+    ///     .debounce("reindex:7", delay, max_wait);
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias = "coalesce", alias = "throttle")]
+    pub fn debounce(mut self, key: impl Into<String>, delay: Duration, max_wait: Duration) -> Self {
+        self.draft.max_wait = Some(max_wait);
+        self.schedule_key(key).delay(delay)
     }
 
     /// Sets the number of failed attempts after which this event becomes a dead letter.
@@ -239,7 +282,10 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     }
 
     /// Validates the schedule key, and returns it.
-    pub(super) fn checked_schedule_key(&self, backend: DbBackend) -> Result<Option<String>, Error> {
+    pub(super) fn checked_schedule_key(
+        &self,
+        backend: DbBackend,
+    ) -> Result<Option<KeyRequest>, Error> {
         let Some(key) = &self.draft.schedule_key else {
             return Ok(None);
         };
@@ -247,10 +293,15 @@ impl<E: OutboxEntity> OutboxMessage<E> {
         if self.draft.not_before.is_none() {
             return Err(Error::validation(
                 "the schedule key",
-                "the message has no due time; set `not_before`, or remove the key",
+                "the message has no due time; set `not_before` or `delay`, or remove the key",
             ));
         }
-        Ok(Some(key.clone()))
+        let max_wait = self.draft.max_wait;
+        check_max_wait(max_wait, self.draft.not_before)?;
+        Ok(Some(KeyRequest {
+            name: key.clone(),
+            max_wait: max_wait.map(by_relay_clock),
+        }))
     }
 
     /// Runs every check that needs no query, and converts the message into an event to insert.
@@ -258,7 +309,10 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     /// The event gets the headers of the current context. The message's headers override them.
     pub(crate) fn into_event(self, backend: DbBackend) -> Result<NewEvent, Error> {
         let reject_nul = backend == DbBackend::Postgres;
-        let draft = self.draft;
+        let mut draft = self.draft;
+        if draft.max_wait.is_some() && draft.ordering_key.is_none() {
+            draft.ordering_key.clone_from(&draft.schedule_key);
+        }
         check_key("the topic", &draft.topic, reject_nul)?;
         if let Some(key) = &draft.ordering_key {
             check_key("the ordering key", key, reject_nul)?;
@@ -272,7 +326,15 @@ impl<E: OutboxEntity> OutboxMessage<E> {
         draft
             .custom_columns
             .check(reject_nul, built_in_column_reason)?;
-        let mut headers = context::message_headers(&draft.headers, draft.not_before);
+        let (not_before, is_due_later) = match draft.not_before {
+            None => (None, false),
+            Some(DueTime::At(time)) => (draft.not_before, time > chrono::Utc::now()),
+            Some(DueTime::After(delay)) => (
+                Some(DueTime::After(by_relay_clock(delay))),
+                !delay.is_zero(),
+            ),
+        };
+        let mut headers = context::message_headers(&draft.headers, is_due_later);
         let id = draft.id.unwrap_or_else(Uuid::now_v7);
         if looks_erased(&draft.payload) {
             headers.set(NOT_ERASED_HEADER, &id)?;
@@ -289,13 +351,20 @@ impl<E: OutboxEntity> OutboxMessage<E> {
             headers,
             ordering_key: draft.ordering_key,
             idempotency_key: draft.idempotency_key,
-            not_before: draft.not_before,
+            not_before,
             max_attempts,
             extra_values: draft.custom_columns.into_values(),
         };
         check_conflict_columns::<E>(&event)?;
         Ok(event)
     }
+}
+
+/// Converts a time from now to one from the database's time. They differ in a handler whose relay
+/// has a test clock.
+fn by_relay_clock(duration: Duration) -> Duration {
+    let offset = context::current_cause().map(|cause| cause.clock_offset);
+    duration.saturating_add(offset.unwrap_or_default())
 }
 
 /// Returns the reason that [`OutboxMessage::set`] cannot set this built-in column. The text names

@@ -1,10 +1,11 @@
 //! Cancels and replaces scheduled events by their schedule keys.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use futures_util::{FutureExt, TryFutureExt};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
+use uuid::Uuid;
 
 use super::enqueued::Enqueued;
 use super::entity::Entity;
@@ -12,11 +13,12 @@ use super::idempotency;
 use super::retry::retry_on_conflict;
 use super::validation::{check_connection, check_key};
 use crate::connection::Conn;
+use crate::context;
 use crate::error::Error;
 use crate::event::OutboxEntity;
 use crate::store::insert::NewEvent;
 use crate::store::publish::EventRef;
-use crate::store::schedule::{Cancellation, Schedule};
+use crate::store::schedule::{Attempt, Cancellation, KeyRequest, Replaced, Schedule, Started};
 use crate::store::table::TableNames;
 use crate::transaction::{Written, atomic};
 use crate::wakeup::{OutboxWakeup, SignalBatch};
@@ -38,6 +40,9 @@ use crate::wakeup::{OutboxWakeup, SignalBatch};
 /// # Ok(())
 /// # }
 /// ```
+///
+/// Even if it is too late, the event's handler can no longer
+/// [schedule a successor](super::OutboxMessage::schedule_key).
 ///
 /// The call waits for another transaction that has used the same key, but never for a delivery.
 ///
@@ -75,13 +80,13 @@ async fn cancel_on<E: OutboxEntity>(conn: Conn<'_>, key: &str) -> Result<Cancell
     check_connection(conn)?;
     let backend = conn.backend();
     check_key("the schedule key", key, backend == DbBackend::Postgres)?;
-    let attempt = || {
+    let cause = handled_event();
+    let run = |attempt| {
         let (names, key, wakeup) = (TableNames::of::<E>(backend), key.to_owned(), E::wakeup());
         atomic(conn, move |conn| {
             Box::pin(async move {
-                let schedule = Schedule::new(conn, &names).await;
-                let event = schedule.lock(&key).await?;
-                let outcome = schedule.cancel_and_remove(&key, event).await?;
+                let mut schedule = Schedule::new(conn, &names, attempt);
+                let outcome = schedule.cancel(&key, cause).await?;
                 let signals = wake_all(wakeup.filter(|_| outcome.has_freed_key));
                 Ok(Written {
                     value: outcome.cancellation,
@@ -91,7 +96,7 @@ async fn cancel_on<E: OutboxEntity>(conn: Conn<'_>, key: &str) -> Result<Cancell
         })
         .map_err(|source| Error::database("cancelling a scheduled event", source))
     };
-    retry_on_conflict(conn, attempt).await
+    retry_on_conflict(conn, || Attempt::repeat(run)).await
 }
 
 /// Returns a signal for all topics, because the events that were blocked can have any.
@@ -107,29 +112,40 @@ fn wake_all(wakeup: Option<Arc<dyn OutboxWakeup>>) -> SignalBatch {
 /// `keys` has one entry per event.
 pub(super) async fn write<E: OutboxEntity>(
     conn: Conn<'_>,
+    attempt: Attempt,
     events: &[NewEvent],
-    keys: &[Option<String>],
+    keys: &[Option<KeyRequest>],
 ) -> Result<Vec<Enqueued<E::Model>>, DbErr> {
     let names = TableNames::of::<E>(conn.backend());
-    let schedule = Schedule::new(conn, &names).await;
-    // Lock in sorted order to avoid deadlocks, and before the insert, so that the event which stays
-    // has the highest sequence.
-    let mut current = BTreeMap::new();
-    for key in BTreeSet::from_iter(keys.iter().flatten()) {
-        current.insert(key, schedule.lock(key).await?);
-    }
-    let mut written = idempotency::write::<E>(conn, events).await?;
-    for (enqueued, key) in written.iter_mut().zip(keys) {
-        if let Some(key) = key.as_ref().filter(|_| enqueued.is_new) {
-            let event = EventRef::of(&enqueued.event);
-            let previous = current.insert(key, Some(event)).flatten();
-            enqueued.replaced = schedule.cancel(key, previous).await?.cancellation;
-            schedule.assign(key, event).await?;
+    let mut schedule = Schedule::new(conn, &names, attempt);
+    let prepared = match schedule.start::<E>(events, keys).await? {
+        Started::Written(event) => return Ok(vec![Enqueued::new(event, true)]),
+        Started::Locked(locked) => schedule.prepare(locked, keys, handled_event()).await?,
+    };
+    let mut events = Cow::Borrowed(events);
+    for (index, key) in keys.iter().enumerate() {
+        if let Some(key) = key.as_ref().filter(|key| key.max_wait.is_some()) {
+            prepared.limit_due_time(&mut events.to_mut()[index], key);
         }
     }
-    // These keys belong only to duplicates, which were not written.
-    for (key, _) in current.iter().filter(|(_, event)| event.is_none()) {
-        schedule.remove(key).await?;
+    let mut written = idempotency::write::<E>(conn, &events).await?;
+    let mut inserted = Vec::new();
+    for (index, (enqueued, key)) in written.iter().zip(keys).enumerate() {
+        if let Some(key) = key.as_ref().filter(|_| enqueued.is_new) {
+            inserted.push((index, key, EventRef::of(&enqueued.event)));
+        }
+    }
+    for (index, effect) in schedule.finish(prepared, inserted).await? {
+        let enqueued = &mut written[index];
+        match effect {
+            Replaced::Previous(result) => enqueued.replaced = result,
+            Replaced::Nothing => (enqueued.is_new, enqueued.is_superseded) = (false, true),
+        }
     }
     Ok(written)
+}
+
+/// Returns the id of the event that the current task handles, if there is one.
+fn handled_event() -> Option<Uuid> {
+    context::current_cause().map(|cause| cause.id)
 }

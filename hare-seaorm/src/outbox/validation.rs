@@ -3,10 +3,11 @@
 //! Custom events and captured events share some of them. A `what` parameter names the checked field
 //! in the error message, such as "the topic".
 
+use std::time::Duration;
+
 use chrono::Datelike;
 use itertools::Itertools;
 use sea_orm::IdenStatic;
-use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use crate::connection::{Conn, Kind, check_driver, unknown_connection};
@@ -14,7 +15,7 @@ use crate::error::{ConfigError, Error};
 use crate::event::{OutboxEntity, abbreviate};
 use crate::json::contains_nul;
 use crate::store::idempotency::key_of;
-use crate::store::insert::NewEvent;
+use crate::store::insert::{DueTime, NewEvent};
 
 /// The maximum length of a topic or a key, in characters.
 pub(crate) const MAX_KEY_CHARS: usize = 255;
@@ -75,14 +76,42 @@ pub(crate) fn check_id(id: Option<Uuid>) -> Result<(), Error> {
 }
 
 /// Checks that `not_before`, if the caller set it, is in the supported range of years.
-pub(super) fn check_not_before(time: Option<DateTimeUtc>) -> Result<(), Error> {
-    match time {
-        Some(time) if !(1000..=9999).contains(&time.year()) => Err(Error::validation(
+pub(super) fn check_not_before(due: Option<DueTime>) -> Result<(), Error> {
+    match due {
+        Some(DueTime::At(time)) if !(1000..=9999).contains(&time.year()) => Err(Error::validation(
             "`not_before`",
             format!("{time} is outside the supported years, 1000 to 9999"),
         )),
+        Some(DueTime::After(delay)) => check_duration("the delay", delay),
         _ => Ok(()),
     }
+}
+
+/// Checks the maximum wait of a debounce, if there is one, against its delay.
+pub(super) fn check_max_wait(
+    max_wait: Option<Duration>,
+    due: Option<DueTime>,
+) -> Result<(), Error> {
+    const WHAT: &str = "the maximum wait of `debounce`";
+    let reason = match (max_wait, due) {
+        (None, _) => return Ok(()),
+        (Some(max_wait), Some(DueTime::After(delay))) if delay <= max_wait => {
+            return check_duration(WHAT, max_wait);
+        }
+        (Some(max_wait), Some(DueTime::After(delay))) => {
+            format!("{max_wait:?} is shorter than the delay of {delay:?}; pass the delay first")
+        }
+        (Some(_), _) => "it does not apply to `not_before`; remove one of the calls".to_owned(),
+    };
+    Err(Error::validation(WHAT, reason))
+}
+
+fn check_duration(what: &'static str, duration: Duration) -> Result<(), Error> {
+    if DueTime::After(duration).at(chrono::Utc::now()).year() < 9999 {
+        return Ok(());
+    }
+    let reason = format!("{duration:?} ends after the year 9998; pass a shorter time");
+    Err(Error::validation(what, reason))
 }
 
 /// Checks the range of `max_attempts`, if the caller set it, and converts it to the column's type.

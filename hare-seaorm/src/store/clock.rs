@@ -64,7 +64,7 @@ impl Clock {
     }
 
     /// Returns the test clock's offset, or `None` if there is no test clock.
-    fn offset(&self) -> Option<Duration> {
+    pub(crate) fn offset(&self) -> Option<Duration> {
         #[cfg(feature = "testing")]
         return self.test_clock.as_ref().map(TestClock::offset);
         #[cfg(not(feature = "testing"))]
@@ -111,6 +111,19 @@ impl Clock {
             return;
         }
         tokio::time::sleep_until(deadline).await;
+    }
+}
+
+/// Returns an expression for the time `delay` after the start of the statement.
+pub(super) fn after_statement_start(backend: DbBackend, delay: Duration) -> Fragment {
+    let delay = Fragment::value(interval_value(backend, Some(delay)));
+    match backend {
+        // There, `now()` is the start of the transaction.
+        DbBackend::Postgres => sql!(
+            "statement_timestamp() + {delay} * interval '1 microsecond'",
+            delay
+        ),
+        _ => Clock::default().now_plus(backend, Some(delay)),
     }
 }
 

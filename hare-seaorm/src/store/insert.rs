@@ -4,6 +4,7 @@
 //! numbers a statement's rows in the order of its `VALUES`, and the statements run one at a time.
 
 use std::collections::HashMap;
+use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::extension::mysql::{IndexHintScope, MySqlSelectStatementExt};
@@ -12,11 +13,11 @@ use sea_orm::sea_query::{
 };
 use sea_orm::{
     ColumnTrait, ConnectionTrait, DbBackend, DbErr, FromQueryResult, IdenStatic, Iterable,
-    QueryFilter, QueryResult, QueryTrait, Value,
+    QueryFilter, QueryResult, QueryTrait, Statement, Value,
 };
 use uuid::Uuid;
 
-use super::clock::time_value;
+use super::clock::{after_statement_start, time_value};
 use super::returning;
 use crate::connection::Conn;
 use crate::error::{Error, is_duplicate, is_unknown_index, is_unmatched_sqlite_conflict_target};
@@ -33,10 +34,31 @@ pub(crate) struct NewEvent {
     pub(crate) headers: String,
     pub(crate) ordering_key: Option<String>,
     pub(crate) idempotency_key: Option<String>,
-    pub(crate) not_before: Option<DateTimeUtc>,
+    pub(crate) not_before: Option<DueTime>,
     pub(crate) max_attempts: Option<i32>,
     /// Values for the extra columns that a custom outbox has in addition to the library's.
     pub(crate) extra_values: Vec<ExtraValue>,
+}
+
+/// When a scheduled event becomes due.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DueTime {
+    At(DateTimeUtc),
+    /// This long after the event is written, by the database's clock.
+    After(Duration),
+}
+
+impl DueTime {
+    /// Returns the time for an event that is written at `now`. It saturates.
+    pub(crate) fn at(self, now: DateTimeUtc) -> DateTimeUtc {
+        match self {
+            Self::At(time) => time,
+            Self::After(delay) => chrono::TimeDelta::from_std(delay)
+                .ok()
+                .and_then(|delay| now.checked_add_signed(delay))
+                .unwrap_or(DateTimeUtc::MAX_UTC),
+        }
+    }
 }
 
 /// The value for one extra column of a custom outbox.
@@ -259,11 +281,7 @@ async fn execute_returning<O: OutboxEntity>(
         let first_sequence = conn.execute(&insert).await?.last_insert_id();
         return read_inserted::<O>(conn, events, first_sequence).await;
     }
-    let returned = |column: O::Column| {
-        let expr = column.select_as(column.into_returning_expr(conn.backend()));
-        returning::named(expr, column.as_str(), conn.backend())
-    };
-    insert.returning(Query::returning().exprs(O::Column::iter().map(returned)));
+    return_all_columns::<O>(&mut insert, conn.backend());
     match conn.query_all(&insert).await {
         // SQLite checks the conflict target against the connection's cached schema, which may be
         // older than the unique index. A query on the same connection makes it reload the schema.
@@ -276,6 +294,36 @@ async fn execute_returning<O: OutboxEntity>(
         }
         result => result,
     }
+}
+
+fn return_all_columns<O: OutboxEntity>(insert: &mut InsertStatement, backend: DbBackend) {
+    let returned = |column: O::Column| {
+        let expr = column.select_as(column.into_returning_expr(backend));
+        returning::named(expr, column.as_str(), backend)
+    };
+    insert.returning(Query::returning().exprs(O::Column::iter().map(returned)));
+}
+
+/// Builds the PostgreSQL statement that inserts and returns `event` if the SQL `condition` holds,
+/// unless the event is a duplicate.
+pub(super) fn conditional_insert<O: OutboxEntity>(
+    event: &NewEvent,
+    condition: &'static str,
+) -> Result<Statement, DbErr> {
+    let backend = DbBackend::Postgres;
+    let (columns, rows) = columns_and_rows(backend, std::slice::from_ref(event));
+    let row = Query::select()
+        .exprs(rows.flatten())
+        .and_where(Expr::cust(condition))
+        .take();
+    let mut insert = Query::insert();
+    insert.into_table(O::default().table_ref()).columns(columns);
+    (insert.select_from(row)).map_err(|error| DbErr::Custom(error.to_string()))?;
+    if event.idempotency_key.is_some() {
+        insert = skipping_conflicts::<O>(insert);
+    }
+    return_all_columns::<O>(&mut insert, backend);
+    Ok(backend.build(&insert))
 }
 
 /// Reads back the rows that the transaction has just inserted on MySQL. `first_sequence` is the
@@ -314,9 +362,22 @@ async fn read_inserted<O: OutboxEntity>(
     }
 }
 
-/// Builds the `INSERT` for `events`. An optional column is included only if at least one event sets
-/// it. The extra columns are those of the first event.
 fn insert_statement(outbox: TableRef, backend: DbBackend, events: &[NewEvent]) -> InsertStatement {
+    let (columns, rows) = columns_and_rows(backend, events);
+    let mut insert = Query::insert();
+    insert.into_table(outbox).columns(columns);
+    for row in rows {
+        insert.values_panic(row);
+    }
+    insert
+}
+
+/// Returns the columns and values to insert. An optional column is included only if at least one
+/// event sets it. The extra columns are those of the first event.
+fn columns_and_rows(
+    backend: DbBackend,
+    events: &[NewEvent],
+) -> (Vec<&'static str>, impl Iterator<Item = Vec<SimpleExpr>>) {
     let is_keyed = events.iter().any(|event| event.idempotency_key.is_some());
     let is_delayed = events.iter().any(|event| event.not_before.is_some());
     let has_max_attempts = events.iter().any(|event| event.max_attempts.is_some());
@@ -332,9 +393,7 @@ fn insert_statement(outbox: TableRef, backend: DbBackend, events: &[NewEvent]) -
     }
     columns.extend(events.first().into_iter().flat_map(NewEvent::extra_columns));
 
-    let mut insert = Query::insert();
-    insert.into_table(outbox).columns(columns);
-    for event in events {
+    let rows = events.iter().map(move |event| {
         let mut values = vec![
             Expr::val(event.id),
             Expr::val(event.topic.as_str()),
@@ -346,15 +405,26 @@ fn insert_statement(outbox: TableRef, backend: DbBackend, events: &[NewEvent]) -
             values.push(Expr::val(event.idempotency_key.as_deref()));
         }
         if is_delayed {
-            values.push(Expr::val(time_value(backend, event.not_before)));
+            values.push(due_time(backend, event.not_before));
         }
         if has_max_attempts {
             values.push(Expr::val(event.max_attempts));
         }
         values.extend(event.extra_values.iter().map(|extra| extra.expr.clone()));
-        insert.values_panic(values);
+        values
+    });
+    (columns, rows)
+}
+
+fn due_time(backend: DbBackend, due: Option<DueTime>) -> SimpleExpr {
+    match due {
+        None => Expr::val(time_value(backend, None)),
+        Some(DueTime::At(time)) => Expr::val(time_value(backend, Some(time))),
+        Some(DueTime::After(delay)) => {
+            let time = after_statement_start(backend, delay).into_statement(backend);
+            Expr::cust_with_values(time.sql, time.values.into_iter().flatten())
+        }
     }
-    insert
 }
 
 /// Adds an `ON CONFLICT DO NOTHING` clause for the idempotency key. Conflicts on other unique keys
@@ -377,7 +447,7 @@ fn json(backend: DbBackend, text: &str) -> SimpleExpr {
 
 #[cfg(test)]
 mod tests {
-    use sea_orm::{EntityName, Statement};
+    use sea_orm::EntityName;
 
     use super::*;
     use crate::outbox;
@@ -386,7 +456,7 @@ mod tests {
         let minimal = NewEvent::default();
         let full = NewEvent {
             idempotency_key: Some("k".to_owned()),
-            not_before: Some(DateTimeUtc::UNIX_EPOCH),
+            not_before: Some(DueTime::At(DateTimeUtc::UNIX_EPOCH)),
             max_attempts: Some(3),
             extra_values: vec![ExtraValue {
                 column: "tenant_id",

@@ -225,9 +225,15 @@ impl Fragment {
 
     /// Converts the fragment into a statement with the placeholders of `backend` (`$1` or `?`).
     pub(crate) fn into_statement(self, backend: DbBackend) -> Statement {
+        self.into_statement_after(backend, Vec::new())
+    }
+
+    /// Like [`into_statement`](Self::into_statement), for PostgreSQL text that already has the
+    /// placeholders of the `first` values.
+    pub(super) fn into_statement_after(self, backend: DbBackend, first: Vec<Value>) -> Statement {
         let mut sql = String::with_capacity(self.text.len());
         let mut copied_bytes = 0;
-        for (number, (offset, _)) in (1_usize..).zip(&self.values) {
+        for (number, (offset, _)) in (first.len() + 1..).zip(&self.values) {
             sql.push_str(&self.text[copied_bytes..*offset]);
             copied_bytes = *offset;
             match backend {
@@ -237,7 +243,7 @@ impl Fragment {
         }
         sql.push_str(&self.text[copied_bytes..]);
         let values = self.values.into_iter().map(|(_, value)| value);
-        Statement::from_sql_and_values(backend, sql, values)
+        Statement::from_sql_and_values(backend, sql, first.into_iter().chain(values))
     }
 }
 

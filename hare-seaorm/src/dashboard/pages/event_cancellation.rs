@@ -8,7 +8,7 @@ use crate::dashboard::html::{Html, html};
 use crate::dashboard::payload::payload_summary;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
-use crate::outbox::{self, Cancellation, Status};
+use crate::outbox::{self, Status};
 use crate::store::conventions::dispatched::is_dispatched;
 use crate::store::publish::EventRef;
 
@@ -77,7 +77,7 @@ pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
 pub(super) async fn perform(view: &View<'_>) -> Result<Reply, Error> {
     if let Some((event, key)) = selection(view).await? {
         let result = view.admin.cancel_event(&key, event.id, Some(&event.topic));
-        if result.await? == Cancellation::Cancelled {
+        if result.await?.has_deleted {
             return Ok(Reply::Redirect(view.events_link([("done", "cancel-1")])));
         }
     }
@@ -89,6 +89,6 @@ fn not_cancelled(view: &View<'_>) -> Reply {
         StatusCode::CONFLICT,
         "The event cannot be cancelled",
         "A relay may have sent it, it has been cancelled or replaced, or it has no schedule key. \
-         Nothing was changed.",
+         No event was deleted.",
     )
 }

@@ -38,10 +38,17 @@ impl Causes {
     pub(in crate::relay) fn of<'e, M: OutboxEvent>(
         events: impl IntoIterator<Item = &'e M>,
         options: &RelayOptions,
+        store: &Store,
     ) -> Self {
+        let (inherited, offset) = (&options.inherited_headers, store.clock().offset());
         let mut causes = Self::default();
         for event in events {
-            let cause = Cause::new(event.id(), event.headers(), &options.inherited_headers);
+            let cause = Cause::new(
+                event.id(),
+                event.headers(),
+                inherited,
+                offset.unwrap_or_default(),
+            );
             causes.add(event.sequence(), event.topic(), cause, options);
         }
         causes

@@ -318,7 +318,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             pipeline: Arc::clone(&self.state),
             leases: Arc::clone(leases),
             destinations,
-            causes: Causes::of(lanes.iter().flatten(), options),
+            causes: Causes::of(lanes.iter().flatten(), options, store),
             skipped,
             is_probe: probe.is_some(),
             sends: Mutex::default(),

@@ -166,7 +166,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
         let delivery = &*self.consumer.delivery;
         let control = Arc::new(RoundControl {
             outages: Mutex::default(),
-            causes: Causes::of(&round, self.options),
+            causes: Causes::of(&round, self.options, &self.store),
         });
         if !self.masking.is_active() {
             let destination =

@@ -1,106 +1,297 @@
-//! Locks, assigns and removes schedule keys in the caller's transaction.
+//! Locks, stores and removes schedule keys in the caller's transaction.
 //!
 //! Invariant: transactions that use the same key are serialised, even if the key has no row yet.
-//! Those that use different keys do not wait for each other.
+//!
+//! Without statistics, PostgreSQL may answer an equality on the primary key from the index on
+//! `(outbox, sequence)`, and read every key. Writers therefore find keys only through `ON CONFLICT`
+//! or [`row_of`]. Tested in `tests/it/subscriptions/scheduling/cost.rs`.
 
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use sea_orm::prelude::DateTimeUtc;
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
-use crate::connection::Conn;
-use crate::error::{ConfigError, Error};
-use crate::store::idempotency::has_snapshot_isolation;
+use super::key::Key;
+use super::transaction::{Schedule, WarningLimit, conflict, require_count};
+use crate::error::{Error, is_unknown_column, is_unknown_or_denied};
+use crate::store::clock::{after_statement_start, time_value};
 use crate::store::publish::EventRef;
-use crate::store::sql::{Fragment, sql, table_sql};
-use crate::store::table::{SCHEDULE_TABLE, TableNames};
+use crate::store::sql::{
+    Fragment, MAX_CHUNK_ROWS, and_without_scan, padded, sql, table_sql, unindexed,
+};
+use crate::store::table::{DELIVERY_TABLE, SCHEDULE_TABLE, SUBSCRIPTION_TABLE, TableNames};
 
-/// The schedule keys of one outbox, as a transaction sees them.
-///
-/// The caller must roll back after an error, because a locked key may have a row without an event.
-pub(crate) struct Schedule<'a> {
-    pub(super) conn: Conn<'a>,
-    pub(super) names: &'a TableNames,
-    /// The text before each statement.
-    prefix: &'static str,
+/// The condition under which the `INSERT` of [`Schedule::insert_if_new`] must add its event.
+pub(super) const IS_NEW_KEY: &str = "NOT EXISTS (SELECT FROM hare_found)";
+
+/// How to add the columns that a table of version 0.1.2 lacks.
+pub(super) const EXTENSION_HINT: &str = "run the migrations of `schedule_migrations()` or \
+    `all_migrations()`, or a migration that calls `OutboxTable::extend_schedule_table`";
+
+/// Keys by name, and the database's time when they were read.
+#[derive(Default)]
+pub(crate) struct Keys {
+    pub(super) by_name: BTreeMap<String, Key>,
+    pub(super) now: DateTimeUtc,
 }
 
-impl<'a> Schedule<'a> {
-    pub(crate) async fn new(conn: Conn<'a>, names: &'a TableNames) -> Self {
-        // With this setting, MariaDB would roll the transaction back for locking an event that a
-        // relay has dispatched since the snapshot.
-        let is_strict = names.backend == DbBackend::MySql && has_snapshot_isolation(conn).await;
-        let prefix = if is_strict {
-            "SET STATEMENT innodb_snapshot_isolation = 0 FOR "
-        } else {
-            ""
+/// Whether a query locks the rows that it reads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Read {
+    Snapshot,
+    Locking,
+}
+
+impl Schedule<'_> {
+    /// Locks the keys `names`, which must be sorted and distinct to avoid deadlocks. The caller
+    /// must then [`store`](Self::store) or [`remove`](Self::remove) each key without an event.
+    pub(super) async fn lock(&mut self, names: &[&str]) -> Result<Keys, DbErr> {
+        let mut keys = Keys::default();
+        for names in names.chunks(MAX_CHUNK_ROWS) {
+            let row = |key: &&str| table_sql!(self.names, "({outbox_key}, {key})", key = *key);
+            let rows = Fragment::joined(", ", names.iter().map(row));
+            let insert = upsert(self.names, &[], rows, &[]);
+            let rows = if self.names.backend == DbBackend::Postgres {
+                self.rows(returning_keys(self.names, insert)).await?
+            } else {
+                self.execute(insert).await?;
+                self.read_rows(names, Read::Locking).await?
+            };
+            self.add_locked(&mut keys, &rows, names.len())?;
+        }
+        Ok(keys)
+    }
+
+    /// Locks one key on PostgreSQL. If the key is new, the same statement runs `insert`, and makes
+    /// the key refer to that event. Returns the key, and a row with the event's columns.
+    ///
+    /// If another transaction adds the key meanwhile, the event is inserted without being assigned.
+    pub(super) async fn insert_if_new(
+        &mut self,
+        key: &str,
+        max_wait: Option<Duration>,
+        insert: Statement,
+    ) -> Result<(Keys, Vec<QueryResult>), DbErr> {
+        let statement = insert_if_new(self.names, key, max_wait, insert);
+        let rows = match self.conn.query_all_raw(statement).await {
+            // The separate statements of the next attempt explain what is missing.
+            Err(error) if is_unknown_or_denied(&error) => return Err(conflict(Some(error))),
+            result => result?,
         };
-        Self {
-            conn,
-            names,
-            prefix,
+        let mut keys = Keys::default();
+        self.add_locked(&mut keys, &rows, 1)?;
+        Ok((keys, rows))
+    }
+
+    /// Returns those of the keys `names` that the transaction's snapshot has.
+    pub(super) async fn read(&mut self, names: &[&str]) -> Result<BTreeMap<String, Key>, DbErr> {
+        let mut keys = BTreeMap::new();
+        for names in names.chunks(MAX_CHUNK_ROWS) {
+            for row in self.read_rows(names, Read::Snapshot).await? {
+                keys.insert(row.try_get("", "hare_name")?, decode(&row)?);
+            }
+        }
+        Ok(keys)
+    }
+
+    async fn read_rows(&mut self, names: &[&str], how: Read) -> Result<Vec<QueryResult>, DbErr> {
+        let query = |is_extended| read(self.names, names, is_extended, how);
+        match self.rows(query(self.is_extended)).await {
+            Err(error) if is_unknown_column(&error) => {
+                let rows = self.rows(query(false)).await;
+                self.is_extended = false;
+                rows
+            }
+            result => result,
         }
     }
 
-    /// Locks `key`, and returns its event. The caller must then [`assign`](Self::assign) or
-    /// [`remove`](Self::remove) a key without an event.
-    pub(crate) async fn lock(&self, key: &str) -> Result<Option<EventRef>, DbErr> {
-        let mut rows = self.rows(upsert(self.names, key)).await?;
-        if self.names.backend == DbBackend::MySql {
-            let read = sql!("{read} FOR UPDATE", read = read(self.names, key));
-            rows = self.rows(read).await?;
+    fn add_locked(
+        &mut self,
+        keys: &mut Keys,
+        rows: &[QueryResult],
+        expected: usize,
+    ) -> Result<(), DbErr> {
+        require_count(rows.len(), expected)?;
+        for row in rows {
+            keys.by_name
+                .insert(row.try_get("", "hare_name")?, decode(row)?);
+            keys.now = row.try_get("", "hare_now")?;
         }
-        match rows.first() {
-            Some(row) => decode(row),
-            None => Err(Error::from(
-                self.names
-                    .missing_sibling(SCHEDULE_TABLE, "OutboxTable::create_schedule_table"),
-            )
-            .into()),
+        if let (DbBackend::Postgres, Some(row)) = (self.names.backend, rows.first()) {
+            let flag = |name| row.try_get::<bool>("", name);
+            if !flag("hare_is_sibling")? {
+                let method = "OutboxTable::create_schedule_table";
+                return Err(Error::from(self.names.missing_sibling(SCHEDULE_TABLE, method)).into());
+            }
+            self.is_extended = flag("hare_is_extended")?;
+            self.has_deliveries = Some(flag("hare_has_deliveries")?);
+            self.is_protected = flag("hare_is_protected")?;
+        }
+        Ok(())
+    }
+
+    /// Writes at most [`MAX_CHUNK_ROWS`] locked keys.
+    pub(super) async fn store(&self, keys: &[(&str, &Key)]) -> Result<(), DbErr> {
+        match self.names.backend {
+            _ if keys.is_empty() => Ok(()),
+            // MySQL counts a changed row twice, and its triggers cannot skip a row.
+            DbBackend::MySql => self.execute(self.store_statement(keys)).await.map(drop),
+            _ => self.change(self.store_statement(keys), keys.len()).await,
         }
     }
 
-    /// Returns the event of `key` in the transaction's snapshot.
-    pub(super) async fn read(&self, key: &str) -> Result<Option<EventRef>, DbErr> {
-        let rows = self.rows(read(self.names, key)).await?;
-        rows.first().map_or(Ok(None), decode)
-    }
-
-    /// Makes the locked `key` refer to `event`.
-    pub(crate) async fn assign(&self, key: &str, event: EventRef) -> Result<(), DbErr> {
-        self.change(assign(self.names, key, event), 1).await
+    /// Builds the statement of [`store`](Self::store), and warns if the table cannot hold the keys.
+    pub(super) fn store_statement(&self, keys: &[(&str, &Key)]) -> Fragment {
+        static LIMIT: WarningLimit = WarningLimit::new();
+        if !self.is_extended && keys.iter().any(|(_, key)| !key.late.is_empty()) && LIMIT.allows() {
+            tracing::warn!(
+                name: "hare.schedule_table_outdated",
+                outbox = self.names.name,
+                "`hare_schedule` cannot record an event that was cancelled or replaced too late, \
+                 so a later cancellation may overlook it, and its handler can still schedule a \
+                 successor: {EXTENSION_HINT}"
+            );
+        }
+        store(self.names, keys, self.is_extended)
     }
 
     /// Deletes the locked `key`.
-    pub(crate) async fn remove(&self, key: &str) -> Result<(), DbErr> {
+    pub(super) async fn remove(&self, key: &str) -> Result<(), DbErr> {
         self.change(remove(self.names, key), 1).await
-    }
-
-    pub(super) async fn rows(&self, query: Fragment) -> Result<Vec<QueryResult>, DbErr> {
-        self.conn.query_all_raw(self.statement(query)).await
-    }
-
-    /// Runs a statement that must change `expected` rows.
-    pub(super) async fn change(&self, change: Fragment, expected: usize) -> Result<(), DbErr> {
-        let result = self.conn.execute_raw(self.statement(change)).await?;
-        if result.rows_affected() == expected as u64 {
-            return Ok(());
-        }
-        let problem = "a trigger or a row-level security policy keeps this role from changing \
-                       a scheduled event: allow its writes to `hare_schedule`, `hare_delivery` \
-                       and the outbox";
-        Err(Error::from(ConfigError::new(problem)).into())
-    }
-
-    fn statement(&self, text: Fragment) -> sea_orm::Statement {
-        Fragment::joined("", [Fragment::text(self.prefix), text]).into_statement(self.names.backend)
     }
 }
 
-fn decode(row: &QueryResult) -> Result<Option<EventRef>, DbErr> {
-    let sequence: Option<i64> = row.try_get("", "sequence")?;
-    let id: Option<Uuid> = row.try_get("", "event_id")?;
-    Ok(sequence
-        .zip(id)
-        .map(|(sequence, id)| EventRef { sequence, id }))
+fn decode(row: &QueryResult) -> Result<Key, DbErr> {
+    let sequence: Option<i64> = row.try_get("", "hare_sequence")?;
+    let id: Option<Uuid> = row.try_get("", "hare_event_id")?;
+    let late: Option<String> = row.try_get("", "hare_late_events")?;
+    let late: Vec<(i64, Uuid)> = serde_json::from_str(late.as_deref().unwrap_or("[]"))
+        .map_err(|error| DbErr::Json(format!("invalid `hare_schedule.late_events`: {error}")))?;
+    let event = |(sequence, id)| EventRef { sequence, id };
+    Ok(Key {
+        latest: sequence.zip(id).map(event),
+        late: late.into_iter().map(event).collect(),
+        cause: row.try_get("", "hare_cause_id")?,
+        due_by: row.try_get("", "hare_due_by")?,
+    })
+}
+
+/// Returns the columns of the key `k` that [`decode`] reads. Their prefix distinguishes them from
+/// those of a custom outbox.
+fn columns(names: &TableNames, is_extended: bool) -> Fragment {
+    let extension = match names.backend {
+        // A missing column would abort the transaction.
+        DbBackend::Postgres => {
+            "to_jsonb(k) ->> 'late_events' AS hare_late_events, CAST(to_jsonb(k) ->> 'cause_id' AS uuid) AS hare_cause_id,\
+             \n  CAST(to_jsonb(k) ->> 'due_by' AS timestamptz) AS hare_due_by, clock_timestamp() AS hare_now"
+        }
+        _ if is_extended => {
+            "k.late_events AS hare_late_events, k.cause_id AS hare_cause_id, k.due_by AS hare_due_by, {now} AS hare_now"
+        }
+        _ => {
+            "NULL AS hare_late_events, NULL AS hare_cause_id, NULL AS hare_due_by, {now} AS hare_now"
+        }
+    };
+    sql!(
+        "k.schedule_key AS hare_name, k.sequence AS hare_sequence, k.event_id AS hare_event_id,\n  {extension}",
+        extension = table_sql!(names, extension),
+    )
+}
+
+/// Makes an [`upsert`] on PostgreSQL return the keys, and what later statements need to know about
+/// the tables. The search path may have found the `hare_schedule` of another schema.
+fn returning_keys(names: &TableNames, upsert: Fragment) -> Fragment {
+    table_sql!(
+        names,
+        "{upsert}\nRETURNING {columns},\
+         \n  to_jsonb(k) -> 'due_by' IS NOT NULL AS hare_is_extended,\
+         \n  {is_sibling} = 1 AS hare_is_sibling,\
+         \n  {has_deliveries} = 1 AS hare_has_deliveries,\
+         \n  (SELECT row_security_active(to_regclass({quoted_name})) OR row_security_active(to_regclass({deliveries}))) IS TRUE AS hare_is_protected",
+        upsert,
+        columns = columns(names, true),
+        is_sibling = names.sibling_marker(SCHEDULE_TABLE),
+        has_deliveries = names.sibling_marker(SUBSCRIPTION_TABLE),
+        deliveries = names.sibling_name(DELIVERY_TABLE),
+    )
+}
+
+/// Builds the statement that inserts `rows`, which have the primary key and then `columns`. If a
+/// key exists, the statement locks it, and sets the columns `updated`.
+///
+/// A locking read of a missing row would lock nothing on PostgreSQL, and a
+/// [gap](https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html) on MySQL.
+fn upsert(names: &TableNames, columns: &[&str], rows: Fragment, updated: &[&str]) -> Fragment {
+    let is_mysql = names.backend == DbBackend::MySql;
+    let template = if is_mysql {
+        "INSERT INTO {schedule_table} ({columns}) VALUES {rows}\nON DUPLICATE KEY UPDATE {assignments}"
+    } else {
+        "INSERT INTO {schedule_table} AS k ({columns}) VALUES {rows}\
+         \nON CONFLICT (outbox, schedule_key) DO UPDATE SET {assignments}"
+    };
+    let assign = |column: &&str| {
+        Fragment::text(if is_mysql {
+            format!("{column} = VALUES({column})")
+        } else {
+            format!("{column} = excluded.{column}")
+        })
+    };
+    let updated = if updated.is_empty() {
+        &["outbox"]
+    } else {
+        updated
+    };
+    table_sql!(
+        names,
+        template,
+        columns = Fragment::text([&["outbox", "schedule_key"], columns].concat().join(", ")),
+        rows,
+        assignments = Fragment::joined(", ", updated.iter().map(assign)),
+    )
+}
+
+fn insert_if_new(
+    names: &TableNames,
+    key: &str,
+    max_wait: Option<Duration>,
+    insert: Statement,
+) -> Statement {
+    let mut columns = vec!["sequence", "event_id"];
+    let mut values = vec![table_sql!(
+        names,
+        "{outbox_key}, {key}, (SELECT sequence FROM hare_event), (SELECT id FROM hare_event)",
+        key
+    )];
+    if let Some(max_wait) = max_wait {
+        columns.push("due_by");
+        values.push(after_statement_start(names.backend, max_wait));
+    }
+    let row = sql!("({values})", values = Fragment::joined(", ", values));
+    let statement = sql!(
+        "WITH hare_found AS (\n{found}\n), hare_event AS (\n{insert}\n), hare_key AS (\n{lock}\n)\
+         \nSELECT * FROM hare_key LEFT JOIN hare_event ON true",
+        found = row_of(names, key),
+        insert = Fragment::text(insert.sql),
+        lock = returning_keys(names, upsert(names, &columns, row, &[])),
+    );
+    let inserted = insert.values.map(|values| values.0).unwrap_or_default();
+    statement.into_statement_after(names.backend, inserted)
+}
+
+/// Builds the PostgreSQL query for the `ctid` of `key`. Only the primary key has this order.
+fn row_of(names: &TableNames, key: &str) -> Fragment {
+    table_sql!(
+        names,
+        "SELECT k.ctid FROM (SELECT k.ctid, k.outbox, k.schedule_key FROM {schedule_table} AS k\
+         \n  WHERE (k.outbox, k.schedule_key) >= ({outbox_key}, {key}){without_scan}\
+         \n  ORDER BY k.outbox, k.schedule_key LIMIT 1) AS k WHERE {is_key}",
+        key,
+        without_scan = and_without_scan(names.backend, "length(k.schedule_key)"),
+        is_key = is_key(names, key),
+    )
 }
 
 /// Returns the condition that selects the row of `key`.
@@ -108,80 +299,99 @@ pub(super) fn is_key(names: &TableNames, key: &str) -> Fragment {
     table_sql!(names, "outbox = {outbox_key} AND schedule_key = {key}", key)
 }
 
-/// Builds the statement that locks the row of `key`, and inserts one without an event if there is
-/// none. A locking read of a missing row would lock nothing on PostgreSQL, and a
-/// [gap](https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html) on MySQL.
-///
-/// On PostgreSQL, it returns no row if the search path finds the table of another schema.
-fn upsert(names: &TableNames, key: &str) -> Fragment {
-    let template = match names.backend {
-        DbBackend::MySql => {
-            "INSERT INTO {schedule_table} (outbox, schedule_key) VALUES ({outbox_key}, {key})\
-             \nON DUPLICATE KEY UPDATE outbox = outbox"
-        }
-        _ => {
-            "INSERT INTO {schedule_table} (outbox, schedule_key) SELECT {outbox_key}, {key}\
-             \nWHERE {has_table} = 1\
-             \nON CONFLICT (outbox, schedule_key) DO UPDATE SET outbox = excluded.outbox\
-             \nRETURNING sequence, event_id"
-        }
+/// Returns the condition that the row `k` has one of `keys`.
+pub(super) fn is_listed(names: &TableNames, keys: &[&str]) -> Fragment {
+    table_sql!(
+        names,
+        "k.outbox = {outbox_key} AND k.schedule_key IN ({keys})",
+        keys = padded(keys)
+    )
+}
+
+fn read(names: &TableNames, keys: &[&str], is_extended: bool, how: Read) -> Fragment {
+    let query = |condition: Fragment| {
+        table_sql!(
+            names,
+            "SELECT {columns}\nFROM {schedule_table} AS k{by_primary} WHERE {condition}",
+            columns = columns(names, is_extended),
+            condition,
+        )
     };
-    let has_table = names.sibling_marker(SCHEDULE_TABLE);
-    table_sql!(names, template, key, has_table)
+    if names.backend == DbBackend::MySql && how == Read::Locking {
+        // With a list, MySQL could scan and lock all keys of the outbox.
+        let lock = |key: &&str| sql!("({read} FOR UPDATE)", read = query(is_key(names, key)));
+        return Fragment::joined("\nUNION ALL ", keys.iter().map(lock));
+    }
+    query(is_listed(names, keys))
 }
 
-fn read(names: &TableNames, key: &str) -> Fragment {
-    table_sql!(
-        names,
-        "SELECT sequence, event_id FROM {schedule_table}{by_primary} WHERE {is_key}",
-        is_key = is_key(names, key),
-    )
-}
-
-fn assign(names: &TableNames, key: &str, event: EventRef) -> Fragment {
-    table_sql!(
-        names,
-        "UPDATE {schedule_table}{by_primary} SET sequence = {sequence}, event_id = {id} WHERE {is_key}",
-        sequence = event.sequence,
-        id = event.id,
-        is_key = is_key(names, key),
-    )
+fn store(names: &TableNames, keys: &[(&str, &Key)], is_extended: bool) -> Fragment {
+    let columns = ["sequence", "event_id", "late_events", "cause_id", "due_by"];
+    let columns = &columns[..if is_extended { columns.len() } else { 2 }];
+    let row = |(name, key): &(&str, &Key)| {
+        let late = Vec::from_iter(key.late.iter().map(|event| (event.sequence, event.id)));
+        let values = [
+            key.latest.map(|event| event.sequence).into(),
+            key.latest.map(|event| event.id).into(),
+            (!late.is_empty())
+                .then(|| serde_json::json!(late).to_string())
+                .into(),
+            key.cause.into(),
+            time_value(names.backend, key.due_by),
+        ];
+        table_sql!(
+            names,
+            "({outbox_key}, {name}, {values})",
+            name = *name,
+            values = Fragment::list(values.into_iter().take(columns.len())),
+        )
+    };
+    let rows = Fragment::joined(", ", keys.iter().map(row));
+    upsert(names, columns, rows, columns)
 }
 
 fn remove(names: &TableNames, key: &str) -> Fragment {
-    delete(
-        names,
-        table_sql!(names, "{schedule_table}"),
-        is_key(names, key),
-    )
-}
-
-/// Builds a `DELETE` by primary key. Without the hint, MariaDB may read another index and lock its
-/// gaps.
-pub(super) fn delete(names: &TableNames, from: Fragment, condition: Fragment) -> Fragment {
     let template = match names.backend {
-        DbBackend::MySql => "DELETE o FROM {from} AS o{by_primary} WHERE {condition}",
-        _ => "DELETE FROM {from} WHERE {condition}",
+        DbBackend::Postgres => {
+            "DELETE FROM {schedule_table} WHERE ctid = ({row})\n  AND {is_key}{without_scan}"
+        }
+        // Without the hint, MariaDB may read another index and lock its gaps.
+        DbBackend::MySql => "DELETE k FROM {schedule_table} AS k{by_primary} WHERE {is_key}",
+        _ => "DELETE FROM {schedule_table} WHERE {is_key}",
     };
-    table_sql!(names, template, from, condition)
+    let is_key = match names.backend {
+        DbBackend::Postgres => unindexed(names.backend, &is_key(names, key)),
+        _ => is_key(names, key),
+    };
+    table_sql!(
+        names,
+        template,
+        row = row_of(names, key),
+        is_key,
+        without_scan = and_without_scan(names.backend, "length(schedule_key)"),
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const EVENT: EventRef = EventRef {
-        sequence: 7,
-        id: Uuid::nil(),
-    };
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let key = Key::default();
+        let parts = [
+            read(names, &["a", "b"], true, Read::Locking),
+            read(names, &["a"], false, Read::Snapshot),
+            store(names, &[("a", &key)], true),
+            store(names, &[("a", &key)], false),
+            remove(names, "a"),
+        ];
+        let mut statements = Vec::from_iter(parts.map(|part| part.into_statement(names.backend)));
+        if names.backend == DbBackend::Postgres {
+            let insert = Statement::from_sql_and_values(names.backend, "INSERT $1", [1.into()]);
+            statements.push(insert_if_new(names, "a", Some(Duration::ZERO), insert));
+        }
+        statements
+    }
 
-    reviewed_sql!(|names| Vec::from_iter(
-        [
-            upsert(names, "a"),
-            read(names, "a"),
-            assign(names, "a", EVENT),
-            remove(names, "a")
-        ]
-        .map(|part| part.into_statement(names.backend))
-    ));
+    reviewed_sql!(every_statement);
 }

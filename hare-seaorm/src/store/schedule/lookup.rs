@@ -5,8 +5,10 @@ use std::collections::HashSet;
 use sea_orm::{DbBackend, FromQueryResult, Statement};
 use uuid::Uuid;
 
-use super::cancel::{Cancellation, has_no_claim};
-use super::keys::{Schedule, is_key};
+use super::cancel::Outcome;
+use super::inspect::is_unclaimed_delivery;
+use super::keys::is_key;
+use super::transaction::{Attempt, Schedule};
 use crate::connection::Conn;
 use crate::error::Error;
 #[cfg(any(test, feature = "dashboard"))]
@@ -34,23 +36,17 @@ impl Store {
 
     /// Cancels the event of `key` in a transaction of its own. The result is `NotFound` if the key
     /// no longer refers to the event `id`.
-    pub(crate) async fn cancel_scheduled(
-        &self,
-        key: &str,
-        id: Uuid,
-    ) -> Result<Cancellation, Error> {
-        let (names, key) = (self.names.clone(), key.to_owned());
-        self.in_transaction("cancelling a scheduled event", move |transaction| {
-            Box::pin(async move {
-                let schedule = Schedule::new(Conn::new(transaction), &names).await;
-                let event = schedule.lock(&key).await?;
-                if event.is_some_and(|event| event.id != id) {
-                    return Ok(Cancellation::NotFound);
-                }
-                Ok(schedule.cancel_and_remove(&key, event).await?.cancellation)
+    pub(crate) async fn cancel_scheduled(&self, key: &str, id: Uuid) -> Result<Outcome, Error> {
+        let run = |attempt| {
+            let (names, key) = (self.names.clone(), key.to_owned());
+            self.in_transaction("cancelling a scheduled event", move |transaction| {
+                Box::pin(async move {
+                    let mut schedule = Schedule::new(Conn::new(transaction), &names, attempt);
+                    schedule.cancel_event(&key, id).await
+                })
             })
-        })
-        .await
+        };
+        Attempt::repeat(run).await
     }
 
     /// Returns the schedule key that refers to `event`, if this role can read one.
@@ -163,10 +159,10 @@ fn uncancellable_statement(names: &TableNames, sequences: &[i64]) -> Statement {
         "SELECT o.sequence FROM {outbox_table} AS o{by_primary} WHERE {is_listed} AND (\
          \n  (SELECT 1 FROM {schedule_table} AS k\
          \n    WHERE k.outbox = {outbox_key} AND k.sequence = o.sequence AND k.event_id = o.id) IS NULL\
-         \n  OR (SELECT COALESCE(MIN(CASE WHEN d.published_at IS NULL AND {has_no_claim} THEN 1 ELSE 0 END), 0)\
+         \n  OR (SELECT COALESCE(MIN(CASE WHEN {is_unclaimed} THEN 1 ELSE 0 END), 0)\
          \n    FROM {delivery_table} AS d WHERE d.sequence = o.sequence AND d.id = o.id) = 0)",
         is_listed = in_sequences(names.backend, "o.sequence", sequences),
-        has_no_claim = has_no_claim("d"),
+        is_unclaimed = is_unclaimed_delivery(),
     )
 }
 

@@ -1,23 +1,34 @@
 //! Schedule keys, by which an application cancels or replaces a scheduled event.
 //!
-//! `hare_schedule` maps each key to its latest event. Relays deliver without reading that table,
-//! because a cancellation deletes the event and its rows in `hare_delivery`.
+//! `hare_schedule` maps each key to its events. Relays deliver without reading that table, because
+//! a cancellation deletes the event and its rows in `hare_delivery`.
 //!
-//! | Module | Statements |
+//! | Module | Job |
 //! |---|---|
-//! | `keys` | Lock, assign and remove a key, in the caller's transaction |
-//! | `cancel` | Delete an event that no relay has claimed, in the caller's transaction |
-//! | `lookup` | Find keys and their events, for operators and replays |
-//! | `pruning` | Remove the keys whose events a cleanup has deleted |
+//! | `key` | The state of a key, and its transitions |
+//! | `transaction` | Runs statements in the caller's transaction, and repeats a call |
+//! | `keys` | Locks, stores and removes keys |
+//! | `inspect` | Reads the state of their events |
+//! | `delete` | Locks and deletes the events that no relay has claimed |
+//! | `cancel`, `replace` | The steps of a cancellation and of a replacement |
+//! | `lookup` | Finds keys and their events, for operators and replays |
+//! | `pruning` | Removes the keys whose events a cleanup has deleted |
 //!
 //! `docs/internals/scheduling.md` explains the locks. Tested in
 //! `tests/it/subscriptions/scheduling/`.
 
 mod cancel;
+mod delete;
+mod inspect;
+mod key;
 mod keys;
 mod lookup;
 mod pruning;
+mod replace;
+mod transaction;
 
-pub use cancel::Cancellation;
-pub(crate) use keys::Schedule;
+pub(crate) use cancel::Outcome;
+pub use key::Cancellation;
 pub(super) use pruning::may_have_keys;
+pub(crate) use replace::{KeyRequest, Replaced, Started};
+pub(crate) use transaction::{Attempt, Schedule};

@@ -2,13 +2,19 @@
 //!
 //! Invariant: pruning waits for no lock, so it cannot deadlock a writer that holds several keys.
 
+use std::collections::HashSet;
+
 use sea_orm::{ConnectionTrait, DbBackend, Statement};
 
+use super::inspect::{Event, events_query};
+use super::keys::is_listed;
 use super::lookup::{can_use, topic_of_event};
+use super::transaction::{Attempt, Schedule};
+use crate::connection::Conn;
 use crate::error::Error;
 use crate::store::row_security::Table;
 use crate::store::run::{Store, all, sequence, with_label};
-use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, inline_number, padded, statement, table_sql};
+use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, inline_number, statement, table_sql};
 use crate::store::table::{SCHEDULE_TABLE, TableNames};
 
 const DURING: &str = "pruning schedule keys";
@@ -34,15 +40,37 @@ impl Store {
             after = page.get(PAGE_SIZE - 1).map(|(sequence, _)| *sequence);
             let stale = Vec::from_iter(page.into_iter().filter_map(|(_, key)| key));
             for keys in stale.chunks(MAX_CHUNK_ROWS) {
-                self.remove_stale_keys(keys).await?;
+                let keys = self.without_late_events(keys).await?;
+                if !keys.is_empty() {
+                    self.remove_stale_keys(keys).await?;
+                }
             }
         }
         Ok(())
     }
 
+    /// Returns those of `keys` whose late events have been deleted too.
+    async fn without_late_events(&self, keys: &[String]) -> Result<Vec<String>, Error> {
+        let (db, names, keys) = (self.db().clone(), self.names.clone(), keys.to_vec());
+        let read = async move {
+            let mut schedule = Schedule::new(Conn::new(&db), &names, Attempt::First);
+            let mut keys = schedule.read(&borrowed(&keys)).await?;
+            let late = Vec::from_iter(keys.values().flat_map(|key| &key.late).copied());
+            let mut existing = HashSet::new();
+            for chunk in late.chunks(MAX_CHUNK_ROWS) {
+                for row in schedule.rows(events_query(&names, chunk, false)).await? {
+                    existing.insert(Event::decode(row)?.0);
+                }
+            }
+            keys.retain(|_, key| !key.late.iter().any(|event| existing.contains(event)));
+            Ok(keys.into_keys().collect())
+        };
+        self.run(DURING, read).await
+    }
+
     /// Removes those of `keys` that are not locked, and have not been given a new event.
-    async fn remove_stale_keys(&self, keys: &[String]) -> Result<(), Error> {
-        let (names, keys) = (self.names.clone(), keys.to_vec());
+    async fn remove_stale_keys(&self, keys: Vec<String>) -> Result<(), Error> {
+        let names = self.names.clone();
         self.in_transaction(DURING, move |transaction| {
             Box::pin(async move {
                 let mut keys = keys;
@@ -98,13 +126,8 @@ fn page_statement(names: &TableNames, after: i64) -> Statement {
     )
 }
 
-fn is_listed(names: &TableNames, keys: &[String]) -> Fragment {
-    let keys = padded(keys);
-    table_sql!(
-        names,
-        "k.outbox = {outbox_key} AND k.schedule_key IN ({keys})",
-        keys
-    )
+fn borrowed(keys: &[String]) -> Vec<&str> {
+    keys.iter().map(String::as_str).collect()
 }
 
 fn lock_statement(names: &TableNames, keys: &[String]) -> Statement {
@@ -112,7 +135,7 @@ fn lock_statement(names: &TableNames, keys: &[String]) -> Statement {
         names,
         "SELECT k.schedule_key FROM {schedule_table} AS k{by_primary} WHERE {is_listed}\
          \nFOR UPDATE SKIP LOCKED",
-        is_listed = is_listed(names, keys),
+        is_listed = is_listed(names, &borrowed(keys)),
     )
 }
 
@@ -125,7 +148,7 @@ fn delete_statement(names: &TableNames, keys: &[String]) -> Statement {
         names,
         "{delete} WHERE {is_listed}\n  AND {topic} IS NULL",
         delete = table_sql!(names, delete),
-        is_listed = is_listed(names, keys),
+        is_listed = is_listed(names, &borrowed(keys)),
         topic = topic_of_event(names),
     )
 }

@@ -1,0 +1,32 @@
+//! Adds the columns for late cancellations and debouncing to `hare_schedule`.
+
+use sea_orm_migration::prelude::*;
+
+use crate::outbox_table::OutboxTable;
+
+#[derive(DeriveMigrationName)]
+pub(crate) struct Migration;
+
+#[expect(
+    elided_lifetimes_in_paths,
+    reason = "the trait's signature elides the lifetime of `SchemaManager`"
+)]
+#[async_trait::async_trait]
+impl MigrationTrait for Migration {
+    async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
+        OutboxTable::new("hare_outbox")
+            .extend_schedule_table(manager)
+            .await
+    }
+
+    async fn down(&self, manager: &SchemaManager) -> Result<(), DbErr> {
+        OutboxTable::new("hare_outbox")
+            .revert_schedule_extension(manager)
+            .await
+    }
+
+    /// Makes the migration atomic on SQLite as well as PostgreSQL.
+    fn use_transaction(&self) -> Option<bool> {
+        Some(true)
+    }
+}

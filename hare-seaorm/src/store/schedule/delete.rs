@@ -1,0 +1,396 @@
+//! Deletes the scheduled events that no relay has claimed, in the caller's transaction.
+//!
+//! Invariant: an event is deleted only while its row and all its rows in `hare_delivery` are locked
+//! and unclaimed. Claims skip locked rows, and no row is added to `hare_delivery` without a lock on
+//! its event.
+//!
+//! Invariant: a cancellation waits only for the rows of an event that is not due. Relays lock those
+//! only to dispatch or copy them, and wait for no other such row meanwhile.
+
+use std::collections::HashMap;
+
+use itertools::Itertools;
+use sea_orm::{DbBackend, DbErr};
+use uuid::Uuid;
+
+use super::inspect::{Event, Events, events_query, is_unclaimed_delivery};
+use super::key::Key;
+use super::transaction::{Schedule, conflict, lock_error, require_count};
+use crate::store::horizon::{self, TopicTimes, add_events};
+use crate::store::publish::{EventRef, RowFilter};
+use crate::store::sql::{
+    Fragment, MAX_CHUNK_ROWS, and_without_scan, in_sequences, padded, sql, table_sql,
+};
+use crate::store::table::TableNames;
+
+/// The subscription ids of the two rows that [`insert_fences`] adds for each event.
+const FENCES: [i64; 2] = [i64::MIN, i64::MAX];
+
+/// The rows of `hare_delivery` to delete on MySQL, as pairs of a sequence and a subscription id.
+#[derive(Default)]
+#[must_use = "the fences must be deleted"]
+pub(super) struct LockedRows(Vec<(i64, i64)>);
+
+/// What a locking read does with a row that another transaction has locked.
+#[derive(Clone, Copy)]
+enum IfLocked {
+    Wait,
+    Skip,
+}
+
+impl Schedule<'_> {
+    /// On MySQL, locks the cancellable events of at most [`MAX_CHUNK_ROWS`] keys, and updates
+    /// `events` with their latest state. InnoDB keeps the locks even if it is too late.
+    ///
+    /// It also locks the late events that the snapshot lacks, to find out whether they exist. The
+    /// caller must have a later event for each, which ends the gap of a deleted one.
+    pub(super) async fn lock_events(
+        &self,
+        keys: &[&Key],
+        events: &mut Events,
+    ) -> Result<LockedRows, DbErr> {
+        if self.names.backend != DbBackend::MySql {
+            return Ok(LockedRows::default());
+        }
+        let cancellable = Vec::from_iter(keys.iter().filter_map(|key| events.cancellable(key)));
+        let late = keys.iter().flat_map(|key| &key.late).copied();
+        let absent = Vec::from_iter(late.filter(|event| !events.0.contains_key(event)));
+        let (due, not_due): (Vec<_>, Vec<_>) =
+            cancellable.iter().partition(|it| events.0[it].is_due);
+        let mut locked = HashMap::new();
+        let awaited = [not_due, absent.clone()].concat();
+        for (listed, if_locked) in [(&awaited, IfLocked::Wait), (&due, IfLocked::Skip)] {
+            for chunk in listed.chunks(MAX_CHUNK_ROWS) {
+                let query = locking(events_query(self.names, chunk, false), if_locked);
+                for row in self.rows(query).await? {
+                    locked.extend([Event::decode(row)?]);
+                }
+            }
+        }
+        for event in absent {
+            events.0.extend(locked.remove_entry(&event));
+        }
+        for event in &cancellable {
+            let inspected = events.0.remove(event).unwrap_or_default();
+            let state = match locked.remove(event) {
+                Some(latest) => Event {
+                    deliveries: inspected.deliveries,
+                    ..latest
+                },
+                None => Event {
+                    is_cancellable: false,
+                    ..inspected
+                },
+            };
+            events.0.insert(*event, state);
+        }
+        let is_cancellable = |event: &EventRef| events.0[event].is_cancellable;
+        let cancellable = Vec::from_iter(cancellable.into_iter().filter(is_cancellable));
+        if self.has_deliveries != Some(true) || cancellable.is_empty() {
+            return Ok(LockedRows::default());
+        }
+        self.lock_deliveries(&cancellable, &due, events).await
+    }
+
+    /// Locks the rows of the `locked` events in `hare_delivery`, and checks them for claims.
+    async fn lock_deliveries(
+        &self,
+        locked: &[EventRef],
+        due: &[EventRef],
+        events: &mut Events,
+    ) -> Result<LockedRows, DbErr> {
+        let fences = locked.iter().map(|event| event.sequence);
+        let mut rows = Vec::from_iter(fences.cartesian_product(FENCES));
+        self.change(insert_fences(self.names, &rows), rows.len())
+            .await?;
+        let due = Vec::from_iter(locked.iter().copied().filter(|it| due.contains(it)));
+        let free = self.deliveries(&due, IfLocked::Skip).await?;
+        let is_busy = |event: &EventRef| {
+            let free = free.get(&event.sequence).map_or(0, Vec::len);
+            due.contains(event) && free < events.0[event].deliveries
+        };
+        let awaited = Vec::from_iter(locked.iter().copied().filter(|it| !is_busy(it)));
+        let mut deliveries = self.deliveries(&awaited, IfLocked::Wait).await?;
+        for event in locked {
+            let Some(state) = events.0.get_mut(event) else {
+                continue;
+            };
+            let own = deliveries.remove(&event.sequence).unwrap_or_default();
+            state.deliveries = own.len();
+            state.is_cancellable = awaited.contains(event)
+                && own.iter().all(|(_, is_unclaimed)| *is_unclaimed)
+                && !state.lacks_evidence();
+            if state.is_cancellable {
+                rows.extend(own.iter().map(|(id, _)| (event.sequence, *id)));
+            }
+        }
+        Ok(LockedRows(rows))
+    }
+
+    /// Locks the rows of `events`. Returns their subscriptions by sequence, and for each whether it
+    /// is unclaimed.
+    async fn deliveries(
+        &self,
+        events: &[EventRef],
+        if_locked: IfLocked,
+    ) -> Result<HashMap<i64, Vec<(i64, bool)>>, DbErr> {
+        let mut found: HashMap<_, Vec<_>> = HashMap::new();
+        if events.is_empty() {
+            return Ok(found);
+        }
+        for row in self
+            .rows(lock_deliveries(self.names, events, if_locked))
+            .await?
+        {
+            let is_unclaimed = row.try_get::<i64>("", "is_unclaimed")? == 1;
+            let delivery = (row.try_get("", "subscription_id")?, is_unclaimed);
+            let sequence = row.try_get("", "sequence")?;
+            found.entry(sequence).or_default().push(delivery);
+        }
+        Ok(found)
+    }
+
+    /// Deletes the cancellable events `deleted` and their rows, and stores the `changed` keys. Each
+    /// list has at most [`MAX_CHUNK_ROWS`] entries.
+    pub(super) async fn delete(
+        &self,
+        deleted: &[EventRef],
+        events: &mut Events,
+        locked: LockedRows,
+        changed: &[(&str, &Key)],
+    ) -> Result<(), DbErr> {
+        let names = self.names;
+        for rows in locked.0.chunks(MAX_CHUNK_ROWS) {
+            self.change(delete_rows(names, rows), rows.len()).await?;
+        }
+        if deleted.is_empty() {
+            return self.store(changed).await;
+        }
+        let states = Vec::from_iter(deleted.iter().filter_map(|it| events.0.remove_entry(it)));
+        let due = Vec::from_iter(
+            states
+                .iter()
+                .filter(|it| it.1.is_due)
+                .map(|it| it.0.sequence),
+        );
+        let deliveries = states.iter().map(|(_, state)| state.deliveries).sum();
+        // Raising the horizon locks a row that all events of the topic share, and makes live feeds
+        // report a loss. Only an event that `history` can read needs it.
+        let changes = Vec::from_iter(states.into_iter().filter_map(|(_, state)| state.change));
+        if !changes.is_empty() {
+            let mut times = TopicTimes::new();
+            add_events(&mut times, &changes);
+            horizon::raise(self.conn, names, &times).await?;
+        }
+        if names.backend == DbBackend::Postgres {
+            return self.delete_at_once(deleted, &due, changed).await;
+        }
+        if names.backend == DbBackend::Sqlite && deliveries > 0 {
+            let statement = delete_deliveries(names, deleted);
+            self.change(statement, deliveries).await?;
+        }
+        self.discard(deleted).await?;
+        self.store(changed).await
+    }
+
+    /// Runs all of [`delete`](Self::delete) in one statement on PostgreSQL.
+    async fn delete_at_once(
+        &self,
+        deleted: &[EventRef],
+        due: &[i64],
+        changed: &[(&str, &Key)],
+    ) -> Result<(), DbErr> {
+        let deliveries = (self.has_deliveries == Some(true)).then_some(due);
+        let keys = (!changed.is_empty()).then(|| self.store_statement(changed));
+        let statement = delete_at_once(self.names, deleted, deliveries, keys);
+        for row in self.rows(statement).await.map_err(lock_error)? {
+            let count = |name| row.try_get::<i64>("", name);
+            if count("remaining")? > 0 {
+                return Err(conflict(None));
+            }
+            require_count(count("events")?, deleted.len())?;
+            require_count(count("keys")?, changed.len())?;
+        }
+        Ok(())
+    }
+
+    /// Deletes events that have no rows in `hare_delivery`, such as those of this transaction.
+    pub(super) async fn discard(&self, events: &[EventRef]) -> Result<(), DbErr> {
+        for events in events.chunks(MAX_CHUNK_ROWS) {
+            let statement = delete_events(self.names, events);
+            self.change(statement, events.len()).await?;
+        }
+        Ok(())
+    }
+}
+
+fn locking(query: Fragment, if_locked: IfLocked) -> Fragment {
+    match if_locked {
+        IfLocked::Wait => sql!("{query}\nFOR UPDATE", query),
+        IfLocked::Skip => sql!("{query}\nFOR UPDATE SKIP LOCKED", query),
+    }
+}
+
+/// Builds the MySQL `INSERT` of a row before and a row after each event's rows in `hare_delivery`.
+///
+/// At REPEATABLE READ, a locking read also
+/// [locks the gaps](https://dev.mysql.com/doc/refman/8.4/en/innodb-locking.html#innodb-gap-locks)
+/// around its rows, which would block the dispatch of other events. These rows end the gaps, and
+/// keep doing so after they are deleted. They are never committed.
+fn insert_fences(names: &TableNames, fences: &[(i64, i64)]) -> Fragment {
+    let row = |&(sequence, subscription): &(i64, i64)| {
+        table_sql!(
+            names,
+            "({sequence}, {subscription}, {id}, '', {now})",
+            sequence,
+            subscription,
+            id = Uuid::nil(),
+        )
+    };
+    table_sql!(
+        names,
+        "INSERT INTO {delivery_table} (sequence, subscription_id, id, topic, created_at) VALUES {rows}",
+        rows = Fragment::joined(", ", fences.iter().map(row)),
+    )
+}
+
+/// Builds the MySQL query that locks each event's rows between the [`FENCES`]. With an equality on
+/// the sequence, or a list, MySQL could ignore those bounds.
+fn lock_deliveries(names: &TableNames, events: &[EventRef], if_locked: IfLocked) -> Fragment {
+    let lock = |event: &EventRef| {
+        let query = table_sql!(
+            names,
+            "SELECT d.sequence, d.subscription_id, CAST(({is_unclaimed}) AS SIGNED) AS is_unclaimed\
+             \nFROM {delivery_table} AS d{by_primary}\
+             \nWHERE d.sequence >= {sequence} AND d.sequence <= {sequence}\
+             \n  AND d.subscription_id > {first} AND d.subscription_id < {last} AND d.id = {id}",
+            is_unclaimed = is_unclaimed_delivery(),
+            sequence = event.sequence,
+            first = FENCES[0],
+            last = FENCES[1],
+            id = event.id,
+        );
+        sql!("({query})", query = locking(query, if_locked))
+    };
+    Fragment::joined("\nUNION ALL ", events.iter().map(lock))
+}
+
+/// Builds the MySQL `DELETE` of these rows of `hare_delivery`. Only a lookup by the whole primary
+/// key rules out a scan, which would lock other rows.
+fn delete_rows(names: &TableNames, rows: &[(i64, i64)]) -> Fragment {
+    let row = |&(sequence, id): &(i64, i64)| {
+        sql!(
+            "SELECT CAST({sequence} AS SIGNED) AS sequence, CAST({id} AS SIGNED) AS id",
+            sequence,
+            id
+        )
+    };
+    table_sql!(
+        names,
+        "DELETE d FROM ({rows}) AS l\
+         \nSTRAIGHT_JOIN {delivery_table} AS d{by_primary} ON d.sequence = l.sequence AND d.subscription_id = l.id",
+        rows = Fragment::joined(" UNION ALL ", rows.iter().map(row)),
+    )
+}
+
+/// Returns the condition that the row `d` of `hare_delivery` belongs to one of `events`.
+fn is_of(names: &TableNames, events: &[EventRef]) -> Fragment {
+    RowFilter::ById(events).condition(names.backend, "d.")
+}
+
+fn delete_deliveries(names: &TableNames, events: &[EventRef]) -> Fragment {
+    table_sql!(
+        names,
+        "DELETE FROM {delivery_table} AS d WHERE {is_listed}",
+        is_listed = is_of(names, events),
+    )
+}
+
+fn delete_events(names: &TableNames, events: &[EventRef]) -> Fragment {
+    // Without the hint, MariaDB may read another index and lock its gaps.
+    let template = match names.backend {
+        DbBackend::MySql => "DELETE o FROM {outbox_table} AS o{by_primary} WHERE {is_listed}",
+        _ => "DELETE FROM {outbox_table} AS o WHERE {is_listed}{without_scan}",
+    };
+    let sequences = Vec::from_iter(events.iter().map(|event| event.sequence));
+    let is_listed = in_sequences(names.backend, "o.sequence", &sequences);
+    table_sql!(names, template, is_listed)
+}
+
+/// Builds the PostgreSQL statement that deletes the locked `events`, and runs the upsert `keys`.
+///
+/// If `hare_delivery` exists, `due` has the sequences of the due events. The statement then deletes
+/// the events' unclaimed rows, and skips those of a due event that are locked. If it leaves any, the
+/// caller must roll back.
+fn delete_at_once(
+    names: &TableNames,
+    events: &[EventRef],
+    due: Option<&[i64]>,
+    keys: Option<Fragment>,
+) -> Fragment {
+    let nothing = || Fragment::text("SELECT WHERE false");
+    let returning = |change: Fragment| sql!("{change} RETURNING 1", change);
+    let deliveries = due.map(|due| {
+        let is_free = match due {
+            [] => Fragment::default(),
+            _ => table_sql!(
+                names,
+                "\n    AND (d.sequence NOT IN ({due}) OR EXISTS (SELECT FROM {delivery_table} AS f\
+                 \n      WHERE f.sequence = d.sequence AND f.subscription_id = d.subscription_id{without_scan}\
+                 \n      FOR UPDATE SKIP LOCKED))",
+                due = padded(due),
+                without_scan = and_without_scan(names.backend, "f.sequence"),
+            ),
+        };
+        // The `CASE` tests a row for a lock only after it has matched.
+        let condition = sql!(
+            "CASE WHEN {is_listed} AND {is_unclaimed} THEN true{is_free} END",
+            is_listed = is_of(names, events),
+            is_unclaimed = is_unclaimed_delivery(),
+            is_free,
+        );
+        let delete = [delete_deliveries(names, events), condition];
+        returning(Fragment::joined("\n  AND ", delete))
+    });
+    let rows = due.map(|_| {
+        let is_listed = is_of(names, events);
+        table_sql!(
+            names,
+            "SELECT FROM {delivery_table} AS d WHERE {is_listed}",
+            is_listed
+        )
+    });
+    sql!(
+        "WITH hare_rows AS (\n{rows}\n), hare_deliveries AS (\n{deliveries}\n), hare_events AS (\n{events}\n), hare_keys AS (\n{keys}\n)\
+         \nSELECT (SELECT COUNT(*) FROM hare_rows) - (SELECT COUNT(*) FROM hare_deliveries) AS remaining,\
+         \n  (SELECT COUNT(*) FROM hare_events) AS events, (SELECT COUNT(*) FROM hare_keys) AS keys",
+        rows = rows.unwrap_or_else(nothing),
+        deliveries = deliveries.unwrap_or_else(nothing),
+        events = returning(delete_events(names, events)),
+        keys = keys.map_or_else(nothing, returning),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const EVENT: EventRef = EventRef {
+        sequence: 7,
+        id: Uuid::nil(),
+    };
+
+    reviewed_sql!(|names| {
+        let mut parts = match names.backend {
+            DbBackend::Postgres => vec![delete_at_once(names, &[EVENT], Some(&[7]), None)],
+            DbBackend::MySql => vec![
+                insert_fences(names, &[(7, 1), (7, 2)]),
+                lock_deliveries(names, &[EVENT, EVENT], IfLocked::Skip),
+                delete_rows(names, &[(7, 1), (7, 2)]),
+            ],
+            _ => vec![delete_deliveries(names, &[EVENT])],
+        };
+        parts.push(delete_events(names, &[EVENT]));
+        Vec::from_iter(parts.into_iter().map(|it| it.into_statement(names.backend)))
+    });
+}

@@ -1,0 +1,317 @@
+//! Reads whether the events of schedule keys are pending, and whether a relay has claimed them.
+//!
+//! Invariant: an event that shows a claim is not locked, because that would delay its relay.
+
+use std::collections::{HashMap, HashSet};
+
+use sea_orm::{DbBackend, DbErr, QueryResult};
+use uuid::Uuid;
+
+use super::key::Key;
+use super::transaction::{Attempt, Schedule, conflict, lock_error};
+use crate::error::Error;
+use crate::store::conventions::dispatched;
+use crate::store::horizon::event_columns;
+use crate::store::publish::EventRef;
+use crate::store::row_security::{Command, Table, policies};
+use crate::store::sql::{
+    Fragment, MAX_CHUNK_ROWS, and_without_scan, in_sequences, padded, sql, table_sql,
+};
+use crate::store::subscriptions::erasure::{has_tables, require_no_hidden_tables};
+use crate::store::table::TableNames;
+
+/// The state of a scheduled event.
+#[derive(Default)]
+pub(super) struct Event {
+    /// Whether the call may delete the event. On MySQL, its locks must still confirm that.
+    pub(super) is_cancellable: bool,
+    /// Whether a relay can still send it, if only as a retried dead letter.
+    pub(super) is_pending: bool,
+    pub(super) is_due: bool,
+    pub(super) is_published: bool,
+    /// The number of its rows in `hare_delivery`.
+    pub(super) deliveries: usize,
+    pub(super) ordering_key: Option<String>,
+    /// Its row of [`events_query`], if `history` can read the event.
+    pub(super) change: Option<QueryResult>,
+}
+
+impl Event {
+    /// Decodes a row of [`events_query`], as if the event had no rows in `hare_delivery`.
+    pub(super) fn decode(row: QueryResult) -> Result<(EventRef, Self), DbErr> {
+        let flag = |name| row.try_get::<bool>("", name);
+        let event = EventRef {
+            sequence: row.try_get("", "sequence")?,
+            id: row.try_get("", "id")?,
+        };
+        let state = Self {
+            is_cancellable: flag("is_unclaimed")?,
+            is_pending: flag("is_pending")?,
+            is_due: flag("is_due")?,
+            is_published: flag("is_published")?,
+            deliveries: usize::try_from(row.try_get::<i64>("", "deliveries")?).unwrap_or_default(),
+            ordering_key: row.try_get("", "ordering_key")?,
+            change: flag("may_be_change")?.then_some(row),
+        };
+        Ok((event, state))
+    }
+
+    /// Returns whether the event may have been sent although it shows no claim. Without its rows,
+    /// a dispatched event does not show that.
+    pub(super) fn lacks_evidence(&self) -> bool {
+        self.deliveries == 0 && self.is_due && self.is_published
+    }
+}
+
+/// The events of some keys. An absent event has been deleted, or on MySQL is a late event that may
+/// follow the snapshot.
+#[derive(Default)]
+pub(super) struct Events(pub(super) HashMap<EventRef, Event>);
+
+impl Events {
+    pub(super) fn is_pending(&self, event: EventRef) -> bool {
+        self.0.get(&event).is_some_and(|state| state.is_pending)
+    }
+
+    /// Returns the current event of `key`, if the call may delete it.
+    pub(super) fn cancellable(&self, key: &Key) -> Option<EventRef> {
+        let is_cancellable =
+            |event: &EventRef| self.0.get(event).is_some_and(|it| it.is_cancellable);
+        key.current().filter(is_cancellable)
+    }
+
+    pub(super) fn ordering_key(&self, event: EventRef) -> Option<&str> {
+        self.0.get(&event)?.ordering_key.as_deref()
+    }
+}
+
+impl Schedule<'_> {
+    /// Reads the events of the locked `keys`. Only the `unwanted` ones can be cancellable. On
+    /// PostgreSQL, the same statement locks those that are.
+    pub(super) async fn inspect(
+        &mut self,
+        keys: &[(&str, &Key)],
+        unwanted: &HashSet<EventRef>,
+    ) -> Result<Events, DbErr> {
+        let listed = Vec::from_iter(keys.iter().flat_map(|(_, key)| key.events()));
+        let mut events = Events::default();
+        if listed.is_empty() {
+            return Ok(events);
+        }
+        let has_deliveries = match self.has_deliveries {
+            Some(is_known) => is_known,
+            None => has_tables(self.conn, self.names).await?,
+        };
+        self.has_deliveries = Some(has_deliveries);
+        for chunk in listed.chunks(MAX_CHUNK_ROWS) {
+            self.inspect_chunk(chunk, unwanted, &mut events).await?;
+        }
+        if self.names.backend == DbBackend::MySql {
+            self.add_unseen(keys, unwanted, &mut events).await?;
+        }
+        let is_cancellable = |event: &EventRef| events.0.get(event).map(|it| it.is_cancellable);
+        let mut cancellable = listed.clone();
+        cancellable.retain(|event| is_cancellable(event) == Some(true));
+        if !has_deliveries && !cancellable.is_empty() {
+            require_no_hidden_tables(self.conn, self.names, &cancellable).await?;
+        }
+        let relies_on_all_rows = listed.iter().any(|it| is_cancellable(it) != Some(false));
+        match self.require_all_rows(has_deliveries).await {
+            Err(error) if relies_on_all_rows => return Err(error),
+            Err(_) => events.0.values_mut().for_each(|it| it.is_pending = true),
+            Ok(()) => {}
+        }
+        Ok(events)
+    }
+
+    async fn inspect_chunk(
+        &self,
+        listed: &[EventRef],
+        unwanted: &HashSet<EventRef>,
+        events: &mut Events,
+    ) -> Result<(), DbErr> {
+        let mut query = events_query(self.names, listed, self.has_deliveries == Some(true));
+        let ids = listed.iter().filter(|event| unwanted.contains(event));
+        let ids = Vec::from_iter(ids.map(|event| event.id));
+        let locks = self.names.backend == DbBackend::Postgres && !ids.is_empty();
+        if locks {
+            query = with_locks(self.names, query, &ids, self.attempt);
+        }
+        for row in self.rows(query).await.map_err(lock_error)? {
+            let is_locked = match locks.then(|| row.try_get("", "is_locked")).transpose()? {
+                // The row was claimed after the statement's snapshot, and must not stay locked.
+                Some(Some(false)) => return Err(conflict(None)),
+                is_locked => is_locked.map(|is_locked: Option<bool>| is_locked.is_some()),
+            };
+            let (event, mut state) = Event::decode(row)?;
+            state.is_cancellable &=
+                unwanted.contains(&event) && is_locked != Some(false) && !state.lacks_evidence();
+            events.0.insert(event, state);
+        }
+        Ok(())
+    }
+
+    /// Adds the current events that follow the snapshot. On MySQL, a lock still finds them. A lock
+    /// on a deleted event would cover a gap, and could block writers.
+    async fn add_unseen(
+        &mut self,
+        keys: &[(&str, &Key)],
+        unwanted: &HashSet<EventRef>,
+        events: &mut Events,
+    ) -> Result<(), DbErr> {
+        let current = keys
+            .iter()
+            .filter_map(|(name, key)| Some((*name, key.current()?)));
+        let absent = Vec::from_iter(current.filter(|(_, event)| !events.0.contains_key(event)));
+        let names = Vec::from_iter(absent.iter().map(|(name, _)| *name));
+        let snapshot = self.read(&names).await?;
+        for (name, event) in absent {
+            if snapshot.get(name).and_then(|key| key.latest) != Some(event) {
+                let unseen = Event {
+                    is_cancellable: unwanted.contains(&event),
+                    is_pending: true,
+                    ..Event::default()
+                };
+                events.0.insert(event, unseen);
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if row-level security can hide an event or one of its rows.
+    async fn require_all_rows(&self, has_deliveries: bool) -> Result<(), DbErr> {
+        if !self.is_protected {
+            return Ok(());
+        }
+        let writes = [Command::Update, Command::Delete];
+        let needs = [Table::Outbox, Table::Delivery].map(|table| writes.map(|it| (table, it)));
+        let needs = needs[..=usize::from(has_deliveries)].as_flattened();
+        let result = policies(self.conn, self.names).await?.require(needs);
+        Ok(result.map_err(Error::from)?)
+    }
+}
+
+/// Returns the condition that the row `alias` of a scheduled event has no evidence of a claim,
+/// apart from its `published_at`. Only a claim clears the due time.
+fn has_no_claim(alias: &str) -> Fragment {
+    sql!(
+        "{of}.claims = 0 AND {of}.attempts = 0 AND {of}.lease_token IS NULL AND {of}.last_error IS NULL\
+         \n    AND {of}.dead_lettered_at IS NULL AND {of}.next_attempt_at IS NOT NULL",
+        of = Fragment::text(alias),
+    )
+}
+
+/// Returns the condition that no relay has claimed the row `d` of `hare_delivery`.
+pub(super) fn is_unclaimed_delivery() -> Fragment {
+    let has_no_claim = has_no_claim("d");
+    sql!("d.published_at IS NULL AND {has_no_claim}", has_no_claim)
+}
+
+/// Returns the condition that no direct relay has claimed the event `o`.
+fn is_unclaimed_event() -> Fragment {
+    sql!(
+        "((o.published_at IS NULL OR {is_dispatched}) AND {has_no_claim}) IS TRUE",
+        is_dispatched = dispatched::condition(),
+        has_no_claim = has_no_claim("o"),
+    )
+}
+
+/// Builds the query for the rows that have the sequences of `events`. Unless it `reads_deliveries`,
+/// a dispatched event counts as pending.
+pub(super) fn events_query(
+    names: &TableNames,
+    events: &[EventRef],
+    reads_deliveries: bool,
+) -> Fragment {
+    let backend = names.backend;
+    let count = |condition: Fragment| {
+        table_sql!(
+            names,
+            "(SELECT COUNT(*) FROM {delivery_table} AS d{by_primary}\
+             \n    WHERE d.sequence = o.sequence AND d.id = o.id{condition}{without_scan})",
+            condition,
+            without_scan = and_without_scan(backend, "d.sequence"),
+        )
+    };
+    let states = if reads_deliveries {
+        "{is_unclaimed} AND {claimed} = 0 AS is_unclaimed,\
+         \n  o.published_at IS NULL OR {undelivered} > 0 AS is_pending,\n  {deliveries} AS deliveries"
+    } else {
+        "{is_unclaimed} AS is_unclaimed,\
+         \n  (o.published_at IS NULL OR {is_dispatched}) IS TRUE AS is_pending, 0 * o.sequence AS deliveries"
+    };
+    let states = sql!(
+        states,
+        is_unclaimed = is_unclaimed_event(),
+        is_dispatched = dispatched::condition(),
+        claimed = count(sql!(" AND NOT ({it})", it = is_unclaimed_delivery())),
+        undelivered = count(Fragment::text(" AND (d.published_at IS NULL) IS TRUE")),
+        deliveries = count(Fragment::default()),
+    );
+    let has_member = |name: &str| {
+        let template = match backend {
+            DbBackend::Postgres => "strpos(CAST(o.payload AS text), '\"{name}\"') > 0",
+            _ => "INSTR(o.payload, '\"{name}\"') > 0",
+        };
+        sql!(template, name = Fragment::text(name))
+    };
+    let sequences = Vec::from_iter(events.iter().map(|event| event.sequence));
+    table_sql!(
+        names,
+        "SELECT o.sequence, o.id, {columns}, o.ordering_key, o.published_at IS NOT NULL AS is_published,\
+         \n  {states},\
+         \n  (o.next_attempt_at <= {now}{elapsed} OR o.next_attempt_at = {parked}) IS TRUE AS is_due,\
+         \n  ({has_members}) IS TRUE AS may_be_change\
+         \nFROM {outbox_table} AS o{by_primary} WHERE {is_listed}{without_scan}",
+        columns = event_columns(backend),
+        states,
+        // On PostgreSQL, `now()` is the start of the caller's transaction.
+        elapsed = Fragment::text(match backend {
+            DbBackend::Postgres => " + (statement_timestamp() - now())",
+            _ => "",
+        }),
+        has_members = Fragment::joined(" AND ", ["model", "operation"].map(has_member)),
+        is_listed = in_sequences(backend, "o.sequence", &sequences),
+    )
+}
+
+/// Makes an [`events_query`] on PostgreSQL lock the unclaimed events among `ids`. It skips a due
+/// event that is locked. `is_locked` is null without a lock, and false if the locked row has a
+/// claim.
+fn with_locks(names: &TableNames, query: Fragment, ids: &[Uuid], attempt: Attempt) -> Fragment {
+    let lock = table_sql!(
+        names,
+        "SELECT {is_unclaimed}\
+         \n    FROM {outbox_table} AS o WHERE o.sequence = e.sequence AND o.id = e.id{without_scan} FOR UPDATE",
+        is_unclaimed = is_unclaimed_event(),
+    );
+    sql!(
+        "WITH e AS MATERIALIZED (\n{query}\n)\
+         \nSELECT e.*, CASE WHEN NOT e.is_unclaimed OR e.id NOT IN ({ids}) THEN NULL\
+         \n  WHEN NOT e.is_due THEN ({lock})\
+         \n  WHEN {locks_due} THEN ({lock} SKIP LOCKED) END AS is_locked\nFROM e",
+        query,
+        ids = padded(ids),
+        lock,
+        locks_due = attempt == Attempt::First,
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const EVENT: EventRef = EventRef {
+        sequence: 7,
+        id: Uuid::nil(),
+    };
+
+    reviewed_sql!(|names| {
+        let mut query = events_query(names, &[EVENT], true);
+        if names.backend == DbBackend::Postgres {
+            query = with_locks(names, query, &[EVENT.id], Attempt::First);
+        }
+        let parts = [events_query(names, &[EVENT], false), query];
+        Vec::from_iter(parts.map(|part| part.into_statement(names.backend)))
+    });
+}

@@ -1,0 +1,132 @@
+//! The state of a schedule key, and how cancellations and replacements change it. No I/O.
+//!
+//! Invariant: the result is `Cancelled` only if no event of the key is pending. Tested against a
+//! model in `tests/it/subscriptions/life_cycle/`.
+
+use sea_orm::prelude::DateTimeUtc;
+use uuid::Uuid;
+
+use crate::store::publish::EventRef;
+
+/// The maximum number of late events that a key keeps. Each call reads the state of all of them.
+pub(super) const MAX_LATE_EVENTS: usize = 32;
+
+/// The result of cancelling or replacing the events of a schedule key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Cancellation {
+    /// No relay has sent the key's latest event, and no earlier one is pending. Once the
+    /// transaction commits, relays send none of them.
+    Cancelled,
+    /// No event has the key. It was never used, its event was already cancelled, or a cleanup has
+    /// removed it after the delivery.
+    NotFound,
+    /// A relay may have claimed the key's latest event, or an earlier one is still pending. That
+    /// event is unchanged, and is delivered and retried as usual. If no relay has claimed the
+    /// latest event, it is deleted all the same.
+    TooLate,
+}
+
+/// The relation between a key and the code that uses it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Caller {
+    /// Any code that does not handle an event of the key.
+    Application,
+    /// The handler of this event of the key, which may schedule its successor.
+    Handler(Uuid),
+    /// The handler of an event that has been cancelled or replaced too late. It changes nothing.
+    Superseded,
+}
+
+/// A row of `hare_schedule`.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Key {
+    /// `None` only inside the transaction that has locked a new key, or emptied one.
+    pub(super) latest: Option<EventRef>,
+    /// The events that were cancelled or replaced too late and may be pending, oldest first. After
+    /// a cancellation, they include `latest`.
+    pub(super) late: Vec<EventRef>,
+    /// The event of this key whose handler has scheduled `latest`.
+    pub(super) cause: Option<Uuid>,
+    /// The end of a debounce's maximum wait.
+    pub(super) due_by: Option<DateTimeUtc>,
+}
+
+impl Key {
+    /// Returns the event that a cancellation may be able to delete.
+    pub(super) fn current(&self) -> Option<EventRef> {
+        self.latest.filter(|latest| !self.late.contains(latest))
+    }
+
+    pub(super) fn events(&self) -> impl Iterator<Item = EventRef> {
+        self.late.iter().copied().chain(self.current())
+    }
+
+    /// Classifies the code that handles the event `cause`, or no event.
+    pub(super) fn caller(&self, cause: Option<Uuid>) -> Caller {
+        let Some(cause) = cause else {
+            return Caller::Application;
+        };
+        if self.cause == Some(cause) || self.current().is_some_and(|event| event.id == cause) {
+            Caller::Handler(cause)
+        } else if self.late.iter().any(|event| event.id == cause) {
+            Caller::Superseded
+        } else {
+            Caller::Application
+        }
+    }
+
+    /// Records that a cancellation has deleted the [current](Self::current) event.
+    pub(super) fn cancel(
+        &mut self,
+        caller: Caller,
+        is_pending: impl Fn(EventRef) -> bool,
+    ) -> Cancellation {
+        self.late.retain(|&event| is_pending(event));
+        self.latest = self.late.last().copied();
+        self.cancel_too_late(caller);
+        match self.latest {
+            None => Cancellation::Cancelled,
+            Some(_) => Cancellation::TooLate,
+        }
+    }
+
+    /// Records that a cancellation could not delete the latest event, so that it gets no successor.
+    /// A handler that cancels its own key can still schedule one.
+    pub(super) fn cancel_too_late(&mut self, caller: Caller) {
+        if caller == Caller::Application {
+            self.late.extend(self.current());
+            self.cause = None;
+        }
+    }
+
+    /// Makes `event` the latest one. `has_deleted` states whether the current event was deleted.
+    pub(super) fn replace(
+        &mut self,
+        event: EventRef,
+        caller: Caller,
+        has_deleted: bool,
+        is_pending: impl Fn(EventRef) -> bool,
+    ) -> Cancellation {
+        self.late.extend(self.current().filter(|_| !has_deleted));
+        self.late.retain(|&event| is_pending(event));
+        self.cause = match caller {
+            Caller::Handler(cause) => Some(cause),
+            Caller::Application | Caller::Superseded => None,
+        };
+        match self.latest.replace(event) {
+            None => Cancellation::NotFound,
+            Some(_) if has_deleted && self.late.is_empty() => Cancellation::Cancelled,
+            Some(_) => Cancellation::TooLate,
+        }
+    }
+
+    /// Removes the late events beyond [`MAX_LATE_EVENTS`], and returns them. It keeps the oldest,
+    /// which may be dead letters, and the newest, which a backlog delivers last.
+    pub(super) fn forget_excess(&mut self) -> Vec<EventRef> {
+        let (middle, excess) = (
+            (MAX_LATE_EVENTS / 2).min(self.late.len()),
+            self.late.len().saturating_sub(MAX_LATE_EVENTS),
+        );
+        self.late.drain(middle..middle + excess).collect()
+    }
+}

@@ -1,0 +1,245 @@
+//! Makes new events replace those of their schedule keys, in the caller's transaction.
+//!
+//! A call [locks the keys](Schedule::start), [inspects their events](Schedule::prepare), inserts
+//! the new events and [deletes the old ones](Schedule::finish).
+//!
+//! Invariant: an event gets its sequence while its key is locked or has no row, so the event that
+//! stays has the highest sequence.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::time::Duration;
+
+use sea_orm::prelude::DateTimeUtc;
+use sea_orm::{DbBackend, DbErr, FromQueryResult};
+use uuid::Uuid;
+
+use super::inspect::Events;
+use super::key::{Caller, Cancellation, Key, MAX_LATE_EVENTS};
+use super::keys::{EXTENSION_HINT, IS_NEW_KEY, Keys};
+use super::transaction::{Attempt, Schedule, WarningLimit};
+use crate::error::{ConfigError, Error};
+use crate::event::OutboxEntity;
+use crate::store::insert::{DueTime, NewEvent, conditional_insert};
+use crate::store::publish::EventRef;
+use crate::store::sql::MAX_CHUNK_ROWS;
+
+/// The schedule key of a message.
+#[derive(Debug, Clone)]
+pub(crate) struct KeyRequest {
+    pub(crate) name: String,
+    /// The maximum wait of a debounce.
+    pub(crate) max_wait: Option<Duration>,
+}
+
+/// The result of [`Schedule::start`].
+pub(crate) enum Started<M> {
+    /// The only event has been written, and its key was new.
+    Written(M),
+    Locked(Keys),
+}
+
+/// The effect of one new event.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Replaced {
+    Previous(Cancellation),
+    /// The event has been deleted again, because its caller is [superseded](Caller::Superseded).
+    Nothing,
+}
+
+/// The locked keys of a call, and the state of their events.
+pub(crate) struct Prepared {
+    keys: Keys,
+    events: Events,
+    cause: Option<Uuid>,
+}
+
+impl Prepared {
+    /// Returns the time by which a debounced event must be due. A burst continues while its event
+    /// can be replaced.
+    fn due_by(&self, request: &KeyRequest) -> Option<DateTimeUtc> {
+        let own = DueTime::After(request.max_wait?).at(self.keys.now);
+        let key = self.keys.by_name.get(&request.name)?;
+        let of_burst = self.events.cancellable(key).and(key.due_by);
+        Some(of_burst.map_or(own, |time| time.min(own)))
+    }
+
+    /// Limits the due time of `event` if it is debounced.
+    pub(crate) fn limit_due_time(&self, event: &mut NewEvent, request: &KeyRequest) {
+        if let (Some(due), Some(due_by)) = (&mut event.not_before, self.due_by(request)) {
+            *due = DueTime::At(due.at(self.keys.now).min(due_by));
+        }
+    }
+}
+
+/// An inserted event that has a schedule key.
+struct Inserted {
+    /// Its position among the messages.
+    index: usize,
+    event: EventRef,
+    due_by: Option<DateTimeUtc>,
+}
+
+impl Schedule<'_> {
+    /// Locks the keys of `events`. On PostgreSQL, it also writes a single event whose key is new.
+    pub(crate) async fn start<E: OutboxEntity>(
+        &mut self,
+        events: &[NewEvent],
+        requests: &[Option<KeyRequest>],
+    ) -> Result<Started<E::Model>, DbErr> {
+        let (DbBackend::Postgres, Attempt::First, [event], [Some(request)]) =
+            (self.names.backend, self.attempt, events, requests)
+        else {
+            let names = BTreeSet::from_iter(requests.iter().flatten().map(|it| it.name.as_str()));
+            return Ok(Started::Locked(self.lock(&Vec::from_iter(names)).await?));
+        };
+        let insert = conditional_insert::<E>(event, IS_NEW_KEY)?;
+        let (keys, rows) = self
+            .insert_if_new(&request.name, request.max_wait, insert)
+            .await?;
+        for (key, row) in keys.by_name.values().zip(rows) {
+            let sequence: Option<i64> = row.try_get("", "sequence")?;
+            let id = event.id;
+            let inserted = sequence.map(|sequence| EventRef { sequence, id });
+            if inserted.is_some() && inserted == key.latest {
+                return Ok(Started::Written(E::Model::from_query_result(&row, "")?));
+            }
+            self.discard(inserted.as_slice()).await?;
+        }
+        Ok(Started::Locked(keys))
+    }
+
+    /// Inspects the events that `requests` replace. `cause` is the event that the caller handles.
+    pub(crate) async fn prepare(
+        &mut self,
+        keys: Keys,
+        requests: &[Option<KeyRequest>],
+        cause: Option<Uuid>,
+    ) -> Result<Prepared, DbErr> {
+        let mut unwanted = HashSet::new();
+        for request in requests.iter().flatten() {
+            if request.max_wait.is_some() && !self.is_extended {
+                let problem = format!("`debounce` needs a newer `hare_schedule`: {EXTENSION_HINT}");
+                return Err(Error::from(ConfigError::new(problem)).into());
+            }
+            // Once the maximum wait has ended, the event is left to the relays. Otherwise frequent
+            // writes could keep replacing it before one of them claims it.
+            let is_overdue = |key: &&Key| key.due_by.is_some_and(|time| time <= keys.now);
+            let key = keys.by_name.get(&request.name);
+            let key = key.filter(|key| request.max_wait.is_none() || !is_overdue(key));
+            unwanted.extend(key.and_then(Key::current));
+        }
+        let changeable = (keys.by_name.iter())
+            .filter(|(_, key)| key.caller(cause) != Caller::Superseded)
+            .map(|(name, key)| (name.as_str(), key));
+        let events = self.inspect(&Vec::from_iter(changeable), &unwanted).await?;
+        Ok(Prepared {
+            keys,
+            events,
+            cause,
+        })
+    }
+
+    /// Assigns the keys. `inserted` has the position, the key and the event of each message that
+    /// has a key and was not a duplicate. Returns their effects by position.
+    pub(crate) async fn finish(
+        &self,
+        prepared: Prepared,
+        inserted: Vec<(usize, &KeyRequest, EventRef)>,
+    ) -> Result<HashMap<usize, Replaced>, DbErr> {
+        let mut by_key: HashMap<&str, Vec<Inserted>> = HashMap::new();
+        for (index, request, event) in inserted {
+            let due_by = prepared.due_by(request);
+            by_key.entry(&request.name).or_default().push(Inserted {
+                index,
+                event,
+                due_by,
+            });
+        }
+        let mut events = prepared.events;
+        let (mut effects, mut discarded) = (HashMap::new(), Vec::new());
+        let mut assigned = Vec::new();
+        for (name, key) in prepared.keys.by_name {
+            match (by_key.remove(name.as_str()), key.caller(prepared.cause)) {
+                // The key belongs only to duplicates, which were not written.
+                (None, _) if key.latest.is_none() => self.remove(&name).await?,
+                (None, _) => {}
+                (Some(inserted), Caller::Superseded) => {
+                    effects.extend(inserted.iter().map(|it| (it.index, Replaced::Nothing)));
+                    discarded.extend(inserted.iter().map(|it| it.event));
+                }
+                (Some(inserted), caller) => {
+                    discarded.extend(inserted.iter().rev().skip(1).map(|it| it.event));
+                    assigned.push(Assignment {
+                        name,
+                        key,
+                        caller,
+                        inserted,
+                    });
+                }
+            }
+        }
+        for chunk in assigned.chunks_mut(MAX_CHUNK_ROWS) {
+            self.assign(chunk, &mut events, &mut effects).await?;
+        }
+        self.discard(&discarded).await?;
+        Ok(effects)
+    }
+
+    async fn assign(
+        &self,
+        assignments: &mut [Assignment],
+        events: &mut Events,
+        effects: &mut HashMap<usize, Replaced>,
+    ) -> Result<(), DbErr> {
+        let keys = Vec::from_iter(assignments.iter().map(|it| &it.key));
+        let locked = self.lock_events(&keys, events).await?;
+        let mut deleted = Vec::new();
+        for Assignment {
+            key,
+            caller,
+            inserted,
+            ..
+        } in &mut *assignments
+        {
+            let previous = events.cancellable(key);
+            deleted.extend(previous);
+            for (position, new) in inserted.iter().enumerate() {
+                let has_deleted = position > 0 || previous.is_some();
+                let is_pending = |event| events.is_pending(event);
+                let result = key.replace(new.event, *caller, has_deleted, is_pending);
+                effects.insert(new.index, Replaced::Previous(result));
+                key.due_by = new.due_by;
+            }
+            self.limit_late_events(key, events);
+        }
+        let changed = Vec::from_iter(assignments.iter().map(|it| (it.name.as_str(), &it.key)));
+        self.delete(&deleted, events, locked, &changed).await
+    }
+
+    /// Warns if the key has to forget a pending event, unless that event blocks its newest one.
+    fn limit_late_events(&self, key: &mut Key, events: &Events) {
+        static LIMIT: WarningLimit = WarningLimit::new();
+        let newest = key.late.last().and_then(|it| events.ordering_key(*it));
+        let is_covered =
+            |event: &EventRef| newest.is_some() && events.ordering_key(*event) == newest;
+        if let Some(event) = key.forget_excess().iter().find(|it| !is_covered(it))
+            && LIMIT.allows()
+        {
+            tracing::warn!(
+                name: "hare.schedule_key_overflow",
+                outbox = self.names.name, event_id = %event.id,
+                "a schedule key has more than {MAX_LATE_EVENTS} undelivered events, so a \
+                 cancellation may overlook this one, and its handler can still schedule a \
+                 successor: resume the subscription that is behind, or delete its dead letters"
+            );
+        }
+    }
+}
+
+/// A locked key, and its new events in the order of their messages.
+struct Assignment {
+    name: String,
+    key: Key,
+    caller: Caller,
+    inserted: Vec<Inserted>,
+}

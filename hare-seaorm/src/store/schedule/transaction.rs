@@ -1,0 +1,173 @@
+//! Runs the statements on schedule keys in the caller's transaction, and repeats a call that has
+//! conflicted with a relay.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+
+use crate::connection::Conn;
+use crate::error::{ConfigError, Error, is_serialization_failure, is_unknown_variable};
+use crate::store::sql::Fragment;
+use crate::store::table::TableNames;
+
+/// The prefix of a statement on MariaDB. MySQL ignores the comment.
+///
+/// With `innodb_snapshot_isolation`, MariaDB would roll the transaction back for locking an event
+/// that a relay has dispatched since the snapshot. With `sql_safe_updates`, it would reject a
+/// `DELETE` whose keys cover most of the table.
+const PREFIX: &str =
+    "/*M! SET STATEMENT innodb_snapshot_isolation = 0, sql_safe_updates = 0 FOR */ ";
+
+/// [`PREFIX`] for the versions of MariaDB that lack the first setting.
+const FALLBACK_PREFIX: &str = "/*M! SET STATEMENT sql_safe_updates = 0 FOR */ ";
+
+const CONFLICT_REASON: &str = "another session has changed the scheduled event, or a trigger \
+                               prevents its deletion; retry the transaction";
+
+/// One try at a cancellation or a replacement.
+///
+/// On PostgreSQL, the first attempt assumes that no relay interferes. If one does, the caller's
+/// savepoint is rolled back, which also releases the locks that would delay that relay.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Attempt {
+    First,
+    /// Leaves the events that are due to the relays.
+    Repeated,
+}
+
+impl Attempt {
+    /// Calls `run` until it has no [`conflict`], at most three times. `run` must write nothing when
+    /// it fails.
+    pub(crate) async fn repeat<T, F>(run: impl Fn(Self) -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>>,
+    {
+        for attempt in [Self::First, Self::Repeated] {
+            match run(attempt).await {
+                Err(Error::Retryable { reason, .. }) if reason == CONFLICT_REASON => {}
+                result => return result,
+            }
+        }
+        run(Self::Repeated).await
+    }
+}
+
+/// Returns the error that ends an [`Attempt`].
+pub(super) fn conflict(source: Option<DbErr>) -> DbErr {
+    DbErr::from(Error::Retryable {
+        what: "cancelling a scheduled event",
+        reason: CONFLICT_REASON.to_owned(),
+        source,
+    })
+}
+
+/// Converts the error of locking an event. Above READ COMMITTED, PostgreSQL can neither lock nor
+/// read a row that has changed since the snapshot. If the event is due, a relay may have claimed it.
+pub(super) fn lock_error(error: DbErr) -> DbErr {
+    if is_serialization_failure(&error) {
+        conflict(Some(error))
+    } else {
+        error
+    }
+}
+
+/// The schedule keys of one outbox, as a transaction sees them.
+///
+/// The caller must roll back after an error, because a locked key may have a row without an event.
+pub(crate) struct Schedule<'a> {
+    pub(super) conn: Conn<'a>,
+    pub(super) names: &'a TableNames,
+    pub(super) attempt: Attempt,
+    /// Whether `hare_schedule` has the columns of its second migration.
+    pub(super) is_extended: bool,
+    /// Whether `hare_delivery` exists, once that is known.
+    pub(super) has_deliveries: Option<bool>,
+    /// Whether row-level security applies to the events.
+    pub(super) is_protected: bool,
+    needs_fallback_prefix: AtomicBool,
+}
+
+impl<'a> Schedule<'a> {
+    pub(crate) fn new(conn: Conn<'a>, names: &'a TableNames, attempt: Attempt) -> Self {
+        Self {
+            conn,
+            names,
+            attempt,
+            is_extended: true,
+            has_deliveries: None,
+            is_protected: false,
+            needs_fallback_prefix: AtomicBool::new(false),
+        }
+    }
+
+    pub(super) async fn rows(&self, query: Fragment) -> Result<Vec<QueryResult>, DbErr> {
+        self.run(query, |query| self.conn.query_all_raw(query))
+            .await
+    }
+
+    /// Runs a statement, and returns the number of rows that it has changed.
+    pub(super) async fn execute(&self, change: Fragment) -> Result<u64, DbErr> {
+        let result = self.run(change, |change| self.conn.execute_raw(change));
+        Ok(result.await?.rows_affected())
+    }
+
+    /// Runs a statement that must change `expected` rows.
+    pub(super) async fn change(&self, change: Fragment, expected: usize) -> Result<(), DbErr> {
+        require_count(self.execute(change).await?, expected)
+    }
+
+    async fn run<T, F>(&self, text: Fragment, run: impl Fn(Statement) -> F) -> Result<T, DbErr>
+    where
+        F: Future<Output = Result<T, DbErr>>,
+    {
+        let statement = text.into_statement(self.names.backend);
+        if self.names.backend != DbBackend::MySql {
+            return run(statement).await;
+        }
+        let prefixed = |prefix| {
+            let mut statement = statement.clone();
+            statement.sql.insert_str(0, prefix);
+            statement
+        };
+        if !self.needs_fallback_prefix.load(Ordering::Relaxed) {
+            match run(prefixed(PREFIX)).await {
+                Err(error) if is_unknown_variable(&error) => {
+                    self.needs_fallback_prefix.store(true, Ordering::Relaxed);
+                }
+                result => return result,
+            }
+        }
+        run(prefixed(FALLBACK_PREFIX)).await
+    }
+}
+
+/// Fails unless a statement has changed the `expected` number of rows.
+pub(super) fn require_count(changed: impl TryInto<usize>, expected: usize) -> Result<(), DbErr> {
+    if changed.try_into().is_ok_and(|changed| changed == expected) {
+        return Ok(());
+    }
+    let problem = "a trigger or a row-level security policy keeps this role from changing a \
+                   scheduled event: allow its writes to `hare_schedule`, `hare_delivery` and the \
+                   outbox";
+    Err(Error::from(ConfigError::new(problem)).into())
+}
+
+/// Limits a warning to one per minute and process, because every write could repeat it.
+pub(super) struct WarningLimit(Mutex<Option<Instant>>);
+
+impl WarningLimit {
+    pub(super) const fn new() -> Self {
+        Self(Mutex::new(None))
+    }
+
+    pub(super) fn allows(&self) -> bool {
+        let mut warned_at = self.0.lock();
+        let is_due = warned_at.is_none_or(|at| at.elapsed() >= Duration::from_secs(60));
+        if is_due {
+            *warned_at = Some(Instant::now());
+        }
+        is_due
+    }
+}
