@@ -7,6 +7,7 @@
 //!
 //! [`Connection`] wraps a SeaORM pool so that writes from generic code are captured too.
 
+mod abortable;
 pub(crate) mod attribution;
 mod cancellation;
 mod catalog;
@@ -16,9 +17,14 @@ mod exclusive;
 mod extensions;
 mod indexes;
 mod kind;
-#[cfg(any(feature = "sqlx-postgres", feature = "sqlx-sqlite"))]
+#[cfg(any(
+    feature = "sqlx-mysql",
+    feature = "sqlx-postgres",
+    feature = "sqlx-sqlite"
+))]
 mod per_pool;
 mod pool;
+mod pool_limit;
 mod recovery;
 pub(crate) mod reservation;
 #[cfg(feature = "rbac")]
@@ -27,6 +33,7 @@ mod rollback;
 mod schema_cache;
 mod server;
 mod session;
+mod termination;
 pub(crate) mod transaction;
 mod transaction_state;
 pub(crate) mod wrapper;
@@ -35,6 +42,7 @@ use sea_orm::DbBackend;
 
 use crate::error::ConfigError;
 
+pub(crate) use abortable::AbortableTransaction;
 pub(crate) use cancellation::{
     begin_in_current_task, begin_reserved, in_new_transaction, run_to_completion,
 };
@@ -49,6 +57,7 @@ pub use hare_seaorm_derive::ConnectionWrapper;
 pub(crate) use indexes::MysqlIndex;
 pub(crate) use kind::Kind;
 pub use pool::Connection;
+pub(crate) use pool_limit::{Concurrency, PoolLimit, PoolPermit};
 pub(crate) use recovery::{CloseOnCancel, close_idle_connections, spare_pool};
 #[cfg(feature = "rbac")]
 pub use restricted::Restricted;

@@ -54,18 +54,23 @@ impl<T> Future for CloseOnCancel<'_, T> {
 
 impl<T> Drop for CloseOnCancel<'_, T> {
     fn drop(&mut self) {
-        static STOPPED_RUNTIME: LazyLock<Option<Handle>> = LazyLock::new(|| {
-            // Building a runtime without an I/O driver cannot fail.
-            let runtime = Builder::new_current_thread().build().ok()?;
-            let handle = runtime.handle().clone();
-            runtime.shutdown_background();
-            Some(handle)
-        });
         if let Some(work) = self.work.take() {
-            let _entered = STOPPED_RUNTIME.as_ref().map(Handle::enter);
-            drop(work);
+            drop_and_close(work);
         }
     }
+}
+
+/// Drops `holder`, and closes its pooled connection as [`CloseOnCancel`] does.
+pub(super) fn drop_and_close<T>(holder: T) {
+    static STOPPED_RUNTIME: LazyLock<Option<Handle>> = LazyLock::new(|| {
+        // Building a runtime without an I/O driver cannot fail.
+        let runtime = Builder::new_current_thread().build().ok()?;
+        let handle = runtime.handle().clone();
+        runtime.shutdown_background();
+        Some(handle)
+    });
+    let _entered = STOPPED_RUNTIME.as_ref().map(Handle::enter);
+    drop(holder);
 }
 
 /// Closes the pool's idle connections, so that the next statements open new ones.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::DeliveryError;
 use super::gate::BatchPermit;
 use super::stop::StopSignal;
+use crate::connection::PoolPermit;
 use crate::context::Cause;
 use crate::outbox::OutboxEvent;
 
@@ -32,6 +33,8 @@ pub struct BatchLimits {
     /// The relay's next batch waits until all clones of this permit are dropped. `None` if no other
     /// batch waits for this batch.
     pub(super) permit: Option<BatchPermit>,
+    /// One for each event of a `once` handler, and otherwise empty.
+    pub(super) pool_permits: Vec<PoolPermit>,
     /// `None` in limits from [`new`](Self::new), which allow every send.
     control: Option<Arc<dyn SendControl>>,
 }
@@ -71,6 +74,7 @@ impl BatchLimits {
             #[cfg(feature = "webhook")]
             has_header_allow_list: false,
             permit: None,
+            pool_permits: Vec::new(),
             control: None,
         }
     }
@@ -94,6 +98,11 @@ impl BatchLimits {
 
     pub(crate) fn with_permit(mut self, permit: Option<BatchPermit>) -> Self {
         self.permit = permit;
+        self
+    }
+
+    pub(crate) fn with_pool_permits(mut self, permits: Vec<PoolPermit>) -> Self {
+        self.pool_permits = permits;
         self
     }
 

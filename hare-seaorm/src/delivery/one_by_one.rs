@@ -2,6 +2,7 @@
 //! `OutboxDelivery::deliver_batch`.
 
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -10,6 +11,7 @@ use tracing::Instrument;
 
 use super::batch::{DeliveryResult, in_order};
 use super::{BatchLimits, DeliveryError, panic_text, span};
+use crate::connection::PoolPermit;
 use crate::context::with_cause;
 use crate::outbox::OutboxEvent;
 
@@ -53,7 +55,8 @@ pub(super) async fn deliver_one_by_one<'a, M: OutboxEvent>(
             // Only the last send has the batch permit. No other send is left to start, so let the
             // relay start its next batch.
             drop(batch_permit);
-            (index, send_event(deliver, event, limits).await)
+            let pool_permit = limits.pool_permits.get(index);
+            (index, send_event(deliver, event, limits, pool_permit).await)
         }
     });
     // Collect the results in any order and sort them afterwards. With `buffered`, one slow send
@@ -73,15 +76,20 @@ async fn send_event<'a, M: OutboxEvent>(
     deliver: &DeliverFn<'a, M>,
     event: &'a M,
     limits: &BatchLimits,
+    pool_permit: Option<&PoolPermit>,
 ) -> DeliveryResult {
     limits.check_may_start(event)?;
     let event_span = span::for_event(event);
-    let sending = send_within(deliver, event, limits.timeout);
+    let sending = send_within(deliver, event, limits.timeout, pool_permit);
     let result = with_cause(limits.cause(event), sending)
         .instrument(event_span.clone())
         .await;
     if let Err(error) = &result {
         limits.report_failure(event, error);
+    }
+    if let Some(permit) = pool_permit.filter(|_| result.is_err()) {
+        // A process can exit once its relay has stopped, and would leave the statement running.
+        drop(tokio::time::timeout(limits.grace, permit.until_aborted()).await);
     }
     span::record_results(&event_span, std::slice::from_ref(&result));
     result
@@ -92,12 +100,26 @@ async fn send_within<'a, M: OutboxEvent>(
     deliver: &DeliverFn<'a, M>,
     event: &'a M,
     timeout: Duration,
+    pool_permit: Option<&PoolPermit>,
 ) -> DeliveryResult {
     // Call `deliver` inside the `async` block, so that `catch_unwind` also catches a panic that
     // occurs before `deliver` returns its future.
     let sending = AssertUnwindSafe(async { deliver(event).await }).catch_unwind();
+    // Pinning keeps a call that has timed out, and its connection, until the error is built.
+    let sending = pin!(PoolPermit::scope(pool_permit.cloned(), sending));
     tokio::time::timeout(timeout, sending)
         .await
-        .map_err(|_| DeliveryError::failed(format!("not delivered within {timeout:?}")))?
+        .map_err(|_| DeliveryError::failed(timeout_text(timeout, pool_permit)))?
         .map_err(|panic| DeliveryError::failed(panic_text(&*panic)))?
+}
+
+fn timeout_text(timeout: Duration, pool_permit: Option<&PoolPermit>) -> String {
+    match pool_permit.and_then(PoolPermit::exhausted_pool_size) {
+        None => format!("not delivered within {timeout:?}"),
+        Some(size) => format!(
+            "not delivered within {timeout:?}, and the handler's pool is exhausted \
+             (`max_connections` is {size}): run every statement on the handler's transaction, \
+             lower `concurrency`, or enlarge the pool"
+        ),
+    }
 }

@@ -10,7 +10,9 @@ use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr};
 use uuid::Uuid;
 
 use super::connection::{InboxConnection, Scope};
-use crate::connection::{Conn, Kind, check_driver, run_to_completion};
+use crate::connection::{
+    AbortableTransaction, Conn, Connection, Kind, check_driver, run_to_completion,
+};
 use crate::error::{Error, ErrorClass};
 use crate::outbox::check_key;
 use crate::store::inbox::{self, CleanupFilter};
@@ -211,10 +213,7 @@ impl Inbox {
         event_id: &str,
     ) -> Result<Option<Scope<'c, C::Transaction>>, DbErr> {
         let conn = Conn::new(db);
-        check_driver(conn.backend()).map_err(|error| into_db_err(error.into()))?;
-        let reject_nul = conn.backend() == DbBackend::Postgres;
-        check_key("the consumer's name", &self.consumer, reject_nul).map_err(into_db_err)?;
-        check_key("the event's id", event_id, reject_nul).map_err(into_db_err)?;
+        self.check(conn.backend(), event_id)?;
         let is_pool = matches!(conn.kind(), Kind::Pool(_));
         let mut attempt = 1;
         loop {
@@ -229,19 +228,41 @@ impl Inbox {
                 Err(error) => error,
             };
             scope.roll_back().await;
-            // Retry after a deadlock. If three transactions insert the same id and the first rolls
-            // back, the other two can deadlock in InnoDB
-            // (https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html). A retry needs a new
-            // transaction, so it is only possible on a pool.
-            let can_retry = is_pool
-                && attempt < MAX_INSERT_ATTEMPTS
-                && ErrorClass::of(&error) == Some(ErrorClass::Retryable);
-            if !can_retry {
-                let error = Error::database("writing the id of a received event", error);
-                return Err(into_db_err(error));
-            }
+            check_retry(error, is_pool, attempt)?;
             attempt += 1;
         }
+    }
+
+    /// Like [`begin_if_new`](Self::begin_if_new), for a handler that the relay can cancel.
+    pub(super) async fn begin_abortable_if_new(
+        &self,
+        db: &Connection,
+        event_id: &str,
+    ) -> Result<Option<AbortableTransaction>, DbErr> {
+        self.check(db.get_database_backend(), event_id)?;
+        let mut attempt = 1;
+        loop {
+            let transaction = AbortableTransaction::begin(db).await?;
+            let added = self.add(Conn::new(transaction.get()), event_id).await;
+            if matches!(added, Ok(true)) {
+                return Ok(Some(transaction));
+            }
+            transaction.roll_back().await;
+            let Err(error) = added else {
+                return Ok(None);
+            };
+            check_retry(error, true, attempt)?;
+            attempt += 1;
+        }
+    }
+
+    /// Fails if `event_id` cannot be stored for this consumer.
+    fn check(&self, backend: DbBackend, event_id: &str) -> Result<(), DbErr> {
+        check_driver(backend).map_err(|error| into_db_err(error.into()))?;
+        let reject_nul = backend == DbBackend::Postgres;
+        check_key("the consumer's name", &self.consumer, reject_nul).map_err(into_db_err)?;
+        check_key("the event's id", event_id, reject_nul).map_err(into_db_err)?;
+        Ok(())
     }
 
     /// Returns `true` if this consumer has missed the event with the given id.
@@ -352,6 +373,22 @@ impl Inbox {
         }
         Ok(deleted)
     }
+}
+
+/// Returns `error` from the insert of an id, unless the insert should be retried.
+///
+/// If three transactions insert the same id and the first rolls back, the other two can
+/// [deadlock in InnoDB](https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html). A retry
+/// needs a new transaction, so it is only possible on a pool.
+fn check_retry(error: DbErr, is_pool: bool, attempt: u32) -> Result<(), DbErr> {
+    if is_pool
+        && attempt < MAX_INSERT_ATTEMPTS
+        && ErrorClass::of(&error) == Some(ErrorClass::Retryable)
+    {
+        return Ok(());
+    }
+    let error = Error::database("writing the id of a received event", error);
+    Err(into_db_err(error))
 }
 
 async fn delete_old_ids(

@@ -4,17 +4,17 @@
 //! it by different names therefore conflict on at least one row. Tested in
 //! `tests/it/subscriptions/handlers/once.rs`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use sea_orm::DbErr;
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use super::handler::Handled;
-use super::once::{Inbox, Processed};
-use crate::connection::{Conn, Connection, Transaction};
+use super::once::Inbox;
+use crate::connection::{Concurrency, Conn, Connection, PoolLimit, Transaction};
 use crate::delivery::{DeliveryError, Receipt};
 use crate::error::{Error, is_unknown_table};
 use crate::event::subscription::StoredSubscription;
@@ -30,15 +30,8 @@ pub(crate) struct SubscriptionInbox {
     name: String,
     /// The other names of the stored subscription.
     aliases: Mutex<Vec<String>>,
-}
-
-/// The error of a handler, or of its transaction.
-struct Failure(DeliveryError);
-
-impl From<DbErr> for Failure {
-    fn from(error: DbErr) -> Self {
-        Self(DeliveryError::failed(error))
-    }
+    /// The latest limit, which this field keeps registered with the pool.
+    limit: Mutex<Option<Arc<PoolLimit>>>,
 }
 
 impl SubscriptionInbox {
@@ -47,6 +40,7 @@ impl SubscriptionInbox {
             db,
             name,
             aliases: Mutex::default(),
+            limit: Mutex::default(),
         }
     }
 
@@ -61,19 +55,35 @@ impl SubscriptionInbox {
         Inbox::new(&self.name).with_aliases(&self.aliases.lock())
     }
 
+    /// Returns the limit from which each call needs a permit.
+    pub(crate) fn pool_limit(&self, concurrency: Concurrency) -> Option<Arc<PoolLimit>> {
+        let limit = PoolLimit::of(self.db.plain(), &self.name, concurrency);
+        self.limit.lock().clone_from(&limit);
+        limit
+    }
+
     /// Runs `work` in a transaction, unless the event `id` has been processed.
-    pub(crate) fn process(&self, id: Uuid, work: Work) -> Handled<'static> {
-        let (inbox, db) = (self.inbox(), self.db.clone());
-        async move {
-            let work =
-                async move |transaction: &Transaction| work(transaction).await.map_err(Failure);
-            match inbox.process_once(&db, id, work).await {
-                Ok(Processed::Now(receipt)) => Ok(receipt),
-                Ok(Processed::Before) => Ok(Receipt::default()),
-                Err(Failure(error)) => Err(error),
-            }
+    ///
+    /// # Cancel safety
+    /// If cancelled, the transaction is aborted, unless its commit succeeds first.
+    pub(crate) fn process(self: &Arc<Self>, id: Uuid, work: Work) -> Handled<'static> {
+        let this = Arc::clone(self);
+        async move { this.call(id, work).await }.boxed()
+    }
+
+    async fn call(&self, id: Uuid, work: Work) -> Result<Receipt, DeliveryError> {
+        let (inbox, event_id) = (self.inbox(), id.to_string());
+        let begun = inbox.begin_abortable_if_new(&self.db, &event_id).await;
+        let Some(transaction) = begun.map_err(DeliveryError::failed)? else {
+            return Ok(Receipt::default());
+        };
+        let result = work(transaction.get()).await;
+        if result.is_ok() {
+            transaction.commit().await.map_err(DeliveryError::failed)?;
+        } else {
+            transaction.roll_back().await;
         }
-        .boxed()
+        result
     }
 
     /// Deletes the ids that are older than `retention`, and returns their number.

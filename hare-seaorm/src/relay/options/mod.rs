@@ -30,6 +30,8 @@ pub(super) struct RelayOptions {
     pub(super) batch_size: usize,
     pub(super) lane_length: Option<usize>,
     pub(super) concurrency: usize,
+    /// Whether the application has set `concurrency`.
+    pub(super) has_explicit_concurrency: bool,
     pub(super) memory_budget: usize,
     pub(super) poll_interval: Duration,
     pub(super) max_delivery_attempts: u32,
@@ -172,6 +174,7 @@ impl Default for RelayOptions {
             batch_size: 100,
             lane_length: None,
             concurrency: 10,
+            has_explicit_concurrency: false,
             memory_budget: DEFAULT_MEMORY_BUDGET,
             poll_interval: Duration::from_secs(5),
             max_delivery_attempts: 25,
@@ -228,9 +231,15 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// Events with the same ordering key are never sent concurrently. The default is 10. The range
     /// is 1 to 1,000. A [`Receiver`](crate::Receiver) can override it.
+    ///
+    /// If you set it, it also replaces the limit that [`once`](crate::Subscription::once) handlers
+    /// have by default, which is half of their pool.
     #[doc(alias = "max in flight", alias = "parallelism")]
     pub fn concurrency(self, sends: usize) -> Self {
-        self.with(|options| options.concurrency = sends)
+        self.with(|options| {
+            options.concurrency = sends;
+            options.has_explicit_concurrency = true;
+        })
     }
 
     /// Sets how many bytes of payloads the relay holds at once, from their claim until their

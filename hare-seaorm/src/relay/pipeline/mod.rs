@@ -319,9 +319,13 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
 fn limits_of<E: OutboxEntity>(queue: &Queue<'_, E>, state: &PipelineState) -> Limits {
     let options = &queue.options;
     let receiver = &state.receiver;
+    let concurrency = match &queue.pool_limit {
+        Some(limit) => limit.max_calls(),
+        None => receiver.concurrency.unwrap_or(options.concurrency),
+    };
     Limits {
         batch_size: options.batch_size,
-        concurrency: receiver.concurrency.unwrap_or(options.concurrency),
+        concurrency,
         lane_length: options.lane_length(),
         lanes_may_grow: options.lanes_may_grow() && queue.delivery.keeps_key_order(),
         is_trial: false,

@@ -53,7 +53,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
                     Some(permit) => round.len().min(permit.free_sends().await),
                     None => round.len(),
                 };
-                let tokens = self.pipeline.wait_for_tokens(wanted).await?;
+                let tokens = self.pipeline.wait_for_clearance(wanted).await?.sends;
                 // A lease may have been lost, or a circuit opened, during the wait.
                 round = self.sendable_events(lanes, lane_depth);
                 round.truncate(tokens);

@@ -8,6 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use crate::connection::PoolPermit;
 use crate::context::Cause;
 use crate::delivery::{
     BatchLimits, DeliveryError, MAX_RETRY_AFTER, SendControl, deliver_traced_batch,
@@ -70,9 +71,16 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
         self.remaining = events;
         let delivery = &*self.consumer.delivery;
         self.remaining.retain(|event| !is_skipped(delivery, event));
+        let pool_limit = self.consumer.pool_limit(self.options);
         while !self.remaining.is_empty() {
             let mut round = self.next_round();
+            let mut pool_permits = Vec::new();
+            if let Some(limit) = &pool_limit {
+                pool_permits = limit.acquire(round.len()).await;
+                self.remaining.extend(round.split_off(pool_permits.len()));
+            }
             let token_wait = self.apply_rate_limits(&mut round).await?;
+            pool_permits.truncate(round.len());
             if round.is_empty() {
                 let clock = self.store.clock();
                 clock
@@ -80,7 +88,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
                     .await;
                 continue;
             }
-            let failures = self.send_round(round).await;
+            let failures = self.send_round(round, pool_permits).await;
             let delay = self.record_failures(failures);
             if !self.remaining.is_empty() && !delay.is_zero() {
                 tokio::time::sleep(delay).await;
@@ -162,7 +170,11 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
     }
 
     /// Sends a round and returns its failures. Events that were rightly not sent are put back.
-    async fn send_round(&mut self, round: Vec<E::Model>) -> Vec<(E::Model, DeliveryError)> {
+    async fn send_round(
+        &mut self,
+        round: Vec<E::Model>,
+        pool_permits: Vec<PoolPermit>,
+    ) -> Vec<(E::Model, DeliveryError)> {
         let delivery = &*self.consumer.delivery;
         let control = Arc::new(RoundControl {
             outages: Mutex::default(),
@@ -174,6 +186,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             control.outages.lock().destinations = round.iter().map(destination).collect();
         }
         let limits = BatchLimits::new(self.concurrency(&round), self.options.delivery_timeout)
+            .with_pool_permits(pool_permits)
             .with_send_control(Arc::clone(&control) as Arc<dyn SendControl>);
         let results = deliver_traced_batch(delivery, &round, limits).await;
 

@@ -7,7 +7,9 @@ use derive_where::derive_where;
 use super::context::RunContext;
 use super::demand::Demand;
 use super::state::QueueState;
+use crate::connection::{Concurrency, PoolLimit};
 use crate::delivery::{OutboxDelivery, receivers_of};
+use crate::inbox::SubscriptionInbox;
 use crate::outbox::topics::TopicFilter;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::limits::turns::QueueClass;
@@ -20,6 +22,8 @@ use crate::store::Store;
 pub(in crate::relay) struct Consumer<M> {
     pub(in crate::relay) delivery: Arc<dyn OutboxDelivery<M>>,
     pub(in crate::relay) state: Arc<QueueState>,
+    /// The inbox, if the delivery calls a `once` handler.
+    pub(in crate::relay) inbox: Option<Arc<SubscriptionInbox>>,
 }
 
 impl<M: OutboxEvent> Consumer<M> {
@@ -27,7 +31,19 @@ impl<M: OutboxEvent> Consumer<M> {
         Self {
             state: Arc::new(QueueState::new(receivers_of(&*delivery))),
             delivery,
+            inbox: None,
         }
+    }
+
+    /// Returns the limit from which each call needs a permit, if it holds a pooled connection.
+    pub(in crate::relay) fn pool_limit(&self, options: &RelayOptions) -> Option<Arc<PoolLimit>> {
+        let inbox = self.inbox.as_ref()?;
+        // A subscription has one receiver.
+        inbox.pool_limit(match self.state.pipelines.first()?.receiver.concurrency {
+            Some(calls) => Concurrency::Explicit(calls),
+            None if options.has_explicit_concurrency => Concurrency::Explicit(options.concurrency),
+            None => Concurrency::Default(options.concurrency),
+        })
     }
 }
 
@@ -43,6 +59,7 @@ pub(in crate::relay) struct Queue<'r, E: OutboxEntity> {
     pub(in crate::relay) zero_retention: Vec<TopicFilter>,
     pub(in crate::relay) state: Arc<QueueState>,
     pub(in crate::relay) demand: Demand,
+    pub(in crate::relay) pool_limit: Option<Arc<PoolLimit>>,
 }
 
 impl<'r, E: OutboxEntity> Queue<'r, E> {
@@ -68,7 +85,10 @@ impl<'r, E: OutboxEntity> Queue<'r, E> {
         consumer: Consumer<E::Model>,
         options: RelayOptions,
     ) -> Self {
-        let Consumer { delivery, state } = consumer;
+        let pool_limit = consumer.pool_limit(&options);
+        let Consumer {
+            delivery, state, ..
+        } = consumer;
         context.allow_for_timeout(options.delivery_timeout);
         let topics = options.topics.filter();
         let pipelines = state.pipelines.iter();
@@ -82,6 +102,7 @@ impl<'r, E: OutboxEntity> Queue<'r, E> {
             zero_retention: Vec::new(),
             demand: Demand::new(pipeline_topics.collect(), context.activity.clone()),
             state,
+            pool_limit,
         }
     }
 

@@ -233,6 +233,16 @@ impl<M: OutboxEvent> Declarations<M> {
             .collect()
     }
 
+    /// Registers the declared `once` handlers with their pools, so that a pool that is too small
+    /// causes a warning before the first event.
+    pub(super) fn register_pool_limits(&self, options: &RelayOptions) {
+        for definition in &self.fixed {
+            if definition.inbox.is_some() {
+                definition.consumer().pool_limit(options);
+            }
+        }
+    }
+
     /// Fails if the inbox table of a declared `once` handler is missing.
     pub(super) async fn require_inboxes(&self) -> Result<(), Error> {
         for definition in &self.fixed {
@@ -256,8 +266,7 @@ impl<M: OutboxEvent> Declarations<M> {
         let definition = self.define(name, options)?;
         let stored = store.require_subscription(name).await?;
         definition.follow(&stored);
-        let consumer = Consumer::new(Arc::clone(&definition.delivery));
-        Ok((consumer, definition.options(options), stored))
+        Ok((definition.consumer(), definition.options(options), stored))
     }
 
     /// Returns the subscription that the declaration `name` serves.

@@ -111,6 +111,10 @@ impl<M: OutboxEvent> Subscription<M> {
     /// [rename](crate::admin::OutboxAdmin::rename_subscription). They are kept forever, unless the
     /// relay has a [`Retention::inbox`](crate::Retention::inbox).
     ///
+    /// Each call holds a connection of `db`. Unless you set a [`concurrency`](Self::concurrency),
+    /// all `once` handlers of a pool together use at most half of it, or one connection. A call
+    /// that times out is rolled back, and its running statement is ended on the server.
+    ///
     /// A closure must be an async closure: `async |txn: &Transaction, event: outbox::Model| ...`.
     #[doc(alias = "inbox", alias = "exactly once", alias = "idempotent")]
     pub fn once<I: HandlerInput<M>>(

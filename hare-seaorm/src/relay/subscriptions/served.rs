@@ -129,6 +129,8 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
 
     async fn reload(&self) -> Result<(), Error> {
         let store = &self.context.store;
+        self.declarations
+            .register_pool_limits(&self.context.options);
         let mut state = self.states.registration.lock().await;
         let known = self.set();
         let registrar = Registrar {
@@ -315,7 +317,11 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
         let pipelines = entries.values().filter(|entry| entry.is_local).count();
         context.memory.set_pipelines(pipelines);
         let store = context.store.for_subscription(stored.reference());
-        let consumer = Consumer { delivery, state };
+        let consumer = Consumer {
+            delivery,
+            state,
+            inbox: definition.inbox.clone(),
+        };
         let options = definition.options(&context.options);
         Some(Queue::new(context, class, store, consumer, options))
     }

@@ -15,6 +15,7 @@ use crate::inbox::{ChangeDelivery, HandlerDelivery, SubscriptionInbox};
 use crate::outbox::{self, OutboxEvent};
 use crate::relay::options::RelayOptions;
 use crate::relay::options::policy::DeadLetterPolicy;
+use crate::relay::shared::queue::Consumer;
 
 /// Replaces one of the relay's options for a subscription.
 type Override = Box<dyn Fn(&mut RelayOptions) + Send + Sync>;
@@ -118,6 +119,9 @@ impl<M: OutboxEvent> Subscription<M> {
     }
 
     /// Sets the maximum number of sends in flight, like [`Receiver::concurrency`].
+    ///
+    /// For a [`once`](Self::once) handler, it applies to the whole process, and replaces the
+    /// default limit of half the pool.
     pub fn concurrency(mut self, sends: usize) -> Self {
         self.receiver = self.receiver.concurrency(sends);
         self
@@ -300,6 +304,14 @@ impl<M: OutboxEvent> Definition<M> {
             name: self.name.clone(),
             topics: self.topics.clone().unwrap_or_else(|| vec!["*".to_owned()]),
             start: self.start.unwrap_or_default(),
+        }
+    }
+
+    /// Returns a consumer with a new state.
+    pub(super) fn consumer(&self) -> Consumer<M> {
+        Consumer {
+            inbox: self.inbox.clone(),
+            ..Consumer::new(Arc::clone(&self.delivery))
         }
     }
 

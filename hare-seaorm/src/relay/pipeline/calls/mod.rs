@@ -27,6 +27,7 @@ use tracing::Instrument;
 
 use super::Pipeline;
 use super::sender::BatchSender;
+use super::tokens::Clearance;
 use crate::delivery::BatchPermit;
 use crate::error::Error;
 use crate::outbox::OutboxEntity;
@@ -52,8 +53,8 @@ const WORKER_REUSE_TIME: Duration = Duration::from_millis(2);
 
 /// The permission to start some workers.
 struct Admission {
-    /// 0 if the rate limit allows no call soon.
-    workers: usize,
+    /// Has a send for each worker, and none if the rate limit allows no call soon.
+    clearance: Clearance,
     /// Empty for a probe, for which other calls must not have to wait.
     slots: Vec<OwnedSemaphorePermit>,
     permit: Option<BatchPermit>,
@@ -152,7 +153,7 @@ impl<E: OutboxEntity> Calls<'_, '_, E> {
                 () = &mut stopping => self.close(),
                 () = self.workers.next() => self.workers.yield_if_inline().await,
                 admission = &mut admitting => match admission {
-                    Ok(admission) if admission.workers > 0 => self.start_workers(admission),
+                    Ok(admission) if admission.clearance.sends > 0 => self.start_workers(admission),
                     refusal => {
                         result = refusal.map(drop);
                         self.close();
@@ -215,16 +216,20 @@ impl<E: OutboxEntity> Calls<'_, '_, E> {
     }
 
     fn start_workers(&mut self, mut admission: Admission) {
-        // A worker has a token for only one call.
-        let reuse_time = if self.is_rate_limited() {
+        let Clearance {
+            sends,
+            mut pool_permits,
+        } = admission.clearance;
+        // A token or a pool permit is for only one call.
+        let reuse_time = if self.is_rate_limited() || !pool_permits.is_empty() {
             Duration::ZERO
         } else {
             WORKER_REUSE_TIME
         };
         let mut workers = Vec::new();
-        for _ in 0..admission.workers.min(self.queue.waiting_lanes()) {
+        for _ in 0..sends.min(self.queue.waiting_lanes()) {
             let guards = (admission.slots.pop(), admission.send_lock.clone());
-            let worker = Arc::clone(&self.queue).worker(reuse_time);
+            let worker = Arc::clone(&self.queue).worker(reuse_time, pool_permits.pop());
             workers.push(worker.map(|()| drop(guards)).in_current_span().boxed());
         }
         self.workers
@@ -309,8 +314,9 @@ async fn admit<E: OutboxEntity>(
         Some(lock) => Some(Arc::new(Arc::clone(lock).read_owned().await)),
         None => None,
     };
+    // Pool permits come after the send lock, whose exclusive holder may need one.
     Ok(Admission {
-        workers: pipeline.wait_for_tokens(wanted).await?,
+        clearance: pipeline.wait_for_clearance(wanted).await?,
         slots,
         permit,
         send_lock,

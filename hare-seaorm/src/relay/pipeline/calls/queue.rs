@@ -14,6 +14,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use crate::connection::PoolPermit;
 use crate::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::batch::key_locks::LockedLane;
@@ -122,7 +123,12 @@ impl<M: OutboxEvent> CallQueue<M> {
     }
 
     /// Returns a worker that makes one call, and starts further ones for `reuse_time` from now.
-    pub(super) fn worker(self: Arc<Self>, reuse_time: Duration) -> impl Future<Output = ()> {
+    /// `pool_permit` is for its first call.
+    pub(super) fn worker(
+        self: Arc<Self>,
+        reuse_time: Duration,
+        mut pool_permit: Option<PoolPermit>,
+    ) -> impl Future<Output = ()> {
         self.state.lock().new_workers += 1;
         let mut started_at = Instant::now();
         let ends_at = started_at + reuse_time;
@@ -134,7 +140,7 @@ impl<M: OutboxEvent> CallQueue<M> {
             };
             while let Some((number, event, mut lane)) = next.take() {
                 let sequence = event.sequence();
-                let (failure, skipped) = match self.send(&event).await {
+                let (failure, skipped) = match self.send(&event, pool_permit.take()).await {
                     Ok(receipt) => {
                         lane.delivered.push((event, receipt));
                         let skipped = self.control.skipped.take_leading(&mut lane.unsent.events);
@@ -175,11 +181,15 @@ impl<M: OutboxEvent> CallQueue<M> {
         Some((number, lane.unsent.events.pop_front()?, lane))
     }
 
-    async fn send(&self, event: &M) -> SendResult {
+    async fn send(&self, event: &M, pool_permit: Option<PoolPermit>) -> SendResult {
         self.limits.check_may_start(event)?;
         let events = std::slice::from_ref(event);
         let sender = self.control.sender;
-        let mut results = call(&*self.delivery, sender, events, self.limits.clone()).await;
+        let limits = self
+            .limits
+            .clone()
+            .with_pool_permits(Vec::from_iter(pool_permit));
+        let mut results = call(&*self.delivery, sender, events, limits).await;
         results.remove(0).inspect_err(|error| {
             // The circuit must be open before the next call gets this one's slot.
             if error.stops_sends() {

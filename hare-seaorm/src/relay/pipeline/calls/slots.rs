@@ -23,7 +23,8 @@ pub(in crate::relay::pipeline) struct CallSlots {
     pub(super) next_number: Arc<AtomicU64>,
     /// Held by the batch that waits for other batches to explain a `busy` error.
     pub(super) busy_wait: AsyncMutex<()>,
-    /// Has a subscriber for each batch that has free slots, and waits for tokens or the send lock.
+    /// Has a subscriber for each batch that has free slots, and waits for tokens, pool permits or
+    /// the send lock.
     pub(super) admitting: watch::Sender<()>,
     pub(super) blocking: Arc<Blocking>,
     state: Mutex<State>,

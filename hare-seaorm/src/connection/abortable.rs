@@ -1,0 +1,225 @@
+//! [`AbortableTransaction`], which releases its locks and its connection when it is dropped.
+//!
+//! A dropped [`Transaction`] rolls back only after its statement has ended, and keeps its
+//! connection until then. That takes indefinitely if the statement waits for a lock.
+//!
+//! Invariant: the caller's [`PoolPermit`] is held until the transaction has ended, or for
+//! [`MAX_WAIT`] if the server does not respond. Tested in
+//! `tests/it/subscriptions/handlers/once_pool.rs`.
+
+use std::future::poll_fn;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, join};
+use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr, TransactionTrait};
+use tokio::runtime::Handle;
+use tokio::time::timeout;
+use tracing::Instrument;
+
+use super::pool::Connection;
+use super::pool_limit::PoolPermit;
+use super::recovery::{CloseOnCancel, drop_and_close};
+use super::rollback::log_rollback_failure;
+use super::termination::ServerSession;
+use super::transaction::Transaction;
+use crate::logs::Chain;
+
+/// How long a cancelled statement may take to end by itself, which saves opening a connection.
+const GRACE: Duration = Duration::from_millis(50);
+
+/// How long terminating a session may take.
+const TERMINATION_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long to wait for a statement that could not be terminated. Its connection is then closed,
+/// because it may be dead. This exceeds the default `innodb_lock_wait_timeout`.
+const MAX_WAIT: Duration = Duration::from_secs(60);
+
+/// A transaction for application code that can be cancelled at any time.
+///
+/// If it is dropped while a statement is running, a background task terminates its session. SeaORM
+/// cannot interrupt a SQLite statement, but there no statement waits for a lock after `BEGIN`.
+pub(crate) struct AbortableTransaction {
+    /// `None` once the commit or rollback has started.
+    transaction: Option<Transaction>,
+    supervisor: Supervisor,
+}
+
+impl AbortableTransaction {
+    /// # Cancel safety
+    /// This method is cancel safe.
+    pub(crate) async fn begin(db: &Connection) -> Result<Self, DbErr> {
+        let supervisor = Supervisor {
+            pool: db.plain().clone(),
+            session: None,
+            permit: PoolPermit::current(),
+        };
+        let db = db.clone();
+        let transaction = supervisor
+            .run(async move { db.begin().await }.boxed())
+            .await?;
+        let mut this = Self {
+            transaction: Some(transaction),
+            supervisor,
+        };
+        let session = ServerSession::of(this.get()).await;
+        this.supervisor.session = session;
+        Ok(this)
+    }
+
+    #[expect(
+        clippy::expect_used,
+        reason = "only the methods that consume `self` take the transaction"
+    )]
+    pub(crate) fn get(&self) -> &Transaction {
+        self.transaction
+            .as_ref()
+            .expect("the transaction is present until commit or rollback")
+    }
+
+    /// # Cancel safety
+    /// If cancelled, the transaction either commits or rolls back.
+    pub(crate) async fn commit(self) -> Result<(), DbErr> {
+        self.end(|transaction| transaction.commit().boxed()).await
+    }
+
+    /// Rolls back. A failure is only logged, so that the caller can return its own error.
+    pub(crate) async fn roll_back(self) {
+        log_rollback_failure(self.end(|transaction| transaction.rollback().boxed()).await);
+    }
+
+    async fn end(
+        mut self,
+        finish: fn(Transaction) -> BoxFuture<'static, Result<(), DbErr>>,
+    ) -> Result<(), DbErr> {
+        if self.supervisor.backend() == DbBackend::MySql {
+            // `finish` returns the connection to the pool, where a late termination would hit its
+            // next user. So first wait for a statement that the application has abandoned.
+            drop(self.get().session().acquire_lock().await);
+            self.supervisor.session = None;
+        }
+        match self.transaction.take() {
+            Some(transaction) => self.supervisor.run(finish(transaction)).await,
+            None => Ok(()),
+        }
+    }
+}
+
+impl Drop for AbortableTransaction {
+    fn drop(&mut self) {
+        if let Some(transaction) = self.transaction.take() {
+            self.supervisor.take_over(abort(transaction).boxed());
+        }
+    }
+}
+
+/// Waits for the running statement of `transaction`, and rolls the transaction back.
+async fn abort(transaction: Transaction) {
+    let session = transaction.session();
+    if session.get_database_backend() == DbBackend::Sqlite {
+        return log_rollback_failure(transaction.rollback().await);
+    }
+    let lock = session.acquire_lock().await;
+    // Any response, including an error, shows that the earlier statements have ended.
+    drop(session.inner().execute_unprepared("SELECT 1").await);
+    drop(lock);
+    // The connection must not be used again, because its termination may be in flight.
+    drop_and_close(transaction);
+}
+
+/// Ends the work of a cancelled caller.
+#[derive(Clone)]
+struct Supervisor {
+    pool: DatabaseConnection,
+    /// The session to terminate if the work does not end.
+    session: Option<ServerSession>,
+    permit: Option<PoolPermit>,
+}
+
+/// Work that its supervisor takes over if it is dropped.
+struct Unfinished<'s, T: 'static> {
+    work: Option<BoxFuture<'static, T>>,
+    supervisor: &'s Supervisor,
+}
+
+impl<T: 'static> Drop for Unfinished<'_, T> {
+    fn drop(&mut self) {
+        if let Some(work) = self.work.take() {
+            self.supervisor.take_over(work.map(drop).boxed());
+        }
+    }
+}
+
+impl Supervisor {
+    fn backend(&self) -> DbBackend {
+        self.pool.get_database_backend()
+    }
+
+    /// Awaits `work`, and takes it over if the caller is cancelled.
+    async fn run<T: 'static>(&self, work: BoxFuture<'static, T>) -> T {
+        let mut unfinished = Unfinished {
+            work: Some(work),
+            supervisor: self,
+        };
+        poll_fn(|context| {
+            // Work that has panicked is not put back, because it must not be polled again.
+            let Some(mut work) = unfinished.work.take() else {
+                return Poll::Pending;
+            };
+            let poll = work.poll_unpin(context);
+            unfinished.work = poll.is_pending().then_some(work);
+            poll
+        })
+        .await
+    }
+
+    /// Continues `work` in a task that holds the permit.
+    fn take_over(&self, work: BoxFuture<'static, ()>) {
+        let Ok(runtime) = Handle::try_current() else {
+            return;
+        };
+        let aborting = self.permit.as_ref().map(PoolPermit::begin_abort);
+        let supervisor = self.clone();
+        let task = async move {
+            supervisor.finish(work).await;
+            drop((supervisor, aborting));
+        };
+        runtime.spawn(task.in_current_span().boxed());
+    }
+
+    /// Awaits `work`, and terminates the session unless it ends at once.
+    async fn finish(&self, work: BoxFuture<'static, ()>) {
+        if self.backend() == DbBackend::Sqlite {
+            return work.await;
+        }
+        let mut work = CloseOnCancel::new(work);
+        if timeout(GRACE, &mut work).await.is_ok() {
+            return;
+        }
+        if let Some(session) = self.session {
+            let terminating = CloseOnCancel::new(session.terminate(&self.pool).boxed());
+            let (ended, terminated) = join(
+                timeout(TERMINATION_TIMEOUT, &mut work),
+                timeout(TERMINATION_TIMEOUT, terminating),
+            )
+            .await;
+            if ended.is_ok() {
+                return;
+            }
+            let error = match terminated {
+                Ok(Ok(())) => "the session was not found, or has not ended yet".to_owned(),
+                Ok(Err(error)) => Chain(&error).to_string(),
+                Err(_) => format!("no new connection answered within {TERMINATION_TIMEOUT:?}"),
+            };
+            tracing::warn!(
+                name: "hare.call_not_aborted",
+                error,
+                "failed to terminate the session of a cancelled `once` call, so it keeps its locks \
+                 until its statement ends; allow connections beyond the pool, or set a lock \
+                 timeout in the database"
+            );
+        }
+        drop(timeout(MAX_WAIT, work).await);
+    }
+}

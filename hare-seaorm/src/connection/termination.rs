@@ -1,0 +1,82 @@
+//! Ends a transaction from another connection, while one of its statements is running.
+//!
+//! Closing its socket is not enough. By default, PostgreSQL and MySQL do not notice that a client
+//! has disconnected while its statement waits for a lock.
+//!
+//! Invariant: no other session is terminated, even if the second connection reaches another server,
+//! as it can behind a load balancer or after a failover.
+
+use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr, Statement};
+
+use super::recovery::spare_pool;
+use super::transaction::Transaction;
+
+/// Distinguishes MySQL servers and their restarts. The upper bits of [`UUID_SHORT`] are the
+/// server's id and start time.
+///
+/// [`UUID_SHORT`]: https://dev.mysql.com/doc/refman/8.4/en/miscellaneous-functions.html#function_uuid-short
+const MYSQL_SERVER: &str =
+    "CAST(CRC32(CONCAT_WS(':', @@hostname, @@port, UUID_SHORT() >> 24)) AS SIGNED)";
+
+/// The session in which a transaction runs on a PostgreSQL, MariaDB or MySQL server.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ServerSession {
+    id: i64,
+    /// The start of the transaction on PostgreSQL, and otherwise [`MYSQL_SERVER`].
+    fingerprint: i64,
+}
+
+impl ServerSession {
+    /// Queries the session of `transaction`. Returns `None` on SQLite, and if the query fails, as
+    /// it may on an engine that only speaks the protocol.
+    pub(super) async fn of(transaction: &Transaction) -> Option<Self> {
+        let session = transaction.session();
+        let backend = session.get_database_backend();
+        let sql = match backend {
+            _ if session.is_mock_connection() => return None,
+            DbBackend::Postgres => {
+                format!("SELECT pg_backend_pid()::bigint, {}", micros("now()"))
+            }
+            DbBackend::MySql => format!("SELECT CAST(CONNECTION_ID() AS SIGNED), {MYSQL_SERVER}"),
+            _ => return None,
+        };
+        let query = Statement::from_string(backend, sql);
+        let row = session.query_one_raw(query).await.ok().flatten()?;
+        Some(Self {
+            id: row.try_get_by_index(0).ok()?,
+            fingerprint: row.try_get_by_index(1).ok()?,
+        })
+    }
+
+    /// Asks the server to end the session. It uses a connection outside `pool`, which may be
+    /// exhausted. An account needs no privilege to end its own sessions, on [PostgreSQL] or
+    /// [MySQL].
+    ///
+    /// On MySQL, this also ends a later transaction of the session. The caller must therefore not
+    /// return the session's connection to the pool.
+    ///
+    /// [PostgreSQL]: https://www.postgresql.org/docs/current/functions-admin.html#FUNCTIONS-ADMIN-SIGNAL
+    /// [MySQL]: https://dev.mysql.com/doc/refman/8.4/en/kill.html
+    pub(super) async fn terminate(self, pool: &DatabaseConnection) -> Result<(), DbErr> {
+        let Self { id, fingerprint } = self;
+        let sql = if pool.get_database_backend() == DbBackend::Postgres {
+            // The session belongs to the login role, even if the pool's hook sets another role.
+            format!(
+                "SET LOCAL ROLE NONE; SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
+                 WHERE pid = {id} AND {} = {fingerprint}",
+                micros("xact_start")
+            )
+        } else {
+            format!("KILL CONNECTION IF({MYSQL_SERVER} = {fingerprint}, {id}, 0)")
+        };
+        let spare =
+            spare_pool(pool).ok_or_else(|| DbErr::Custom("the pool is closed".to_owned()))?;
+        let terminated = spare.execute_unprepared(&sql).await.map(drop);
+        terminated.and(spare.close().await)
+    }
+}
+
+/// Returns the SQL for a PostgreSQL timestamp in microseconds.
+fn micros(timestamp: &str) -> String {
+    format!("(extract(epoch FROM {timestamp}) * 1000000)::bigint")
+}
