@@ -5,6 +5,7 @@
 //! `tests/it/subscriptions/handlers/once.rs`.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -14,7 +15,7 @@ use uuid::Uuid;
 
 use super::handler::Handled;
 use super::once::Inbox;
-use crate::connection::{Concurrency, Conn, Connection, PoolLimit, Transaction};
+use crate::connection::{Concurrency, Conn, Connection, PoolLimit, Transaction, run_to_completion};
 use crate::delivery::{DeliveryError, Receipt};
 use crate::error::{Error, is_unknown_table};
 use crate::event::subscription::StoredSubscription;
@@ -30,6 +31,9 @@ pub(crate) struct SubscriptionInbox {
     name: String,
     /// The other names of the stored subscription.
     aliases: Mutex<Vec<String>>,
+    /// When the stored subscription was created.
+    created_at: Mutex<Option<DateTimeUtc>>,
+    has_warned_of_inherited_ids: AtomicBool,
     /// The latest limit, which this field keeps registered with the pool.
     limit: Mutex<Option<Arc<PoolLimit>>>,
 }
@@ -40,15 +44,21 @@ impl SubscriptionInbox {
             db,
             name,
             aliases: Mutex::default(),
+            created_at: Mutex::default(),
+            has_warned_of_inherited_ids: AtomicBool::default(),
             limit: Mutex::default(),
         }
     }
 
-    /// Adopts the current and former names of `stored`.
+    /// Adopts the current and former names of `stored`, and its creation time.
     pub(crate) fn follow(&self, stored: &StoredSubscription) {
         let mut aliases = stored.former_names.clone();
         aliases.push(stored.name.to_string());
         *self.aliases.lock() = aliases;
+        if self.created_at.lock().replace(stored.created_at) != Some(stored.created_at) {
+            self.has_warned_of_inherited_ids
+                .store(false, Ordering::Relaxed);
+        }
     }
 
     fn inbox(&self) -> Inbox {
@@ -75,6 +85,7 @@ impl SubscriptionInbox {
         let (inbox, event_id) = (self.inbox(), id.to_string());
         let begun = inbox.begin_abortable_if_new(&self.db, &event_id).await;
         let Some(transaction) = begun.map_err(DeliveryError::failed)? else {
+            self.warn_if_inherited(id).await;
             return Ok(Receipt::default());
         };
         let result = work(transaction.get()).await;
@@ -84,6 +95,31 @@ impl SubscriptionInbox {
             transaction.roll_back().await;
         }
         result
+    }
+
+    /// Warns once if the duplicate `id` was processed before the subscription was created.
+    async fn warn_if_inherited(&self, id: Uuid) {
+        let has_warned = &self.has_warned_of_inherited_ids;
+        let created_at = *self.created_at.lock();
+        let Some(created_at) = created_at.filter(|_| !has_warned.load(Ordering::Relaxed)) else {
+            return;
+        };
+        let (db, name) = (self.db.plain().clone(), self.name.clone());
+        let lookup = async move {
+            let event_id = id.to_string();
+            inbox::was_processed_before(Conn::new(&db), &name, &event_id, created_at).await
+        };
+        // A failure is ignored, because on MySQL a handler needs only `INSERT` on the inbox.
+        let is_inherited = run_to_completion(lookup.boxed()).await.unwrap_or(false);
+        if is_inherited && !has_warned.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                name: "hare.inbox_inherited",
+                subscription = self.name, event_id = %id,
+                "the `once` handler skips the events that an earlier consumer of the same name has \
+                 processed; to repeat their effects, use a new name, or delete the name's rows \
+                 from `hare_inbox` and replay the subscription"
+            );
+        }
     }
 
     /// Deletes the ids that are older than `retention`, and returns their number.
