@@ -264,7 +264,8 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
         }
         let is_match = self.conditions.is_empty()
             || read_change(self.entity(), event, &self.upcasts, |envelope| {
-                self.conditions.matches(&self.subject, envelope)
+                let warn = |field: &str| self.warn_of_near_value(event, field);
+                self.conditions.matches(&self.subject, envelope, warn)
             })
             .map_err(DeliveryError::failed)?;
         Ok(if is_match { Action::Call } else { Action::Skip })
@@ -333,15 +334,35 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
         }
         drop(reported);
         let subscription = self.subscription.as_deref();
-        let selection = subscription.map(|name| format!(".subscription({name:?}).await?"));
         tracing::warn!(
             name: "hare.unknown_label_skipped",
             subscription, entity = self.entity().label, label, sequence = event.sequence(),
             "skipping the changes with a label that no entity of this process declares; unless \
              they belong to another service, deploy a version that has the label or lists it in \
-             `renamed_from`, and recover them with `relay{}.replay().hold_new_events().await`",
-            selection.unwrap_or_default()
+             `renamed_from`, and recover them with `{}`",
+            self.replay_call()
         );
+    }
+
+    fn warn_of_near_value(&self, event: &M, field: &str) {
+        let subscription = self.subscription.as_deref();
+        tracing::warn!(
+            name: "hare.condition_nearly_met",
+            subscription, entity = self.entity().label, field, sequence = event.sequence(),
+            "`when_becomes` does not match a value that differs only in padding or rounding; if \
+             the column is a `char(n)`, add `#[sea_orm(column_type = \"Char(Some(n))\")]` to the \
+             field, and otherwise pass the value as the column stores it; then recover the skipped \
+             changes with `{}`",
+            self.replay_call()
+        );
+    }
+
+    /// Returns the code that delivers skipped events again.
+    fn replay_call(&self) -> String {
+        let subscription = self.subscription.as_deref();
+        let selection = subscription.map(|name| format!(".subscription({name:?}).await?"));
+        let selection = selection.unwrap_or_default();
+        format!("relay{selection}.replay().hold_new_events().await")
     }
 }
 

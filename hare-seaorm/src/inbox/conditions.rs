@@ -2,11 +2,17 @@
 //!
 //! Invariant: a change is skipped or matched only if the event proves it. Otherwise the attempt
 //! fails. Tested in `tests/it/subscriptions/handlers/conditions.rs`.
+//!
+//! A value that is only [near](Similarity::Near) does not match. It causes a warning instead of a
+//! failure, because the row may really have another value.
 
 use std::any::TypeId;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use sea_orm::{ColumnTrait, Value};
+use sea_orm::{ColumnTrait, ColumnType, Value};
 
+use super::compare::{Similarity, compare};
 use super::decode::{AsField, DEPLOY_WRITER, Envelope, Field, Image, erased, misfit, omission};
 use crate::capture::{AnyEntity, Column, Operation, Payload};
 
@@ -24,7 +30,10 @@ pub(super) struct Conditions {
 pub(super) struct Transition {
     column: &'static str,
     column_type: TypeId,
+    /// The column's SQL type, as the entity declares it.
+    declared: ColumnType,
     value: Value,
+    has_reported_near_value: Arc<AtomicBool>,
 }
 
 impl Transition {
@@ -32,7 +41,9 @@ impl Transition {
         Self {
             column: column.as_str(),
             column_type: TypeId::of::<C>(),
+            declared: column.def().get_column_type().clone(),
             value,
+            has_reported_near_value: Arc::default(),
         }
     }
 }
@@ -91,10 +102,13 @@ impl Conditions {
 
     /// Returns whether the change matches. There must be a condition. Decodes only the compared
     /// fields, and those of `before` only if `after` has the value.
+    ///
+    /// Passes the field to `report_near_value` when a transition first meets a near value.
     pub(super) fn matches(
         &self,
         subject: &Subject,
         mut envelope: Envelope<'_>,
+        report_near_value: impl Fn(&str),
     ) -> Result<bool, String> {
         let operation = envelope.change.operation;
         if envelope.change.is_snapshot || !self.allows(operation) {
@@ -110,8 +124,14 @@ impl Conditions {
         let mut reached = Vec::new();
         for transition in &self.transitions {
             let (column, value) = subject.resolve(transition)?;
-            if subject.read(&after, column)? == value {
-                reached.push((column, value));
+            let declared = Some(&transition.declared);
+            let is_reported = &transition.has_reported_near_value;
+            match compare(&subject.read(&after, column)?, &value, declared) {
+                Similarity::Equal => reached.push((column, value, declared)),
+                Similarity::Near if !is_reported.swap(true, Ordering::Relaxed) => {
+                    report_near_value(column.field);
+                }
+                Similarity::Near | Similarity::Different => {}
             }
         }
         if reached.is_empty() || operation == Operation::Insert {
@@ -120,8 +140,8 @@ impl Conditions {
         let before = envelope
             .take_before()?
             .ok_or_else(|| lacks_side("before"))?;
-        for (column, value) in reached {
-            if subject.read(&before, column)? != value {
+        for (column, value, declared) in reached {
+            if compare(&subject.read(&before, column)?, &value, declared) != Similarity::Equal {
                 return Ok(true);
             }
         }

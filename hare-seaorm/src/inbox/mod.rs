@@ -85,6 +85,7 @@
 
 mod change;
 mod change_delivery;
+mod compare;
 mod conditions;
 mod connection;
 mod custom_event;

@@ -39,6 +39,10 @@ impl<M: OutboxEvent> Subscription<M> {
     /// value. Add [`on_update`](Self::on_update) to leave out inserts. The value must have the type
     /// of the field.
     ///
+    /// Text is compared byte for byte, except for trailing spaces if the field has
+    /// `#[sea_orm(column_type = "Char(Some(8))")]`. A value that the column has padded or rounded
+    /// in another way does not match, and causes the warning `hare.condition_nearly_met`.
+    ///
     /// Updates need `payload = "before_and_after"`. An older event that lacks a compared value is a
     /// failed attempt. A [`default_value`](Self::default_value) or an [`upcast`](Self::upcast) can
     /// supply a missing field.
