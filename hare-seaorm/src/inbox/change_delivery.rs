@@ -17,6 +17,7 @@ use super::conditions::{Conditions, Subject, Transition};
 use super::decode::{DEPLOY_WRITER, as_field, has_label, omission, read_change, sink_problem};
 use super::entity_change::{EntityChange, model_problem};
 use super::label::label_of;
+use super::substitutions::Substitutions;
 use super::upcast::Upcasts;
 use crate::capture::{AnyEntity, CapturedEntity, Operation, all_captured};
 use crate::delivery::{DeliveryError, OutboxDelivery, Receipt, call_result};
@@ -177,7 +178,10 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
             skips_other_events: false,
             is_strict: false,
             subscription: None,
-            upcasts: Arc::default(),
+            upcasts: Arc::new(Upcasts {
+                substitutions: Some(Arc::new(Substitutions::new(E::captured(), None))),
+                ..Upcasts::default()
+            }),
             conditions: Conditions::default(),
             call,
             reported_labels: Arc::default(),
@@ -227,6 +231,8 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
 
     pub(crate) fn for_subscription(mut self, name: &str) -> Self {
         self.subscription = Some(name.to_owned());
+        let substitutions = Substitutions::new(self.entity(), Some(name));
+        Arc::make_mut(&mut self.upcasts).substitutions = Some(Arc::new(substitutions));
         self.skip_other_events()
     }
 

@@ -12,6 +12,7 @@ use sea_orm::{ActiveModelTrait, EntityTrait, IdenStatic, Iterable, PrimaryKeyTra
 use serde_json::value::RawValue;
 
 use super::change::{Members, ReceivedChange};
+use super::compare::{Similarity, compare};
 use super::upcast::Upcasts;
 use crate::capture::{
     AnyEntity, CapturedEntity, Code, Column, EXACT, Operation, value_from_json, value_tuple,
@@ -41,7 +42,9 @@ pub(super) fn read_change<T>(
     upcasts: &Upcasts,
     read: impl FnOnce(Envelope<'_>) -> Result<T, String>,
 ) -> Result<T, Error> {
-    Envelope::parse(entity, event.payload().as_str(), upcasts)
+    Envelope::parse(entity, event.payload().as_str(), event.sequence(), upcasts)
+        // Before `read`, because a condition may skip the only event that has a field's value.
+        .inspect(Envelope::record_values)
         .and_then(read)
         .map_err(|reason| {
             let (id, label) = (event.id(), &entity.label);
@@ -56,6 +59,7 @@ pub(super) fn read_change<T>(
 pub(super) struct Envelope<'u> {
     pub(super) change: ReceivedChange<Members>,
     entity: &'static AnyEntity,
+    sequence: i64,
     upcasts: &'u Upcasts,
     /// For each side, the values that its row cannot represent.
     exact: BTreeMap<String, Members>,
@@ -65,6 +69,7 @@ impl<'u> Envelope<'u> {
     fn parse(
         entity: &'static AnyEntity,
         payload: &str,
+        sequence: i64,
         upcasts: &'u Upcasts,
     ) -> Result<Self, String> {
         let change: ReceivedChange<Members> = serde_json::from_str(payload)
@@ -79,9 +84,32 @@ impl<'u> Envelope<'u> {
         Ok(Self {
             change,
             entity,
+            sequence,
             upcasts,
             exact: exact.unwrap_or_default(),
         })
+    }
+
+    fn record_values(&self) {
+        if let Some(substitutions) = &self.upcasts.substitutions {
+            substitutions.record_values(self.sequence, |column| self.has_other_value(column));
+        }
+    }
+
+    /// Returns whether `column` has a substitute, and a row has another value for it.
+    fn has_other_value(&self, column: &Column) -> bool {
+        let default = self.upcasts.defaults.get(column.name);
+        if default.is_none() && !is_optional(column) {
+            return false;
+        }
+        let names = std::iter::once(&column.field).chain(column.former_fields);
+        let rows = self.change.before.iter().chain(&self.change.after);
+        rows.filter_map(|row| names.clone().find_map(|name| row.get(*name)))
+            .any(|json| match default {
+                Some(default) => value_from_json(column, json.get(), is_optional(column))
+                    .is_none_or(|value| compare(&value, default, None) == Similarity::Different),
+                None => json.get() != "null",
+            })
     }
 
     /// Removes the row before the change, and upcasts it.
@@ -106,6 +134,7 @@ impl<'u> Envelope<'u> {
         self.upcasts.rewrite(&mut fields, &mut exact)?;
         Ok(Some(Image {
             entity: self.entity,
+            sequence: self.sequence,
             upcasts: self.upcasts,
             fields,
             exact,
@@ -172,6 +201,7 @@ impl<'u> Envelope<'u> {
 /// The row before or after a change, with the current names of its fields.
 pub(super) struct Image<'u> {
     entity: &'static AnyEntity,
+    sequence: i64,
     upcasts: &'u Upcasts,
     fields: Members,
     exact: Members,
@@ -205,6 +235,13 @@ impl Image<'_> {
             }
         };
         value.map(Field::Present).ok_or_else(|| misfit(column))
+    }
+
+    /// Records that the handler gets a `default_value` or `None` for the missing `column`.
+    pub(super) fn record_substitute(&self, column: &Column) {
+        if let Some(substitutions) = &self.upcasts.substitutions {
+            substitutions.record_substitute(self.sequence, column);
+        }
     }
 
     /// Fails if the row may have the value of the missing `column` under another name.

@@ -194,6 +194,7 @@ where
         let field = image.field(column)?;
         if matches!(field, Field::Missing(_)) && !missing_fields.contains(&column.field) {
             missing_fields.push(column.field);
+            image.record_substitute(column);
         }
         let value = match field {
             Field::Present(value) | Field::Missing(Some(value)) => value,

@@ -97,6 +97,7 @@ mod label;
 mod once;
 mod partial_change;
 mod subscription_inbox;
+mod substitutions;
 mod upcast;
 mod webhook;
 

@@ -215,6 +215,9 @@ fn decode_row<E: CapturedEntity>(
         if matches!(field, Field::Missing(_)) && !missing_fields.contains(&column.field) {
             missing_fields.push(column.field);
         }
+        if let (Some(image), Field::Missing(Some(_))) = (image, &field) {
+            image.record_substitute(column);
+        }
         if let Field::Present(value) | Field::Missing(Some(value)) = field {
             set::<E>(&mut row, column, value)?;
         }

@@ -9,6 +9,7 @@ use serde_json::Value as Json;
 use serde_json::value::to_raw_value;
 
 use super::change::Members;
+use super::substitutions::Substitutions;
 
 type Upcast = Arc<dyn Fn(&mut Json) + Send + Sync>;
 
@@ -21,6 +22,8 @@ pub struct Upcasts {
     pub(super) functions: Vec<Upcast>,
     /// The values of fields that an event lacks, by column name.
     pub(super) defaults: BTreeMap<&'static str, Value>,
+    /// `None` unless the events go to a handler of changes.
+    pub(super) substitutions: Option<Arc<Substitutions>>,
 }
 
 impl Upcasts {

@@ -100,6 +100,9 @@ impl<M: OutboxEvent> Subscription<M> {
     /// Pass the value that your migration gave the existing rows. The library never assumes the
     /// column's default, which may differ. The relay does not start if the value has another type
     /// than the field.
+    ///
+    /// Store no other value in the column until every writer has the field. Otherwise the handler
+    /// can get this value for a row that has another, and the relay logs `hare.field_substituted`.
     pub fn default_value(self, column: impl ColumnTrait, value: impl Into<Value>) -> Self {
         self.with_changes("default_value", |changes| {
             changes.default_value(column, value)
