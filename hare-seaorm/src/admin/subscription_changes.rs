@@ -23,10 +23,10 @@ impl OutboxAdmin {
     /// Replaces the topics of a subscription, and discards its pending events and dead letters of
     /// all other topics. Returns the number of discarded events.
     ///
-    /// A new pattern applies to the events that are dispatched afterwards, unless you
-    /// [catch up](Self::catch_up_subscription). A starting relay adds
-    /// the patterns that it [declares](crate::Subscription::topics) again, so change its code
-    /// first. The call waits for the events in flight, like
+    /// A new pattern applies to the events that are dispatched afterwards, and to the scheduled
+    /// events that are not due yet. For the others, [catch up](Self::catch_up_subscription). A
+    /// starting relay adds the patterns that it [declares](crate::Subscription::topics) again, so
+    /// change its code first. The call waits for the events in flight, like
     /// [`remove_subscription`](Self::remove_subscription).
     ///
     /// # Errors
@@ -35,7 +35,8 @@ impl OutboxAdmin {
     /// [`Error::Database`] or [`Error::Retryable`] if a statement fails.
     ///
     /// # Cancel safety
-    /// If cancelled, some events may remain. Call it again.
+    /// If cancelled, some events of other topics may remain, or the subscription may have scheduled
+    /// events of a topic that was not stored. Call it again.
     pub async fn set_subscription_topics<T: Into<String>>(
         &self,
         name: &str,
@@ -51,7 +52,10 @@ impl OutboxAdmin {
             let problem = "it is still getting the retained events: wait for that, or remove it";
             return Err(refusal(name, problem));
         }
-        store.set_topics(&set, stored, &topics).await?;
+        let change = Box::pin(store.set_topics(&set, stored, &topics));
+        store
+            .with_scheduled_events(stored, &topics, IDLE_TIMEOUT, change)
+            .await?;
         let excluded = parse_patterns("topics", &topics).unwrap_or_default();
         if excluded.iter().any(TopicPattern::is_every_topic) {
             return Ok(0);

@@ -19,10 +19,11 @@ impl OutboxAdmin {
     ///
     /// Await the returned builder. The result is `false` if the subscription already exists with
     /// the same topics, in any order. The subscription receives every matching event that commits
-    /// afterwards.
+    /// afterwards, and the scheduled events that are not due yet. To find those, the call reads the
+    /// whole outbox.
     ///
     /// If the outbox has other subscriptions, its backlog is first dispatched to those, so that the
-    /// new one does not receive it.
+    /// new one receives only the part that is not due yet.
     ///
     /// # Errors
     /// Awaiting the builder returns [`Error::Config`] if the name or a pattern is invalid, if the
@@ -137,7 +138,7 @@ impl CreateSubscription<'_> {
         }
         let set = store.dispatch_existing(IDLE_TIMEOUT).await?;
         store.check_switch(&set, &missing, &abandoned).await?;
-        let ids = store.add_subscriptions(&missing).await?;
+        let ids = store.create_subscriptions(&missing, IDLE_TIMEOUT).await?;
         admin.outbox.wake_relays().await;
         // Another session may have stored the same names first.
         let set = store.subscriptions().await?;

@@ -28,7 +28,8 @@ pub enum Start {
     /// The subscription receives the events that commit after it has been stored.
     ///
     /// It also receives older events that no relay has dispatched or delivered yet, such as the
-    /// backlog of an outbox that gets its first subscription.
+    /// backlog of an outbox that gets its first subscription, and the
+    /// [scheduled](crate::OutboxMessage::not_before) events that are not due yet.
     #[default]
     Now,
     /// The subscription first receives the matching events that the outbox still holds, except for

@@ -47,8 +47,12 @@ impl<M: OutboxEvent> Registrar<'_, M> {
     /// # Cancel safety
     /// If cancelled, some changes may have been stored. Call it again with the same `known`.
     pub(super) async fn load(mut self, known: &SubscriptionSet) -> Result<SubscriptionSet, Error> {
-        let set = if self.state.confirmed_at.is_some() {
-            self.repair(known).await?
+        let set = if let Some(confirmed_at) = self.state.confirmed_at {
+            let set = self.repair(known).await?;
+            self.store
+                .copy_recently_scheduled(known, confirmed_at, &set, self.idle_timeout)
+                .await?;
+            set
         } else {
             self.store.require_subscription_tables().await?;
             let declared = self
@@ -149,7 +153,10 @@ impl<M: OutboxEvent> Registrar<'_, M> {
                     );
                 }
                 if topics.len() > stored.topics.len() {
-                    store.replace_topics(stored, &topics).await?;
+                    let change = Box::pin(store.replace_topics(stored, &topics));
+                    store
+                        .with_scheduled_events(stored, &topics, self.idle_timeout, change)
+                        .await?;
                     // After a restore, the relay copies the missed events itself.
                     if self.state.confirmed_at.is_none() {
                         warn_of_missed_events(store, stored, &topics[stored.topics.len()..]).await;
@@ -160,7 +167,9 @@ impl<M: OutboxEvent> Registrar<'_, M> {
             if !missing.is_empty() {
                 self.check_switch(&set, &missing).await?;
                 // Another relay may store the same names first, with other topics.
-                store.add_subscriptions(&missing).await?;
+                store
+                    .create_subscriptions(&missing, self.idle_timeout)
+                    .await?;
             } else if is_complete {
                 return Ok(set);
             }

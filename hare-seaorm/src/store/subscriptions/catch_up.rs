@@ -8,13 +8,14 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use super::records::conflict;
 use super::registry::new_revision;
 use super::retained;
+use super::retention::is_dispatched_and_due_after;
 use super::rows::{Purpose, batch_size, insert_statement, lock_first_events, with_idle_timeout};
 use crate::error::Error;
 use crate::event::subscription::StoredSubscription;
 use crate::store::conventions::expired;
 use crate::store::run::{Store, all, sequence, with_label};
 use crate::store::settle::delete_clause;
-use crate::store::sql::{Fragment, in_sequences, inline_number, statement, unindexed};
+use crate::store::sql::{Fragment, in_sequences, inline_number, statement, table_sql, unindexed};
 use crate::store::table::TableNames;
 
 const DURING: &str = "catching up a subscription";
@@ -37,7 +38,7 @@ pub(crate) struct PastEvent {
 /// The state of a [`PastEvent`] in the subscription.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PastState {
-    /// It is not in the queue, and is within its retention.
+    /// It is not in the queue, and is within its retention or not due yet.
     Missed,
     /// It is delivered, or it is not in the queue and has expired.
     Finished,
@@ -177,7 +178,8 @@ fn page_statement(names: &TableNames, id: i64, before: i64) -> Statement {
     statement!(
         names,
         "SELECT {columns},\
-         \n  o.ordering_key, o.created_at, o.published_at IS NOT NULL AS is_published, {is_unexpired} AS is_unexpired,\
+         \n  o.ordering_key, o.created_at, o.published_at IS NOT NULL AS is_published,\
+         \n  ({is_unexpired} OR {is_due_later}) IS TRUE AS is_unexpired,\
          \n  (SELECT CASE WHEN d.published_at IS NOT NULL THEN 0\
          \n      WHEN d.dead_lettered_at IS NOT NULL AND d.releases_key THEN {released} ELSE {holds} END\
          \n    FROM {delivery_table} AS d{by_primary}\
@@ -185,6 +187,7 @@ fn page_statement(names: &TableNames, id: i64, before: i64) -> Statement {
          \nFROM {outbox_table} AS o{by_primary} WHERE o.sequence < {before} ORDER BY o.sequence DESC LIMIT {limit}",
         columns = retained::columns(names.backend),
         is_unexpired = expired::unexpired_condition(),
+        is_due_later = is_dispatched_and_due_after(names, &table_sql!(names, "{now}")),
         released = Fragment::text(RELEASED_KEY.to_string()),
         holds = Fragment::text(HOLDS_KEY.to_string()),
         id,

@@ -16,8 +16,9 @@
 //! | `dispatch` | Copy events from the outbox to `hare_delivery` |
 //! | `selection` | Choose the events that a dispatch locks and takes |
 //! | `retained` | Copy retained events to a new or restored subscription |
+//! | `scheduled` | Copy the events that are not due yet to a new subscription or topic |
 //! | `catch_up` | Find and add the retained events that a subscription has missed |
-//! | `rows` | Insert rows into `hare_delivery`, for those three |
+//! | `rows` | Insert rows into `hare_delivery`, for those four |
 //! | `start` | Track a new subscription's retained events or backfill |
 //! | `overview` | Read the state of all subscriptions at once |
 //! | `failures` | Find outages, retries and failed starts, for the dashboard |
@@ -37,6 +38,7 @@ mod registry;
 mod retained;
 mod retention;
 mod rows;
+mod scheduled;
 mod selection;
 mod start;
 mod switch_back;

@@ -7,8 +7,6 @@
 //! Invariant: an id is never assigned twice, even after a restore has reset the table's counter.
 //! Tested in `tests/it/subscriptions/restores.rs`.
 
-use std::ops::Range;
-
 use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 
 use crate::error::Error;
@@ -66,17 +64,17 @@ impl Store {
         }
     }
 
-    /// Stores those of `subscriptions` whose names are not in use, and returns the range of the ids
-    /// that it has assigned. One statement stores them all, so that no event is dispatched to only
-    /// some of them. The list must not be empty.
-    pub(crate) async fn add_subscriptions(
+    /// Stores those of `subscriptions` whose names are not in use, with the ids of [`with_ids`].
+    /// One statement stores them all, so that no event is dispatched to only some of them. The list
+    /// must not be empty.
+    pub(super) async fn add_subscriptions(
         &self,
         subscriptions: &[NewSubscription],
-    ) -> Result<Range<i64>, Error> {
-        let first_id = new_id();
+        first_id: i64,
+    ) -> Result<(), Error> {
         let statement = insert_statement(&self.names, subscriptions, first_id);
         self.execute("creating subscriptions", statement).await?;
-        Ok(first_id..first_id + i64::try_from(subscriptions.len()).unwrap_or(0))
+        Ok(())
     }
 
     /// Replaces the topics of a subscription. Does nothing if it has been changed or removed since
@@ -96,6 +94,17 @@ impl Store {
 /// Returns an id for a new row: the current time in microseconds, followed by ten random bits.
 pub(crate) fn new_id() -> i64 {
     (chrono::Utc::now().timestamp_micros() << 10) + rand::random_range(0..1 << 10)
+}
+
+/// Sorts `subscriptions` by name, and numbers those without an id from `first_id`.
+pub(super) fn with_ids(
+    subscriptions: &[NewSubscription],
+    first_id: i64,
+) -> Vec<(i64, &NewSubscription)> {
+    let mut sorted = Vec::from_iter(subscriptions);
+    sorted.sort_unstable_by_key(|new| &new.name);
+    let numbered = sorted.into_iter().zip(first_id..);
+    Vec::from_iter(numbered.map(|(new, id)| (new.id.unwrap_or(id), new)))
 }
 
 /// Returns a value for the `revision` column. The sum of millions of them fits into an `i64`.
@@ -241,13 +250,12 @@ fn insert_statement(
     first_id: i64,
 ) -> Statement {
     // Sorted rows keep concurrent relays from deadlocking on the unique index.
-    let mut subscriptions = Vec::from_iter(subscriptions);
-    subscriptions.sort_unstable_by_key(|new| &new.name);
-    let rows = subscriptions.into_iter().zip(first_id..).map(|(new, id)| {
+    let sorted = with_ids(subscriptions, first_id);
+    let rows = sorted.into_iter().map(|(id, new)| {
         table_sql!(
             names,
             "({id}, {outbox_key}, {name}, {topics}, {start}, {is_started}, {revision}, {now})",
-            id = new.id.unwrap_or(id),
+            id,
             name = new.name,
             topics = serde_json::json!(new.topics).to_string(),
             start = new.start.as_str(),

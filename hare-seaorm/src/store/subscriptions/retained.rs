@@ -12,6 +12,7 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
+use super::retention::is_dispatched_and_due_after;
 use super::rows::{
     Candidate, Purpose, batch_size, candidate_columns, insert_statement, lock_first_events,
     with_idle_timeout,
@@ -65,10 +66,15 @@ impl Store {
         idle_timeout: Duration,
     ) -> Result<(), Error> {
         let position = self.start_position(subscription.id).await?;
+        let created_at = Fragment::value(time_value(self.backend(), Some(subscription.created_at)));
         let selection = Selection {
             subscription_id: subscription.id,
             topics: &subscription.topics,
-            condition: expired::unpublished_or_unexpired_condition(),
+            condition: sql!(
+                "({is_retained} OR {is_due_later})",
+                is_retained = expired::unpublished_or_unexpired_condition(),
+                is_due_later = is_dispatched_and_due_after(&self.names, &created_at),
+            ),
             after: position.and_then(|position| position.parse().ok()),
         };
         self.copy(selection, Some(token), idle_timeout).await
@@ -136,6 +142,29 @@ impl Store {
             };
             after = Some(self.store_page(page).await?);
         }
+    }
+
+    /// Adds these events to a subscription, unless they have been deleted or erased. `sequences`
+    /// must be in ascending order, and fit into a page.
+    pub(super) async fn add_events(
+        &self,
+        subscription_id: i64,
+        mut sequences: Vec<i64>,
+        idle_timeout: Duration,
+    ) -> Result<(), Error> {
+        while let Some(end) = sequences.last().copied() {
+            let page = Page {
+                subscription_id,
+                sequences: sequences.clone(),
+                after: None,
+                end,
+                token: None,
+                idle_timeout,
+            };
+            let stored = self.store_page(page).await?;
+            sequences.retain(|&sequence| sequence > stored);
+        }
+        Ok(())
     }
 
     /// Stores the page or its first part, and returns the last sequence of that part.
@@ -209,7 +238,7 @@ pub(super) fn decode(row: &QueryResult) -> Result<(Candidate, bool), DbErr> {
     Ok((Candidate::decode(row)?, was_erased))
 }
 
-fn is_dispatched_since(names: &TableNames, since: DateTimeUtc) -> Fragment {
+pub(super) fn is_dispatched_since(names: &TableNames, since: DateTimeUtc) -> Fragment {
     sql!(
         "o.published_at IS NOT NULL AND o.published_at >= {since} AND {is_dispatched}",
         since = time_value(names.backend, Some(since)),
@@ -218,7 +247,7 @@ fn is_dispatched_since(names: &TableNames, since: DateTimeUtc) -> Fragment {
 }
 
 /// Builds the query for the first matching sequence. `+ 0` rules out a scan of the primary key.
-fn first_statement(names: &TableNames, condition: &Fragment) -> Statement {
+pub(super) fn first_statement(names: &TableNames, condition: &Fragment) -> Statement {
     statement!(
         names,
         "SELECT MIN(o.sequence + 0) AS sequence FROM {outbox_table} AS o WHERE {condition}",
@@ -239,7 +268,7 @@ pub(super) fn columns(backend: DbBackend) -> Fragment {
 }
 
 /// Builds the query for a page of events.
-fn retained_statement(
+pub(super) fn retained_statement(
     names: &TableNames,
     after: i64,
     last: i64,

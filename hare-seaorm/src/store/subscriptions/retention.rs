@@ -1,20 +1,22 @@
 //! Makes a cleanup keep the events that subscriptions need, and delete the rows of the others.
 //!
 //! Invariant: an event stays in the outbox while it is pending or a dead letter in any
-//! subscription, and while a new subscription is still to copy the retained events. Tested in
-//! `tests/it/subscriptions/`.
+//! subscription, and while a new subscription is still to copy the retained events. A scheduled
+//! event also stays until it is due, for later subscriptions. Tested in `tests/it/subscriptions/`.
 //!
 //! Invariant: an event that is kept beyond its retention is marked as *expired*, by `releases_key`,
 //! before the later events of its key are deleted. Replays and new subscriptions treat it as
-//! deleted, because it would leave their consumer with an outdated state. Tested in
-//! `tests/it/subscriptions/replays.rs`.
+//! deleted, because it would leave their consumer with an outdated state. New subscriptions
+//! still get an event that is not due yet. Tested in `tests/it/subscriptions/replays.rs`.
 
 use sea_orm::{ConnectionTrait, DbBackend, Statement};
 
 use crate::error::Error;
+use crate::store::conventions::dispatched;
+use crate::store::conventions::last_error::postponed_condition;
 use crate::store::row_security::{Policies, Table};
 use crate::store::run::{Store, with_label};
-use crate::store::sql::{Fragment, in_sequences, statement, table_sql, unindexed};
+use crate::store::sql::{Fragment, in_sequences, sql, statement, table_sql, unindexed};
 use crate::store::table::TableNames;
 
 impl Store {
@@ -56,14 +58,36 @@ impl Store {
     }
 }
 
-/// Returns the condition that the event `o` is undelivered in no subscription.
+/// Returns the condition that the event `o` is scheduled for later than `time`. A backoff does not
+/// count. The condition can be null.
+pub(super) fn is_due_after(names: &TableNames, time: &Fragment) -> Fragment {
+    table_sql!(
+        names,
+        "o.next_attempt_at > {time} AND o.next_attempt_at <> {parked} AND {postponed} IS NOT TRUE",
+        time,
+        postponed = postponed_condition("o."),
+    )
+}
+
+/// Like [`is_due_after`], but only for a dispatched event.
+pub(super) fn is_dispatched_and_due_after(names: &TableNames, time: &Fragment) -> Fragment {
+    sql!(
+        "({is_due_later} AND {is_dispatched})",
+        is_due_later = is_due_after(names, time),
+        is_dispatched = dispatched::condition(),
+    )
+}
+
+/// Returns the condition that the event `o` has been due, and is undelivered in no subscription.
 ///
 /// A removed subscription can leave rows behind, which do not count. The scalar subquery costs
 /// one lookup per event, whereas `NOT EXISTS` could become a scan of all of `hare_delivery`.
 pub(in crate::store) fn is_unneeded(names: &TableNames) -> Fragment {
     table_sql!(
         names,
-        "(SELECT 1 FROM {delivery_table} AS d{by_primary} WHERE d.sequence = o.sequence AND {is_needed} LIMIT 1) IS NULL",
+        "{is_due_later} IS NOT TRUE\
+         \n  AND (SELECT 1 FROM {delivery_table} AS d{by_primary} WHERE d.sequence = o.sequence AND {is_needed} LIMIT 1) IS NULL",
+        is_due_later = is_dispatched_and_due_after(names, &table_sql!(names, "{now}")),
         is_needed = unindexed(
             names.backend,
             &table_sql!(
