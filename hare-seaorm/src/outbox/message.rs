@@ -22,6 +22,7 @@ use crate::event::{Headers, OutboxEntity};
 use crate::json::to_text;
 use crate::store::conventions::erased::{NOT_ERASED_HEADER, looks_erased};
 use crate::store::insert::{DueTime, NewEvent};
+use crate::store::not_before;
 use crate::store::schedule::KeyRequest;
 use crate::wakeup::OutboxWakeup;
 
@@ -338,6 +339,10 @@ impl<E: OutboxEntity> OutboxMessage<E> {
         let id = draft.id.unwrap_or_else(Uuid::now_v7);
         if looks_erased(&draft.payload) {
             headers.set(NOT_ERASED_HEADER, &id)?;
+        }
+        if let Some(due) = not_before {
+            // The header does not decide when the event is due, so the writer's clock will do.
+            not_before::stamp(&mut headers, due.at(chrono::Utc::now()));
         }
         let headers = headers.to_json();
         if reject_nul {

@@ -72,6 +72,7 @@ pub(crate) mod insert;
 pub(crate) mod layout;
 pub(crate) mod leases;
 pub(crate) mod lock_holders;
+pub(crate) mod not_before;
 pub(crate) mod operations;
 mod pool;
 mod previous;

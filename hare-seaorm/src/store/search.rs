@@ -538,33 +538,35 @@ pub(crate) struct UndeliveredCounts {
 }
 
 fn undelivered_statement(names: &TableNames) -> Statement {
-    const COLUMNS: &str = "o.topic, o.attempts, o.last_error, o.dead_lettered_at, o.next_attempt_at, o.created_at, o.sequence";
+    let columns = sql!(
+        "o.topic, o.attempts, o.last_error, o.dead_lettered_at, o.next_attempt_at, o.sequence, {since} AS due_since",
+        since = due_since(names, "o"),
+    );
     statement!(
         names,
         "SELECT o.topic, COUNT(CASE WHEN o.dead_lettered_at IS NULL THEN 1 END) AS pending,\
          \n  COUNT(CASE WHEN o.dead_lettered_at IS NULL AND {postponed} THEN 1 END) AS retrying,\
          \n  COUNT(o.dead_lettered_at) AS dead,\
-         \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN {since} END) AS due_since,\
+         \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN o.due_since END) AS due_since,\
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN o.sequence END) AS first\
          \nFROM {events} GROUP BY o.topic ORDER BY o.topic",
         postponed = postponed_condition("o."),
         is_due = has_been_due(names, "o"),
-        since = due_since(names, "o"),
-        events = undelivered_sample(names, COLUMNS),
+        events = undelivered_sample(names, &columns),
     )
 }
 
 /// Returns a derived table `o` with `columns` of a bounded sample of undelivered events: pending
 /// events and dead letters, each limited to [`MAX_SCANNED_EVENTS`] plus one. The extra row lets
 /// callers detect that the sample is incomplete.
-fn undelivered_sample(names: &TableNames, columns: &'static str) -> Fragment {
+fn undelivered_sample(names: &TableNames, columns: &Fragment) -> Fragment {
     let sample = |state: State| {
         table_sql!(
             names,
             "SELECT p.* FROM (\
              \n    SELECT {columns} FROM {table} AS o{no_primary} WHERE {o_scope}{state} LIMIT {limit}\
              \n  ) AS p",
-            columns = Fragment::text(columns),
+            columns,
             state = state.condition(),
             limit = inline_number(MAX_SCANNED_EVENTS + 1),
         )
@@ -604,7 +606,7 @@ fn errors_statement(names: &TableNames, limit: usize) -> Statement {
          \n  COUNT(DISTINCT CASE WHEN o.dead_lettered_at IS NULL THEN o.topic END) AS retrying_topics\
          \nFROM {events} WHERE o.last_error IS NOT NULL AND ({postponed} OR o.dead_lettered_at IS NOT NULL)\
          \nGROUP BY o.last_error ORDER BY COUNT(*) DESC, o.last_error LIMIT {limit}",
-        events = undelivered_sample(names, COLUMNS),
+        events = undelivered_sample(names, &Fragment::text(COLUMNS)),
         postponed = postponed_condition("o."),
         limit = number(limit),
     )
@@ -627,7 +629,10 @@ fn outages_statement(names: &TableNames, limit: usize) -> Statement {
         "SELECT o.last_error AS error, MIN(o.topic) AS topic, COUNT(DISTINCT o.topic) AS topics\
          \nFROM {events} WHERE o.dead_lettered_at IS NULL AND {outage}\
          \nGROUP BY o.last_error ORDER BY COUNT(*) DESC, o.last_error LIMIT {limit}",
-        events = undelivered_sample(names, "o.topic, o.dead_lettered_at, o.last_error"),
+        events = undelivered_sample(
+            names,
+            &Fragment::text("o.topic, o.dead_lettered_at, o.last_error")
+        ),
         outage = outage_condition(),
         limit = number(limit),
     )

@@ -25,6 +25,7 @@ use std::collections::BTreeSet;
 use sea_orm::{DbBackend, FromQueryResult, QueryResult, Statement};
 
 use super::conventions::last_error::postponed_condition;
+use super::not_before;
 use super::run::{Store, model};
 use super::sql::{
     Fragment, MAX_CHUNK_ROWS, and_from_sequence, in_sequences, inline_number, max_list_len, number,
@@ -68,16 +69,50 @@ pub(super) fn has_been_due(names: &TableNames, alias: &str) -> Fragment {
 /// Returns an expression for the time at which the row `alias` became due, provided that it [has
 /// been due](has_been_due).
 ///
-/// The time is normally `created_at`. For a delayed event it is `next_attempt_at`, unless a
-/// failure, a deferral or parking has overwritten that column.
+/// The time is `created_at`, or the row's [due time](due_time) if that is later.
 pub(super) fn due_since(names: &TableNames, alias: &str) -> Fragment {
+    if names.subscription.is_some() {
+        return due_since_in_subscription(names, alias);
+    }
+    due_or_created_at(names, alias, &not_before::expression(names.backend, alias))
+}
+
+/// Like [`due_since`], for a row of `hare_delivery`. A dispatch leaves the due time in the outbox
+/// unchanged, so the expression looks it up there if the row has none.
+pub(super) fn due_since_in_subscription(names: &TableNames, alias: &str) -> Fragment {
+    let of = Fragment::text(alias);
+    let original = table_sql!(
+        names,
+        "(SELECT {due} FROM {outbox_table} AS w{by_primary} WHERE w.sequence = {of}.sequence AND {is_same})",
+        due = due_time(names, "w", &not_before::expression(names.backend, "w")),
+        of,
+        is_same = unindexed(names.backend, &sql!("w.id = {of}.id", of)),
+    );
+    due_or_created_at(names, alias, &original)
+}
+
+fn due_or_created_at(names: &TableNames, alias: &str, original: &Fragment) -> Fragment {
+    sql!(
+        "{later}({of}.created_at, COALESCE({due}, {of}.created_at))",
+        later = Fragment::text(match names.backend {
+            DbBackend::Sqlite => "MAX",
+            _ => "GREATEST",
+        }),
+        of = Fragment::text(alias),
+        due = due_time(names, alias, original),
+    )
+}
+
+/// Returns an expression for the `next_attempt_at` of the row `alias`. It yields `original` if a
+/// failure, a deferral or parking may have overwritten that column.
+fn due_time(names: &TableNames, alias: &str, original: &Fragment) -> Fragment {
     table_sql!(
         names,
-        "CASE WHEN {postponed} THEN {of}.created_at\
-         \n    WHEN {of}.next_attempt_at > {of}.created_at AND {of}.next_attempt_at <> {parked}\
-         \n    THEN {of}.next_attempt_at ELSE {of}.created_at END",
-        postponed = postponed_condition(&format!("{alias}.")),
+        "CASE WHEN {of}.next_attempt_at <> {parked} AND {postponed} IS NOT TRUE THEN {of}.next_attempt_at\
+         \n    ELSE {original} END",
         of = Fragment::text(alias),
+        postponed = postponed_condition(&format!("{alias}.")),
+        original,
     )
 }
 

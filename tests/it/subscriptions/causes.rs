@@ -340,7 +340,10 @@ async fn a_reminder_that_schedules_its_successor_is_not_a_loop(t: TestDb) {
     }
     let events = t.outbox().await;
     assert_eq!(events.len(), 5);
-    assert_eq!(headers(&events[4]), caused_by(&events[3], 0));
+    let mut expected = caused_by(&events[3], 0);
+    let due = events[4].next_attempt_at.unwrap();
+    expected["hare-not-before-ms"] = json!(due.timestamp_millis());
+    assert_eq!(headers(&events[4]), expected);
 }
 
 #[on_backends(sqlite)]

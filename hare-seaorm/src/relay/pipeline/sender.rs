@@ -24,6 +24,7 @@ use crate::relay::batch::suspects::SendLock;
 use crate::store::conventions::last_error::{
     deferral_text, is_deferral, is_outage_without_deferral, outage_text,
 };
+use crate::store::not_before;
 use crate::store::publish::EventRef;
 use crate::store::settle::Deferral;
 
@@ -207,16 +208,21 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
     }
 }
 
-/// Returns when the event was written or, if that is later, when it last became due.
+/// Returns when the event was written or, if that is later, the time for which it was scheduled.
+fn first_due_at(event: &impl OutboxEvent) -> DateTimeUtc {
+    let created_at = event.created_at();
+    not_before::read(event.headers()).map_or(created_at, |time| time.max(created_at))
+}
+
+/// Returns when the event last became due.
 ///
 /// Ignores a due time that a deferral has set. Otherwise an event that is always deferred would
 /// never become overdue.
 fn due_since(event: &impl OutboxEvent) -> DateTimeUtc {
-    let created_at = event.created_at();
-    if is_deferral(event.last_error()) {
-        return created_at;
+    match event.next_attempt_at() {
+        Some(time) if !is_deferral(event.last_error()) => time.max(event.created_at()),
+        _ => first_due_at(event),
     }
-    created_at.max(event.next_attempt_at().unwrap_or(created_at))
 }
 
 /// Like [`due_since`], but also ignores a due time that a failure has set. An event that is overdue
@@ -225,7 +231,7 @@ fn throttled_since(event: &impl OutboxEvent) -> DateTimeUtc {
     // An outage alone leaves the due time unchanged.
     let has_set_due_time = |error: &str| event.attempts() > 0 || !is_outage_without_deferral(error);
     if event.last_error().is_some_and(has_set_due_time) {
-        event.created_at()
+        first_due_at(event)
     } else {
         due_since(event)
     }

@@ -16,7 +16,7 @@ use crate::store::conventions::dispatched;
 use crate::store::run::{Store, count};
 use crate::store::sql::{Fragment, in_sequences, padded, sql, statement, table_sql};
 use crate::store::table::TableNames;
-use crate::store::waiting::{due_since, has_been_due};
+use crate::store::waiting::{due_since_in_subscription, has_been_due};
 
 /// How often a running relay records that it serves its subscriptions.
 pub(crate) const SERVED_INTERVAL: Duration = Duration::from_secs(20);
@@ -211,17 +211,21 @@ fn backlogs_statement(names: &TableNames) -> Statement {
              \n    WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at {null_test}";
         table_sql!(names, template, null_test = Fragment::text(null_test))
     };
+    // The minimum looks up the event of almost every row. It is not needed if the first due event
+    // has been due since it was written, because the others were written later.
     statement!(
         names,
         "SELECT s.id, s.created_at, s.served_at, {now} AS hare_now,\
          \n  (SELECT COUNT(*) {pending}) AS pending,\
-         \n  (SELECT MIN(CASE WHEN {is_due} THEN {since} END) {pending}) AS oldest,\
+         \n  COALESCE(\
+         \n    (SELECT CASE WHEN {since} = o.created_at THEN o.created_at END {pending} AND {is_due} ORDER BY o.sequence + 0 LIMIT 1),\
+         \n    (SELECT MIN(CASE WHEN {is_due} THEN {since} END) {pending})) AS oldest,\
          \n  (SELECT COUNT(*) {dead}) AS dead_lettered\
          \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}",
         pending = rows("IS NULL"),
         dead = rows("IS NOT NULL"),
         is_due = has_been_due(names, "o"),
-        since = due_since(names, "o"),
+        since = due_since_in_subscription(names, "o"),
     )
 }
 

@@ -1,0 +1,79 @@
+//! The header that keeps the time for which an event was scheduled.
+//!
+//! A failure, a deferral and parking overwrite `next_attempt_at`. Without the header, the lag of a
+//! direct relay would then count from `created_at`, and include the scheduled wait.
+//!
+//! The header never affects when an event is due. A value before `created_at` is ignored, so it has
+//! no effect on an event to which a handler has copied the headers.
+
+use std::collections::BTreeMap;
+
+use sea_orm::DbBackend;
+use sea_orm::prelude::DateTimeUtc;
+use serde_json::value::RawValue;
+
+use super::sql::{Fragment, inline_number, sql};
+use crate::event::Headers;
+use crate::json::JsonText;
+
+/// Its value is a number of milliseconds since the Unix epoch. Stored events have this name.
+const HEADER: &str = "hare-not-before-ms";
+
+/// Records that an event is scheduled for `time`.
+pub(crate) fn stamp(headers: &mut Headers, time: DateTimeUtc) {
+    headers.set_json(HEADER.to_owned(), time.timestamp_millis().to_string());
+}
+
+/// Returns the time in the header, if there is a valid one.
+pub(crate) fn read(headers: &JsonText) -> Option<DateTimeUtc> {
+    let headers: BTreeMap<String, Box<RawValue>> = headers.parse().ok()?;
+    DateTimeUtc::from_timestamp_millis(headers.get(HEADER)?.get().parse().ok()?)
+}
+
+/// Returns an expression for the time in the header of the event `alias`, or null. It searches the
+/// text, because a JSON function would fail the whole statement for one malformed row.
+pub(super) fn expression(backend: DbBackend, alias: &str) -> Fragment {
+    let name = format!("\"{HEADER}\":");
+    let of = Fragment::text(alias);
+    if backend == DbBackend::Postgres {
+        return sql!(
+            "CASE WHEN strpos(CAST({of}.headers AS text), '{name}') > 0\
+             \n      THEN to_timestamp(CAST(substring(CAST({of}.headers AS text) FROM '{name}({digits})') AS bigint) / 1000.0) END",
+            of,
+            name = Fragment::text(name),
+            digits = Fragment::text("[0-9]{1,15}"),
+        );
+    }
+    // A cast to an integer reads the leading digits, and a time that is out of range is null.
+    let template = match backend {
+        DbBackend::MySql => {
+            "timestamp '1970-01-01 00:00:00.000000' + INTERVAL CAST({text} AS SIGNED) * 1000 MICROSECOND"
+        }
+        _ => {
+            "strftime('%Y-%m-%d %H:%M:%f000+00:00', CAST({text} AS INTEGER) / 1000.0, 'unixepoch')"
+        }
+    };
+    let length = inline_number(name.len());
+    let text = sql!(
+        "SUBSTR({of}.headers, NULLIF(INSTR({of}.headers, '{name}'), 0) + {length}, 15)",
+        of,
+        name = Fragment::text(name),
+        length,
+    );
+    sql!(template, text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_header_is_frozen() {
+        let time = DateTimeUtc::from_timestamp_millis(1_790_000_000_123).unwrap();
+        let mut headers = Headers::default();
+        stamp(&mut headers, time);
+        let text = headers.to_json();
+        assert_eq!(text, r#"{"hare-not-before-ms":1790000000123}"#);
+        assert_eq!(read(&JsonText::from_trusted(text)), Some(time));
+    }
+}
