@@ -63,7 +63,7 @@ impl AbortableTransaction {
             transaction: Some(transaction),
             supervisor,
         };
-        let session = ServerSession::of(this.get()).await;
+        let session = ServerSession::of(this.get()).await?;
         this.supervisor.session = session;
         Ok(this)
     }
@@ -114,18 +114,28 @@ impl Drop for AbortableTransaction {
     }
 }
 
-/// Waits for the running statement of `transaction`, and rolls the transaction back.
-async fn abort(transaction: Transaction) {
+/// Waits for the running statement of `transaction`. Rolls it back on SQLite, and otherwise returns
+/// it, for its connection to be closed.
+async fn abort(transaction: Transaction) -> Option<Closing> {
     let session = transaction.session();
     if session.get_database_backend() == DbBackend::Sqlite {
-        return log_rollback_failure(transaction.rollback().await);
+        log_rollback_failure(transaction.rollback().await);
+        return None;
     }
     let lock = session.acquire_lock().await;
     // Any response, including an error, shows that the earlier statements have ended.
     drop(session.inner().execute_unprepared("SELECT 1").await);
     drop(lock);
-    // The connection must not be used again, because its termination may be in flight.
-    drop_and_close(transaction);
+    Some(Closing(Some(transaction)))
+}
+
+/// A transaction whose connection is closed when it is dropped.
+struct Closing(Option<Transaction>);
+
+impl Drop for Closing {
+    fn drop(&mut self) {
+        drop_and_close(self.0.take());
+    }
 }
 
 /// Ends the work of a cancelled caller.
@@ -146,7 +156,7 @@ struct Unfinished<'s, T: 'static> {
 impl<T: 'static> Drop for Unfinished<'_, T> {
     fn drop(&mut self) {
         if let Some(work) = self.work.take() {
-            self.supervisor.take_over(work.map(drop).boxed());
+            self.supervisor.take_over(work.map(|_| None).boxed());
         }
     }
 }
@@ -175,27 +185,29 @@ impl Supervisor {
     }
 
     /// Continues `work` in a task that holds the permit.
-    fn take_over(&self, work: BoxFuture<'static, ()>) {
+    fn take_over(&self, work: BoxFuture<'static, Option<Closing>>) {
         let Ok(runtime) = Handle::try_current() else {
             return;
         };
         let aborting = self.permit.as_ref().map(PoolPermit::begin_abort);
         let supervisor = self.clone();
         let task = async move {
-            supervisor.finish(work).await;
+            // The connection stays open until its termination has ended, because a proxy could pass
+            // its session to another client. It must not be used again.
+            drop(supervisor.finish(work).await);
             drop((supervisor, aborting));
         };
         runtime.spawn(task.in_current_span().boxed());
     }
 
     /// Awaits `work`, and terminates the session unless it ends at once.
-    async fn finish(&self, work: BoxFuture<'static, ()>) {
+    async fn finish(&self, work: BoxFuture<'static, Option<Closing>>) -> Option<Closing> {
         if self.backend() == DbBackend::Sqlite {
             return work.await;
         }
         let mut work = CloseOnCancel::new(work);
-        if timeout(GRACE, &mut work).await.is_ok() {
-            return;
+        if let Ok(ended) = timeout(GRACE, &mut work).await {
+            return ended;
         }
         if let Some(session) = self.session {
             let terminating = CloseOnCancel::new(session.terminate(&self.pool).boxed());
@@ -204,8 +216,8 @@ impl Supervisor {
                 timeout(TERMINATION_TIMEOUT, terminating),
             )
             .await;
-            if ended.is_ok() {
-                return;
+            if let Ok(ended) = ended {
+                return ended;
             }
             let error = match terminated {
                 Ok(Ok(())) => "the session was not found, or has not ended yet".to_owned(),
@@ -220,6 +232,6 @@ impl Supervisor {
                  timeout in the database"
             );
         }
-        drop(timeout(MAX_WAIT, work).await);
+        timeout(MAX_WAIT, work).await.ok().flatten()
     }
 }

@@ -27,6 +27,8 @@ pub(crate) enum Concurrency {
 /// The limit of one handler.
 #[derive(Debug)]
 pub(crate) struct PoolLimit {
+    /// Keeps the pool's entry in [`HANDLERS`]. It must be dropped before `db`.
+    _handlers: Arc<Mutex<Handlers>>,
     db: DatabaseConnection,
     subscription: String,
     concurrency: Concurrency,
@@ -36,8 +38,12 @@ pub(crate) struct PoolLimit {
     shared: Option<Arc<Semaphore>>,
 }
 
+/// The handlers of each pool that has any, by the address of the pool's options. Unlike its connect
+/// options, those stay in place if the application rotates a password.
+static HANDLERS: Mutex<Vec<(usize, Weak<Mutex<Handlers>>)>> = Mutex::new(Vec::new());
+
 /// The handlers of one pool.
-#[derive(Default)]
+#[derive(Debug, Default)]
 struct Handlers {
     limits: Vec<Weak<PoolLimit>>,
     shared: Option<Arc<Semaphore>>,
@@ -55,7 +61,8 @@ impl PoolLimit {
         concurrency: Concurrency,
     ) -> Option<Arc<Self>> {
         let pool = PoolState::of(db)?;
-        let mut handlers = pool.handlers.lock();
+        let entry = pool.handlers();
+        let mut handlers = entry.lock();
         let mut limits = Vec::from_iter(handlers.limits.iter().filter_map(Weak::upgrade));
         let known = limits
             .iter()
@@ -70,10 +77,12 @@ impl PoolLimit {
             Concurrency::Default(calls) => {
                 let new = || Arc::new(Semaphore::new(share));
                 let shared = Arc::clone(handlers.shared.get_or_insert_with(new));
-                (calls.min(share), Some(shared))
+                // A handler that is stuck leaves a connection to the others.
+                (calls.min(share - 1).max(1), Some(shared))
             }
         };
         let limit = Arc::new(Self {
+            _handlers: Arc::clone(&entry),
             db: db.clone(),
             subscription: subscription.to_owned(),
             concurrency,
@@ -138,7 +147,14 @@ impl PoolLimit {
 
     /// The shared semaphore is last, so that none of its permits is held during a wait.
     fn semaphores(&self) -> Vec<Arc<Semaphore>> {
-        let all = std::iter::once(&self.own).chain(&self.shared);
+        // A handler that flushes another subscription must not wait for its own permit.
+        let outer = PoolPermit::current().and_then(|permit| permit.0.limit.shared.clone());
+        let is_held = |shared| {
+            outer
+                .as_ref()
+                .is_some_and(|outer| Arc::ptr_eq(outer, shared))
+        };
+        let all = std::iter::once(&self.own).chain(self.shared.iter().filter(|it| !is_held(it)));
         all.cloned().collect()
     }
 }
@@ -185,14 +201,27 @@ impl PoolPermit {
     }
 }
 
-/// A snapshot of a pool's size, and its handlers.
+/// A snapshot of a pool's size.
 struct PoolState {
     max_connections: usize,
     in_use: usize,
-    handlers: Arc<Mutex<Handlers>>,
+    address: usize,
 }
 
 impl PoolState {
+    fn handlers(&self) -> Arc<Mutex<Handlers>> {
+        let mut pools = HANDLERS.lock();
+        pools.retain(|(_, handlers)| handlers.strong_count() > 0);
+        let known = pools.iter().find(|(address, _)| *address == self.address);
+        known
+            .and_then(|(_, handlers)| handlers.upgrade())
+            .unwrap_or_else(|| {
+                let handlers = Arc::default();
+                pools.push((self.address, Arc::downgrade(&handlers)));
+                handlers
+            })
+    }
+
     fn of(db: &DatabaseConnection) -> Option<Self> {
         match &db.inner {
             #[cfg(feature = "sqlx-postgres")]
@@ -217,13 +246,10 @@ impl PoolState {
         feature = "sqlx-sqlite"
     ))]
     fn of_sqlx<DB: sea_orm::sqlx::Database>(pool: &sea_orm::sqlx::Pool<DB>) -> Self {
-        use super::per_pool::PerPool;
-
-        static HANDLERS: PerPool<Mutex<Handlers>> = PerPool::new();
         Self {
             max_connections: pool.options().get_max_connections() as usize,
             in_use: (pool.size() as usize).saturating_sub(pool.num_idle()),
-            handlers: HANDLERS.get(pool),
+            address: std::ptr::from_ref(pool.options()).addr(),
         }
     }
 }

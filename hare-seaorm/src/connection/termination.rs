@@ -27,25 +27,26 @@ pub(super) struct ServerSession {
 }
 
 impl ServerSession {
-    /// Queries the session of `transaction`. Returns `None` on SQLite, and if the query fails, as
-    /// it may on an engine that only speaks the protocol.
-    pub(super) async fn of(transaction: &Transaction) -> Option<Self> {
+    /// Queries the session of `transaction`. Returns `None` on SQLite, and on an engine that only
+    /// speaks MySQL's protocol and rejects the query. PostgreSQL would abort the transaction.
+    pub(super) async fn of(transaction: &Transaction) -> Result<Option<Self>, DbErr> {
         let session = transaction.session();
         let backend = session.get_database_backend();
         let sql = match backend {
-            _ if session.is_mock_connection() => return None,
+            _ if session.is_mock_connection() => return Ok(None),
             DbBackend::Postgres => {
                 format!("SELECT pg_backend_pid()::bigint, {}", micros("now()"))
             }
             DbBackend::MySql => format!("SELECT CAST(CONNECTION_ID() AS SIGNED), {MYSQL_SERVER}"),
-            _ => return None,
+            _ => return Ok(None),
         };
         let query = Statement::from_string(backend, sql);
-        let row = session.query_one_raw(query).await.ok().flatten()?;
-        Some(Self {
-            id: row.try_get_by_index(0).ok()?,
-            fingerprint: row.try_get_by_index(1).ok()?,
-        })
+        let row = match session.query_one_raw(query).await {
+            Err(_) if backend == DbBackend::MySql => None,
+            row => row?,
+        };
+        let values = row.and_then(|row| row.try_get_many_by_index().ok());
+        Ok(values.map(|(id, fingerprint)| Self { id, fingerprint }))
     }
 
     /// Asks the server to end the session. It uses a connection outside `pool`, which may be
@@ -61,9 +62,10 @@ impl ServerSession {
         let Self { id, fingerprint } = self;
         let sql = if pool.get_database_backend() == DbBackend::Postgres {
             // The session belongs to the login role, even if the pool's hook sets another role.
+            // Ending the wait for a synchronous standby would make the commit visible too early.
             format!(
                 "SET LOCAL ROLE NONE; SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
-                 WHERE pid = {id} AND {} = {fingerprint}",
+                 WHERE pid = {id} AND {} = {fingerprint} AND wait_event IS DISTINCT FROM 'SyncRep'",
                 micros("xact_start")
             )
         } else {

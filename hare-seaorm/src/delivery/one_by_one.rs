@@ -118,8 +118,8 @@ fn timeout_text(timeout: Duration, pool_permit: Option<&PoolPermit>) -> String {
         None => format!("not delivered within {timeout:?}"),
         Some(size) => format!(
             "not delivered within {timeout:?}, and the handler's pool is exhausted \
-             (`max_connections` is {size}): run every statement on the handler's transaction, \
-             lower `concurrency`, or enlarge the pool"
+             (`max_connections` is {size}): if the call has waited for a connection, run every \
+             statement on its transaction, lower `concurrency`, or enlarge the pool"
         ),
     }
 }

@@ -17,9 +17,12 @@ use super::handler::Handled;
 use super::once::Inbox;
 use crate::connection::{Concurrency, Conn, Connection, PoolLimit, Transaction, run_to_completion};
 use crate::delivery::{DeliveryError, Receipt};
-use crate::error::{Error, is_unknown_table};
+use crate::error::{Error, is_denied, is_unknown_table};
 use crate::event::subscription::StoredSubscription;
 use crate::store::inbox;
+
+/// How far a writer's clock, which its event ids contain, may be ahead of the database's.
+const MAX_CLOCK_SKEW_SECONDS: i64 = 60;
 
 /// A handler that only awaits its transaction.
 pub(crate) type Work = Box<dyn for<'t> FnOnce(&'t Transaction) -> Handled<'t> + Send>;
@@ -104,13 +107,23 @@ impl SubscriptionInbox {
         let Some(created_at) = created_at.filter(|_| !has_warned.load(Ordering::Relaxed)) else {
             return;
         };
+        // Most duplicates are events that were written later.
+        let written_at = id.get_timestamp().map(|time| time.to_unix().0);
+        if written_at > u64::try_from(created_at.timestamp() + MAX_CLOCK_SKEW_SECONDS).ok() {
+            return;
+        }
         let (db, name) = (self.db.plain().clone(), self.name.clone());
         let lookup = async move {
             let event_id = id.to_string();
             inbox::was_processed_before(Conn::new(&db), &name, &event_id, created_at).await
         };
-        // A failure is ignored, because on MySQL a handler needs only `INSERT` on the inbox.
-        let is_inherited = run_to_completion(lookup.boxed()).await.unwrap_or(false);
+        // On MySQL, a handler needs only `INSERT` on the inbox.
+        let is_inherited = run_to_completion(lookup.boxed())
+            .await
+            .unwrap_or_else(|error| {
+                has_warned.fetch_or(is_denied(&error), Ordering::Relaxed);
+                false
+            });
         if is_inherited && !has_warned.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 name: "hare.inbox_inherited",

@@ -182,7 +182,7 @@ async fn all_handlers_of_a_pool_leave_half_of_it_free(t: TestDb) {
     let running =
         [declared, run_time].map(|relay| relay.poll_interval(SECOND / 20).start().unwrap());
     door.until(|state| state.running >= 5).await;
-    until_claimed(&t, 10).await;
+    until_claimed(&t, 6).await;
     pool.execute_unprepared("SELECT 1").await.unwrap();
     door.open();
     door.until(|state| state.started == 60).await;
@@ -209,27 +209,73 @@ async fn polls_and_replays_share_the_limit(t: TestDb) {
     assert!(door.max_running() <= 2, "{}", door.max_running());
 }
 
-#[on_backends(sqlite)]
+#[on_backends(postgres)]
 async fn subscriptions_take_turns_on_a_pool_of_one(t: TestDb) {
     async fn record(
-        (calls, name): (Calls<&'static str>, &'static str),
+        (door, calls, name): (Door, Calls<&'static str>, &'static str),
         _: &Transaction,
         _: outbox::Model,
     ) -> Result<(), DbErr> {
         calls.push(name);
-        // The handler's work.
-        tokio::time::sleep(Duration::from_millis(20)).await;
+        door.until(|state| state.is_open).await;
         Ok(())
     }
-    let (calls, pool) = (Calls::new(), t.another_pool(1).await);
-    let subscription =
-        |name| Subscription::once_with_state(name, pool.clone(), (calls.clone(), name), record);
+    let (door, calls, pool) = (Door::default(), Calls::new(), t.another_pool(1).await);
+    let subscription = |name| {
+        let state = (door.clone(), calls.clone(), name);
+        Subscription::once_with_state(name, pool.clone(), state, record)
+    };
     let relay = relay(&t, subscription("a")).subscribe(subscription("b"));
     write_events(&t, 10).await;
-    assert_eq!(flush(&relay).await.delivered, 20);
+    let open = async {
+        let leased = "SELECT DISTINCT subscription_id FROM hare_delivery WHERE claims > 0";
+        eventually(async || t.rows(leased).await.len() == 2).await;
+        door.open();
+    };
+    assert_eq!(tokio::join!(flush(&relay), open).0.delivered, 20);
     let calls = calls.take();
     let turns = calls.chunk_by(|first, second| first == second).count();
     assert!(turns > 6, "{calls:?}");
+}
+
+#[on_backends(postgres)]
+async fn a_stuck_handler_does_not_delay_another(t: TestDb) {
+    let (stuck, free, pool) = (Door::default(), Door::default(), t.another_pool(10).await);
+    write_events(&t, 10).await;
+    let stuck_relay = relay(&t, stuck.subscription("stuck", &pool))
+        .start()
+        .unwrap();
+    stuck.until(|state| state.running == 4).await;
+    // Rotating a password does not make it another pool.
+    let sqlx_pool = pool.get_postgres_connection_pool();
+    sqlx_pool.set_connect_options((*sqlx_pool.connect_options()).clone());
+    let free_relay = relay(&t, free.subscription("free", &pool));
+    free_relay.register_subscriptions().await.unwrap();
+    write_events(&t, 10).await;
+    free.open();
+    assert_eq!(flush(&free_relay).await.delivered, 10);
+    assert_eq!(free.max_running(), 1);
+    stuck.open();
+    within(stuck_relay.stop()).await;
+}
+
+#[on_backends(postgres)]
+async fn a_handler_can_flush_another_handler_of_its_pool(t: TestDb) {
+    async fn outer(
+        inner: Arc<OutboxRelay>,
+        _: &Transaction,
+        _: outbox::Model,
+    ) -> Result<(), DbErr> {
+        assert_eq!(flush(&inner).await.delivered, 1);
+        Ok(())
+    }
+    let (door, pool) = (Door::default(), t.another_pool(2).await);
+    door.open();
+    let inner = Arc::new(relay(&t, door.subscription("inner", &pool)));
+    inner.register_subscriptions().await.unwrap();
+    write_events(&t, 1).await;
+    let outer = Subscription::once_with_state("outer", pool.clone(), inner, outer);
+    assert_eq!(flush(&relay(&t, outer)).await.delivered, 1);
 }
 
 #[on_backends(postgres)]
@@ -308,7 +354,7 @@ async fn explicit_settings_that_can_fill_the_pool_cause_a_warning(t: TestDb) {
         (10, [Some(4), Some(5)], 0),
         (10, [Some(4), None], 0),
         (10, [Some(5), Some(5)], 1),
-        (10, [Some(5), None], 1),
+        (10, [Some(6), None], 1),
     ] {
         let pool = t.another_pool(size).await;
         let mut relay = empty_relay(&t.db);
