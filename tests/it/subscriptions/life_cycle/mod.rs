@@ -4,6 +4,7 @@
 //! `HARE_TEST_PROGRAMS` sets the number of programs per database, and `HARE_TEST_SEED` the seed of
 //! the first. A failing program prints its seed and its steps.
 
+mod consumer;
 mod listener;
 mod model;
 mod program;

@@ -26,6 +26,8 @@ pub(super) struct Event {
     pub(super) due: u32,
     /// Whether a cleanup has kept it beyond its retention.
     pub(super) is_expired: bool,
+    /// Its schedule key, until a new subscription gets it after it has been delivered.
+    pub(super) schedule_key: Option<&'static str>,
 }
 
 /// Makes a consumer fail the events of one topic.
@@ -46,6 +48,16 @@ pub(super) struct Subscription {
     pub(super) queue: Queue,
 }
 
+/// A schedule key.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Schedule {
+    /// The latest event, unless it has been cancelled, even if too late.
+    current: Option<u32>,
+    /// The event whose handler has scheduled the current one.
+    predecessor: Option<u32>,
+    events: Vec<u32>,
+}
+
 /// Everything that a backup holds.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Database {
@@ -53,8 +65,7 @@ pub(super) struct Database {
     /// The events that have not been dispatched, including those that a direct relay has delivered.
     pub(super) outbox: Queue,
     pub(super) subscriptions: Vec<Subscription>,
-    /// The latest event of each schedule key.
-    pub(super) schedule: BTreeMap<&'static str, u32>,
+    pub(super) schedule: BTreeMap<&'static str, Schedule>,
     pub(super) cancelled: BTreeSet<u32>,
 }
 
@@ -110,15 +121,46 @@ impl Database {
 
     /// Gives a subscription those of the events `numbers` that have one of `topics`.
     pub(super) fn copy(&mut self, index: usize, numbers: &[u32], topics: &Topics) {
-        for number in numbers {
-            let event = self.events[number];
+        for &number in numbers {
+            let event = self.events[&number];
             if topics.contains(event.topic) && !event.is_expired {
-                self.subscriptions[index]
-                    .queue
-                    .entry(*number)
-                    .or_insert(State::Pending);
+                self.add_to_queue(index, number);
             }
         }
+    }
+
+    /// Gives a subscription the dispatched events of `topics` that are not due, even if they have
+    /// expired.
+    pub(super) fn copy_scheduled(
+        &mut self,
+        index: usize,
+        topics: &Topics,
+        is_waiting: impl Fn(u32, Event) -> bool,
+    ) {
+        for (number, event) in self.events.clone() {
+            let is_dispatched = !self.outbox.contains_key(&number);
+            if is_dispatched && topics.contains(event.topic) && is_waiting(number, event) {
+                self.add_to_queue(index, number);
+            }
+        }
+    }
+
+    fn add_to_queue(&mut self, index: usize, number: u32) {
+        let is_current = self.schedule.values().any(|it| it.current == Some(number));
+        if !is_current && !self.is_pending(number) {
+            self.events.get_mut(&number).unwrap().schedule_key = None;
+        }
+        let queue = &mut self.subscriptions[index].queue;
+        queue.entry(number).or_insert(State::Pending);
+    }
+
+    fn queues(&self) -> impl Iterator<Item = &Queue> {
+        let queues = self.subscriptions.iter().map(|one| &one.queue);
+        queues.chain([&self.outbox])
+    }
+
+    fn is_pending(&self, number: u32) -> bool {
+        self.queues().any(|queue| is_undelivered(queue, number))
     }
 
     /// Returns the queue of a subscription, or that of direct relays for `None`.
@@ -214,13 +256,12 @@ impl Database {
             .collect()
     }
 
-    /// Deletes the published events that no subscription needs, and returns them.
-    pub(super) fn clean_up(&mut self) -> Vec<u32> {
-        let (kept, deleted): (Vec<_>, Vec<_>) = self.published().into_iter().partition(|&number| {
-            self.subscriptions
-                .iter()
-                .any(|one| is_undelivered(&one.queue, number))
-        });
+    /// Deletes the published events that are due and that no subscription needs, and returns them.
+    pub(super) fn clean_up(&mut self, day: u32) -> Vec<u32> {
+        let (kept, deleted): (Vec<_>, Vec<_>) = self
+            .published()
+            .into_iter()
+            .partition(|&number| self.is_pending(number) || self.events[&number].due > day);
         for number in kept {
             let event = self.events.get_mut(&number).unwrap();
             event.is_expired = event.key.is_some();
@@ -239,30 +280,85 @@ impl Database {
         }
     }
 
-    /// Checks the `result` of cancelling `key`, and applies it. If the event is due and pending
-    /// everywhere, a relay may or may not have claimed it together with an earlier event.
-    pub(super) fn cancel(&mut self, key: &str, day: u32, result: Cancellation) {
-        let Some(&number) = self.schedule.get(key) else {
-            return assert_eq!(result, Cancellation::NotFound);
+    /// Cancels the current event of `key`, and returns whether that has deleted it. `stored` has the
+    /// events that the outbox still has. If the event is due and pending everywhere, a relay may or
+    /// may not have claimed it together with an earlier event.
+    fn delete_current(&mut self, key: &'static str, day: u32, stored: &BTreeSet<u32>) -> bool {
+        let current = self.schedule.entry(key).or_default().current.take();
+        let Some((number, event)) = current.and_then(|it| Some((it, *self.events.get(&it)?)))
+        else {
+            return false;
         };
-        let Some(event) = self.events.get(&number) else {
-            return assert_ne!(result, Cancellation::Cancelled);
-        };
-        let queues = self.subscriptions.iter().map(|one| &one.queue);
-        let has_outcome = queues
-            .chain([&self.outbox])
-            .any(|queue| queue.get(&number).is_some_and(|it| *it != State::Pending));
-        assert_ne!(result, Cancellation::NotFound);
-        if has_outcome {
-            assert_eq!(result, Cancellation::TooLate);
+        let is_deleted = !stored.contains(&number);
+        let has_outcome =
+            |queue: &Queue| queue.get(&number).is_some_and(|it| *it != State::Pending);
+        if self.queues().any(has_outcome) {
+            assert!(!is_deleted, "{number} has been attempted");
         } else if event.due > day {
-            assert_eq!(result, Cancellation::Cancelled);
+            assert!(is_deleted, "{number} is not due");
         }
-        if result == Cancellation::Cancelled {
+        if is_deleted {
             self.delete(number);
-            self.schedule.remove(key);
             self.cancelled.insert(number);
         }
+        is_deleted
+    }
+
+    /// Checks the `result` of the application's cancellation of `key`, and applies it.
+    pub(super) fn cancel(
+        &mut self,
+        key: &'static str,
+        day: u32,
+        result: Cancellation,
+        stored: &BTreeSet<u32>,
+    ) {
+        let is_deleted = self.delete_current(key, day, stored);
+        let schedule = self.schedule.get_mut(key).unwrap();
+        schedule.predecessor = None;
+        schedule.events.retain(|it| self.events.contains_key(it));
+        let events = schedule.events.clone();
+        let pending = Vec::from_iter(events.iter().filter(|it| self.is_pending(**it)));
+        if pending
+            .iter()
+            .any(|it| self.events[it].schedule_key.is_some())
+        {
+            assert_eq!(result, Cancellation::TooLate, "{pending:?} can be sent");
+        } else if is_deleted && pending.is_empty() {
+            assert_eq!(result, Cancellation::Cancelled);
+        } else if !is_deleted {
+            assert_ne!(result, Cancellation::Cancelled);
+        }
+    }
+
+    /// Makes `number` the current event of `key`.
+    pub(super) fn assign(&mut self, key: &'static str, number: u32) {
+        let schedule = self.schedule.entry(key).or_default();
+        schedule.current = Some(number);
+        schedule.events.push(number);
+    }
+
+    /// Applies the attempt of a handler of `cause` to schedule the successor `number`. Returns
+    /// whether that is written.
+    pub(super) fn succeed(
+        &mut self,
+        cause: u32,
+        number: u32,
+        event: Event,
+        stored: &BTreeSet<u32>,
+    ) -> bool {
+        let key = event.schedule_key.unwrap();
+        let schedule = self.schedule.get_mut(key).unwrap();
+        if schedule.predecessor == Some(cause) {
+            self.delete_current(key, event.due - 1, stored);
+        } else if schedule.current == Some(cause) {
+            schedule.predecessor = Some(cause);
+        } else {
+            return false;
+        }
+        self.events.insert(number, event);
+        self.outbox.insert(number, State::Pending);
+        self.assign(key, number);
+        true
     }
 
     /// Returns the events that a replay of a subscription, or of the whole outbox, sends.

@@ -1,67 +1,32 @@
 //! Chooses random steps, and applies each to the library and to the model.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use hare_seaorm::admin::OutboxAdmin;
-use hare_seaorm::delivery::{DeliveryError, Receipt};
-use hare_seaorm::outbox::{self, Cancellation, Model};
+use hare_seaorm::outbox::{self, Cancellation};
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{Error, OutboxDelivery, OutboxMessage, OutboxRelay, Start, Subscription};
+use hare_seaorm::{Error, OutboxMessage, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::TestDb;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
+use tokio::sync::MutexGuard;
 
+use super::consumer::{Consumer, Consumers, Received};
 use super::listener::Client;
 use super::model::{Database, Event, Failure, State, Topics};
 use crate::relay::bench::{SECOND, at, relay, write_messages};
 use crate::subscriptions::backup::Backup;
-use crate::subscriptions::fixtures::{HOUR, admin, assert_error, empty_relay, flush, permanent};
+use crate::subscriptions::fixtures::{HOUR, admin, assert_error, empty_relay, flush};
 
 const STEPS: usize = 22;
 const TOPICS: [&str; 3] = ["a", "b", "c"];
 const SCHEDULE_KEYS: [&str; 2] = ["p", "q"];
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// The name of a consumer, and the key and number of an event that it has received.
-type Received = (String, Option<String>, u32);
-
-/// The state that all consumers share.
-#[derive(Default)]
-struct Consumers {
-    failure: Option<Failure>,
-    received: Vec<Received>,
-}
-
-struct Consumer(String, Arc<Mutex<Consumers>>);
-
-#[async_trait::async_trait]
-impl OutboxDelivery for Consumer {
-    async fn deliver(&self, event: &Model) -> Result<Receipt, DeliveryError> {
-        let mut shared = self.1.lock().unwrap();
-        match shared
-            .failure
-            .filter(|failure| failure.topic == event.topic)
-        {
-            Some(failure) if failure.is_permanent => return Err(permanent()),
-            Some(_) => return Err(DeliveryError::failed("refused")),
-            None => {}
-        }
-        let number = event.payload.parse().unwrap();
-        shared
-            .received
-            .push((self.0.clone(), event.ordering_key.clone(), number));
-        Ok(Receipt::default())
-    }
-
-    fn sends_individually(&self) -> bool {
-        true
-    }
-}
 
 /// A process that declares one subscription.
 struct Service {
@@ -80,7 +45,7 @@ pub(super) struct Program<'t> {
     totals: &'t mut BTreeMap<&'static str, usize>,
 
     clock: TestClock,
-    consumers: Arc<Mutex<Consumers>>,
+    consumer: Consumer,
     direct: OutboxRelay,
     /// Serves the subscriptions that are created at run time.
     customers: OutboxRelay,
@@ -113,12 +78,16 @@ impl<'t> Program<'t> {
         totals: &'t mut BTreeMap<&'static str, usize>,
     ) -> Self {
         let clock = TestClock::new();
-        let consumers = Arc::default();
-        let shared = Arc::clone(&consumers);
+        let consumer = Consumer {
+            name: "direct".to_owned(),
+            db: t.db.clone(),
+            shared: Arc::default(),
+        };
+        let customer = consumer.clone();
         let customers = empty_relay(&t.db).serve_subscriptions("customer-*", move |name| {
-            Subscription::new(name, Consumer(name.to_owned(), Arc::clone(&shared)))
+            Subscription::new(name, customer.named(name))
         });
-        let direct = relay(&t.db, Consumer("direct".to_owned(), Arc::clone(&consumers)));
+        let direct = relay(&t.db, consumer.clone());
         Self {
             t,
             backup,
@@ -128,7 +97,7 @@ impl<'t> Program<'t> {
             direct: configured(direct, &clock),
             customers: configured(customers, &clock),
             clock,
-            consumers,
+            consumer,
             services: Vec::new(),
             client: Client::default(),
             model: Database::default(),
@@ -156,7 +125,7 @@ impl<'t> Program<'t> {
         // Relays cache the absence of pauses for a second.
         self.clock.advance(2 * SECOND);
         let subscription = self.pick(self.model.subscriptions.len());
-        match (self.random.random_range(0..122), subscription) {
+        match (self.random.random_range(0..128), subscription) {
             (0..20, _) => self.flush_any().await,
             (20..28, _) => self.deploy().await,
             (28..34, _) => self.create().await,
@@ -173,20 +142,21 @@ impl<'t> Program<'t> {
             (71..75, _) => self.restore().await,
             (75..78, _) => self.next_day(),
             (78..85, _) => self.listen().await,
-            (100..117, _) => self.schedule().await,
-            (117.., _) => self.cancel_all().await,
+            (100..117, _) => self.schedule(None, 0.5).await,
+            (117..122, _) => self.cancel_all().await,
+            (122.., _) => self.change_failing_reminder().await,
             _ => self.write(3).await,
         }
     }
 
     async fn write(&mut self, count: usize) {
-        let messages = Vec::from_iter((0..count).map(|_| self.new_message(0.1)));
+        let messages = Vec::from_iter((0..count).map(|_| self.new_message(0.1, None)));
         let first = write_messages(self.t, messages).await[0];
         self.backdate(first).await;
     }
 
     /// Adds an event to the model, which is due tomorrow with the probability `of_delay`.
-    fn new_message(&mut self, of_delay: f64) -> OutboxMessage {
+    fn new_message(&mut self, of_delay: f64, schedule_key: Option<&'static str>) -> OutboxMessage {
         let number = self.next_number();
         let event = Event {
             topic: TOPICS.choose(&mut self.random).unwrap(),
@@ -195,6 +165,7 @@ impl<'t> Program<'t> {
                 .unwrap(),
             due: self.day + u32::from(self.random.random_bool(of_delay)),
             is_expired: false,
+            schedule_key,
         };
         self.log("write", &(number, event));
         let mut message = OutboxMessage::new(event.topic, &number).unwrap();
@@ -219,26 +190,51 @@ impl<'t> Program<'t> {
     }
 
     /// Schedules an event for now or tomorrow, which replaces the previous one of its key.
-    async fn schedule(&mut self) {
-        let key = *SCHEDULE_KEYS.choose(&mut self.random).unwrap();
-        let mut message = self.new_message(0.7).schedule_key(key);
+    async fn schedule(&mut self, key: Option<&'static str>, of_delay: f64) {
+        let key = key.unwrap_or_else(|| SCHEDULE_KEYS.choose(&mut self.random).unwrap());
+        let mut message = self.new_message(of_delay, Some(key)).schedule_key(key);
         if self.model.events[&self.last_number].due == self.day {
             message = message.not_before(chrono::Utc::now());
         }
         let written = outbox::enqueue(&self.t.db, message).await.unwrap();
         self.backdate(written.event.sequence).await;
-        self.record_cancellation("replace", key, written.replaced);
-        self.model.schedule.insert(key, self.last_number);
+        self.record_cancellation("replace", key, written.replaced)
+            .await;
+        self.model.assign(key, self.last_number);
+    }
+
+    /// Makes the first attempt of a reminder fail, and moves or cancels it before the retry.
+    async fn change_failing_reminder(&mut self) {
+        let key = Some(SCHEDULE_KEYS[0]);
+        self.schedule(key, 0.0).await;
+        let failure = Failure {
+            topic: self.model.events[&self.last_number].topic,
+            is_permanent: false,
+        };
+        self.flush_with(Some(failure)).await;
+        if self.random.random() {
+            self.schedule(key, 0.5).await;
+        }
+        if self.random.random() {
+            self.cancel_all().await;
+        }
+        self.next_day();
+        self.flush_with(None).await;
     }
 
     async fn cancel_all(&mut self) {
         for key in SCHEDULE_KEYS {
             let result = outbox::cancel(&self.t.db, key).await.unwrap();
-            self.record_cancellation("cancel", key, result);
+            self.record_cancellation("cancel", key, result).await;
         }
     }
 
-    fn record_cancellation(&mut self, step: &'static str, key: &str, result: Cancellation) {
+    async fn record_cancellation(
+        &mut self,
+        step: &'static str,
+        key: &'static str,
+        result: Cancellation,
+    ) {
         self.log(step, &(key, result));
         let total = match result {
             Cancellation::Cancelled => "cancelled",
@@ -246,7 +242,76 @@ impl<'t> Program<'t> {
             Cancellation::TooLate => "too late",
         };
         *self.totals.entry(total).or_default() += 1;
-        self.model.cancel(key, self.day, result);
+        let stored = self.stored(|_| true).await;
+        self.model.cancel(key, self.day, result, &stored);
+    }
+
+    /// Returns the numbers of the events in the outbox that match `filter`.
+    async fn stored(&self, filter: impl Fn(&outbox::Model) -> bool) -> BTreeSet<u32> {
+        let events = self.t.outbox().await.into_iter().filter(filter);
+        events.map(|it| it.payload.parse().unwrap()).collect()
+    }
+
+    /// Flushes `relay`, whose handlers schedule the successors of most events with a schedule key.
+    async fn flush_repeating(&mut self, relay: fn(&Self, usize) -> &OutboxRelay, index: usize) {
+        let keyed = self
+            .model
+            .events
+            .iter()
+            .filter(|(number, _)| **number % 4 != 0);
+        let keyed = keyed.filter_map(|(number, event)| Some((*number, event.schedule_key?)));
+        let repeating = BTreeMap::from_iter(keyed);
+        let mut shared = self.consumers().await;
+        (shared.repeating, shared.last_number) = (repeating.clone(), self.last_number);
+        drop(shared);
+        flush(relay(self, index)).await;
+        self.consumers().await.repeating.clear();
+        let successors = std::mem::take(&mut self.consumers().await.successors);
+        let Some((_, first)) = successors.first() else {
+            return;
+        };
+        // This dispatches the last successors.
+        flush(relay(self, index)).await;
+        let stored = self.stored(|_| true).await;
+        for (cause, written) in &successors {
+            let number = self.next_number();
+            let event = Event {
+                topic: TOPICS
+                    .into_iter()
+                    .find(|it| *it == written.event.topic)
+                    .unwrap(),
+                key: None,
+                due: self.day + 1,
+                is_expired: false,
+                schedule_key: Some(repeating[cause]),
+            };
+            let step = if written.is_superseded {
+                "superseded"
+            } else {
+                "successor"
+            };
+            self.log(step, &(cause, number));
+            assert_eq!(
+                written.is_new,
+                self.model.succeed(*cause, number, event, &stored)
+            );
+            if written.is_new {
+                self.client.record_write(number);
+            }
+        }
+        self.backdate(first.event.sequence).await;
+    }
+
+    /// Gives a subscription the scheduled events of `topics` as an `OutboxAdmin` does, which has no
+    /// test clock.
+    async fn copy_by_real_time(&mut self, index: usize, topics: &Topics) {
+        let now = Some(chrono::Utc::now());
+        let waiting = self
+            .stored(|it| it.next_attempt_at > now && it.last_error.is_none())
+            .await;
+        let day = self.day;
+        let is_waiting = |number, event: Event| event.due > day || waiting.contains(&number);
+        self.model.copy_scheduled(index, topics, is_waiting);
     }
 
     fn next_day(&mut self) {
@@ -260,19 +325,24 @@ impl<'t> Program<'t> {
             topic: TOPICS.choose(&mut self.random).unwrap(),
             is_permanent: self.random.random(),
         });
-        self.consumers.lock().unwrap().failure = failure;
+        self.flush_with(failure).await;
+    }
+
+    async fn flush_with(&mut self, failure: Option<Failure>) {
+        self.consumers().await.failure = failure;
         match self.pick(self.services.len()) {
             Some(index) if self.random.random_bool(0.6) => self.flush_service(index, failure).await,
             _ => self.flush_others(failure).await,
         }
-        self.consumers.lock().unwrap().failure = None;
+        self.consumers().await.failure = None;
     }
 
     async fn flush_service(&mut self, index: usize, failure: Option<Failure>) {
         let name = self.services[index].name.clone();
         self.log("flush", &(&name, failure));
+        self.flush_repeating(|this, index| &this.services[index].relay, index)
+            .await;
         let service = &self.services[index];
-        flush(&service.relay).await;
         self.model.dispatch();
         if let Some(index) = self.model.find(&name) {
             let delivered = self
@@ -280,25 +350,25 @@ impl<'t> Program<'t> {
                 .deliver(Some(index), &service.topics, self.day, failure);
             self.expect(&name, delivered);
         }
-        self.check_received();
+        self.check_received().await;
     }
 
     /// Runs the direct relay, and the customers' relay if the outbox has subscriptions.
     async fn flush_others(&mut self, failure: Option<Failure>) {
         self.log("flush", &("others", failure));
         if self.model.subscriptions.is_empty() {
-            flush(&self.direct).await;
+            self.flush_repeating(|this, _| &this.direct, 0).await;
             self.has_had_direct_relay = true;
             let delivered = self.model.deliver(None, &TOPICS.into(), self.day, failure);
             self.expect("direct", delivered);
-            return self.check_received();
+            return self.check_received().await;
         }
         let result = self.direct.poll_once().await;
         assert!(
             matches!(result, Ok(_) | Err(Error::Config(_))),
             "{result:?}"
         );
-        flush(&self.customers).await;
+        self.flush_repeating(|this, _| &this.customers, 0).await;
         self.model.dispatch();
         for index in 0..self.model.subscriptions.len() {
             let name = self.name_of(index);
@@ -309,7 +379,7 @@ impl<'t> Program<'t> {
                 self.expect(&name, delivered);
             }
         }
-        self.check_received();
+        self.check_received().await;
     }
 
     /// Starts a service, or restarts one with other topics and possibly its new name.
@@ -331,7 +401,7 @@ impl<'t> Program<'t> {
             .choose(&mut self.random)
             .unwrap();
         self.log("deploy", &(&name, &topics, start));
-        let subscription = Subscription::new(&name, self.consumer(&name))
+        let subscription = Subscription::new(&name, self.consumer.named(&name))
             .topics(topics.clone())
             .start_at(start);
         let relay = empty_relay(&self.t.db)
@@ -353,14 +423,15 @@ impl<'t> Program<'t> {
     fn register(&mut self, service: usize, topics: &Topics) -> usize {
         let id = self.next_number();
         let Service { name, start, .. } = &self.services[service];
-        if let Some(index) = self.model.find(name) {
-            self.model.subscriptions[index].topics.extend(topics);
-            return index;
-        }
-        let index = self.model.add(id, name, topics);
-        if *start == Start::Retained {
+        let stored = self.model.find(name);
+        let index = stored.unwrap_or_else(|| self.model.add(id, name, &Topics::new()));
+        let gained = topics - &self.model.subscriptions[index].topics;
+        self.model.subscriptions[index].topics.extend(topics);
+        if stored.is_none() && *start == Start::Retained {
             self.model.copy(index, &self.model.published(), topics);
         }
+        self.model
+            .copy_scheduled(index, &gained, |_, event| event.due > self.day);
         index
     }
 
@@ -389,7 +460,8 @@ impl<'t> Program<'t> {
                 assert!(result.unwrap());
                 self.model.dispatch();
                 let id = self.next_number();
-                self.model.add(id, &name, &topics);
+                let index = self.model.add(id, &name, &topics);
+                self.copy_by_real_time(index, &topics).await;
             }
         }
     }
@@ -401,6 +473,8 @@ impl<'t> Program<'t> {
         let discarded = admin(self.t)
             .set_subscription_topics(&name, topics.clone())
             .await;
+        let gained = &topics - &self.model.subscriptions[index].topics;
+        self.copy_by_real_time(index, &gained).await;
         self.model.subscriptions[index].topics.clone_from(&topics);
         self.model.dispatch();
         assert_eq!(discarded.unwrap(), self.model.discard(index, &topics));
@@ -463,7 +537,7 @@ impl<'t> Program<'t> {
     }
 
     async fn clean_up(&mut self) {
-        let expected = self.model.clean_up();
+        let expected = self.model.clean_up(self.day);
         self.log("cleanup", &expected);
         let deleted = self
             .direct
@@ -482,10 +556,10 @@ impl<'t> Program<'t> {
         let relay = self
             .handle("replay", index)
             .await
-            .relay_to(self.consumer("replay"));
+            .relay_to(self.consumer.named("replay"));
         relay.clock(self.clock.clone()).replay().await.unwrap();
         self.expect("replay", self.model.replay(index, self.day));
-        self.check_received();
+        self.check_received().await;
     }
 
     async fn back_up(&mut self) {
@@ -553,8 +627,8 @@ impl<'t> Program<'t> {
         }
     }
 
-    fn check_received(&mut self) {
-        let mut received = std::mem::take(&mut self.consumers.lock().unwrap().received);
+    async fn check_received(&mut self) {
+        let mut received = std::mem::take(&mut self.consumers().await.received);
         // The sort is stable, so it keeps the order within a key.
         received.sort_by_key(|(name, key, number)| {
             (name.clone(), key.clone(), key.is_none().then_some(*number))
@@ -597,8 +671,8 @@ impl<'t> Program<'t> {
         }
     }
 
-    fn consumer(&self, name: &str) -> Consumer {
-        Consumer(name.to_owned(), Arc::clone(&self.consumers))
+    async fn consumers(&self) -> MutexGuard<'_, Consumers> {
+        self.consumer.shared.lock().await
     }
 
     fn name_of(&self, index: usize) -> String {
