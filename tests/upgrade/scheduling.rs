@@ -94,3 +94,19 @@ async fn a_released_process_cancels_a_current_key_unless_it_is_too_late(t: TestD
         assert_eq!(baseline.start("cancel", &t).end().await, ["TooLate"]);
     }
 }
+
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn a_released_process_sees_that_an_earlier_event_is_pending(t: TestDb) {
+    for (baseline, t) in Baseline::programs_with_databases("6ae9f33", t).await {
+        let receiver = MemoryDelivery::new();
+        receiver.fail_next(1);
+        outbox::enqueue(&t.db, reminder("first", -1)).await.unwrap();
+        let relay = OutboxRelay::new(t.db.clone(), receiver);
+        assert_eq!(relay.poll_once().await.unwrap().failed, 1);
+        outbox::enqueue(&t.db, reminder("second", 1)).await.unwrap();
+        let result = outbox::cancel(&t.db, "a").await.unwrap();
+        assert_eq!(result, Cancellation::TooLate);
+        assert_eq!(baseline.start("cancel", &t).end().await, ["TooLate"]);
+        assert_eq!(t.count("hare_outbox").await, 1);
+    }
+}

@@ -3,7 +3,9 @@
 use chrono::{DateTime, TimeDelta, Utc};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Cancellation, CustomEvent, MemoryDelivery, ReceivedEvent, Subscription, outbox};
+use hare_seaorm_migration::schedule_migrations;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+use sea_orm_migration::SchemaManager;
 
 use crate::baseline::DumpsSince6ae9f33;
 use crate::fines::REMINDER_DUE_AT;
@@ -45,32 +47,45 @@ async fn only_the_pending_events_arrive_when_due(dumps: DumpsSince6ae9f33) {
     }
 }
 
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn a_stored_key_works_without_the_second_migration(dumps: DumpsSince6ae9f33) {
+    for t in dumps {
+        let migration = schedule_migrations().remove(1);
+        migration.down(&SchemaManager::new(&t.db)).await.unwrap();
+        assert_keys_work(&t).await;
+    }
+}
+
 #[on_every_backend]
 async fn a_stored_key_can_be_moved_or_cancelled(dumps: DumpsSince6ae9f33) {
     for t in dumps {
-        for (key, expected) in [
-            ("sent", Cancellation::TooLate),
-            ("cancelled", Cancellation::NotFound),
-            ("replaced", Cancellation::Cancelled),
-            ("undispatched", Cancellation::Cancelled),
-        ] {
-            assert_eq!(cancel(&t, key).await, expected, "{key}");
-        }
-        let text = "moved".to_owned();
-        let message = Reminder { text }.to_message_for::<holds_outbox::Entity>();
-        let message = message
-            .unwrap()
-            .not_before(Utc::now() + TimeDelta::hours(1));
-        let moved = outbox::enqueue(&t.db, message.schedule_key("pending")).await;
-        assert_eq!(moved.unwrap().replaced, Cancellation::Cancelled);
-        assert_eq!(flush(&t, -1).await, ["moved"]);
-        assert_eq!(flush(&t, 1).await, [""; 0]);
-
-        // This outbox has a key of the same name, and no subscriptions.
-        let overdue = "billing_outbox WHERE topic = 'overdue'";
-        assert_eq!(t.count(overdue).await, 1);
-        let result = outbox::cancel_for_outbox::<billing_outbox::Entity>(&t.db, "pending").await;
-        assert_eq!(result.unwrap(), Cancellation::Cancelled);
-        assert_eq!(t.count(overdue).await, 0);
+        assert_keys_work(&t).await;
     }
+}
+
+async fn assert_keys_work(t: &TestDb) {
+    for (key, expected) in [
+        ("sent", Cancellation::TooLate),
+        ("cancelled", Cancellation::NotFound),
+        ("replaced", Cancellation::Cancelled),
+        ("undispatched", Cancellation::Cancelled),
+    ] {
+        assert_eq!(cancel(t, key).await, expected, "{key}");
+    }
+    let text = "moved".to_owned();
+    let message = Reminder { text }.to_message_for::<holds_outbox::Entity>();
+    let message = message
+        .unwrap()
+        .not_before(Utc::now() + TimeDelta::hours(1));
+    let moved = outbox::enqueue(&t.db, message.schedule_key("pending")).await;
+    assert_eq!(moved.unwrap().replaced, Cancellation::Cancelled);
+    assert_eq!(flush(t, -1).await, ["moved"]);
+    assert_eq!(flush(t, 1).await, [""; 0]);
+
+    // This outbox has a key of the same name, and no subscriptions.
+    let overdue = "billing_outbox WHERE topic = 'overdue'";
+    assert_eq!(t.count(overdue).await, 1);
+    let result = outbox::cancel_for_outbox::<billing_outbox::Entity>(&t.db, "pending").await;
+    assert_eq!(result.unwrap(), Cancellation::Cancelled);
+    assert_eq!(t.count(overdue).await, 0);
 }

@@ -35,8 +35,8 @@ impl OutboxAdmin {
     /// [`Error::Database`] or [`Error::Retryable`] if a statement fails.
     ///
     /// # Cancel safety
-    /// If cancelled, some events of other topics may remain, or the subscription may have scheduled
-    /// events of a topic that was not stored. Call it again.
+    /// If the call is cancelled or fails, some events of other topics may remain, or the
+    /// subscription may have scheduled events of a topic that was not stored. Call it again.
     pub async fn set_subscription_topics<T: Into<String>>(
         &self,
         name: &str,

@@ -304,8 +304,7 @@ fn return_all_columns<O: OutboxEntity>(insert: &mut InsertStatement, backend: Db
     insert.returning(Query::returning().exprs(O::Column::iter().map(returned)));
 }
 
-/// Builds the PostgreSQL statement that inserts and returns `event` if the SQL `condition` holds,
-/// unless the event is a duplicate.
+/// Builds the PostgreSQL statement that inserts and returns `event` if the SQL `condition` holds.
 pub(super) fn conditional_insert<O: OutboxEntity>(
     event: &NewEvent,
     condition: &'static str,
@@ -319,9 +318,6 @@ pub(super) fn conditional_insert<O: OutboxEntity>(
     let mut insert = Query::insert();
     insert.into_table(O::default().table_ref()).columns(columns);
     (insert.select_from(row)).map_err(|error| DbErr::Custom(error.to_string()))?;
-    if event.idempotency_key.is_some() {
-        insert = skipping_conflicts::<O>(insert);
-    }
     return_all_columns::<O>(&mut insert, backend);
     Ok(backend.build(&insert))
 }

@@ -17,11 +17,22 @@ use crate::event::Headers;
 use crate::json::JsonText;
 
 /// Its value is a number of milliseconds since the Unix epoch. Stored events have this name.
-const HEADER: &str = "hare-not-before-ms";
+pub(crate) const HEADER: &str = "hare-not-before-ms";
 
 /// Records that an event is scheduled for `time`.
 pub(crate) fn stamp(headers: &mut Headers, time: DateTimeUtc) {
+    // As the last header, it is the one that `restamp` finds.
+    headers.retain(|name| name != HEADER);
     headers.set_json(HEADER.to_owned(), time.timestamp_millis().to_string());
+}
+
+/// Changes the time of [`stamp`] in the JSON text of `headers`.
+pub(super) fn restamp(headers: &mut String, time: DateTimeUtc) {
+    let name = format!("\"{HEADER}\":");
+    if let Some((before, rest)) = headers.rsplit_once(&name) {
+        let after = rest.trim_start_matches(|digit: char| digit.is_ascii_digit());
+        *headers = format!("{before}{name}{}{after}", time.timestamp_millis());
+    }
 }
 
 /// Returns the time in the header, if there is a valid one.

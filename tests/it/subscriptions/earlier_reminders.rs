@@ -39,7 +39,7 @@ async fn new_subscriptions_and_topics_get_them_before_the_later_events_of_their_
     let written = write_messages(&t, [reminder("kept"), reminder("cancelled"), past]).await;
     let ordered = write_scheduled(&t, "reminder", "k").await;
     write_scheduled(&t, "unrelated", "other").await;
-    dispatch(&t).await;
+    drop(dispatch(&t).await);
 
     for (name, start) in [("created", Start::Now), ("backfilled", Start::Backfill)] {
         let creation = admin.create_subscription(name).topics(["reminder"]);
@@ -74,7 +74,7 @@ async fn they_are_copied_from_all_pages(t: TestDb) {
     write_bulk(&t, 1_100, 10).await;
     t.execute("UPDATE hare_outbox SET next_attempt_at = '2999-01-01 00:00:00.000000+00:00'")
         .await;
-    dispatch(&t).await;
+    drop(dispatch(&t).await);
     admin(&t).create_subscription("new").await.unwrap();
     assert_eq!(status_of(&t, "new").await.pending, 1_100);
 }
@@ -105,7 +105,7 @@ async fn a_cleanup_keeps_them_until_they_are_due(t: TestDb) {
 #[on_backends(postgres)]
 async fn a_process_that_dies_after_storing_the_subscription_has_copied_them(t: TestDb) {
     write_scheduled(&t, "reminder", "k").await;
-    dispatch(&t).await;
+    drop(dispatch(&t).await);
     let t = Arc::new(t);
     let mut db = t.another_pool(2).await;
     let was_copied = Arc::new(AtomicBool::new(false));
@@ -133,7 +133,7 @@ async fn a_running_relay_copies_those_that_it_dispatched_just_before_a_change(t:
 
 #[on_backends(postgres, mariadb, mysql)]
 async fn a_new_subscription_waits_for_a_dispatch_that_does_not_know_it(t: TestDb) {
-    dispatch(&t).await;
+    drop(dispatch(&t).await);
     let sequence = write_scheduled(&t, "reminder", "k").await;
     let dispatching = t.db.begin().await.unwrap();
     let publish = format!(

@@ -453,7 +453,7 @@ impl Session {
                  hint: the event may already have been cancelled, or delivered and deleted"
             ),
             Cancellation::TooLate => format!(
-                "too late to cancel `{name}`: a relay may have sent the event\n\
+                "too late to cancel `{name}`: a relay may have sent its event or an earlier one\n\
                  hint: if it keeps failing, use `hare-outbox retrying dead-letter`"
             ),
         };

@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 use crate::delivery::{DeliveryError, HeaderNames, REPLAY_ID_HEADER, deduplication_id};
 use crate::event::cause::is_cause_header;
 use crate::outbox::OutboxEvent;
+use crate::store::not_before;
 
 /// The maximum number of attributes in a message. SNS accepts more, but then does not deliver the
 /// message to subscribed queues
@@ -85,11 +86,11 @@ fn group_id(key: &str) -> String {
 /// or if a header is not a valid attribute. All headers are then sent as a JSON object in an
 /// attribute named `json_name`. As many valid headers as fit are also sent as separate attributes.
 ///
-/// The cause headers are omitted if there are too many headers. The application has not set them,
-/// so they must not displace an attribute on which an SNS subscription filters.
+/// The cause headers and the due time are omitted if there are too many headers. The application
+/// has not set them, so they must not displace an attribute on which an SNS subscription filters.
 fn to_attributes(mut headers: Vec<(String, String)>, json_name: &str) -> Vec<(String, String)> {
     if headers.len() > MAX_ATTRIBUTES {
-        headers.retain(|(name, _)| !is_cause_header(name));
+        headers.retain(|(name, _)| !is_cause_header(name) && name != not_before::HEADER);
     }
     let is_valid = |(name, value): &(String, String)| {
         is_valid_attribute_name(name) && !value.is_empty() && value.chars().all(is_allowed_char)

@@ -5,7 +5,8 @@
 //! its event.
 //!
 //! Invariant: a cancellation waits only for the rows of an event that is not due. Relays lock those
-//! only to dispatch or copy them, and wait for no other such row meanwhile.
+//! only to dispatch or copy them, and wait for no other such row meanwhile. On MySQL, it also
+//! waits for an event that follows its snapshot, whose state it cannot read without a lock.
 
 use std::collections::HashMap;
 
@@ -275,22 +276,42 @@ fn lock_deliveries(names: &TableNames, events: &[EventRef], if_locked: IfLocked)
     Fragment::joined("\nUNION ALL ", events.iter().map(lock))
 }
 
-/// Builds the MySQL `DELETE` of these rows of `hare_delivery`. Only a lookup by the whole primary
-/// key rules out a scan, which would lock other rows.
-fn delete_rows(names: &TableNames, rows: &[(i64, i64)]) -> Fragment {
-    let row = |&(sequence, id): &(i64, i64)| {
+/// Builds the MySQL `DELETE` of the rows of `table` whose primary key `columns` have one of `keys`.
+/// With a list in its condition, MySQL could scan and lock the whole table.
+fn delete_by_key<const N: usize>(
+    names: &TableNames,
+    table: Fragment,
+    columns: [&str; N],
+    keys: impl Iterator<Item = [i64; N]>,
+) -> Fragment {
+    let cast = |(value, column): (i64, &str)| {
         sql!(
-            "SELECT CAST({sequence} AS SIGNED) AS sequence, CAST({id} AS SIGNED) AS id",
-            sequence,
-            id
+            "CAST({value} AS SIGNED) AS {column}",
+            value,
+            column = Fragment::text(column)
         )
     };
+    let row = |key: [i64; N]| {
+        let values = Fragment::joined(", ", key.into_iter().zip(columns).map(cast));
+        sql!("SELECT {values}", values)
+    };
+    let is_equal = |column| Fragment::text(format!("t.{column} = l.{column}"));
     table_sql!(
         names,
-        "DELETE d FROM ({rows}) AS l\
-         \nSTRAIGHT_JOIN {delivery_table} AS d{by_primary} ON d.sequence = l.sequence AND d.subscription_id = l.id",
-        rows = Fragment::joined(" UNION ALL ", rows.iter().map(row)),
+        "DELETE t FROM ({rows}) AS l\nSTRAIGHT_JOIN {from} AS t{by_primary} ON {is_listed}",
+        rows = Fragment::joined(" UNION ALL ", keys.map(row)),
+        from = table,
+        is_listed = Fragment::joined(" AND ", columns.map(is_equal)),
     )
+}
+
+/// Builds the MySQL `DELETE` of these rows of `hare_delivery`.
+fn delete_rows(names: &TableNames, rows: &[(i64, i64)]) -> Fragment {
+    let (table, keys) = (
+        table_sql!(names, "{delivery_table}"),
+        rows.iter().copied().map(Into::into),
+    );
+    delete_by_key(names, table, ["sequence", "subscription_id"], keys)
 }
 
 /// Returns the condition that the row `d` of `hare_delivery` belongs to one of `events`.
@@ -307,14 +328,21 @@ fn delete_deliveries(names: &TableNames, events: &[EventRef]) -> Fragment {
 }
 
 fn delete_events(names: &TableNames, events: &[EventRef]) -> Fragment {
-    // Without the hint, MariaDB may read another index and lock its gaps.
-    let template = match names.backend {
-        DbBackend::MySql => "DELETE o FROM {outbox_table} AS o{by_primary} WHERE {is_listed}",
-        _ => "DELETE FROM {outbox_table} AS o WHERE {is_listed}{without_scan}",
-    };
     let sequences = Vec::from_iter(events.iter().map(|event| event.sequence));
-    let is_listed = in_sequences(names.backend, "o.sequence", &sequences);
-    table_sql!(names, template, is_listed)
+    if names.backend == DbBackend::MySql {
+        let keys = sequences.into_iter().map(|sequence| [sequence]);
+        return delete_by_key(
+            names,
+            table_sql!(names, "{outbox_table}"),
+            ["sequence"],
+            keys,
+        );
+    }
+    table_sql!(
+        names,
+        "DELETE FROM {outbox_table} AS o WHERE {is_listed}{without_scan}",
+        is_listed = in_sequences(names.backend, "o.sequence", &sequences),
+    )
 }
 
 /// Builds the PostgreSQL statement that deletes the locked `events`, and runs the upsert `keys`.

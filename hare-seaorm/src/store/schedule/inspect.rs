@@ -1,6 +1,7 @@
 //! Reads whether the events of schedule keys are pending, and whether a relay has claimed them.
 //!
-//! Invariant: an event that shows a claim is not locked, because that would delay its relay.
+//! Invariant: an event that shows a claim in the snapshot is not locked, because that would delay
+//! its relay.
 
 use std::collections::{HashMap, HashSet};
 

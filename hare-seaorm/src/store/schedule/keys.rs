@@ -1,6 +1,7 @@
 //! Locks, stores and removes schedule keys in the caller's transaction.
 //!
-//! Invariant: transactions that use the same key are serialised, even if the key has no row yet.
+//! Invariant: transactions that use the same key are serialised, even if the key has no row yet. On
+//! MySQL, those that wait for a row can deadlock if it disappears.
 //!
 //! Without statistics, PostgreSQL may answer an equality on the primary key from the index on
 //! `(outbox, sequence)`, and read every key. Writers therefore find keys only through `ON CONFLICT`
@@ -15,7 +16,7 @@ use uuid::Uuid;
 
 use super::key::Key;
 use super::transaction::{Schedule, WarningLimit, conflict, require_count};
-use crate::error::{Error, is_unknown_column, is_unknown_or_denied};
+use crate::error::{Error, is_unknown_column, is_unknown_or_denied, is_unsupported_in_cte};
 use crate::store::clock::{after_statement_start, time_value};
 use crate::store::publish::EventRef;
 use crate::store::sql::{
@@ -76,8 +77,10 @@ impl Schedule<'_> {
     ) -> Result<(Keys, Vec<QueryResult>), DbErr> {
         let statement = insert_if_new(self.names, key, max_wait, insert);
         let rows = match self.conn.query_all_raw(statement).await {
-            // The separate statements of the next attempt explain what is missing.
-            Err(error) if is_unknown_or_denied(&error) => return Err(conflict(Some(error))),
+            // The separate statements of the next attempt work, or explain what is missing.
+            Err(error) if is_unknown_or_denied(&error) || is_unsupported_in_cte(&error) => {
+                return Err(conflict(Some(error)));
+            }
             result => result?,
         };
         let mut keys = Keys::default();
@@ -281,15 +284,15 @@ fn insert_if_new(
     statement.into_statement_after(names.backend, inserted)
 }
 
-/// Builds the PostgreSQL query for the `ctid` of `key`. Only the primary key has this order.
+/// Builds the PostgreSQL query for the `ctid` of `key`. Only the primary key has this order, and the
+/// hint makes a sort look expensive.
 fn row_of(names: &TableNames, key: &str) -> Fragment {
     table_sql!(
         names,
-        "SELECT k.ctid FROM (SELECT k.ctid, k.outbox, k.schedule_key FROM {schedule_table} AS k\
-         \n  WHERE (k.outbox, k.schedule_key) >= ({outbox_key}, {key}){without_scan}\
+        "SELECT k.ctid FROM (SELECT k.ctid, k.outbox, k.schedule_key FROM {schedule_table} AS k{in_queue_order}\
+         \n  WHERE (k.outbox, k.schedule_key) >= ({outbox_key}, {key})\
          \n  ORDER BY k.outbox, k.schedule_key LIMIT 1) AS k WHERE {is_key}",
         key,
-        without_scan = and_without_scan(names.backend, "length(k.schedule_key)"),
         is_key = is_key(names, key),
     )
 }

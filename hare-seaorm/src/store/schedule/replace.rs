@@ -20,6 +20,7 @@ use super::transaction::{Attempt, Schedule, WarningLimit};
 use crate::error::{ConfigError, Error};
 use crate::event::OutboxEntity;
 use crate::store::insert::{DueTime, NewEvent, conditional_insert};
+use crate::store::not_before;
 use crate::store::publish::EventRef;
 use crate::store::sql::MAX_CHUNK_ROWS;
 
@@ -50,7 +51,8 @@ pub(crate) enum Replaced {
 pub(crate) struct Prepared {
     keys: Keys,
     events: Events,
-    cause: Option<Uuid>,
+    /// The caller for each key, if that may differ from [`Caller::Application`].
+    callers: HashMap<String, Caller>,
 }
 
 impl Prepared {
@@ -66,7 +68,9 @@ impl Prepared {
     /// Limits the due time of `event` if it is debounced.
     pub(crate) fn limit_due_time(&self, event: &mut NewEvent, request: &KeyRequest) {
         if let (Some(due), Some(due_by)) = (&mut event.not_before, self.due_by(request)) {
-            *due = DueTime::At(due.at(self.keys.now).min(due_by));
+            let time = due.at(self.keys.now).min(due_by);
+            *due = DueTime::At(time);
+            not_before::restamp(&mut event.headers, time);
         }
     }
 }
@@ -86,11 +90,18 @@ impl Schedule<'_> {
         events: &[NewEvent],
         requests: &[Option<KeyRequest>],
     ) -> Result<Started<E::Model>, DbErr> {
-        let (DbBackend::Postgres, Attempt::First, [event], [Some(request)]) =
-            (self.names.backend, self.attempt, events, requests)
-        else {
-            let names = BTreeSet::from_iter(requests.iter().flatten().map(|it| it.name.as_str()));
-            return Ok(Started::Locked(self.lock(&Vec::from_iter(names)).await?));
+        let (event, request) = match (self.names.backend, self.attempt, events, requests) {
+            // An idempotency key must be locked after the schedule key, or writers could deadlock.
+            (DbBackend::Postgres, Attempt::First, [event], [Some(request)])
+                if event.idempotency_key.is_none() =>
+            {
+                (event, request)
+            }
+            _ => {
+                let names = requests.iter().flatten().map(|it| it.name.as_str());
+                let names = Vec::from_iter(BTreeSet::from_iter(names));
+                return Ok(Started::Locked(self.lock(&names).await?));
+            }
         };
         let insert = conditional_insert::<E>(event, IS_NEW_KEY)?;
         let (keys, rows) = self
@@ -115,11 +126,20 @@ impl Schedule<'_> {
         requests: &[Option<KeyRequest>],
         cause: Option<Uuid>,
     ) -> Result<Prepared, DbErr> {
+        let mut callers = HashMap::new();
+        if cause.is_some() {
+            let caller = |(name, key): (&String, &Key)| (name.clone(), key.caller(cause));
+            callers.extend(keys.by_name.iter().map(caller));
+        }
         let mut unwanted = HashSet::new();
         for request in requests.iter().flatten() {
             if request.max_wait.is_some() && !self.is_extended {
                 let problem = format!("`debounce` needs a newer `hare_schedule`: {EXTENSION_HINT}");
                 return Err(Error::from(ConfigError::new(problem)).into());
+            }
+            if request.max_wait.is_some() {
+                // The last value of a debounce wins, even if a handler writes it.
+                callers.remove(&request.name);
             }
             // Once the maximum wait has ended, the event is left to the relays. Otherwise frequent
             // writes could keep replacing it before one of them claims it.
@@ -129,13 +149,13 @@ impl Schedule<'_> {
             unwanted.extend(key.and_then(Key::current));
         }
         let changeable = (keys.by_name.iter())
-            .filter(|(_, key)| key.caller(cause) != Caller::Superseded)
+            .filter(|(name, _)| callers.get(*name) != Some(&Caller::Superseded))
             .map(|(name, key)| (name.as_str(), key));
         let events = self.inspect(&Vec::from_iter(changeable), &unwanted).await?;
         Ok(Prepared {
             keys,
             events,
-            cause,
+            callers,
         })
     }
 
@@ -159,7 +179,12 @@ impl Schedule<'_> {
         let (mut effects, mut discarded) = (HashMap::new(), Vec::new());
         let mut assigned = Vec::new();
         for (name, key) in prepared.keys.by_name {
-            match (by_key.remove(name.as_str()), key.caller(prepared.cause)) {
+            let caller = prepared
+                .callers
+                .get(&name)
+                .copied()
+                .unwrap_or(Caller::Application);
+            match (by_key.remove(name.as_str()), caller) {
                 // The key belongs only to duplicates, which were not written.
                 (None, _) if key.latest.is_none() => self.remove(&name).await?,
                 (None, _) => {}

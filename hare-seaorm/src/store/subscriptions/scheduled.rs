@@ -1,8 +1,9 @@
 //! Gives new subscriptions and topics the events that have been dispatched, but are not due yet.
 //!
 //! The events are copied *before* the change is stored. A crash then leaves no subscription without
-//! them, and no later event of their keys can be dispatched to it first. Rows for a subscription
-//! that is never stored are ignored, and are deleted with their events.
+//! them, and no later event of their keys can be dispatched to it first. Relays ignore the
+//! rows of a subscription that is never stored. A failed change leaves them until their events are
+//! deleted, so a cancellation can report `TooLate` for longer.
 //!
 //! Relays keep dispatching meanwhile, so the recently dispatched events are copied again just
 //! before the change, and once more after it. In case that last copy is lost, each running relay
@@ -16,13 +17,16 @@ use std::time::Duration;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, QueryResult, Statement};
 
+use super::discard::InFlight;
 use super::registry::{new_id, with_ids};
 use super::retained::{decode, first_statement, is_dispatched_since, retained_statement};
 use super::retention::{is_dispatched_and_due_after, is_due_after};
 use super::rows::{batch_size, lock_first_events, with_idle_timeout};
 use crate::error::Error;
-use crate::event::subscription::{NewSubscription, Start, StoredSubscription, SubscriptionSet};
-use crate::event::topics::{TopicPattern, parse_patterns};
+use crate::event::subscription::{
+    NewSubscription, Start, StoredSubscription, SubscriptionRef, SubscriptionSet,
+};
+use crate::event::topics::{TopicFilter, TopicPattern, parse_patterns};
 use crate::store::clock::time_value;
 use crate::store::run::{Store, sequence};
 use crate::store::sql::{Fragment, in_sequences, inline_number, sql, statement};
@@ -83,6 +87,17 @@ impl Store {
         }
         let change = Box::pin(self.add_subscriptions(subscriptions, first_id));
         self.copy_around(&gains, idle_timeout, change).await?;
+        // Another process may have stored a name first. The rows that were copied for it here would
+        // make their events look pending to a cancellation.
+        let set = self.subscriptions().await?;
+        for (id, new) in with_ids(subscriptions, first_id) {
+            if set.get(id).is_none() {
+                let name = new.name.as_str().into();
+                self.for_subscription(SubscriptionRef { id, name })
+                    .discard_undelivered(&TopicFilter::default(), InFlight::Discard)
+                    .await?;
+            }
+        }
         Ok(first_id..first_id + i64::try_from(subscriptions.len()).unwrap_or(0))
     }
 
@@ -90,7 +105,8 @@ impl Store {
     /// that are new.
     ///
     /// # Cancel safety
-    /// If cancelled, the subscription may have the events without their topics.
+    /// If cancelled, or if `change` fails, the subscription may have the events without their
+    /// topics. Discarding them could undo the copy of a concurrent change.
     pub(crate) async fn with_scheduled_events(
         &self,
         stored: &StoredSubscription,

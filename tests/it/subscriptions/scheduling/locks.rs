@@ -2,18 +2,16 @@
 
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use hare_seaorm::outbox::Cancellation::{Cancelled, NotFound, TooLate};
-use hare_seaorm::{MemoryDelivery, Start, Subscription, outbox};
-use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
+use hare_seaorm::{Error, MemoryDelivery, Start, Subscription, outbox};
+use hare_seaorm_tests::database::{until_sessions_wait_for_a_lock, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
-use rand::rngs::StdRng;
-use rand::{RngExt, SeedableRng};
 use sea_orm::{ConnectionTrait, DatabaseTransaction, IsolationLevel, TransactionTrait};
 
 use super::{MODES, Mode, Setup, cancel, overdue, reminder, schedule};
 use crate::relay::bench::write;
-use crate::subscriptions::fixtures::{HOUR, empty_relay, flush, write_bulk};
+use crate::subscriptions::fixtures::{HOUR, admin, empty_relay, flush, write_bulk};
 
 const NOW: Duration = Duration::ZERO;
 
@@ -140,6 +138,48 @@ async fn a_cancellation_waits_for_the_transaction_that_schedules_its_key(t: Test
     assert_eq!(t.count("hare_outbox").await, 0);
 }
 
+#[on_backends(postgres, mariadb, matrix(mysql))]
+async fn a_replacement_that_waits_for_a_new_key_gets_the_higher_sequence(t: TestDb) {
+    let txn = t.db.begin().await.unwrap();
+    schedule(&txn, reminder("a")).await;
+    let db = t.db.clone();
+    let replacing = tokio::spawn(async move { schedule(&db, reminder("a")).await });
+    until_someone_waits_for_a_lock(&t).await;
+    let replaced = schedule(&txn, reminder("a")).await.event;
+    txn.commit().await.unwrap();
+    let last = within(replacing).await.unwrap();
+    assert!(last.replaced == Cancelled && last.event.sequence > replaced.sequence);
+    assert_eq!(t.outbox().await, [last.event]);
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_cancellation_does_not_wait_for_a_claim_in_progress(t: TestDb) {
+    let setup = Setup::new(&t, Mode::Subscriptions).await;
+    admin(&t).pause("*").await.unwrap();
+    let event = schedule(&t.db, overdue("a")).await.event.sequence;
+    setup.assert_sends(NOW, &[]).await;
+    let ids = t.rows("SELECT subscription_id FROM hare_delivery").await;
+    let lock = |index: usize| {
+        let id: i64 = ids[index].try_get_by_index(0).unwrap();
+        format!(
+            "SELECT id FROM hare_delivery WHERE sequence = {event} AND subscription_id = {id} \
+             FOR UPDATE NOWAIT"
+        )
+    };
+    let claim = t.db.begin().await.unwrap();
+    claim.execute_unprepared(&lock(1)).await.unwrap();
+    let txn = t.db.begin().await.unwrap();
+    assert_eq!(cancel(&txn, "a").await, TooLate);
+    if t.backend == Backend::Postgres {
+        // The other subscription's row has been unlocked again.
+        claim.execute_unprepared(&lock(0)).await.unwrap();
+    }
+    claim.rollback().await.unwrap();
+    txn.commit().await.unwrap();
+    admin(&t).resume("*").await.unwrap();
+    setup.assert_sends(HOUR, &[event]).await;
+}
+
 #[on_backends(mariadb, mysql)]
 async fn an_earlier_event_that_follows_the_snapshot_is_not_taken_for_a_deleted_one(t: TestDb) {
     let setup = Setup::new(&t, Mode::Direct).await;
@@ -156,24 +196,50 @@ async fn an_earlier_event_that_follows_the_snapshot_is_not_taken_for_a_deleted_o
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn transactions_that_each_use_one_key_do_not_deadlock(t: TestDb) {
-    let transactions: usize =
-        std::env::var("HARE_TEST_PROGRAMS").map_or(120, |count| count.parse().unwrap());
-    let db = t.another_pool(8).await;
-    let writer = async |writer: usize| {
-        let mut random = StdRng::seed_from_u64(writer as u64);
-        for _ in 0..transactions {
-            let key = format!("k{}", random.random_range(0..4));
-            let txn = db.begin().await.unwrap();
-            if random.random_bool(0.4) {
-                cancel(&txn, &key).await;
-            } else {
-                schedule(&txn, reminder(&key)).await;
+async fn waiting_for_a_key_that_disappears_causes_at_most_a_retryable_deadlock(t: TestDb) {
+    let db = t.another_pool(3).await;
+    for is_in_transaction in [true, false] {
+        let key = is_in_transaction.to_string();
+        let first = db.begin().await.unwrap();
+        schedule(&first, reminder(&key)).await;
+        let write = async || {
+            if !is_in_transaction {
+                return outbox::enqueue(&db, reminder(&key)).await;
             }
+            let txn = db.begin().await.unwrap();
+            let written = outbox::enqueue(&txn, reminder(&key)).await?;
             txn.commit().await.unwrap();
-        }
-    };
-    join_all((0..8).map(writer)).await;
+            Ok(written)
+        };
+        let roll_back = async {
+            until_sessions_wait_for_a_lock(&t, 2).await;
+            first.rollback().await.unwrap();
+        };
+        let (results, ()) = within(join(join_all([write(), write()]), roll_back)).await;
+        let errors = Vec::from_iter(results.into_iter().filter_map(Result::err));
+        let may_deadlock = is_in_transaction && t.backend.is_mysql_family();
+        assert!(errors.len() <= usize::from(may_deadlock), "{errors:?}");
+        assert!(errors.iter().all(Error::is_retryable), "{errors:?}");
+        assert_eq!(t.count("hare_outbox").await, 1);
+        assert_eq!(cancel(&t.db, &key).await, Cancelled);
+    }
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn an_open_batch_of_replacements_blocks_no_other_event(t: TestDb) {
+    for mode in MODES {
+        let setup = Setup::new(&t, mode).await;
+        let batch = || ["a", "b", "c", "c"].map(reminder);
+        outbox::enqueue_many(&t.db, batch()).await.unwrap();
+        schedule(&t.db, reminder("bb")).await;
+        setup.assert_sends(NOW, &[]).await;
+        let txn = t.db.begin().await.unwrap();
+        outbox::enqueue_many(&txn, batch()).await.unwrap();
+        assert_eq!(cancel(&t.db, "bb").await, Cancelled);
+        let due = schedule(&t.db, overdue("ab")).await.event.sequence;
+        setup.assert_sends(NOW, &[due]).await;
+        txn.commit().await.unwrap();
+    }
 }
 
 #[on_backends(postgres)]

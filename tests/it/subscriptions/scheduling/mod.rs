@@ -1,7 +1,9 @@
 //! Cancelling and replacing scheduled events, for direct relays and subscriptions.
 
 mod cost;
+mod debounce;
 mod locks;
+mod old_table;
 mod operators;
 mod outcomes;
 mod races;

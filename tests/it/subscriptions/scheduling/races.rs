@@ -12,6 +12,7 @@ use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_backends};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use sea_orm::{ColumnTrait, EntityTrait, QueryFilter};
 use uuid::Uuid;
 
 use super::{MODES, Mode, Setup, reminder};
@@ -31,6 +32,8 @@ async fn run_writer(
     let mut expected = BTreeSet::new();
     let mut latest: HashMap<String, Uuid> = HashMap::new();
     let mut results = Vec::new();
+    // It can be too late because of an earlier event, although the latest one was deleted.
+    let mut doubtful = BTreeSet::new();
     let started = Instant::now();
     for number in 1..=transactions {
         // Events become due at about the time of the next transaction, on a machine of any speed.
@@ -58,6 +61,8 @@ async fn run_writer(
             assert_eq!(result == Cancellation::NotFound, previous.is_none());
             if result == Cancellation::Cancelled {
                 expected.remove(&previous.unwrap());
+            } else if let Some(previous) = previous {
+                doubtful.insert(previous);
             }
             results.push(result);
             if random.random_bool(0.3) {
@@ -72,7 +77,11 @@ async fn run_writer(
             txn.commit().await.unwrap();
         }
     }
-    (expected, results)
+    let stored = outbox::Entity::find().filter(outbox::Column::Id.is_in(doubtful.clone()));
+    for event in stored.all(&t.db).await.unwrap() {
+        doubtful.remove(&event.id);
+    }
+    (&expected - &doubtful, results)
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]

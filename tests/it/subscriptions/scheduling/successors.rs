@@ -22,6 +22,7 @@ enum Step {
     /// Lets the application act.
     Yield,
     Schedule,
+    Debounce,
     Cancel,
     Fail,
 }
@@ -49,6 +50,10 @@ impl OutboxDelivery for Handler {
                 Step::Schedule => {
                     let successor = schedule(&self.db, reminder("a")).await;
                     self.successors.lock().unwrap().push(successor);
+                }
+                Step::Debounce => {
+                    let last = schedule(&self.db, reminder("a").debounce("a", HOUR, HOUR)).await;
+                    self.successors.lock().unwrap().push(last);
                 }
                 Step::Cancel => drop(cancel(&self.db, "a").await),
                 Step::Fail => return Err(DeliveryError::failed("refused")),
@@ -129,7 +134,7 @@ impl Chain {
 #[track_caller]
 fn assert_superseded(successors: &[Enqueued<Model>]) {
     assert!(
-        matches!(successors, [one] if !one.is_new), //SUPERSEDED
+        matches!(successors, [one] if one.is_superseded && !one.is_new),
         "{successors:?}"
     );
 }
@@ -197,4 +202,14 @@ async fn the_handler_of_another_event_schedules_like_the_application(t: TestDb) 
     schedule(&t.db, overdue("other")).await;
     assert!(chain.call(&[Step::Schedule]).await[0].is_new);
     assert_eq!(chain.delivered_within(2 * HOUR).await, 1);
+}
+
+#[on_backends(sqlite)]
+async fn a_value_that_the_handler_debounces_is_not_superseded(t: TestDb) {
+    let mut chain = Chain::start(&t, Mode::Direct).await;
+    let meanwhile = async { drop(schedule(&t.db, reminder("a").debounce("a", HOUR, HOUR)).await) };
+    let last = chain
+        .call_with(&[Step::Yield, Step::Debounce], meanwhile)
+        .await;
+    assert_eq!(t.outbox().await[1..], [last[0].event.clone()]);
 }
