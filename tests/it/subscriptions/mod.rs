@@ -26,6 +26,7 @@ mod limits;
 mod locks;
 mod monitoring;
 mod old_snapshots;
+mod plans;
 mod privileges;
 mod reminder_lag;
 mod removal;
