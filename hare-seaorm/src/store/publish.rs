@@ -33,8 +33,8 @@ use super::conventions::dispatched;
 use super::run::{Store, model};
 use super::settle::{CLEAR_LEASE, delete_clause, unpublished};
 use super::sql::{
-    Fragment, MAX_CHUNK_ROWS, and_without_scan, in_sequences, is_range, max_list_len, padded, sql,
-    statement, table_sql, unindexed,
+    Fragment, MAX_CHUNK_ROWS, and_without_scan, in_batch, in_sequences, is_range, max_list_len,
+    padded, sql, statement, table_sql, unindexed,
 };
 use super::table::TableNames;
 use super::waiting::head_of_key;
@@ -119,27 +119,28 @@ impl RowFilter<'_> {
     pub(super) fn condition(self, backend: DbBackend, qualifier: &str) -> Fragment {
         let (Self::Leased(_, events) | Self::ById(events)) = self;
         let alias = Fragment::text(qualifier);
-        let identity_matches = match self {
-            Self::Leased(token, _) => sql!("{alias}lease_token = {token}", alias, token),
-            Self::ById(_) => {
-                let ids = Vec::from_iter(events.iter().map(|event| event.id));
-                unindexed(
-                    backend,
-                    &sql!("{alias}id IN ({ids})", alias, ids = padded(&ids)),
-                )
-            }
-        };
         let column = format!("{qualifier}sequence");
         let sequences = sequences(events);
+        if let Self::Leased(token, _) = self {
+            let is_listed = in_batch(backend, &column, &sequences);
+            return sql!(
+                "{is_listed} AND {alias}lease_token = {token}",
+                is_listed,
+                alias,
+                token
+            );
+        }
+        let ids = Vec::from_iter(events.iter().map(|event| event.id));
+        let id_matches = sql!("{alias}id IN ({ids})", alias, ids = padded(&ids));
         let without_scan = if is_range(&sequences) || sequences.len() > MAX_GUARDED_ROWS {
             Fragment::default()
         } else {
             and_without_scan(backend, &column)
         };
         sql!(
-            "{sequence_matches} AND {identity_matches}{without_scan}",
+            "{sequence_matches} AND {id_matches}{without_scan}",
             sequence_matches = in_sequences(backend, &column, &sequences),
-            identity_matches,
+            id_matches = unindexed(backend, &id_matches),
             without_scan,
         )
     }

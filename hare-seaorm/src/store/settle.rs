@@ -21,7 +21,7 @@ use super::charset::Charset;
 use super::clock::interval_value;
 use super::run::{Store, sequence};
 use super::sql::{
-    Fragment, MAX_CHUNK_ROWS, case_by_sequence, in_sequences, max_list_len, padded, sql, statement,
+    Fragment, MAX_CHUNK_ROWS, case_by_sequence, in_batch, max_list_len, padded, sql, statement,
     table_sql, unindexed,
 };
 use super::table::TableNames;
@@ -373,7 +373,7 @@ pub(super) fn unpublished(backend: DbBackend) -> Fragment {
 pub(super) fn is_held(backend: DbBackend, token: Uuid, sequences: &[i64]) -> Fragment {
     sql!(
         "{sequence_matches} AND lease_token = {token} AND {unpublished}",
-        sequence_matches = in_sequences(backend, "sequence", sequences),
+        sequence_matches = in_batch(backend, "sequence", sequences),
         token,
         unpublished = unpublished(backend),
     )

@@ -12,6 +12,7 @@
 //! Templates are `&'static str` and parts are never scanned, so a brace in a user's table name is
 //! not a placeholder.
 
+use itertools::Itertools;
 use sea_orm::{DbBackend, Statement, Value};
 
 /// Builds a [`Fragment`] from a template and its [parts](Part). Parts are named like the arguments
@@ -74,6 +75,7 @@ pub(super) const COMMON_PARTS: &[&str] = &[
     "subscription_table",
     "table",
     "table_name",
+    "with_cached_plan",
     "without_flush",
     "without_scan",
 ];
@@ -303,6 +305,45 @@ pub(crate) fn in_sequences(backend: DbBackend, column: &str, sequences: &[i64]) 
         }
         _ => sql!("{column} IN ({list})", column, list = padded(sequences)),
     }
+}
+
+/// Like [`in_sequences`], for a statement that a relay runs for every batch.
+///
+/// On PostgreSQL, one statement and one cached plan serve any number of sequences, because the
+/// planner estimates the result of a subquery at ten elements. It would estimate a range with
+/// unknown bounds at a share of the table.
+pub(super) fn in_batch(backend: DbBackend, column: &str, sequences: &[i64]) -> Fragment {
+    if backend != DbBackend::Postgres {
+        return in_sequences(backend, column, sequences);
+    }
+    sql!(
+        "{column} = ANY (ARRAY(SELECT unnest(CAST(CAST({list} AS text) AS bigint[])))){without_scan}{with_cached_plan}",
+        list = format!("{{{}}}", sequences.iter().join(",")),
+        without_scan = and_without_scan(backend, column),
+        with_cached_plan = and_with_cached_plan(backend),
+        column = Fragment::text(column),
+    )
+}
+
+/// Returns a further condition that makes PostgreSQL use the statement's cached plan from its sixth
+/// execution on. That plan must be good for all bound values.
+///
+/// PostgreSQL [plans each execution](https://www.postgresql.org/docs/current/sql-prepare.html#SQL-PREPARE-NOTES)
+/// while the cached plan's estimated cost exceeds the average of the earlier custom plans. Those
+/// may date from a smaller table, so one `ANALYZE` can disable the cached plan for the rest of the
+/// session. Setting `plan_cache_mode` instead would need a transaction around each statement.
+///
+/// The condition is always true, and never generates its series. A custom plan knows the length of
+/// the series and is charged 12,500 for it, an eighth of the default `jit_above_cost`. The cached
+/// plan assumes 1,000 rows. Tested in `tests/it/subscriptions/plans.rs`.
+pub(super) fn and_with_cached_plan(backend: DbBackend) -> Fragment {
+    if backend != DbBackend::Postgres {
+        return Fragment::default();
+    }
+    sql!(
+        "\n  AND (SELECT COUNT(*) FROM generate_series(1, {length}) WHERE (SELECT false)) = 0",
+        length = 1_000_000_i32,
+    )
 }
 
 /// Returns a further condition that the row `o` has at least the sequence `from`, if that is set.

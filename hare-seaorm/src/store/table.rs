@@ -25,7 +25,9 @@ use super::clock::{Clock, interval_value};
 use super::conventions::parked;
 use super::conventions::subscription::{CHANGES_SUFFIX, NAMES_SUFFIX};
 use super::floor::Floor;
-use super::sql::{COMMON_PARTS, Fragment, and_without_scan, number, sql, table_sql};
+use super::sql::{
+    COMMON_PARTS, Fragment, and_with_cached_plan, and_without_scan, number, sql, table_sql,
+};
 use crate::error::{ConfigError, migration_hint};
 use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
@@ -180,6 +182,7 @@ impl TableNames {
             ("by_key_is_safe", DbBackend::MySql) => {
                 Fragment::text("/*M! SET STATEMENT sql_safe_updates = 0 FOR */ ")
             }
+            ("with_cached_plan", backend) => and_with_cached_plan(backend),
             ("without_scan", backend) => and_without_scan(backend, "o.sequence"),
             // A last condition that makes PostgreSQL commit the statement without waiting for the
             // WAL flush: <https://www.postgresql.org/docs/current/wal-async-commit.html>.
@@ -213,7 +216,11 @@ impl TableNames {
             // so the result is unchanged. PostgreSQL estimates it at 1,000 rows (`ROWS` in
             // <https://www.postgresql.org/docs/current/sql-createfunction.html>), which makes the
             // sort look expensive. Tested in `tests/it/relay/cost.rs`.
-            ("in_queue_order", DbBackend::Postgres) => {
+            //
+            // The lane index needs the same hint. With a few entries in many pages it looks
+            // expensive, and PostgreSQL would sort a key's history from the index of previous
+            // events. Tested in `tests/it/subscriptions/plans.rs`.
+            ("in_queue_order" | "in_lane", DbBackend::Postgres) => {
                 Fragment::text(" CROSS JOIN generate_series(1, (SELECT 1)) AS once")
             }
             ("by_primary" | "no_primary" | "in_queue_order" | "in_lane", _) => Fragment::default(),

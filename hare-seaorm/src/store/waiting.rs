@@ -172,13 +172,13 @@ fn select_from_head(names: &TableNames, expression: &Fragment, key: &Fragment) -
         // condition.
         DbBackend::Postgres if names.subscription.is_some() => {
             "\
-         \n      SELECT {what} FROM {table} AS e\
+         \n      SELECT {what} FROM {table} AS e{in_lane}\
          \n      WHERE {e_scope}e.ordering_key >= {key} AND e.ordering_key <= {key} AND {e_holds_key}\
          \n      ORDER BY e.ordering_key, e.sequence LIMIT 1"
         }
         DbBackend::Postgres => {
             "\
-         \n      SELECT {what} FROM {table} AS e\
+         \n      SELECT {what} FROM {table} AS e{in_lane}\
          \n      WHERE {e_scope}e.ordering_key = ANY (ARRAY[{key}]) AND {e_holds_key}\
          \n      ORDER BY e.ordering_key, e.sequence LIMIT 1"
         }

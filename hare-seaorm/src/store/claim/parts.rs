@@ -4,7 +4,7 @@ use sea_orm::DbBackend;
 
 use super::request::{ClaimRequest, Narrowing};
 use crate::store::sql::{
-    Fragment, and_from_sequence, in_sequences, inline_number, padded, sql, table_sql, unindexed,
+    Fragment, and_from_sequence, in_batch, inline_number, padded, sql, table_sql, unindexed,
 };
 use crate::store::subscriptions::{claim_columns, may_have_subscriptions, subscription_marker};
 use crate::store::table::TableNames;
@@ -141,7 +141,7 @@ impl<'a> Parts<'a> {
             DbBackend::Postgres => table_sql!(
                 self.names,
                 "(\
-                 \n      SELECT e.sequence FROM {table} AS e\
+                 \n      SELECT e.sequence FROM {table} AS e{in_lane}\
                  \n      WHERE {e_scope}(e.ordering_key, e.sequence) < (o.ordering_key, o.sequence) AND e.ordering_key >= o.ordering_key AND {e_holds_key}\
                  \n      ORDER BY e.ordering_key DESC, e.sequence DESC LIMIT 1) IS NULL",
             ),
@@ -200,10 +200,9 @@ impl<'a> Parts<'a> {
         if names.stragglers().is_empty() {
             return None;
         }
-        let is_listed = table_sql!(
-            names,
-            "{is_straggler} AND {is_head}{without_scan}",
-            is_straggler = in_sequences(names.backend, "o.sequence", names.stragglers()),
+        let is_listed = sql!(
+            "{is_straggler} AND {is_head}",
+            is_straggler = in_batch(names.backend, "o.sequence", names.stragglers()),
             is_head = unindexed(names.backend, &self.is_head()),
         );
         Some(self.listed_heads(&is_listed))

@@ -79,7 +79,7 @@ fn leasing(parts: &Parts<'_>) -> Fragment {
     let update = table_sql!(
         names,
         "UPDATE {table} AS o SET {lease}\
-         \nWHERE {o_scope}o.sequence = ANY (ARRAY({taken})){without_scan}{without_flush}",
+         \nWHERE {o_scope}o.sequence = ANY (ARRAY({taken})){without_scan}{with_cached_plan}{without_flush}",
         lease = parts.lease(true),
         taken = sequences_to_lease(parts),
     );
@@ -168,7 +168,7 @@ fn lanes(parts: &Parts<'_>) -> Fragment {
          \n  FROM heads AS h CROSS JOIN LATERAL (\
          \n    SELECT s.sequence, row_number() OVER lane AS position, bool_and(s.claimable) OVER lane AS unbroken\
          \n    FROM (\
-         \n      SELECT e.ordering_key, e.sequence, ({claimable}) AS claimable FROM {table} AS e\
+         \n      SELECT e.ordering_key, e.sequence, ({claimable}) AS claimable FROM {table} AS e{in_lane}\
          \n      WHERE {e_scope}(e.ordering_key, e.sequence) > (h.ordering_key, h.sequence) AND e.ordering_key <= h.ordering_key AND {e_holds_key}\
          \n      ORDER BY e.ordering_key, e.sequence LIMIT {followers}\
          \n    ) AS s\

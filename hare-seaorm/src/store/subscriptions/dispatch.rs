@@ -44,7 +44,7 @@ use crate::store::row_security::{Command, Table, require_rows, subscriptions_are
 use crate::store::run::{Store, all, with_label};
 use crate::store::settle::unpublished;
 use crate::store::sql::{
-    Fragment, and_from_sequence, in_sequences, inline_number, sql, statement, table_sql,
+    Fragment, and_from_sequence, in_batch, inline_number, sql, statement, table_sql,
 };
 use crate::store::table::TableNames;
 use crate::store::waiting::{DueRange, head_of_key};
@@ -318,9 +318,9 @@ fn hidden_keys_statement(names: &TableNames, sequences: &[i64], floor: i64) -> S
         names,
         "SELECT k.ordering_key FROM (\
          \n  SELECT DISTINCT o.ordering_key FROM {outbox_table} AS o{by_primary}\
-         \n  WHERE {is_listed}{without_scan} LIMIT {limit}\
+         \n  WHERE {is_listed} LIMIT {limit}\
          \n) AS k WHERE CASE WHEN k.ordering_key IS NOT NULL THEN ({head}) END < {floor}",
-        is_listed = in_sequences(names.backend, "o.sequence", sequences),
+        is_listed = in_batch(names.backend, "o.sequence", sequences),
         limit = inline_number(batch_size(names)),
         head = head_of_key(names, "k.ordering_key"),
         floor,
@@ -507,7 +507,7 @@ fn front_statement(names: &TableNames, from: Option<i64>) -> Statement {
     statement!(
         names,
         "SELECT r.revision, {now} AS hare_now, f.sequence, f.id, f.topic, f.headers, f.ordering_key, f.has_due_time{is_protected}\
-         \nFROM ({revision}) AS r LEFT JOIN (\n  {ranges}\n) AS f ON 1 = 1\
+         \nFROM ({revision}) AS r LEFT JOIN (\n  {ranges}\n) AS f ON 1 = 1{with_cached_plan}\
          \nORDER BY f.sequence LIMIT {limit}",
         is_protected,
         revision = revision_query(names),
@@ -524,7 +524,7 @@ fn publish(names: &TableNames, sequences: &[i64]) -> Fragment {
          \nWHERE {is_listed} AND {unpublished}",
         marker = dispatched::MARKER,
         no = false,
-        is_listed = in_sequences(names.backend, "sequence", sequences),
+        is_listed = in_batch(names.backend, "sequence", sequences),
         unpublished = unpublished(names.backend),
     )
 }

@@ -10,7 +10,7 @@ use std::collections::HashSet;
 use sea_orm::{DbBackend, DbErr, QueryResult};
 
 use super::rows::{Candidate, Locks};
-use crate::store::sql::in_sequences;
+use crate::store::sql::in_batch;
 
 /// An unpublished event at the front of the outbox.
 pub(super) struct FrontEvent {
@@ -38,7 +38,7 @@ pub(super) fn locks(backend: DbBackend, events: &[FrontEvent]) -> Locks {
         list.push(event.candidate.sequence);
     }
     let [awaited, attempted] = [awaited, attempted]
-        .map(|list| (!list.is_empty()).then(|| in_sequences(backend, "o.sequence", &list)));
+        .map(|list| (!list.is_empty()).then(|| in_batch(backend, "o.sequence", &list)));
     Locks { awaited, attempted }
 }
 
