@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hare_seaorm::outbox::{self, Cancellation};
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{Error, OutboxMessage, OutboxRelay, Subscription, Transaction};
+use hare_seaorm::{BoxError, Error, OutboxMessage, OutboxRelay, Subscription, Transaction};
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::DatabaseConnection;
 use sea_orm::prelude::DateTimeUtc;
@@ -42,7 +42,7 @@ async fn a_reminder_is_moved_and_cancelled(t: TestDb) {
 }
 
 #[rustfmt::skip]
-async fn remind_weekly(db: DatabaseConnection, event: outbox::Model) -> Result<(), Error> {
+async fn remind_weekly(db: DatabaseConnection, event: outbox::Model) -> Result<(), BoxError> {
     let loan: i32 = event.payload.parse()?;
     let next = OutboxMessage::new("mail.weekly", &loan)?.delay(WEEK);
     if outbox::enqueue(&db, next.schedule_key(format!("weekly:{loan}"))).await?.is_superseded {

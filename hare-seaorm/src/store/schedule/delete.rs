@@ -348,8 +348,8 @@ fn delete_events(names: &TableNames, events: &[EventRef]) -> Fragment {
 /// Builds the PostgreSQL statement that deletes the locked `events`, and runs the upsert `keys`.
 ///
 /// If `hare_delivery` exists, `due` has the sequences of the due events. The statement then deletes
-/// the events' unclaimed rows, and skips those of a due event that are locked. If it leaves any, the
-/// caller must roll back.
+/// the events' unclaimed rows, and skips those of a due event that are locked. If it leaves any,
+/// the caller must roll back.
 fn delete_at_once(
     names: &TableNames,
     events: &[EventRef],

@@ -284,8 +284,8 @@ fn insert_if_new(
     statement.into_statement_after(names.backend, inserted)
 }
 
-/// Builds the PostgreSQL query for the `ctid` of `key`. Only the primary key has this order, and the
-/// hint makes a sort look expensive.
+/// Builds the PostgreSQL query for the `ctid` of `key`. Only the primary key has this order, and
+/// the hint makes a sort look expensive.
 fn row_of(names: &TableNames, key: &str) -> Fragment {
     table_sql!(
         names,

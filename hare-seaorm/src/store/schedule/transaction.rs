@@ -64,7 +64,8 @@ pub(super) fn conflict(source: Option<DbErr>) -> DbErr {
 }
 
 /// Converts the error of locking an event. Above READ COMMITTED, PostgreSQL can neither lock nor
-/// read a row that has changed since the snapshot. If the event is due, a relay may have claimed it.
+/// read a row that has changed since the snapshot. If the event is due, a relay may have claimed
+/// it.
 pub(super) fn lock_error(error: DbErr) -> DbErr {
     if is_serialization_failure(&error) {
         conflict(Some(error))

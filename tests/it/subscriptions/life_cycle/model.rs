@@ -280,9 +280,9 @@ impl Database {
         }
     }
 
-    /// Cancels the current event of `key`, and returns whether that has deleted it. `stored` has the
-    /// events that the outbox still has. If the event is due and pending everywhere, a relay may or
-    /// may not have claimed it together with an earlier event.
+    /// Cancels the current event of `key`, and returns whether that has deleted it. `stored` has
+    /// the events that the outbox still has. If the event is due and pending everywhere, a relay
+    /// may or may not have claimed it together with an earlier event.
     fn delete_current(&mut self, key: &'static str, day: u32, stored: &BTreeSet<u32>) -> bool {
         let current = self.schedule.entry(key).or_default().current.take();
         let Some((number, event)) = current.and_then(|it| Some((it, *self.events.get(&it)?)))
