@@ -10,12 +10,14 @@
     reason = "a benchmark prints its results and may panic"
 )]
 
+mod ageing;
 mod backlog;
 mod by_hand;
 mod capture;
 #[cfg(feature = "capture-citus")]
 mod citus;
 mod comparison;
+mod database;
 mod deliveries;
 mod delivery_kind;
 mod entities;
@@ -39,11 +41,14 @@ mod subscriptions;
 #[cfg(feature = "capture-triggers")]
 mod triggers;
 
+use std::time::Duration;
+
 use clap::{Parser, ValueEnum};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, DbBackend, DbErr};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 use crate::comparison::Comparison;
+use crate::database::{database_url, drop_database, recreate_database};
 use crate::delivery_kind::DeliveryKind;
 use crate::selection::Selection;
 
@@ -111,14 +116,18 @@ enum Scenario {
     /// Handlers that wait, compute or block, and a relay behind an old snapshot. A round takes
     /// about three minutes. Has the same requirements as `steady`.
     Handlers,
+    /// How the CPU time per event and the latency change over minutes of inserts and updates. A
+    /// round takes ten minutes. Has the same requirements as `steady`, and needs autovacuum on
+    /// PostgreSQL.
+    Ageing,
 }
 
 /// Benchmarks the overhead of change capture and the performance of relays.
 #[derive(Debug, Parser)]
 struct Arguments {
     scenario: Scenario,
-    /// The number of times that each variant is measured.
-    #[arg(long, default_value_t = 9)]
+    /// The number of times that each variant is measured. In `ageing`, the default is 1.
+    #[arg(long, default_value_t = 9, default_value_if("scenario", "ageing", "1"))]
     rounds: usize,
     /// The number of unrelated tables in `capture-single`.
     #[arg(long, default_value_t = 65)]
@@ -133,8 +142,8 @@ struct Arguments {
     batch_size: usize,
     /// Runs only the variants whose name contains one of these comma-separated strings. Applies to
     /// `relay`, `relay-long`, `relay-receivers`, `relay-memory`, `relay-scaling`,
-    /// `subscriptions`, `steady` and `handlers`. The hand-written loop of `relay` always runs. In
-    /// `subscriptions-fairness`, selects among `fan-out`, `idle`, `backfill` and `memory`.
+    /// `subscriptions`, `steady`, `handlers` and `ageing`. The hand-written loop of `relay` always
+    /// runs. In `subscriptions-fairness`, selects among `fan-out`, `idle`, `backfill` and `memory`.
     #[arg(long)]
     only: Option<String>,
     /// Prints one JSON object per line.
@@ -156,12 +165,16 @@ struct Arguments {
     /// hides their differences. MariaDB and MySQL use their server settings.
     #[arg(long)]
     synchronous_commit: bool,
-    /// The kind of delivery in `relay`, `subscriptions` and `steady`.
+    /// The kind of delivery in `relay`, `subscriptions`, `steady` and `ageing`.
     #[arg(long, value_enum, default_value_t = DeliveryKind::Custom)]
     delivery: DeliveryKind,
     /// Makes `steady` measure only this number of rows a second.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,
+    /// For how many seconds `ageing` runs each relay. Retention deletes events once a minute, so
+    /// prefer a multiple of 300, whose last fifth covers whole minutes.
+    #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u64).range(40..))]
+    seconds: u64,
     #[command(flatten)]
     handlers: handlers::Options,
     #[command(flatten)]
@@ -186,30 +199,17 @@ impl MigratorTrait for Migrator {
     }
 }
 
-/// The database that is created for a run and dropped after it.
-const DATABASE: &str = "hare_benchmark";
-
-/// Drops the benchmark database if it exists. Does nothing on SQLite.
-async fn drop_database(server: &DatabaseConnection) -> Result<(), DbErr> {
-    let force = match server.get_database_backend() {
-        DbBackend::Postgres => " WITH (FORCE)",
-        DbBackend::Sqlite => return Ok(()),
-        _ => "",
-    };
-    let sql = format!("DROP DATABASE IF EXISTS {DATABASE}{force}");
-    server.execute_unprepared(&sql).await?;
-    Ok(())
-}
-
 /// Returns an error if the scenario cannot run on this kind of database.
 fn check_supported(scenario: Scenario, backend: DbBackend) -> Result<(), DbErr> {
     let is_supported = match scenario {
         Scenario::Latency | Scenario::Scaling | Scenario::Triggers => {
             backend == DbBackend::Postgres
         }
-        Scenario::LongTable | Scenario::Idle | Scenario::Receivers | Scenario::Handlers => {
-            backend != DbBackend::Sqlite
-        }
+        Scenario::LongTable
+        | Scenario::Idle
+        | Scenario::Receivers
+        | Scenario::Handlers
+        | Scenario::Ageing => backend != DbBackend::Sqlite,
         Scenario::Bulk => backend != DbBackend::MySql,
         Scenario::Readers => backend == DbBackend::Sqlite,
         _ => true,
@@ -245,33 +245,6 @@ async fn prepare_database(
     Ok(db)
 }
 
-/// Returns the URL of the benchmark database, given the value of `--url`.
-fn database_url(url: &str, backend: DbBackend) -> String {
-    if backend == DbBackend::Sqlite {
-        return url.to_owned();
-    }
-    let (server_url, _) = url.rsplit_once('/').unwrap();
-    format!("{server_url}/{DATABASE}")
-}
-
-/// Drops the benchmark database and creates it again. `synchronous_commit` applies only to
-/// PostgreSQL.
-async fn recreate_database(
-    server: &DatabaseConnection,
-    synchronous_commit: bool,
-) -> Result<(), DbErr> {
-    drop_database(server).await?;
-    server
-        .execute_unprepared(&format!("CREATE DATABASE {DATABASE}"))
-        .await?;
-    if server.get_database_backend() == DbBackend::Postgres {
-        let value = if synchronous_commit { "on" } else { "off" };
-        let sql = format!("ALTER DATABASE {DATABASE} SET synchronous_commit = {value}");
-        server.execute_unprepared(&sql).await?;
-    }
-    Ok(())
-}
-
 /// Returns the maximum number of connections for a scenario.
 fn pool_size(scenario: Scenario, backend: DbBackend) -> u32 {
     match scenario {
@@ -287,7 +260,8 @@ fn pool_size(scenario: Scenario, backend: DbBackend) -> u32 {
         | Scenario::Scaling
         | Scenario::Fairness
         | Scenario::Steady
-        | Scenario::Handlers => 1,
+        | Scenario::Handlers
+        | Scenario::Ageing => 1,
         Scenario::Import => import::TASKS,
         #[cfg(feature = "capture-citus")]
         Scenario::Citus => 1,
@@ -386,6 +360,18 @@ async fn run_scenario(
         Scenario::Handlers => handlers::run(&url, rounds, &arguments.handlers, selection, &[])
             .await
             .map_err(error::to_db_err),
+        Scenario::Ageing => {
+            let setup = ageing::Setup {
+                server: db,
+                url: &url,
+                synchronous_commit: arguments.synchronous_commit,
+                delivery,
+                duration: Duration::from_secs(arguments.seconds),
+            };
+            ageing::run(&setup, rounds, selection)
+                .await
+                .map_err(error::to_db_err)
+        }
         Scenario::Subscriptions => {
             let options = &arguments.subscriptions;
             subscriptions::run(db, rounds, events, selection, delivery, options).await
@@ -410,6 +396,8 @@ async fn main() -> Result<(), DbErr> {
     let db = match arguments.scenario {
         #[cfg(feature = "capture-citus")]
         Scenario::Citus => Database::connect(&arguments.url).await?,
+        // This scenario creates the database itself, once for each measurement.
+        Scenario::Ageing => Database::connect(&arguments.url).await?,
         _ => prepare_database(&arguments, &server).await?,
     };
     let comparisons = run_scenario(&db, &arguments).await?;

@@ -4,7 +4,7 @@
 //! the consumers are instant. The CPU time is that of the whole machine, so the database server
 //! must be local, and nothing else may run.
 
-mod note;
+pub mod note;
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The captured entity that `steady` inserts. `benchmarks/peers` uses this file too.
+//! The captured entity that `steady` and `ageing` write. `benchmarks/peers` uses this file too.
 
 use hare_seaorm::delivery::{DeliveryError, OutboxDelivery, Receipt};
 use hare_seaorm::{ChangeCapture, outbox};
