@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use hare_seaorm::outbox::{self, Cancellation};
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{BoxError, Error, OutboxMessage, OutboxRelay, Subscription, Transaction};
+use hare_seaorm::{Error, OutboxMessage, OutboxRelay, Subscription, Transaction};
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::DatabaseConnection;
 use sea_orm::prelude::DateTimeUtc;
 use serde_json::json;
+
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
