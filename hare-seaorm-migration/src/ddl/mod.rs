@@ -184,6 +184,13 @@ impl<'a> TableDdl<'a> {
         match self.is_reached(goal).await {
             Ok(true) => Ok(EnsureOutcome::AlreadyReached),
             Err(conflict @ DbErr::Migration(_)) => Err(conflict),
+            // SQLite checks some statements against the connection's cached schema, which another
+            // connection may have changed. A query makes it reload the schema.
+            Ok(false) if self.backend() == DbBackend::Sqlite => {
+                let sql = format!("SELECT 1 FROM sqlite_master LIMIT 0; {sql}");
+                let retried = connection.execute_unprepared(&sql).await;
+                retried.map(|_| EnsureOutcome::Executed).map_err(|_| error)
+            }
             // Return the statement's error, which is the root cause. On PostgreSQL, the failed
             // statement aborts an open transaction, so the catalog check fails too.
             Ok(false) | Err(_) => Err(error),
