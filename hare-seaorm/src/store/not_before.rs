@@ -6,29 +6,33 @@
 //! The header never affects when an event is due. A value before `created_at` is ignored, so it has
 //! no effect on an event to which a handler has copied the headers.
 
-use std::collections::BTreeMap;
-
 use sea_orm::DbBackend;
 use sea_orm::prelude::DateTimeUtc;
-use serde_json::value::RawValue;
 
 use super::sql::{Fragment, inline_number, sql};
 use crate::event::Headers;
+use crate::event::cause::parse_header;
 use crate::json::JsonText;
 
-/// Its value is a number of milliseconds since the Unix epoch. Stored events have this name.
+/// Its value is the milliseconds since the Unix epoch, as a string, because a consumer may parse
+/// all headers as strings. Stored events have this name.
 pub(crate) const HEADER: &str = "hare-not-before-ms";
+
+/// Returns the JSON text before the header's digits.
+fn prefix() -> String {
+    format!(r#""{HEADER}":""#)
+}
 
 /// Records that an event is scheduled for `time`.
 pub(crate) fn stamp(headers: &mut Headers, time: DateTimeUtc) {
     // As the last header, it is the one that `restamp` finds.
     headers.retain(|name| name != HEADER);
-    headers.set_json(HEADER.to_owned(), time.timestamp_millis().to_string());
+    headers.set_string(HEADER, &time.timestamp_millis().to_string());
 }
 
 /// Changes the time of [`stamp`] in the JSON text of `headers`.
 pub(super) fn restamp(headers: &mut String, time: DateTimeUtc) {
-    let name = format!("\"{HEADER}\":");
+    let name = prefix();
     if let Some((before, rest)) = headers.rsplit_once(&name) {
         let after = rest.trim_start_matches(|digit: char| digit.is_ascii_digit());
         *headers = format!("{before}{name}{}{after}", time.timestamp_millis());
@@ -37,14 +41,13 @@ pub(super) fn restamp(headers: &mut String, time: DateTimeUtc) {
 
 /// Returns the time in the header, if there is a valid one.
 pub(crate) fn read(headers: &JsonText) -> Option<DateTimeUtc> {
-    let headers: BTreeMap<String, Box<RawValue>> = headers.parse().ok()?;
-    DateTimeUtc::from_timestamp_millis(headers.get(HEADER)?.get().parse().ok()?)
+    DateTimeUtc::from_timestamp_millis(parse_header(headers, HEADER)?)
 }
 
 /// Returns an expression for the time in the header of the event `alias`, or null. It searches the
 /// text, because a JSON function would fail the whole statement for one malformed row.
 pub(super) fn expression(backend: DbBackend, alias: &str) -> Fragment {
-    let name = format!("\"{HEADER}\":");
+    let name = prefix();
     let of = Fragment::text(alias);
     if backend == DbBackend::Postgres {
         return sql!(
@@ -84,7 +87,7 @@ mod tests {
         let mut headers = Headers::default();
         stamp(&mut headers, time);
         let text = headers.to_json();
-        assert_eq!(text, r#"{"hare-not-before-ms":1790000000123}"#);
+        assert_eq!(text, r#"{"hare-not-before-ms":"1790000000123"}"#);
         assert_eq!(read(&JsonText::from_trusted(text)), Some(time));
     }
 }

@@ -150,7 +150,9 @@ async fn a_signal_delivers_new_events_to_each_matching_listener(t: Shop) {
         (event.sequence, event.payload.as_str()),
         (sent, r#""body""#)
     );
-    assert_eq!(event.headers.as_str(), r#"{"user":"ada"}"#);
+    let due = tomorrow.timestamp_millis();
+    let headers = format!(r#"{{"user":"ada","hare-not-before-ms":"{due}"}}"#);
+    assert_eq!(event.headers.as_str(), headers);
     assert_eq!(
         t.count("hare_outbox WHERE published_at IS NULL AND lease_token IS NULL")
             .await,

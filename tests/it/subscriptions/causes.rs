@@ -342,7 +342,7 @@ async fn a_reminder_that_schedules_its_successor_is_not_a_loop(t: TestDb) {
     assert_eq!(events.len(), 5);
     let mut expected = caused_by(&events[3], 0);
     let due = events[4].next_attempt_at.unwrap();
-    expected["hare-not-before-ms"] = json!(due.timestamp_millis());
+    expected["hare-not-before-ms"] = json!(due.timestamp_millis().to_string());
     assert_eq!(headers(&events[4]), expected);
 }
 

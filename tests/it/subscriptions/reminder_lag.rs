@@ -56,7 +56,7 @@ async fn the_scheduled_wait_is_not_part_of_a_direct_relays_lag(t: TestDb) {
         let status = admin(&t).status().await.unwrap();
         assert_is_a_minute(status.total.oldest_pending_age, &state);
     }
-    for value in ["\"soon\"", "null", "99999999999999999999"] {
+    for value in ["\"soon\"", "null", "\"99999999999999999999\""] {
         let headers = format!(r#"headers = '{{"hare-not-before-ms":{value}}}'"#);
         set(&t, sequence, &headers).await;
         assert_eq!(relay.backlog().await.unwrap().pending, 1, "{value}");

@@ -104,7 +104,7 @@ async fn frequent_writes_delay_an_event_only_until_the_maximum_wait(t: TestDb) {
     let batch = outbox::enqueue_many(&t.db, [debounced(HOUR), debounced(HOUR)]);
     let last = batch.await.unwrap().remove(1);
     assert_eq!(last.event.next_attempt_at, Some(due));
-    let headers = format!(r#"{{"hare-not-before-ms":{}}}"#, due.timestamp_millis());
+    let headers = format!(r#"{{"hare-not-before-ms":"{}"}}"#, due.timestamp_millis());
     assert_eq!(last.event.headers.as_str(), headers);
 
     // The next burst leaves the overdue event alone, although no relay has claimed it yet.
