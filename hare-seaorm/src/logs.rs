@@ -2,6 +2,32 @@
 
 use std::error::Error;
 use std::fmt;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+/// Limits a warning to one per minute.
+#[derive(Debug, Default)]
+pub(crate) struct WarningLimit(Mutex<Option<Instant>>);
+
+impl WarningLimit {
+    const INTERVAL: Duration = Duration::from_secs(60);
+
+    pub(crate) const fn new() -> Self {
+        Self(Mutex::new(None))
+    }
+
+    /// Returns whether the caller may warn at `now`, and if so counts the warning.
+    pub(crate) fn allows(&self, now: Instant) -> bool {
+        let mut warned_at = self.0.lock();
+        let is_due = warned_at.is_none_or(|at| now >= at + Self::INTERVAL);
+        if is_due {
+            *warned_at = Some(now);
+        }
+        is_due
+    }
+}
 
 /// Displays an error followed by its chain of sources, separated by `: `.
 ///

@@ -5,10 +5,6 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
-
-use parking_lot::Mutex;
-use tokio::time::Instant;
 
 use super::lane::{Lane, fail_at};
 use super::outcomes::Outcomes;
@@ -16,15 +12,13 @@ use super::skipped::Skipped;
 use crate::context::Cause;
 use crate::delivery::DeliveryError;
 use crate::event::cause::depth;
+use crate::logs::WarningLimit;
 use crate::outbox::OutboxEvent;
 use crate::relay::options::RelayOptions;
 use crate::store::Store;
 
 /// A relay warns of a handler that writes an event deeper than this.
 const MAX_QUIET_DEPTH: u32 = 16;
-
-/// The minimum time between two warnings about one queue.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The events of a batch, as the causes of what their handlers write.
 #[derive(Debug, Default)]
@@ -69,17 +63,13 @@ impl Causes {
 
     /// Warns if a handler has continued a long chain. Subscriptions that only read the events of a
     /// loop are not to blame, and stay silent.
-    pub(in crate::relay) fn warn_of_loop(&self, store: &Store, warned_at: &Mutex<Option<Instant>>) {
+    pub(in crate::relay) fn warn_of_loop(&self, store: &Store, limit: &WarningLimit) {
         let Some((cause, topic)) = self.deep.iter().find(|(cause, _)| cause.has_effects()) else {
             return;
         };
-        let now = store.clock().monotonic();
-        let mut warned_at = warned_at.lock();
-        if warned_at.is_some_and(|at| now < at + WARNING_INTERVAL) {
+        if !limit.allows(store.clock().monotonic()) {
             return;
         }
-        *warned_at = Some(now);
-        drop(warned_at);
         tracing::warn!(
             name: "hare.possible_loop", target: "hare_seaorm::relay::causes",
             outbox = store.outbox(), subscription = store.subscription_name(),

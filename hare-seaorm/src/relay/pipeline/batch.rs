@@ -358,8 +358,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             } else {
                 sender.send_in_rounds(lanes).await
             };
-            let warned_at = &self.queue.state.loop_warned_at;
-            sender.control.causes.warn_of_loop(store, warned_at);
+            let limit = &self.queue.state.loop_warnings;
+            sender.control.causes.warn_of_loop(store, limit);
             if is_contended {
                 sender.settle_early();
             }

@@ -14,6 +14,7 @@ use super::row_security::PolicyCheck;
 use crate::delivery::{ReceiverSpec, Receivers};
 use crate::error::ConfigError;
 use crate::event::subscription::{NewSubscription, SubscriptionSet};
+use crate::logs::WarningLimit;
 use crate::outbox::topics::TopicFilter;
 use crate::relay::batch::key_locks::KeyLocks;
 use crate::relay::batch::lease::SpareConnection;
@@ -88,8 +89,8 @@ pub(in crate::relay) struct QueueState {
     /// Only for the queue of a direct relay.
     pub(in crate::relay) subscription_check: Mutex<SubscriptionCheck>,
     pub(in crate::relay) pauses: PauseCache,
-    /// When the relay last warned that a handler of this queue may be in a loop.
-    pub(in crate::relay) loop_warned_at: Mutex<Option<Instant>>,
+    /// Limits the warnings that a handler of this queue may be in a loop.
+    pub(in crate::relay) loop_warnings: WarningLimit,
 }
 
 impl QueueState {

@@ -10,11 +10,10 @@ use uuid::Uuid;
 
 use super::key::Key;
 use super::transaction::{Attempt, Schedule, conflict, lock_error};
-use crate::error::Error;
 use crate::store::conventions::dispatched;
 use crate::store::horizon::event_columns;
 use crate::store::publish::EventRef;
-use crate::store::row_security::{Command, Table, policies};
+use crate::store::row_security::{Command, Table, require_rows};
 use crate::store::sql::{
     Fragment, MAX_CHUNK_ROWS, and_without_scan, in_sequences, padded, sql, table_sql,
 };
@@ -38,7 +37,7 @@ pub(super) struct Event {
 }
 
 impl Event {
-    /// Decodes a row of [`events_query`], as if the event had no rows in `hare_delivery`.
+    /// Decodes a row of [`events_query`].
     pub(super) fn decode(row: QueryResult) -> Result<(EventRef, Self), DbErr> {
         let flag = |name| row.try_get::<bool>("", name);
         let event = EventRef {
@@ -139,14 +138,16 @@ impl Schedule<'_> {
             query = with_locks(self.names, query, &ids, self.attempt);
         }
         for row in self.rows(query).await.map_err(lock_error)? {
-            let is_locked = match locks.then(|| row.try_get("", "is_locked")).transpose()? {
-                // The row was claimed after the statement's snapshot, and must not stay locked.
-                Some(Some(false)) => return Err(conflict(None)),
-                is_locked => is_locked.map(|is_locked: Option<bool>| is_locked.is_some()),
-            };
+            let lacks_lock = locks
+                && match row.try_get::<Option<bool>>("", "is_locked")? {
+                    None => true,
+                    Some(true) => false,
+                    // The row was claimed after the statement's snapshot, and must not stay locked.
+                    Some(false) => return Err(conflict(None)),
+                };
             let (event, mut state) = Event::decode(row)?;
             state.is_cancellable &=
-                unwanted.contains(&event) && is_locked != Some(false) && !state.lacks_evidence();
+                unwanted.contains(&event) && !lacks_lock && !state.lacks_evidence();
             events.0.insert(event, state);
         }
         Ok(())
@@ -187,8 +188,7 @@ impl Schedule<'_> {
         let writes = [Command::Update, Command::Delete];
         let needs = [Table::Outbox, Table::Delivery].map(|table| writes.map(|it| (table, it)));
         let needs = needs[..=usize::from(has_deliveries)].as_flattened();
-        let result = policies(self.conn, self.names).await?.require(needs);
-        Ok(result.map_err(Error::from)?)
+        Ok(require_rows(self.conn, self.names, needs).await?)
     }
 }
 

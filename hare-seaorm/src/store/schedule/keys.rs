@@ -12,11 +12,13 @@ use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::key::Key;
-use super::transaction::{Schedule, WarningLimit, conflict, require_count};
+use super::transaction::{Schedule, conflict, require_count};
 use crate::error::{Error, is_unknown_column, is_unknown_or_denied, is_unsupported_in_cte};
+use crate::logs::WarningLimit;
 use crate::store::clock::{after_statement_start, time_value};
 use crate::store::publish::EventRef;
 use crate::store::sql::{
@@ -149,7 +151,10 @@ impl Schedule<'_> {
     /// Builds the statement of [`store`](Self::store), and warns if the table cannot hold the keys.
     pub(super) fn store_statement(&self, keys: &[(&str, &Key)]) -> Fragment {
         static LIMIT: WarningLimit = WarningLimit::new();
-        if !self.is_extended && keys.iter().any(|(_, key)| !key.late.is_empty()) && LIMIT.allows() {
+        if !self.is_extended
+            && keys.iter().any(|(_, key)| !key.late.is_empty())
+            && LIMIT.allows(Instant::now())
+        {
             tracing::warn!(
                 name: "hare.schedule_table_outdated",
                 outbox = self.names.name,
@@ -354,25 +359,23 @@ fn store(names: &TableNames, keys: &[(&str, &Key)], is_extended: bool) -> Fragme
 }
 
 fn remove(names: &TableNames, key: &str) -> Fragment {
-    let template = match names.backend {
-        DbBackend::Postgres => {
-            "DELETE FROM {schedule_table} WHERE ctid = ({row})\n  AND {is_key}{without_scan}"
-        }
+    let is_key = is_key(names, key);
+    match names.backend {
+        DbBackend::Postgres => table_sql!(
+            names,
+            "DELETE FROM {schedule_table} WHERE ctid = ({row})\n  AND {is_key}{without_scan}",
+            row = row_of(names, key),
+            is_key = unindexed(names.backend, &is_key),
+            without_scan = and_without_scan(names.backend, "length(schedule_key)"),
+        ),
         // Without the hint, MariaDB may read another index and lock its gaps.
-        DbBackend::MySql => "DELETE k FROM {schedule_table} AS k{by_primary} WHERE {is_key}",
-        _ => "DELETE FROM {schedule_table} WHERE {is_key}",
-    };
-    let is_key = match names.backend {
-        DbBackend::Postgres => unindexed(names.backend, &is_key(names, key)),
-        _ => is_key(names, key),
-    };
-    table_sql!(
-        names,
-        template,
-        row = row_of(names, key),
-        is_key,
-        without_scan = and_without_scan(names.backend, "length(schedule_key)"),
-    )
+        DbBackend::MySql => table_sql!(
+            names,
+            "DELETE k FROM {schedule_table} AS k{by_primary} WHERE {is_key}",
+            is_key
+        ),
+        _ => table_sql!(names, "DELETE FROM {schedule_table} WHERE {is_key}", is_key),
+    }
 }
 
 #[cfg(test)]

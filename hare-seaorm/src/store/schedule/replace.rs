@@ -11,14 +11,16 @@ use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, FromQueryResult};
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::inspect::Events;
 use super::key::{Caller, Cancellation, Key, MAX_LATE_EVENTS};
 use super::keys::{EXTENSION_HINT, IS_NEW_KEY, Keys};
-use super::transaction::{Attempt, Schedule, WarningLimit};
+use super::transaction::{Attempt, Schedule};
 use crate::error::{ConfigError, Error};
 use crate::event::OutboxEntity;
+use crate::logs::WarningLimit;
 use crate::store::insert::{DueTime, NewEvent, conditional_insert};
 use crate::store::not_before;
 use crate::store::publish::EventRef;
@@ -248,7 +250,7 @@ impl Schedule<'_> {
         let is_covered =
             |event: &EventRef| newest.is_some() && events.ordering_key(*event) == newest;
         if let Some(event) = key.forget_excess().iter().find(|it| !is_covered(it))
-            && LIMIT.allows()
+            && LIMIT.allows(Instant::now())
         {
             tracing::warn!(
                 name: "hare.schedule_key_overflow",

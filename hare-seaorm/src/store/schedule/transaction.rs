@@ -2,9 +2,7 @@
 //! conflicted with a relay.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use crate::connection::Conn;
@@ -153,22 +151,4 @@ pub(super) fn require_count(changed: impl TryInto<usize>, expected: usize) -> Re
                    scheduled event: allow its writes to `hare_schedule`, `hare_delivery` and the \
                    outbox";
     Err(Error::from(ConfigError::new(problem)).into())
-}
-
-/// Limits a warning to one per minute and process, because every write could repeat it.
-pub(super) struct WarningLimit(Mutex<Option<Instant>>);
-
-impl WarningLimit {
-    pub(super) const fn new() -> Self {
-        Self(Mutex::new(None))
-    }
-
-    pub(super) fn allows(&self) -> bool {
-        let mut warned_at = self.0.lock();
-        let is_due = warned_at.is_none_or(|at| at.elapsed() >= Duration::from_secs(60));
-        if is_due {
-            *warned_at = Some(Instant::now());
-        }
-        is_due
-    }
 }
