@@ -141,7 +141,6 @@ macro_rules! write_loan {
     };
 }
 
-#[cfg(feature = "capture-triggers")]
 pub(crate) use {loan_update, new_loan, write_loan};
 
 #[derive(Clone, Copy)]

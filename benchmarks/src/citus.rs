@@ -9,8 +9,8 @@ use sea_orm::sea_query::OnConflict;
 use sea_orm::{ConnectOptions, Database, Set};
 use sea_orm_migration::{MigratorTrait, SchemaManager};
 
-use crate::Migrator;
 use crate::comparison::Comparison;
+use crate::migrator::Migrator;
 
 const SCHEMA: &str = "hare_benchmark";
 

@@ -38,7 +38,6 @@ macro_rules! loan {
         }
     };
 }
-#[cfg(feature = "capture-triggers")]
 pub(crate) use loan;
 
 loan!(plain, "loan", ,);

@@ -13,13 +13,11 @@ use std::time::{Duration, Instant};
 
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::{OutboxMessage, OutboxRelay, Start, Subscription, outbox};
-use hare_seaorm_migration::OutboxTable;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr};
-use sea_orm_migration::SchemaManager;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{MissedTickBehavior, sleep, timeout};
 
-use crate::backlog::{self, OUTBOX};
+use crate::backlog;
 use crate::comparison::Comparison;
 use crate::deliveries::{CountingDelivery, SlowDelivery, TimestampingDelivery};
 use crate::error::to_db_err;
@@ -49,9 +47,6 @@ pub async fn run(
     selection: Selection<'_>,
 ) -> Result<Vec<Comparison>, DbErr> {
     let db = pool::connect_with_defaults(url).await?;
-    OutboxTable::new(OUTBOX)
-        .create_subscription_tables(&SchemaManager::new(&db))
-        .await?;
     let mut busy = BusyResults {
         median: Comparison::new("median latency of a busy subscription", ALONE),
         max: Comparison::new("maximum latency of a busy subscription", ALONE),

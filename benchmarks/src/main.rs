@@ -14,7 +14,6 @@ mod ageing;
 mod backlog;
 mod by_hand;
 mod capture;
-#[cfg(feature = "capture-citus")]
 mod citus;
 mod comparison;
 mod database;
@@ -29,27 +28,30 @@ mod import;
 mod latency;
 mod load;
 mod memory;
+mod migrator;
 mod pool;
-#[cfg(feature = "relay-readers")]
+mod postgres;
 mod readers;
 mod receivers;
 mod relay;
+mod retained;
 mod scaling;
 mod selection;
 mod steady;
 mod subscriptions;
-#[cfg(feature = "capture-triggers")]
 mod triggers;
+mod wal;
 
 use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, DbBackend, DbErr};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use sea_orm_migration::MigratorTrait;
 
 use crate::comparison::Comparison;
 use crate::database::{database_url, drop_database, recreate_database};
 use crate::delivery_kind::DeliveryKind;
+use crate::migrator::Migrator;
 use crate::selection::Selection;
 
 /// What is measured.
@@ -76,7 +78,6 @@ enum Scenario {
     Triggers,
     /// Captured and plain writes on a distributed table. `--url` must name a database of a Citus
     /// coordinator, in which the benchmark creates a schema.
-    #[cfg(feature = "capture-citus")]
     #[value(name = "capture-citus")]
     Citus,
     /// A relay draining a queue of `--events`.
@@ -117,17 +118,20 @@ enum Scenario {
     /// about three minutes. Has the same requirements as `steady`.
     Handlers,
     /// How the CPU time per event and the latency change over minutes of inserts and updates. A
-    /// round takes ten minutes. Has the same requirements as `steady`, and needs autovacuum on
-    /// PostgreSQL.
+    /// round takes ten minutes. Has the same requirements as `steady`.
     Ageing,
+    /// The WAL per captured and delivered row, with UUID keys and 300,000 retained events. Needs a
+    /// PostgreSQL server that nothing else writes to, and the privilege to run `CHECKPOINT`.
+    Wal,
 }
 
 /// Benchmarks the overhead of change capture and the performance of relays.
 #[derive(Debug, Parser)]
 struct Arguments {
     scenario: Scenario,
-    /// The number of times that each variant is measured. In `ageing`, the default is 1.
-    #[arg(long, default_value_t = 9, default_value_if("scenario", "ageing", "1"))]
+    /// The number of times that each variant is measured. In `ageing` and `wal`, the default is 1.
+    #[arg(long, default_value_t = 9)]
+    #[arg(default_value_ifs([("scenario", "ageing", "1"), ("scenario", "wal", "1")]))]
     rounds: usize,
     /// The number of unrelated tables in `capture-single`.
     #[arg(long, default_value_t = 65)]
@@ -142,16 +146,18 @@ struct Arguments {
     batch_size: usize,
     /// Runs only the variants whose name contains one of these comma-separated strings. Applies to
     /// `relay`, `relay-long`, `relay-receivers`, `relay-memory`, `relay-scaling`,
-    /// `subscriptions`, `steady`, `handlers` and `ageing`. The hand-written loop of `relay` always
-    /// runs. In `subscriptions-fairness`, selects among `fan-out`, `idle`, `backfill` and `memory`.
+    /// `subscriptions`, `steady`, `handlers`, `ageing` and `wal`. The hand-written loop of `relay`
+    /// always runs. In `subscriptions-fairness`, selects among `fan-out`, `idle`, `backfill` and
+    /// `memory`.
     #[arg(long)]
     only: Option<String>,
     /// Prints one JSON object per line.
     #[arg(long)]
     json: bool,
     /// The database server. The benchmark creates a database on it, and drops it afterwards.
-    /// All scenarios except `capture-bulk`, `capture-triggers`, `relay-latency`, `relay-readers`
-    /// and `relay-scaling` also run on MariaDB and MySQL (mysql://root@127.0.0.1:3306/mysql).
+    /// PostgreSQL must have autovacuum enabled. All scenarios except `capture-bulk`,
+    /// `capture-triggers`, `relay-latency`, `relay-readers`, `relay-scaling` and `wal` also run on
+    /// MariaDB and MySQL (mysql://root@127.0.0.1:3306/mysql).
     /// `relay`, `relay-memory`, `relay-readers`, `steady`, the `subscriptions` scenarios and the
     /// `capture-` scenarios except `capture-triggers` run on SQLite, in a new file:
     /// sqlite:/tmp/new.db?mode=rwc
@@ -171,10 +177,21 @@ struct Arguments {
     /// Makes `steady` measure only this number of rows a second.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,
-    /// For how many seconds `ageing` runs each relay. Retention deletes events once a minute, so
-    /// prefer a multiple of 300, whose last fifth covers whole minutes.
-    #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u64).range(40..))]
+    /// For how many seconds each measurement of `steady` or `ageing` runs. In `ageing`, the default
+    /// is 300 and the minimum is 40. Retention deletes events once a minute, so prefer a multiple
+    /// of 300, whose last fifth covers whole minutes.
+    #[arg(
+        long,
+        default_value_t = 3,
+        default_value_if("scenario", "ageing", "300")
+    )]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     seconds: u64,
+    /// How many delivered events the outbox holds when `ageing` starts. The retention is extended
+    /// so that 500 of them expire per second. On PostgreSQL, this needs the privilege to run
+    /// `CHECKPOINT`.
+    #[arg(long, default_value_t = 0)]
+    retained: u32,
     #[command(flatten)]
     handlers: handlers::Options,
     #[command(flatten)]
@@ -189,20 +206,10 @@ struct Arguments {
     large_event_child: bool,
 }
 
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::history_migrations());
-        migrations
-    }
-}
-
 /// Returns an error if the scenario cannot run on this kind of database.
 fn check_supported(scenario: Scenario, backend: DbBackend) -> Result<(), DbErr> {
     let is_supported = match scenario {
-        Scenario::Latency | Scenario::Scaling | Scenario::Triggers => {
+        Scenario::Latency | Scenario::Scaling | Scenario::Triggers | Scenario::Wal => {
             backend == DbBackend::Postgres
         }
         Scenario::LongTable
@@ -261,9 +268,9 @@ fn pool_size(scenario: Scenario, backend: DbBackend) -> u32 {
         | Scenario::Fairness
         | Scenario::Steady
         | Scenario::Handlers
-        | Scenario::Ageing => 1,
+        | Scenario::Ageing
+        | Scenario::Wal => 1,
         Scenario::Import => import::TASKS,
-        #[cfg(feature = "capture-citus")]
         Scenario::Citus => 1,
         // Sequential writes share one connection, so that its statement cache stays warm.
         Scenario::Single
@@ -326,6 +333,7 @@ async fn run_scenario(
         delivery,
         ..
     } = arguments;
+    let duration = Duration::from_secs(arguments.seconds);
     let selection = Selection::new(arguments.only.as_deref());
     let url = database_url(&arguments.url, db.get_database_backend());
     match arguments.scenario {
@@ -333,30 +341,21 @@ async fn run_scenario(
         Scenario::Many => capture::many(db, rounds).await,
         Scenario::Bulk => capture::bulk(db, rounds).await,
         Scenario::History => capture::history(db, rounds).await,
-        #[cfg(feature = "capture-triggers")]
         Scenario::Triggers => triggers::run(db, rounds).await,
-        #[cfg(not(feature = "capture-triggers"))]
-        Scenario::Triggers => Err(error::to_db_err(
-            "this scenario needs the feature `capture-triggers`",
-        )),
-        #[cfg(feature = "capture-citus")]
         Scenario::Citus => citus::run(&arguments.url, rounds).await,
         Scenario::Import => import::run(db, rounds).await,
         Scenario::Relay => relay::drain(db, rounds, events, batch_size, selection, delivery).await,
         Scenario::LongTable => relay::long_table(db, rounds, events, batch_size, selection).await,
         Scenario::Latency => latency::run(db, rounds).await,
-        #[cfg(feature = "relay-readers")]
         Scenario::Readers => readers::run(db, rounds, events).await,
-        #[cfg(not(feature = "relay-readers"))]
-        Scenario::Readers => Err(error::to_db_err(
-            "this scenario needs the feature `relay-readers`",
-        )),
         Scenario::Idle => idle::run(db, rounds).await,
         Scenario::Receivers => receivers::run(db, rounds, selection).await,
         Scenario::Memory => memory::run(db, &url, rounds, selection).await,
         Scenario::Scaling => scaling::run(db, &url, rounds, events, selection).await,
         Scenario::Fairness => fairness::run(&url, rounds, selection).await,
-        Scenario::Steady => steady::run(&url, rounds, selection, delivery, arguments.rate).await,
+        Scenario::Steady => {
+            steady::run(&url, rounds, selection, delivery, arguments.rate, duration).await
+        }
         Scenario::Handlers => handlers::run(&url, rounds, &arguments.handlers, selection, &[])
             .await
             .map_err(error::to_db_err),
@@ -366,12 +365,14 @@ async fn run_scenario(
                 url: &url,
                 synchronous_commit: arguments.synchronous_commit,
                 delivery,
-                duration: Duration::from_secs(arguments.seconds),
+                duration,
+                retained: arguments.retained,
             };
             ageing::run(&setup, rounds, selection)
                 .await
                 .map_err(error::to_db_err)
         }
+        Scenario::Wal => wal::run(db, &url, rounds, selection).await,
         Scenario::Subscriptions => {
             let options = &arguments.subscriptions;
             subscriptions::run(db, rounds, events, selection, delivery, options).await
@@ -393,11 +394,11 @@ async fn main() -> Result<(), DbErr> {
     }
     let server = Database::connect(&arguments.url).await?;
     check_supported(arguments.scenario, server.get_database_backend())?;
+    postgres::require_autovacuum(&server).await?;
     let db = match arguments.scenario {
-        #[cfg(feature = "capture-citus")]
         Scenario::Citus => Database::connect(&arguments.url).await?,
-        // This scenario creates the database itself, once for each measurement.
-        Scenario::Ageing => Database::connect(&arguments.url).await?,
+        // These scenarios create the database themselves, once for each measurement.
+        Scenario::Ageing | Scenario::Wal => Database::connect(&arguments.url).await?,
         _ => prepare_database(&arguments, &server).await?,
     };
     let comparisons = run_scenario(&db, &arguments).await?;

@@ -391,7 +391,7 @@ impl DrainBenchmark<'_> {
 }
 
 /// Returns PostgreSQL's current WAL insert position in bytes, or 0 on other databases.
-async fn wal_position(db: &DatabaseConnection) -> Result<f64, DbErr> {
+pub async fn wal_position(db: &DatabaseConnection) -> Result<f64, DbErr> {
     if db.get_database_backend() != DbBackend::Postgres {
         return Ok(0.0);
     }

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use hare_seaorm::{OutboxRelay, Receiver, TopicRouter};
 use sea_orm::{DatabaseConnection, DbErr};
-use sea_orm_migration::SchemaManager;
 use tokio::sync::Semaphore;
 
 use crate::backlog::{self, OUTBOX, Stream};
@@ -175,10 +174,6 @@ pub async fn run(
     events: u32,
     selection: Selection<'_>,
 ) -> Result<Vec<Comparison>, DbErr> {
-    let manager = SchemaManager::new(db);
-    for migration in hare_seaorm_migration::rate_limit_migrations() {
-        migration.up(&manager).await?;
-    }
     let mut groups = groups(events);
     for _ in 0..rounds {
         for group in &mut groups {

@@ -9,9 +9,7 @@ use std::time::{Duration, Instant};
 
 use hare_seaorm::delivery::OutboxDelivery;
 use hare_seaorm::{ListenNotifyWakeup, OutboxRelay, Subscription, outbox};
-use hare_seaorm_migration::OutboxTable;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr, Statement};
-use sea_orm_migration::SchemaManager;
 use tokio::sync::Semaphore;
 
 use crate::backlog::{self, OUTBOX};
@@ -65,18 +63,31 @@ const THIRTY: Variant = Variant {
 };
 
 impl Variant {
-    fn deliveries_per_event(self) -> u32 {
+    pub fn has_subscriptions(self) -> bool {
+        self.subscriptions.is_some()
+    }
+
+    pub fn deliveries_per_event(self) -> u32 {
         self.subscriptions.unwrap_or(1)
     }
 
-    /// Deletes all events and subscriptions, and returns a relay whose subscriptions are stored.
-    /// Calls `new_delivery` once per subscription, or once for a direct relay.
+    /// Deletes all events and subscriptions, and then calls [`relay`](Self::relay).
     pub async fn prepare<D: OutboxDelivery>(
+        self,
+        db: &DatabaseConnection,
+        new_delivery: impl FnMut() -> D,
+    ) -> Result<OutboxRelay, DbErr> {
+        clear(db).await?;
+        self.relay(db, new_delivery).await
+    }
+
+    /// Returns a relay whose subscriptions are stored. Calls `new_delivery` once per subscription,
+    /// or once for a direct relay.
+    pub async fn relay<D: OutboxDelivery>(
         self,
         db: &DatabaseConnection,
         mut new_delivery: impl FnMut() -> D,
     ) -> Result<OutboxRelay, DbErr> {
-        clear(db).await?;
         let Some(subscriptions) = self.subscriptions else {
             return Ok(OutboxRelay::new(db.clone(), new_delivery()));
         };
@@ -140,9 +151,6 @@ pub async fn run(
     kind: DeliveryKind,
     options: &Options,
 ) -> Result<Vec<Comparison>, DbErr> {
-    OutboxTable::new(OUTBOX)
-        .create_subscription_tables(&SchemaManager::new(db))
-        .await?;
     if options.listen_notify {
         outbox::set_wakeup(ListenNotifyWakeup::new(db)).map_err(to_db_err)?;
     }
@@ -180,7 +188,7 @@ pub async fn run(
                 let time =
                     time_per_delivery(db, variant, kind, deliveries, throughput.batch_size).await?;
                 throughput.against_direct.add(variant.name, time);
-                if variant.subscriptions.is_some() {
+                if variant.has_subscriptions() {
                     throughput.by_subscriptions.add(variant.name, time);
                 }
             }

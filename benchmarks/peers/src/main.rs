@@ -47,13 +47,19 @@ mod hare;
 mod hare_orm;
 #[path = "../../src/load.rs"]
 mod load;
+#[path = "../../src/migrator.rs"]
+mod migrator;
 #[path = "../../src/steady/note.rs"]
 mod note;
 mod outbox_postgres;
 #[allow(dead_code, reason = "some items are used only by the main benchmarks")]
 #[path = "../../src/pool.rs"]
 mod pool;
+#[path = "../../src/postgres.rs"]
+mod postgres;
 mod queue;
+#[path = "../../src/retained.rs"]
+mod retained;
 mod river;
 mod river_handlers;
 #[path = "../../src/selection.rs"]
@@ -66,10 +72,11 @@ use std::time::{Duration, Instant};
 use clap::{Parser, ValueEnum};
 use comparison::Comparison;
 use delivery_kind::DeliveryKind;
+use migrator::Migrator;
 use queue::Queue;
 use river_handlers::River;
 use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection, Statement};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use sea_orm_migration::MigratorTrait;
 use selection::Selection;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
@@ -124,12 +131,16 @@ struct Arguments {
     /// Makes `steady` measure only this number of rows a second.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,
+    /// For how many seconds each measurement of `steady` runs.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..))]
+    seconds: u64,
     #[command(flatten)]
     handlers: handlers::Options,
     /// Prints one JSON object per line.
     #[arg(long)]
     json: bool,
-    /// The database server. The benchmark creates a database on it, and drops it afterwards.
+    /// The database server. The benchmark creates a database on it, and drops it afterwards. It
+    /// must have autovacuum enabled.
     #[arg(
         long,
         env = "HARE_TEST_POSTGRES_URL",
@@ -139,14 +150,6 @@ struct Arguments {
     /// A Python interpreter that has `hare-orm` installed. Without it, hare-orm is skipped.
     #[arg(long)]
     python: Option<PathBuf>,
-}
-
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::migrations()
-    }
 }
 
 /// Fills the hand-written loop's table, and returns the time that the loop takes to drain it.
@@ -286,7 +289,8 @@ async fn compare(arguments: &Arguments, url: &str) -> Result<Vec<Comparison>, Bo
         comparisons.push(compare_end_to_end(arguments, url, &pools).await?);
     }
     if is_selected(Scenario::Steady) {
-        comparisons.extend(steady::compare(url, rounds, delivery, rate).await?);
+        let duration = Duration::from_secs(arguments.seconds);
+        comparisons.extend(steady::compare(url, rounds, delivery, rate, duration).await?);
     }
     // This runs last, because it leaves a subscription, which would stop a direct relay.
     if is_selected(Scenario::Handlers) {
@@ -300,6 +304,7 @@ async fn compare(arguments: &Arguments, url: &str) -> Result<Vec<Comparison>, Bo
 async fn main() -> Result<(), BoxError> {
     let arguments = Arguments::parse();
     let server = Database::connect(&arguments.url).await?;
+    postgres::require_autovacuum(&server).await?;
     let drop_database = format!("DROP DATABASE IF EXISTS {DATABASE} WITH (FORCE)");
     server.execute_unprepared(&drop_database).await?;
     server

@@ -4,9 +4,11 @@
 use riverqueue::migrate::PostgresMigrator;
 use riverqueue::sqlx::{self, PgPool};
 use riverqueue::{Client, Job, JobArgs, QueueConfig, WorkContext, WorkOutcome, Workers};
+use sea_orm::{DatabaseConnection, DbBackend, DbErr};
 use serde::{Deserialize, Serialize};
 
 use crate::load::{Consumer, Load, Sample};
+use crate::retained::{self, Retained};
 use crate::{BoxError, note};
 
 /// River fetches at most one job per free worker, and by default at most once per 100 ms. With 100
@@ -25,6 +27,22 @@ pub async fn connect(url: &str) -> Result<PgPool, BoxError> {
     let pool = PgPool::connect(url).await?;
     PostgresMigrator::new(pool.clone()).migrate_up().await?;
     Ok(pool)
+}
+
+/// Fills River's table with a completed job for each event of `series`, and analyzes it.
+pub async fn retain(db: &DatabaseConnection, series: Retained<'_>) -> Result<(), DbErr> {
+    let insert = format!(
+        "INSERT INTO river_job (kind, args, state, attempt, max_attempts, attempted_by,
+           created_at, scheduled_at, attempted_at, finalized_at)
+         SELECT 'note_created', jsonb_build_object('id', {id}, 'body', '{body}'), 'completed', 1,
+           25, ARRAY['benchmark'], {time}, {time}, {time}, {time}
+         FROM generate_series(1, {jobs}) AS n",
+        id = series.primary_key,
+        body = note::body(),
+        time = series.time_sql(DbBackend::Postgres),
+        jobs = series.events,
+    );
+    retained::insert_and_analyze(db, "river_job", &insert).await
 }
 
 /// Runs `load` next to a client that works the jobs.

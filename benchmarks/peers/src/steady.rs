@@ -1,7 +1,8 @@
 //! The `steady` scenario: the CPU time and latency while four tasks insert rows at a constant rate.
 //!
 //! It is the `steady` scenario of the main benchmarks, with River as a further variant. Each
-//! library has a pool with default options. The CPU time is that of the whole machine.
+//! library has a pool with default options, and starts with an analyzed table that holds the same
+//! number of delivered events or completed jobs. The CPU time is that of the whole machine.
 
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection};
 use crate::comparison::Comparison;
 use crate::delivery_kind::DeliveryKind;
 use crate::load::{self, Consumer, Load, Sample};
+use crate::retained::STEADY;
 use crate::{BoxError, note, river};
 
 const HARE: &str = "hare-seaorm";
@@ -21,6 +23,7 @@ pub async fn compare(
     rounds: usize,
     kind: DeliveryKind,
     only_rate: Option<u32>,
+    duration: Duration,
 ) -> Result<Vec<Comparison>, BoxError> {
     let mut options = ConnectOptions::new(url);
     options.sqlx_logging(false);
@@ -32,7 +35,7 @@ pub async fn compare(
     for rows_per_second in load::rates(only_rate) {
         let load = Load {
             rows_per_second,
-            duration: Duration::from_secs(3),
+            duration,
         };
         let title = |metric: &str| format!("{metric} at {rows_per_second} rows/s");
         let mut cpu = Comparison::new(title("CPU per row"), HARE);
@@ -40,8 +43,10 @@ pub async fn compare(
         let mut p99 = Comparison::new(title("p99 latency"), HARE);
         let mut rate = Comparison::with_unit(title("achieved rate"), HARE, "rows/s");
         for _ in 0..rounds {
+            note::retain(&db, STEADY, false).await?;
             let hare = measure_hare(&db, load, kind).await?;
             truncate(&db).await?;
+            river::retain(&db, STEADY).await?;
             let river = river::measure(&river_pool, load).await?;
             truncate(&db).await?;
             for (name, sample) in [(HARE, hare), ("River", river)] {

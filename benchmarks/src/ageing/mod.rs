@@ -8,38 +8,34 @@
 mod postgres;
 mod workload;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use hare_seaorm::relay::Retention;
-use sea_orm::DatabaseConnection;
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend};
+use sea_orm_migration::MigratorTrait;
 
-use self::postgres::StatementStatistics;
+use self::postgres::{StatementStatistics, TableMetric};
 use self::workload::{Handler, Writer};
 use crate::comparison::Comparison;
 use crate::database::recreate_database;
 use crate::delivery_kind::DeliveryKind;
 use crate::load::{BoxError, Consumer, Load, Sample};
+use crate::migrator::Migrator;
 use crate::pool;
+use crate::retained::{self, Retained};
 use crate::selection::Selection;
+use crate::steady::note;
 use crate::subscriptions::{DIRECT, THREE, Variant};
 
-const RETENTION: Duration = Duration::from_secs(60);
+const MIN_RETENTION: Duration = Duration::from_secs(60);
+/// In a shorter run, the first period and the last fifth would overlap.
+const MIN_DURATION: Duration = Duration::from_secs(40);
 
 /// The load of the first period. The later ones differ only in their duration.
 const FIRST: Load = Load {
     rows_per_second: 500,
     duration: Duration::from_secs(30),
 };
-
-/// The migrations that the README teaches.
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations()
-    }
-}
 
 /// Where and how each relay runs.
 pub struct Setup<'a> {
@@ -49,8 +45,9 @@ pub struct Setup<'a> {
     pub url: &'a str,
     pub synchronous_commit: bool,
     pub delivery: DeliveryKind,
-    /// Must be long enough for the first period and the last fifth not to overlap.
     pub duration: Duration,
+    /// The number of delivered events that the outbox holds at the start.
+    pub retained: u32,
 }
 
 /// The measurements of one period of a run.
@@ -58,6 +55,13 @@ struct Period {
     sample: Sample,
     /// Planning time divided by execution time, if the server tracks both.
     planning: Option<f64>,
+}
+
+/// The measurements of one run.
+struct Outcome {
+    first: Period,
+    last: Period,
+    tables: Vec<TableMetric>,
 }
 
 /// The results of all relays for one period.
@@ -98,7 +102,9 @@ pub async fn run(
     rounds: usize,
     selection: Selection<'_>,
 ) -> Result<Vec<Comparison>, BoxError> {
-    postgres::require_autovacuum(setup.server).await?;
+    if setup.duration < MIN_DURATION {
+        return Err(format!("`--seconds` must be at least {}", MIN_DURATION.as_secs()).into());
+    }
     let mut relays = vec![DIRECT, THREE];
     relays.retain(|relay| selection.includes(relay.name));
     let mut early = Results::new("first 30 s");
@@ -108,17 +114,29 @@ pub async fn run(
         THREE.name,
         "percent",
     );
+    let mut by_table: Vec<Comparison> = Vec::new();
     for relay in relays.repeat(rounds) {
         eprintln!("{}: running for {:?}", relay.name, setup.duration);
-        let (first, last) = measure(setup, relay)
+        let Outcome {
+            first,
+            last,
+            tables,
+        } = measure(setup, relay)
             .await
             .map_err(|error| format!("`{}` failed: {error}", relay.name))?;
         early.add(relay.name, &first);
         late.add(relay.name, &last);
         let (before, after) = (first.sample.cpu_per_row, last.sample.cpu_per_row);
         growth.add_sample(relay.name, after.div_duration_f64(before) * 100.0);
+        // Every run returns the same metrics in the same order.
+        for (index, metric) in tables.into_iter().enumerate() {
+            if index == by_table.len() {
+                by_table.push(Comparison::with_unit(metric.title, THREE.name, metric.unit));
+            }
+            by_table[index].add_sample(relay.name, metric.value);
+        }
     }
-    Ok(vec![
+    let by_period = [
         early.cpu,
         late.cpu,
         growth,
@@ -128,16 +146,17 @@ pub async fn run(
         late.achieved_rate,
         early.planning,
         late.planning,
-    ])
+    ];
+    Ok(by_period.into_iter().chain(by_table).collect())
 }
 
-/// Runs one relay in a new database, and returns the first and the last period.
-async fn measure(setup: &Setup<'_>, variant: Variant) -> Result<(Period, Period), BoxError> {
+/// Runs one relay in a new database.
+async fn measure(setup: &Setup<'_>, variant: Variant) -> Result<Outcome, BoxError> {
     // Truncating the tables would keep the planner statistics of the previous run.
     recreate_database(setup.server, setup.synchronous_commit).await?;
     let admin = pool::connect(setup.url, 1).await?;
     Migrator::up(&admin, None).await?;
-    workload::create_table(&admin).await?;
+    admin.execute_unprepared(note::CREATE_TABLE).await?;
     let statistics = StatementStatistics::install(&admin).await?;
 
     let db = pool::connect_with_defaults(setup.url).await?;
@@ -147,8 +166,10 @@ async fn measure(setup: &Setup<'_>, variant: Variant) -> Result<(Period, Period)
         consumers.push(consumer.clone());
         setup.delivery.wrap(Handler(consumer))
     };
-    let relay = variant.prepare(&db, new_handler).await?;
-    let retention = Retention::new().published(RETENTION);
+    let relay = variant.relay(&db, new_handler).await?;
+    let oldest_age = fill(&admin, setup.retained, variant).await?;
+    workload::insert_hot_rows(&admin).await?;
+    let retention = Retention::new().published(oldest_age.max(MIN_RETENTION));
     let handle = relay.retention(retention).start()?;
     let mut run = Run {
         writer: Writer::new(db.clone()),
@@ -159,8 +180,42 @@ async fn measure(setup: &Setup<'_>, variant: Variant) -> Result<(Period, Period)
     let periods = run.measure_periods(setup.duration).await;
     handle.stop().await;
     db.close().await?;
+    // Closing the pool has made its sessions report their statistics.
+    let tables = postgres::table_metrics(&admin).await?;
     admin.close().await?;
-    periods
+    let (first, last) = periods?;
+    Ok(Outcome {
+        first,
+        last,
+        tables,
+    })
+}
+
+/// Fills the tables with `events` delivered events, and returns the age of the oldest.
+///
+/// The age includes the time that the fill has taken. With a shorter retention, the first period
+/// would pay for deleting the events that have expired meanwhile.
+async fn fill(
+    db: &DatabaseConnection,
+    events: u32,
+    variant: Variant,
+) -> Result<Duration, BoxError> {
+    if events == 0 {
+        return Ok(Duration::ZERO);
+    }
+    let start = Instant::now();
+    let primary_key = workload::retained_primary_key();
+    let series = Retained {
+        events,
+        primary_key: &primary_key,
+    };
+    note::retain(db, series, variant.has_subscriptions()).await?;
+    // Otherwise the first period would also pay for writing out the filled pages.
+    if db.get_database_backend() == DbBackend::Postgres {
+        db.execute_unprepared("CHECKPOINT").await?;
+    }
+    eprintln!("retained {events} events in {:.0?}", start.elapsed());
+    Ok(retained::INTERVAL * events + start.elapsed())
 }
 
 /// The writes of one run, which continue from period to period.

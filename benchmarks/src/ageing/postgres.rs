@@ -1,32 +1,11 @@
-//! The checks and statistics of `ageing` that apply only to PostgreSQL.
+//! The statistics of `ageing` that apply only to PostgreSQL.
 
-use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr, Statement, TryGetable};
+use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr};
 
-use crate::load::BoxError;
+use crate::postgres::{is_on, query};
 
 /// The object id of the current database.
 const DATABASE_OID: &str = "(SELECT oid FROM pg_database WHERE datname = current_database())";
-
-/// Fails on a PostgreSQL server that does not run autovacuum, whose tables would never be analyzed
-/// or vacuumed. Autovacuum needs two settings, and neither can enable it for just one database:
-/// <https://www.postgresql.org/docs/current/routine-vacuuming.html#AUTOVACUUM>
-pub async fn require_autovacuum(server: &DatabaseConnection) -> Result<(), BoxError> {
-    if server.get_database_backend() != DbBackend::Postgres {
-        return Ok(());
-    }
-    for setting in ["autovacuum", "track_counts"] {
-        if !is_on(server, setting).await? {
-            return Err(format!(
-                "the server has `{setting} = off`, so its tables would not age as in production: \
-                 run `ALTER SYSTEM SET {setting} = on` and then `SELECT pg_reload_conf()`. If the \
-                 server's command line sets it, as `scripts/in-memory` does for autovacuum, pass \
-                 another server with `--url`"
-            )
-            .into());
-        }
-    }
-    Ok(())
-}
 
 /// The entries of one database in `pg_stat_statements`:
 /// <https://www.postgresql.org/docs/current/pgstatstatements.html>
@@ -72,15 +51,37 @@ impl StatementStatistics {
     }
 }
 
-/// Returns whether a setting is on. A setting of a module that is not loaded counts as off.
-async fn is_on(db: &DatabaseConnection, setting: &str) -> Result<bool, DbErr> {
-    let sql = format!("SELECT setting = 'on' FROM pg_settings WHERE name = '{setting}'");
-    Ok(query::<bool>(db, &sql).await? == Some(true))
+/// One measure of the state of a table or index.
+pub struct TableMetric {
+    pub title: String,
+    pub unit: &'static str,
+    pub value: f64,
 }
 
-/// Runs a query for one value. Returns `None` if there is no row or the value is NULL.
-async fn query<T: TryGetable>(db: &DatabaseConnection, sql: &str) -> Result<Option<T>, DbErr> {
-    let statement = Statement::from_string(DbBackend::Postgres, sql);
-    let row = db.query_one_raw(statement).await?;
-    row.map_or(Ok(None), |row| row.try_get_by_index::<Option<T>>(0))
+/// Returns the dead rows, autovacuum runs and index sizes of the outbox and the delivery table.
+/// Returns nothing on other databases.
+pub async fn table_metrics(db: &DatabaseConnection) -> Result<Vec<TableMetric>, DbErr> {
+    let mut metrics = Vec::new();
+    if db.get_database_backend() != DbBackend::Postgres {
+        return Ok(metrics);
+    }
+    for table in ["hare_outbox", "hare_delivery"] {
+        let size = |index: &str| format!("pg_relation_size('{table}_{index}')");
+        for (name, unit, value) in [
+            ("dead rows", "rows", "n_dead_tup".to_owned()),
+            ("autovacuums", "runs", "autovacuum_count".to_owned()),
+            ("size of the pending index", "bytes", size("pending")),
+            ("size of the lane index", "bytes", size("lane")),
+        ] {
+            let sql = format!(
+                "SELECT CAST({value} AS float8) FROM pg_stat_user_tables WHERE relname = '{table}'"
+            );
+            metrics.push(TableMetric {
+                title: format!("{name} of {table}, end of the run"),
+                unit,
+                value: query::<f64>(db, &sql).await?.unwrap(),
+            });
+        }
+    }
+    Ok(metrics)
 }

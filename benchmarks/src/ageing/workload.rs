@@ -18,9 +18,14 @@ use crate::steady::note;
 /// The number of hot rows. Their ids count down from -1, and those of new rows are not negative.
 const HOT_ROWS: i32 = 4;
 
-/// Creates the captured table with its hot rows. Emits no event.
-pub async fn create_table(db: &DatabaseConnection) -> Result<(), DbErr> {
-    db.execute_unprepared(note::CREATE_TABLE).await?;
+/// Returns an SQL expression for the row of the retained event number `n`. As in the writes, a
+/// third of the events belong to the hot rows, and each of the other rows has two.
+pub fn retained_primary_key() -> String {
+    format!("CASE WHEN n % 3 = 2 THEN -1 - n % {HOT_ROWS} ELSE 1000000000 + n - n % 3 END")
+}
+
+/// Inserts the hot rows. Emits no event.
+pub async fn insert_hot_rows(db: &DatabaseConnection) -> Result<(), DbErr> {
     for id in -HOT_ROWS..0 {
         let insert = format!("INSERT INTO note (id, body) VALUES ({id}, '')");
         db.execute_unprepared(&insert).await?;

@@ -12,17 +12,13 @@ mod probe;
 mod snapshot;
 
 use clap::ValueEnum;
-use hare_seaorm_migration::OutboxTable;
-use sea_orm_migration::SchemaManager;
 
 use self::hare::Mode;
 use self::library::Library;
 use self::metric::Metric;
 use self::snapshot::SnapshotOptions;
-use crate::backlog::OUTBOX;
 use crate::comparison::Comparison;
 use crate::load::BoxError;
-use crate::pool;
 use crate::selection::Selection;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -76,12 +72,6 @@ pub async fn run(
     selection: Selection<'_>,
     peers: &[&dyn Library],
 ) -> Result<Vec<Comparison>, BoxError> {
-    let db = pool::connect_with_defaults(url).await?;
-    OutboxTable::new(OUTBOX)
-        .create_subscription_tables(&SchemaManager::new(&db))
-        .await?;
-    db.close().await?;
-
     let mut variants = vec![
         Variant::Hare(Mode::Direct),
         Variant::Hare(Mode::Subscriptions),

@@ -1,33 +1,29 @@
 //! The `steady` benchmark: the CPU time and latency of a relay that follows a trickle of commits.
 //!
 //! Four tasks insert captured rows of 100 bytes. The relay and the pool have default options, and
-//! the consumers are instant. The CPU time is that of the whole machine, so the database server
-//! must be local, and nothing else may run.
+//! the consumers are instant. Each measurement starts with analyzed tables that hold delivered
+//! events. The CPU time is that of the whole machine, so the database server must be local, and
+//! nothing else may run.
 
 pub mod note;
 
 use std::time::Duration;
 
-use hare_seaorm_migration::OutboxTable;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr};
-use sea_orm_migration::SchemaManager;
 
-use crate::backlog::{self, OUTBOX};
 use crate::comparison::Comparison;
 use crate::delivery_kind::DeliveryKind;
 use crate::error::to_db_err;
 use crate::load::{self, Consumer, Load, Sample};
 use crate::pool;
+use crate::retained::STEADY;
 use crate::selection::Selection;
 use crate::subscriptions::{self, DIRECT, THREE, Variant};
 
 const CAPTURE_ONLY: &str = "capture only";
 
 /// A rate at which the relay is idle again before the next event.
-const LONE_EVENTS: Load = Load {
-    rows_per_second: 20,
-    duration: Duration::from_secs(2),
-};
+const LONE_EVENTS_PER_SECOND: u32 = 20;
 
 /// The results at one write rate.
 struct Results {
@@ -40,12 +36,12 @@ struct Results {
 }
 
 impl Results {
-    fn new(rows_per_second: u32) -> Self {
+    fn new(rows_per_second: u32, duration: Duration) -> Self {
         let title = |metric: &str| format!("{metric} at {rows_per_second} rows/s");
         Self {
             load: Load {
                 rows_per_second,
-                duration: Duration::from_secs(3),
+                duration,
             },
             cpu: Comparison::new(title("CPU per row"), DIRECT.name),
             relay_cpu: Comparison::new(title("CPU per row above capture"), DIRECT.name),
@@ -63,6 +59,7 @@ impl Results {
         kind: DeliveryKind,
     ) -> Result<(), DbErr> {
         subscriptions::clear(db).await?;
+        note::retain(db, STEADY, false).await.map_err(to_db_err)?;
         let baseline = write(db, self.load, &[]).await?;
         self.add(CAPTURE_ONLY, &baseline);
         for &relay in relays {
@@ -93,15 +90,18 @@ pub async fn run(
     selection: Selection<'_>,
     kind: DeliveryKind,
     only_rate: Option<u32>,
+    duration: Duration,
 ) -> Result<Vec<Comparison>, DbErr> {
     let db = pool::connect_with_defaults(url).await?;
     db.execute_unprepared(note::CREATE_TABLE).await?;
-    OutboxTable::new(OUTBOX)
-        .create_subscription_tables(&SchemaManager::new(&db))
-        .await?;
     let mut relays = vec![DIRECT, THREE];
     relays.retain(|relay| selection.includes(relay.name));
-    let mut rates = Vec::from_iter(load::rates(only_rate).into_iter().map(Results::new));
+    let new_results = |rate| Results::new(rate, duration);
+    let mut rates = Vec::from_iter(load::rates(only_rate).into_iter().map(new_results));
+    let lone_events = Load {
+        rows_per_second: LONE_EVENTS_PER_SECOND,
+        duration,
+    };
     let mut lone = Comparison::new("median latency of a lone event", DIRECT.name);
     for _ in 0..rounds {
         for results in &mut rates {
@@ -111,7 +111,7 @@ pub async fn run(
             continue;
         }
         for &relay in &relays {
-            let sample = write_with_relay(&db, LONE_EVENTS, relay, kind).await?;
+            let sample = write_with_relay(&db, lone_events, relay, kind).await?;
             lone.add(relay.name, sample.latency(50).unwrap());
         }
     }
@@ -141,6 +141,9 @@ async fn write_with_relay(
         kind.wrap(consumer)
     };
     let relay = variant.prepare(db, new_consumer).await?;
+    note::retain(db, STEADY, variant.has_subscriptions())
+        .await
+        .map_err(to_db_err)?;
     let handle = relay.start().map_err(to_db_err)?;
     let sample = write(db, load, &consumers).await;
     handle.stop().await;
@@ -152,7 +155,6 @@ async fn write(
     load: Load,
     consumers: &[Consumer],
 ) -> Result<Sample, DbErr> {
-    backlog::truncate(db, "note").await?;
     let db = db.clone();
     load.measure(move |id| note::insert(db.clone(), id), consumers)
         .await

@@ -5,7 +5,9 @@ use hare_seaorm::{ChangeCapture, outbox};
 use sea_orm::Set;
 use sea_orm::entity::prelude::*;
 
+use crate::backlog;
 use crate::load::{BoxError, Consumer};
+use crate::retained::Retained;
 
 pub const CREATE_TABLE: &str = "CREATE TABLE note (id integer PRIMARY KEY, body text NOT NULL)";
 
@@ -34,6 +36,17 @@ pub async fn insert(db: DatabaseConnection, id: i32) -> Result<(), BoxError> {
     };
     note.insert(&db).await?;
     Ok(())
+}
+
+/// Empties the table, and fills the empty outbox with delivered events of other notes.
+pub async fn retain(
+    db: &DatabaseConnection,
+    retained: Retained<'_>,
+    has_subscriptions: bool,
+) -> Result<(), BoxError> {
+    insert(db.clone(), i32::MAX).await?;
+    backlog::truncate(db, "note").await?;
+    Ok(retained.fill(db, has_subscriptions).await?)
 }
 
 #[async_trait::async_trait]
