@@ -192,6 +192,10 @@ struct Arguments {
     /// `CHECKPOINT`.
     #[arg(long, default_value_t = 0)]
     retained: u32,
+    /// How many events `ageing` passes through the tables with bulk SQL after its first period.
+    /// They leave dead index entries, as a long run between two vacuums does. Needs PostgreSQL.
+    #[arg(long, default_value_t = 0)]
+    skipped_events: u32,
     #[command(flatten)]
     handlers: handlers::Options,
     #[command(flatten)]
@@ -367,6 +371,7 @@ async fn run_scenario(
                 delivery,
                 duration,
                 retained: arguments.retained,
+                skipped_events: arguments.skipped_events,
             };
             ageing::run(&setup, rounds, selection)
                 .await

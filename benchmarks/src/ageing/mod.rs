@@ -48,6 +48,8 @@ pub struct Setup<'a> {
     pub duration: Duration,
     /// The number of delivered events that the outbox holds at the start.
     pub retained: u32,
+    /// The number of events that bulk SQL delivers after the first period.
+    pub skipped_events: u32,
 }
 
 /// The measurements of one period of a run.
@@ -104,6 +106,9 @@ pub async fn run(
 ) -> Result<Vec<Comparison>, BoxError> {
     if setup.duration < MIN_DURATION {
         return Err(format!("`--seconds` must be at least {}", MIN_DURATION.as_secs()).into());
+    }
+    if setup.skipped_events > 0 && setup.server.get_database_backend() != DbBackend::Postgres {
+        return Err("`--skipped-events` needs PostgreSQL".into());
     }
     let mut relays = vec![DIRECT, THREE];
     relays.retain(|relay| selection.includes(relay.name));
@@ -177,7 +182,7 @@ async fn measure(setup: &Setup<'_>, variant: Variant) -> Result<Outcome, BoxErro
         statistics,
         next_event: 0,
     };
-    let periods = run.measure_periods(setup.duration).await;
+    let periods = run.measure_periods(setup, &admin).await;
     handle.stop().await;
     db.close().await?;
     // Closing the pool has made its sessions report their statistics.
@@ -227,12 +232,20 @@ struct Run {
 }
 
 impl Run {
-    /// Warms up, writes for `duration`, and returns the first and the last period.
-    async fn measure_periods(&mut self, duration: Duration) -> Result<(Period, Period), BoxError> {
+    /// Warms up, writes for the whole duration, and returns the first and the last period.
+    async fn measure_periods(
+        &mut self,
+        setup: &Setup<'_>,
+        admin: &DatabaseConnection,
+    ) -> Result<(Period, Period), BoxError> {
+        let duration = setup.duration;
         let load = |duration| Load { duration, ..FIRST };
         let fifth = duration / 5;
         self.measure(FIRST.warm_up()).await?;
         let first = self.measure(FIRST).await?;
+        if setup.skipped_events > 0 {
+            postgres::skip_events(admin, setup.skipped_events).await?;
+        }
         self.measure(load(duration - FIRST.duration - fifth))
             .await?;
         let last = self.measure(load(fifth)).await?;

@@ -1,7 +1,8 @@
-//! The statistics of `ageing` that apply only to PostgreSQL.
+//! The parts of `ageing` that apply only to PostgreSQL.
 
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr};
 
+use super::workload::retained_primary_key;
 use crate::postgres::{is_on, query};
 
 /// The object id of the current database.
@@ -49,6 +50,30 @@ impl StatementStatistics {
         );
         query(&self.0, &sql).await
     }
+}
+
+/// Writes, dispatches and delivers `events` events in one transaction, so that no relay sees them
+/// while they are pending.
+pub async fn skip_events(db: &DatabaseConnection, events: u32) -> Result<(), DbErr> {
+    let sql = format!(
+        "WITH written AS (
+           INSERT INTO hare_outbox (id, topic, payload, headers, ordering_key)
+           SELECT CAST(rpad('f', 24, '0') || lpad(to_hex(n), 8, '0') AS uuid), 'skipped', '{{}}',
+             '{{}}', CONCAT('library.Note:', {primary_key})
+           FROM generate_series(1, {events}) AS n RETURNING *
+         )
+         INSERT INTO hare_delivery (sequence, subscription_id, id, topic, ordering_key, created_at)
+         SELECT o.sequence, s.id, o.id, o.topic, o.ordering_key, o.created_at
+         FROM written AS o, hare_subscription AS s;
+         UPDATE hare_delivery SET published_at = now()
+         WHERE published_at IS NULL AND topic = 'skipped';
+         UPDATE hare_outbox SET published_at = now()
+         WHERE published_at IS NULL AND topic = 'skipped'",
+        primary_key = retained_primary_key(),
+    );
+    db.execute_unprepared(&sql).await?;
+    db.execute_unprepared("CHECKPOINT").await?;
+    Ok(())
 }
 
 /// One measure of the state of a table or index.
