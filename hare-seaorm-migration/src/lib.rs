@@ -9,7 +9,7 @@
 //!
 //! impl MigratorTrait for Migrator {
 //!     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-//!         let mut migrations = hare_seaorm_migration::all_migrations();
+//!         let mut migrations = hare_seaorm_migration::recommended_migrations();
 //!         // migrations.push(Box::new(m20270101_000001_create_loan::Migration));
 //!         migrations
 //!     }
@@ -19,21 +19,11 @@
 //! To create the table of a custom outbox, use [`OutboxTable`] in one of your own migrations. On
 //! Citus, also call [`enable_two_phase_commit`].
 //!
-//! # Partial lists
+//! # Older lists
 //!
-//! [`all_migrations`] includes all of these lists. To create fewer tables, concatenate some of them
-//! instead.
-//!
-//! | Function | Creates | Needed for |
-//! |---|---|---|
-//! | [`migrations`] | `hare_outbox`, `hare_operation`, `hare_attempt`, `hare_horizon` | The built-in outbox |
-//! | [`operation_migrations`] | `hare_operation`, `hare_attempt`, `hare_horizon` | Applications that have only custom outboxes |
-//! | [`previous_event_migrations`] | An index on `hare_outbox` | Gap detection (`previous_events`) |
-//! | [`history_migrations`] | `hare_history`, `hare_horizon` | The audit log |
-//! | [`inbox_migrations`] | `hare_inbox` | Deduplication in consumers |
-//! | [`rate_limit_migrations`] | `hare_rate_limit` | Receivers and subscriptions with a rate limit |
-//! | [`subscription_migrations`] | `hare_subscription`, `hare_delivery` | Subscriptions |
-//! | [`schedule_migrations`] | `hare_schedule` | Cancelling and replacing scheduled events |
+//! [`recommended_migrations`] replaces the other lists of this crate, which keep working.
+//! [`all_migrations`] also builds an index that few applications need. Each of the others creates
+//! only some of the tables.
 //!
 //! # Compatibility
 //!
@@ -62,26 +52,53 @@ mod m20261227_000002_hare_create_subscription;
 mod m20261230_000001_hare_create_schedule;
 mod m20270101_000001_hare_extend_schedule;
 mod outbox_table;
+mod skipped;
 
-use sea_orm_migration::MigrationTrait;
+use sea_orm_migration::{MigrationName, MigrationTrait};
 
 pub use citus::{disable_two_phase_commit, enable_two_phase_commit};
 pub use outbox_table::OutboxTable;
+use skipped::Skipped;
 
-/// Returns every migration of this crate. Put the list before your application's migrations.
+/// Returns the migrations for the tables of every feature. Put the list before your application's
+/// migrations.
 ///
-/// It replaces any combination of the other lists: SeaORM runs only the migrations that are
+/// It does not build the index for looking up delivered events by ordering key, because that index
+/// makes every write more expensive. If you need it, call [`OutboxTable::index_previous`] in one of
+/// your own migrations.
+///
+/// # Existing databases
+///
+/// This list replaces any combination of the other lists: SeaORM runs only the migrations that are
 /// missing. Do not concatenate it with them, because SeaORM cannot record a migration twice.
 ///
-/// Before you move an existing database to this list, consider two effects:
-///
-/// - It adds the index `hare_outbox_previous`. On PostgreSQL and SQLite, writes to the outbox wait
-///   while the index is built.
+/// - An existing `hare_outbox_previous` stays until you
+///   [drop it](OutboxTable::drop_previous_index).
 /// - Once the tables of subscriptions exist, every relay needs `SELECT` on `hare_subscription`.
 ///   Cleanups and erasures need that too, and privileges on `hare_delivery`.
 ///
 /// `docs/reference/migrations.md` has the steps.
 #[doc(alias = "schema", alias = "setup", alias = "install")]
+#[must_use]
+pub fn recommended_migrations() -> Vec<Box<dyn MigrationTrait>> {
+    use m20261222_000001_hare_index_previous::Migration as IndexPrevious;
+
+    let mut migrations = all_migrations();
+    for migration in &mut migrations {
+        if migration.name() == IndexPrevious.name() {
+            *migration = Box::new(Skipped(IndexPrevious));
+        }
+    }
+    migrations
+}
+
+/// Like [`recommended_migrations`], but also builds the index `hare_outbox_previous`.
+///
+/// Most applications should use [`recommended_migrations`] instead. On PostgreSQL and SQLite,
+/// writes to the outbox wait while the index is built.
+///
+/// Both lists record the same names, so switching from [`recommended_migrations`] to this list does
+/// not build the index. Call [`OutboxTable::index_previous`] instead.
 #[must_use]
 pub fn all_migrations() -> Vec<Box<dyn MigrationTrait>> {
     // Do not sort by name. Both migrations of `hare_horizon` would then be reverted while
@@ -101,7 +118,7 @@ pub fn all_migrations() -> Vec<Box<dyn MigrationTrait>> {
 /// Returns the migrations for the built-in outbox table, `hare_outbox`, oldest first.
 ///
 /// The list includes [`operation_migrations`]. Put it before your application's migrations. Most
-/// applications should use [`all_migrations`] instead.
+/// applications should use [`recommended_migrations`] instead.
 #[must_use]
 pub fn migrations() -> Vec<Box<dyn MigrationTrait>> {
     let mut migrations: Vec<Box<dyn MigrationTrait>> = vec![
@@ -134,10 +151,8 @@ pub fn operation_migrations() -> Vec<Box<dyn MigrationTrait>> {
 
 /// Returns the migrations that add the index for gap detection to `hare_outbox`.
 ///
-/// A relay needs this index if `previous_events` is enabled, which lets consumers detect missed
-/// events. Put the list after [`migrations`]. For a custom outbox, use
-/// [`OutboxTable::index_previous`].
-#[doc(alias = "gap detection")]
+/// Put the list after [`migrations`]. It has no effect on a database that has run
+/// [`recommended_migrations`]. [`OutboxTable::index_previous`] works on every database.
 #[must_use]
 pub fn previous_event_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![Box::new(m20261222_000001_hare_index_previous::Migration)]

@@ -1,9 +1,10 @@
-//! An application can move to `all_migrations` from any combination of the other lists.
+//! An application can move to `recommended_migrations` or `all_migrations` from any combination of
+//! the other lists.
 
 use hare_seaorm_migration::{
     OutboxTable, all_migrations, history_migrations, inbox_migrations, migrations,
-    operation_migrations, previous_event_migrations, rate_limit_migrations, schedule_migrations,
-    subscription_migrations,
+    operation_migrations, previous_event_migrations, rate_limit_migrations, recommended_migrations,
+    schedule_migrations, subscription_migrations,
 };
 use hare_seaorm_tests::{Empty, OutboxOnly, TestDb, on_backends, on_every_backend};
 use sea_orm::{ConnectionTrait, DatabaseConnection};
@@ -17,6 +18,9 @@ type List = fn() -> Vec<Box<dyn MigrationTrait>>;
 struct Lists<'a>(&'a [List]);
 
 const ALL: Lists<'static> = Lists(&[all_migrations]);
+const RECOMMENDED: Lists<'static> = Lists(&[recommended_migrations]);
+
+const INDEX: &str = "hare_outbox_previous";
 
 impl MigratorTraitSelf for Lists<'_> {
     fn migrations(&self) -> Vec<Box<dyn MigrationTrait>> {
@@ -47,17 +51,26 @@ fn combinations() -> Vec<Vec<List>> {
         }
         combinations.extend(extended);
     }
+    combinations.push(vec![all_migrations as List]);
     combinations
 }
 
-/// Applies `lists` and then all migrations, and returns the resulting schema. Also asserts that
-/// reverting them leaves nothing behind.
+async fn has_index(t: &TestDb) -> bool {
+    schema(t).await.iter().any(|line| line.contains(INDEX))
+}
+
+/// Applies `lists` and then the recommended list, and returns the resulting schema without the
+/// optional index. Asserts that the move neither builds nor drops that index, and that reverting
+/// the migrations leaves nothing behind.
 async fn schema_after_moving(t: &TestDb, db: &DatabaseConnection, lists: &[List]) -> Vec<String> {
     let before = schema(t).await;
     Lists(lists).up(db, None).await.unwrap();
-    ALL.up(db, None).await.unwrap();
-    let moved = schema(t).await;
-    ALL.reset(db).await.unwrap();
+    let had_index = has_index(t).await;
+    RECOMMENDED.up(db, None).await.unwrap();
+    assert_eq!(has_index(t).await, had_index);
+    let mut moved = schema(t).await;
+    moved.retain(|line| !line.contains(INDEX));
+    RECOMMENDED.reset(db).await.unwrap();
     assert_eq!(schema(t).await, before);
     moved
 }
@@ -92,12 +105,27 @@ async fn an_application_with_only_a_custom_outbox_can_move_and_revert(t: Empty) 
 }
 
 #[on_every_backend]
-async fn moving_keeps_the_events_and_adds_the_index(t: OutboxOnly) {
+async fn an_outbox_keeps_its_events_while_it_gains_and_loses_the_index(t: OutboxOnly) {
+    let db = t.another_pool(1).await;
     t.insert_event("hare_outbox", &[]).await.unwrap();
-    ALL.up(&t.another_pool(1).await, None).await.unwrap();
+    for lists in [ALL, RECOMMENDED] {
+        lists.up(&db, None).await.unwrap();
+        assert!(has_index(&t).await);
+    }
+    OutboxTable::new("hare_outbox")
+        .drop_previous_index(&SchemaManager::new(&db))
+        .await
+        .unwrap();
+    assert!(!has_index(&t).await);
     assert_eq!(t.count("hare_outbox").await, 1);
-    let schema = schema(&t).await.join("\n");
-    assert!(schema.contains("hare_outbox_previous"), "{schema}");
+}
+
+#[on_backends(sqlite)]
+async fn all_migrations_has_nothing_to_add_to_the_recommended_list(t: Empty) {
+    let db = t.another_pool(1).await;
+    RECOMMENDED.up(&db, None).await.unwrap();
+    assert!(ALL.get_pending_migrations(&db).await.unwrap().is_empty());
+    assert!(!has_index(&t).await);
 }
 
 #[on_backends(postgres)]

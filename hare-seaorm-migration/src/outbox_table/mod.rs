@@ -239,10 +239,14 @@ impl OutboxTable {
         self.reset_fillfactor(manager).await
     }
 
-    /// Creates the index that a relay needs if `previous_events` is enabled.
+    /// Creates the index that finds delivered events by their ordering key.
     ///
-    /// The relay uses it to find the previous event with the same topic and ordering key. Building
-    /// the index scans the whole table, and blocks writes on PostgreSQL and SQLite.
+    /// A relay with `previous_events` needs it. On PostgreSQL and SQLite, it also saves a table
+    /// scan when you read or erase a row's history in the outbox, or replay one ordering key.
+    ///
+    /// The index makes every write more expensive. On PostgreSQL, it can nearly quadruple the WAL
+    /// of events whose keys are random, such as UUIDs. Building it scans the whole table, and
+    /// blocks writes on PostgreSQL and SQLite.
     ///
     /// # Errors
     ///
@@ -261,6 +265,10 @@ impl OutboxTable {
 
     /// Drops the index that [`index_previous`](Self::index_previous) creates.
     ///
+    /// On PostgreSQL, run the migration outside a transaction (return `Some(false)` from
+    /// `use_transaction`). The index is then dropped with `CONCURRENTLY`, which waits for open
+    /// transactions but does not block reads or writes.
+    ///
     /// # Errors
     ///
     /// Returns the database error if a statement fails.
@@ -270,9 +278,7 @@ impl OutboxTable {
     /// If the future is dropped, the database may still complete the statement. It is safe to call
     /// this method again.
     pub async fn drop_previous_index(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
-        self.ddl(manager)
-            .drop_index(&self.index_name("previous"), false)
-            .await
+        self.drop_index(manager, "previous").await
     }
 
     /// Drops the topic index, which makes writes and deliveries faster.
@@ -293,15 +299,7 @@ impl OutboxTable {
     /// If the future is dropped, the database may still complete the statement. It is safe to call
     /// this method again.
     pub async fn drop_topic_index(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
-        // Use `CONCURRENTLY` only outside a transaction, because PostgreSQL rejects it inside one.
-        // An interrupted concurrent drop can leave an `INVALID` index. That is safe, because
-        // queries ignore the index and rerunning the migration drops it
-        // (<https://www.postgresql.org/docs/current/sql-dropindex.html>).
-        let concurrently = manager.get_database_backend() == DbBackend::Postgres
-            && !manager.get_connection().is_transaction();
-        self.ddl(manager)
-            .drop_index(&self.index_name("topic"), concurrently)
-            .await
+        self.drop_index(manager, "topic").await
     }
 
     /// Recreates the index that [`drop_topic_index`](Self::drop_topic_index) drops.
@@ -320,6 +318,23 @@ impl OutboxTable {
     #[doc(alias = "create_topic_index")]
     pub async fn index_topic(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
         self.ddl(manager).create_index(self.topic_index()).await
+    }
+
+    /// Drops the index `{table}_{suffix}`, if possible without blocking writers.
+    pub(crate) async fn drop_index(
+        &self,
+        manager: &SchemaManager<'_>,
+        suffix: &str,
+    ) -> Result<(), DbErr> {
+        // Use `CONCURRENTLY` only outside a transaction, because PostgreSQL rejects it inside one.
+        // An interrupted concurrent drop can leave an `INVALID` index. That is safe, because
+        // queries ignore the index and rerunning the migration drops it
+        // (<https://www.postgresql.org/docs/current/sql-dropindex.html>).
+        let concurrently = manager.get_database_backend() == DbBackend::Postgres
+            && !manager.get_connection().is_transaction();
+        self.ddl(manager)
+            .drop_index(&self.index_name(suffix), concurrently)
+            .await
     }
 
     fn ddl<'a>(&'a self, manager: &'a SchemaManager<'_>) -> TableDdl<'a> {
