@@ -151,7 +151,9 @@ impl ContextHeaders {
 /// # use sea_orm_migration::{MigrationTrait, MigratorTrait};
 /// # struct Migrator;
 /// # impl MigratorTrait for Migrator {
-/// #     fn migrations() -> Vec<Box<dyn MigrationTrait>> { hare_seaorm_migration::migrations() }
+/// #     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
+/// #         hare_seaorm_migration::recommended_migrations()
+/// #     }
 /// # }
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -31,7 +31,7 @@
 //!
 //! impl MigratorTrait for Migrator {
 //!     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-//!         hare_seaorm_migration::all_migrations() // followed by your own migrations
+//!         hare_seaorm_migration::recommended_migrations() // followed by your own migrations
 //!     }
 //! }
 //!

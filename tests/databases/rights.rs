@@ -511,7 +511,7 @@ async fn the_error_for_a_missing_outbox_names_the_table_and_the_fix(t: Shop) {
     for error in errors {
         assert!(
             error.contains("cannot find the outbox table `hare_outbox`")
-                && error.contains("hare_seaorm_migration::all_migrations()"),
+                && error.contains("hare_seaorm_migration::recommended_migrations()"),
             "{error}"
         );
     }

@@ -219,7 +219,7 @@ fn assert_history_is_missing(error: DbErr) {
         "{error:?}"
     );
     assert!(
-        error.to_string().contains("history_migrations()"),
+        error.to_string().contains("recommended_migrations()"),
         "{error}"
     );
 }
@@ -290,7 +290,7 @@ async fn the_row_and_both_events_are_written_atomically(t: Documents) {
         .await;
     let report = check().await;
     assert!(
-        matches!(report.problems(), [problem] if problem.contains("history_migrations()")),
+        matches!(report.problems(), [problem] if problem.contains("recommended_migrations()")),
         "{report}"
     );
     assert_history_is_missing(note::new(1, None).insert(&t.db).await.unwrap_err());

@@ -18,7 +18,7 @@ const EVENT: &str = "0190163d-8694-739b-aea5-966c26f8ad91";
 #[track_caller]
 fn assert_names_the_fix(error: &Error, detail: &str) {
     let text = error.to_string();
-    assert!(text.contains("all_migrations()`"), "{text}");
+    assert!(text.contains("recommended_migrations()`"), "{text}");
     assert!(text.contains(detail), "{text}");
 }
 
@@ -33,7 +33,7 @@ async fn the_inbox_names_its_migration(t: Empty) {
         inbox.cleanup(&t.db, Duration::ZERO).await.unwrap_err(),
     ] {
         assert!(matches!(error, Error::Database { .. }), "{error:?}");
-        assert_names_the_fix(&error, "inbox_migrations()");
+        assert_names_the_fix(&error, "`hare_inbox`");
     }
 }
 

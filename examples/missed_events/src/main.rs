@@ -5,6 +5,7 @@
 #![allow(clippy::print_stdout, reason = "the example prints its results")]
 
 mod bookkeeping;
+mod migrator;
 mod payment;
 
 use std::sync::Arc;
@@ -13,17 +14,10 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use hare_seaorm::delivery::{DeliveryError, OutboxDelivery, Receipt};
 use hare_seaorm::{OutboxRelay, outbox};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, IntoActiveModel, Schema, Set};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use sea_orm_migration::MigratorTrait;
 
 use bookkeeping::{Outcome, receive};
-
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations()
-    }
-}
+use migrator::Migrator;
 
 /// A faulty transport to the bookkeeping service, which silently drops the third event.
 #[derive(Clone)]

@@ -17,7 +17,7 @@ struct Migrator;
 
 impl MigratorTrait for Migrator {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations() // append your own migrations
+        hare_seaorm_migration::recommended_migrations() // append your own migrations
     }
 }
 

@@ -18,7 +18,7 @@ struct Migrator;
 
 impl MigratorTrait for Migrator {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::inbox_migrations() // this consumer needs only `hare_inbox`
+        hare_seaorm_migration::recommended_migrations()
     }
 }
 

@@ -33,7 +33,7 @@ struct Migrator;
 
 impl MigratorTrait for Migrator {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations()
+        hare_seaorm_migration::recommended_migrations()
     }
 }
 

@@ -10,7 +10,7 @@
 //! `crontab` and `cronjob.yaml` show how to start the job every minute. Overlapping jobs are safe,
 //! because only one of them can hold an event's lease.
 //!
-//! The job does not create tables. Add `hare_seaorm_migration::all_migrations()` to your
+//! The job does not create tables. Add `hare_seaorm_migration::recommended_migrations()` to your
 //! application's migrations and run them first.
 #![allow(
     clippy::print_stdout,
@@ -35,7 +35,7 @@ struct Migrator;
 
 impl MigratorTrait for Migrator {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::all_migrations()
+        hare_seaorm_migration::recommended_migrations()
     }
 }
 

@@ -40,7 +40,9 @@ use super::transaction::{Transaction, begin_with_options, impl_transaction_trait
 /// # use sea_orm_migration::{MigrationTrait, MigratorTrait};
 /// # struct Migrator;
 /// # impl MigratorTrait for Migrator {
-/// #     fn migrations() -> Vec<Box<dyn MigrationTrait>> { hare_seaorm_migration::migrations() }
+/// #     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
+/// #         hare_seaorm_migration::recommended_migrations()
+/// #     }
 /// # }
 /// use hare_seaorm::{Connection, outbox};
 /// use sea_orm::{ConnectionTrait, Database, DbErr, EntityTrait, PaginatorTrait, Schema, Set};

@@ -165,7 +165,7 @@ impl<M: OutboxEvent> Receiver<M> {
     /// # Requirements
     ///
     /// - The bucket is stored in the table `hare_rate_limit`, which
-    ///   `hare_seaorm_migration::all_migrations()` creates.
+    ///   `hare_seaorm_migration::recommended_migrations()` creates.
     /// - The bucket is shared by name between all relays on that database. Give the receiver the
     ///   same name and limit in each of them.
     /// - Relays of version 0.1.0 may ignore the limit. It holds once they have stopped.

@@ -3,40 +3,41 @@
 //! Invariant: every `Error::Database` for a missing table names the fix, whichever statement
 //! failed. Tested in `tests/it/missing_tables.rs`.
 
-/// The library's tables, each with the smallest list of migrations that creates it.
-const TABLES: [(&str, &str); 10] = [
-    ("hare_attempt", "operation_migrations"),
-    ("hare_delivery", "subscription_migrations"),
-    ("hare_history", "history_migrations"),
-    ("hare_horizon", "operation_migrations"),
-    ("hare_inbox", "inbox_migrations"),
-    ("hare_operation", "operation_migrations"),
-    ("hare_outbox", "migrations"),
-    ("hare_rate_limit", "rate_limit_migrations"),
-    ("hare_schedule", "schedule_migrations"),
-    ("hare_subscription", "subscription_migrations"),
+/// The library's tables.
+const TABLES: [&str; 10] = [
+    "hare_attempt",
+    "hare_delivery",
+    "hare_history",
+    "hare_horizon",
+    "hare_inbox",
+    "hare_operation",
+    "hare_outbox",
+    "hare_rate_limit",
+    "hare_schedule",
+    "hare_subscription",
 ];
 
 /// The other reason why PostgreSQL may not find a table.
 pub(crate) const SEARCH_PATH_HINT: &str =
     "on PostgreSQL, the table's schema must also be on the role's `search_path`";
 
+const LIBRARY_TABLE_HINT: &str = "run `hare_seaorm_migration::recommended_migrations()` in the \
+    application's `Migrator` (for an existing database, read its documentation first)";
+
 const CUSTOM_TABLE_HINT: &str =
     "run the migration that creates it (for a custom outbox, with `OutboxTable::create`)";
 
 /// Returns the names of the library's built-in tables.
 pub(crate) fn library_tables() -> impl Iterator<Item = &'static str> {
-    TABLES.into_iter().map(|(name, _)| name)
+    TABLES.into_iter()
 }
 
 /// Returns the instruction to create `table`, which is an unqualified name.
-pub(crate) fn migration_hint(table: &str) -> String {
-    match TABLES.iter().find(|(name, _)| *name == table) {
-        Some((_, list)) => format!(
-            "run `hare_seaorm_migration::all_migrations()` in the application's `Migrator` (for \
-             an existing database, read its documentation first), or add only `{list}()`"
-        ),
-        None => CUSTOM_TABLE_HINT.to_owned(),
+pub(crate) fn migration_hint(table: &str) -> &'static str {
+    if library_tables().any(|name| name == table) {
+        LIBRARY_TABLE_HINT
+    } else {
+        CUSTOM_TABLE_HINT
     }
 }
 
@@ -57,7 +58,7 @@ fn library_table_in(message: &str) -> Option<&str> {
     message
         .split(|letter: char| !letter.is_alphanumeric() && !"_.-".contains(letter))
         .filter_map(|qualified| qualified.rsplit('.').next())
-        .find(|word| TABLES.iter().any(|(name, _)| name == word))
+        .find(|word| library_tables().any(|name| name == *word))
 }
 
 #[cfg(test)]
@@ -80,6 +81,6 @@ mod tests {
     fn a_custom_table_needs_its_own_migration() {
         let text = explain("no such table: hare_outbox_billing");
         assert!(text.contains("`OutboxTable::create`"), "{text}");
-        assert!(!text.contains("all_migrations"), "{text}");
+        assert!(!text.contains("recommended_migrations"), "{text}");
     }
 }

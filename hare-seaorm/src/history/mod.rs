@@ -8,7 +8,7 @@
 //! To keep events for longer, add `history` to the entity's capture options, which also writes each
 //! event to `hare_history`. For changes that have no consumer, use `outbox =
 //! hare_seaorm::history::Entity`, which writes events only to `hare_history`. Create the table with
-//! `hare_seaorm_migration::all_migrations()`.
+//! `hare_seaorm_migration::recommended_migrations()`.
 //!
 //! If events are missing, [`History::at`] returns an error, and [`History::known_since`] reports
 //! how far back the history is complete.
@@ -34,7 +34,9 @@
 //! # use sea_orm_migration::{MigrationTrait, MigratorTrait};
 //! # struct Migrator;
 //! # impl MigratorTrait for Migrator {
-//! #     fn migrations() -> Vec<Box<dyn MigrationTrait>> { hare_seaorm_migration::all_migrations() }
+//! #     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
+//! #         hare_seaorm_migration::recommended_migrations()
+//! #     }
 //! # }
 //! use hare_seaorm::capture::{ContextHeaders, with_context};
 //! use hare_seaorm::history;
@@ -90,9 +92,9 @@
 //! [`of_paged`], [`of_id_paged`] and [`with_header_paged`] return the same changes one page at a
 //! time. See [`PageOptions`] for an example.
 //!
-//! `hare_history` has an index for looking up a row's events. To add that index to `hare_outbox`,
-//! run `hare_seaorm_migration::all_migrations()`. Without the index, PostgreSQL and
-//! SQLite scan the whole table. Loading a history also queries the row itself.
+//! `hare_history` has an index for looking up a row's events, and an outbox by default has none. On
+//! PostgreSQL and SQLite, a lookup or an erasure there scans the whole table, unless a migration
+//! has called `OutboxTable::index_previous`. Loading a history also queries the row itself.
 //!
 //! [`with_header`] scans the whole table. On PostgreSQL, you can avoid the scan with an index on
 //! the header:

@@ -79,9 +79,8 @@
 //!
 //! # The inbox table
 //!
-//! `hare_seaorm_migration::all_migrations()` creates the table. A service without an outbox can use
-//! `inbox_migrations()` instead. The table grows by one row per event. Use [`Inbox::cleanup`]
-//! to delete old rows.
+//! `hare_seaorm_migration::recommended_migrations()` creates the table. It grows by one row per
+//! event. Use [`Inbox::cleanup`] to delete old rows.
 
 mod change;
 mod change_delivery;

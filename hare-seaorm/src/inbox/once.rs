@@ -21,9 +21,9 @@ use crate::store::table::TableNames;
 
 /// Deduplicates events by storing the ids that a consumer has processed.
 ///
-/// The ids are stored in the table `hare_inbox`, which `hare_seaorm_migration::all_migrations()`
-/// creates. Several consumers can share the table. Each has its own name and processes each event
-/// once.
+/// The ids are stored in the table `hare_inbox`, which
+/// `hare_seaorm_migration::recommended_migrations()` creates. Several consumers can share the
+/// table. Each has its own name and processes each event once.
 ///
 /// ```
 /// # mod balance {
@@ -43,7 +43,7 @@ use crate::store::table::TableNames;
 /// # struct Migrator;
 /// # impl MigratorTrait for Migrator {
 /// #     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-/// #         hare_seaorm_migration::all_migrations()
+/// #         hare_seaorm_migration::recommended_migrations()
 /// #     }
 /// # }
 /// use hare_seaorm::inbox::{Inbox, Processed};

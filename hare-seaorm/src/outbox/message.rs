@@ -194,7 +194,7 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     ///
     /// The message needs [`not_before`](Self::not_before) or [`delay`](Self::delay). The key must
     /// have 1 to 255 characters, and is stored in the table `hare_schedule` of
-    /// `hare_seaorm_migration::all_migrations()`.
+    /// `hare_seaorm_migration::recommended_migrations()`.
     #[doc(alias = "job_key", alias = "reschedule")]
     pub fn schedule_key(mut self, key: impl Into<String>) -> Self {
         self.draft.schedule_key = Some(key.into());

@@ -436,7 +436,7 @@ fn warn_once(outbox: &str, was_denied: bool) {
         let fix = if was_denied {
             "grant SELECT, INSERT and UPDATE on `hare_horizon`"
         } else {
-            "`hare_horizon` is missing: run `hare_seaorm_migration::all_migrations()`"
+            "`hare_horizon` is missing: run `hare_seaorm_migration::recommended_migrations()`"
         };
         tracing::warn!(
             name: "hare.horizon_not_recorded",

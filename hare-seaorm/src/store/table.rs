@@ -297,7 +297,7 @@ impl TableNames {
     /// Returns the error for a `table` that the outbox's schema lacks. `method` creates it there.
     pub(super) fn missing_sibling(&self, table: &str, method: &str) -> ConfigError {
         let fix = match self.schema {
-            None => migration_hint(table),
+            None => migration_hint(table).to_owned(),
             Some(_) => format!("run a migration that calls `{method}`"),
         };
         let table = self.sibling_name(table);

@@ -37,7 +37,9 @@ use crate::outbox::{self, CustomEvent, OutboxEntity, OutboxEvent};
 /// # use sea_orm_migration::{MigrationTrait, MigratorTrait};
 /// # struct Migrator;
 /// # impl MigratorTrait for Migrator {
-/// #     fn migrations() -> Vec<Box<dyn MigrationTrait>> { hare_seaorm_migration::migrations() }
+/// #     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
+/// #         hare_seaorm_migration::recommended_migrations()
+/// #     }
 /// # }
 /// # async fn lend(db: &DatabaseConnection) -> Result<loan::Model, DbErr> {
 /// #     loan::ActiveModel { status: Set("open".to_owned()), ..Default::default() }.insert(db).await

@@ -7,9 +7,11 @@ use std::sync::{Arc, Mutex};
 use hare_seaorm::MemoryDelivery;
 use hare_seaorm::relay::{DeadLetterFilter, PREVIOUS_HEADER};
 use hare_seaorm::testing::TestClock;
+use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, admin, numbers, on_backends, within};
 use sea_orm::{ConnectionTrait, DatabaseConnection, Statement, TransactionTrait};
+use sea_orm_migration::SchemaManager;
 
 use super::bench::{SECOND, at, is_for, relay, relay_with_clock, row, sequences};
 
@@ -516,6 +518,10 @@ async fn a_claim_skips_locked_heads_behind_blocked_events(t: TestDb) {
 
 #[on_backends(postgres, mariadb, matrix(mysql))]
 async fn naming_previous_events_does_not_read_all_events_of_a_key(t: TestDb) {
+    OutboxTable::new("hare_outbox")
+        .index_previous(&SchemaManager::new(&t.db))
+        .await
+        .unwrap();
     write(
         &t,
         5_000,

@@ -72,7 +72,7 @@ async fn an_outbox_without_retention_logs_a_warning_at_a_million_events(t: TestD
     logs::listen();
     // The table is faster to fill without these indexes. Those of pending events stay, or each
     // query of the relay would scan the table.
-    t.execute("DROP INDEX hare_outbox_id, hare_outbox_idempotency_key, hare_outbox_previous")
+    t.execute("DROP INDEX hare_outbox_id, hare_outbox_idempotency_key")
         .await;
     t.execute(
         "INSERT INTO hare_outbox (id, topic, payload, headers, published_at) \

@@ -151,7 +151,7 @@ async fn pause_rejects_invalid_topics_and_needs_a_table_that_relays_do_not(t: Te
     t.execute("DROP TABLE hare_operation").await;
     let error = admin.pause("a").await.unwrap_err().to_string();
     assert!(
-        error.contains("`hare_operation`") && error.contains("operation_migrations"),
+        error.contains("`hare_operation`") && error.contains("recommended_migrations"),
         "{error}"
     );
     assert_eq!(admin.pauses().await.unwrap(), []);

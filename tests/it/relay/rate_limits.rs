@@ -270,7 +270,7 @@ async fn without_the_table_nothing_is_sent_and_the_error_names_the_migration(t: 
     assert!(
         error
             .to_string()
-            .contains("`hare_seaorm_migration::all_migrations()`"),
+            .contains("`hare_seaorm_migration::recommended_migrations()`"),
         "{error}"
     );
     assert!(delivery.events().is_empty());

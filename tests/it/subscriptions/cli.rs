@@ -423,7 +423,7 @@ async fn the_option_is_rejected_where_it_cannot_apply(t: OutboxOnly) {
         &t,
         &["subscriptions", "create", "mail"],
         2,
-        &["subscription_migrations"],
+        &["recommended_migrations"],
     )
     .await;
     migrate(&t).await;

@@ -137,7 +137,7 @@ async fn without_the_tables_a_relay_names_the_migration_and_waits_for_it(t: Outb
     let written = write_keys(&t, ["k"]).await;
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);
     let admin = admin(&t);
-    let fix = "subscription_migrations()";
+    let fix = "recommended_migrations()";
     assert_config_error(relay.register_subscriptions().await, fix);
     assert_config_error(relay.poll_once().await, fix);
     assert_config_error(admin.create_subscription("mail").await, fix);

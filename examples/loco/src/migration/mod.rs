@@ -12,7 +12,7 @@ impl MigratorTrait for Migrator {
             Box::new(m20260101_000001_notes::Migration),
             // inject-above (do not remove this comment)
         ];
-        let mut migrations = hare_seaorm_migration::all_migrations();
+        let mut migrations = hare_seaorm_migration::recommended_migrations();
         migrations.extend(own);
         migrations
     }

@@ -20,8 +20,8 @@ use crate::store::table::{TableNames, table_ref};
 use crate::store::{citus, format, sequence};
 
 /// The suggested fix for an outbox table that is incomplete.
-const MIGRATE_HINT: &str = "run `hare_seaorm_migration::all_migrations()` (for a custom outbox, \
-                            its `OutboxTable` migration)";
+const MIGRATE_HINT: &str = "run `hare_seaorm_migration::recommended_migrations()` (for a custom \
+                            outbox, its `OutboxTable` migration)";
 
 /// Whether a checked table exists. The remaining checks are skipped for a missing table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

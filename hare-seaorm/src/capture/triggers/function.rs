@@ -220,8 +220,8 @@ fn target(entity: &AnyEntity, table: &Table) -> Result<Target, String> {
             ""
         };
         return Err(format!(
-            "`{}` is missing: first run `hare_seaorm_migration::all_migrations()`, or the \
-             migration of a custom outbox{alternative}",
+            "`{}` is missing: first run `hare_seaorm_migration::recommended_migrations()`, or \
+             the migration of a custom outbox{alternative}",
             names.join("` or `")
         ));
     }

@@ -420,9 +420,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// [`Inbox::has_missed`](crate::inbox::Inbox::has_missed).
     ///
     /// This option is off by default because it needs an extra index. Without the index, each event
-    /// requires a slow scan. Before you enable the option, run
-    /// `hare_seaorm_migration::all_migrations()`, or `OutboxTable::index_previous` for a
-    /// custom outbox.
+    /// can cost a table scan. Before you enable the option, call `OutboxTable::index_previous` in a
+    /// migration, or `index_previous_deliveries` if the relay has subscriptions.
     ///
     /// The header is absent from the first event of a key and topic, and from an event whose
     /// predecessor has been deleted. Retention must therefore be longer than the longest gap

@@ -30,8 +30,7 @@ pub(crate) async fn require_outbox_name(store: &Store) -> Result<OutboxName, Err
     name.ok_or_else(|| {
         ConfigError::new(
             "the table `hare_operation`, which stores pauses, was not found on this connection: run \
-             `hare_seaorm_migration::all_migrations()`, or `operation_migrations()` if you only \
-             use custom outboxes",
+             `hare_seaorm_migration::recommended_migrations()`",
         )
         .into()
     })

@@ -150,6 +150,9 @@ impl Progress {
 impl<'r, E: OutboxEntity> Replay<'r, E> {
     /// Restricts the replay to events with this ordering key.
     ///
+    /// On PostgreSQL and SQLite, the replay still scans the events of other keys, unless a
+    /// migration has called `OutboxTable::index_previous`.
+    ///
     /// Each call replaces the previous one.
     pub fn ordering_key(mut self, key: impl Into<String>) -> Self {
         self.filter.ordering_key = Some(key.into());

@@ -49,7 +49,7 @@ type Override = Box<dyn Fn(&mut RelayOptions) + Send + Sync>;
 /// [`with_state`](Self::with_state) or [`once`](Self::once).
 ///
 /// A subscription is stored in the database, in the tables of
-/// `hare_seaorm_migration::all_migrations()`. It keeps collecting events while no relay
+/// `hare_seaorm_migration::recommended_migrations()`. It keeps collecting events while no relay
 /// serves it, until it is [removed](crate::admin::OutboxAdmin::remove_subscription).
 ///
 /// The setters do not validate their arguments. All options are checked when the relay starts.
@@ -134,7 +134,8 @@ impl<M: OutboxEvent> Subscription<M> {
     }
 
     /// Limits the subscription to `events` sends per `period` across all relays, like
-    /// [`Receiver::rate_limit`]. `hare_seaorm_migration::all_migrations()` creates its table.
+    /// [`Receiver::rate_limit`]. `hare_seaorm_migration::recommended_migrations()` creates its
+    /// table.
     #[doc(alias = "throttle")]
     pub fn rate_limit(mut self, events: u32, period: Duration) -> Self {
         self.receiver = self.receiver.rate_limit(events, period);

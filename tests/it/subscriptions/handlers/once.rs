@@ -221,7 +221,7 @@ async fn a_missing_table_or_a_short_retention_is_refused_at_the_start(t: TestDb)
     let relay = || empty_relay(&t.db).subscribe(counting(&t, "billing", &Calls::new()));
     assert_error(
         relay().register_subscriptions().await,
-        &["`hare_inbox`", "all_migrations()"],
+        &["`hare_inbox`", "recommended_migrations()"],
     );
     let short = relay().retention(Retention::new().published(2 * HOUR).inbox(HOUR));
     assert_error(

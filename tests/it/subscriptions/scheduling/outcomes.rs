@@ -296,7 +296,7 @@ async fn a_failed_call_names_the_fix_and_leaves_the_transaction_usable(t: Outbox
     let undated = message("reminder").schedule_key("a");
     assert_error(outbox::enqueue(&txn, undated).await, &["`not_before`"]);
     assert_error(outbox::cancel(&txn, "").await, &["schedule key", "empty"]);
-    let fix = ["hare_schedule", "schedule_migrations"];
+    let fix = ["hare_schedule", "recommended_migrations"];
     assert_error(outbox::enqueue(&txn, reminder("a")).await, &fix);
     assert_error(outbox::cancel(&txn, "a").await, &fix);
     outbox::enqueue(&txn, message("plain")).await.unwrap();

@@ -8,7 +8,7 @@ pub struct Migrator;
 
 impl MigratorTrait for Migrator {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::all_migrations();
+        let mut migrations = hare_seaorm_migration::recommended_migrations();
         migrations.push(Box::new(CreateTables));
         migrations
     }

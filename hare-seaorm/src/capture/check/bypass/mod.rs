@@ -39,7 +39,7 @@ const MAX_RECORDED_BYPASSES: usize = 1_000;
 ///
 /// ```
 /// # use hare_seaorm::ChangeCapture;
-/// # use hare_seaorm_migration::migrations;
+/// # use hare_seaorm_migration::recommended_migrations;
 /// # use sea_orm_migration::prelude::{MigrationTrait, MigratorTrait};
 /// # mod loan {
 /// #     use hare_seaorm::ChangeCapture;
@@ -57,7 +57,7 @@ const MAX_RECORDED_BYPASSES: usize = 1_000;
 /// # }
 /// # struct Migrator;
 /// # impl MigratorTrait for Migrator {
-/// #     fn migrations() -> Vec<Box<dyn MigrationTrait>> { migrations() }
+/// #     fn migrations() -> Vec<Box<dyn MigrationTrait>> { recommended_migrations() }
 /// # }
 /// use hare_seaorm::capture::BypassDetector;
 /// use sea_orm::{ConnectionTrait, Database, Schema, Set, Statement};
