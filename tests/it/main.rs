@@ -20,6 +20,7 @@ mod migration_rerun;
 mod missing_tables;
 mod outbox;
 mod outbox_only;
+mod previous_index;
 mod relay;
 mod rolled_back;
 mod sequence;

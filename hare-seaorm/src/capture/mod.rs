@@ -38,7 +38,7 @@ mod check;
 
 pub(crate) use check::catalog::columns as table_columns;
 pub(crate) use check::deploys::Writers;
-pub(crate) use check::{check_format, check_outbox, require_outbox};
+pub(crate) use check::{check_format, check_outbox, lacks_index, require_outbox};
 pub(crate) use data::column::Column;
 pub(crate) use data::key::{Key, value_tuple};
 pub(crate) use data::row::{Row, select_rows, value_from_json};

@@ -26,6 +26,13 @@ pub(super) const PENDING_COLUMNS: [&str; 4] = [
 /// The columns of the lane index on MySQL.
 pub(super) const LANE_COLUMNS: [&str; 3] = ["ordering_key", "published_at", "sequence"];
 
+/// The columns of the optional index that finds previous events in an outbox.
+pub(crate) const PREVIOUS_COLUMNS: [&str; 3] = ["ordering_key", "topic", "sequence"];
+
+/// The columns of the corresponding index of `hare_delivery`.
+pub(crate) const PREVIOUS_DELIVERY_COLUMNS: [&str; 4] =
+    ["ordering_key", "topic", "subscription_id", "sequence"];
+
 /// Returns the indexes that an outbox table needs. `conflict_columns` are the columns that make an
 /// idempotency key unique. They need a unique index, unless the list is empty.
 pub(crate) fn needed_indexes(

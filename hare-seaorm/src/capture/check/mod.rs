@@ -41,6 +41,7 @@ use crate::connection::Conn;
 use crate::error::Error;
 use crate::outbox::OutboxEntity;
 use crate::store::Store;
+use crate::store::layout::NeededIndex;
 
 /// Checks that the database has everything that the application's captured entities need.
 ///
@@ -183,6 +184,30 @@ async fn require_columns(
         Ok(checker.report)
     });
     report.await?.into_result()
+}
+
+/// Returns true if `table` has no full index that starts with `columns`. Returns false if it has no
+/// indexes at all, because it is then missing or a view.
+pub(crate) async fn lacks_index(
+    store: &Store,
+    table: TableName,
+    columns: Vec<&'static str>,
+) -> Result<bool, Error> {
+    let db = store.db().clone();
+    let indexes = store.run("reading a table's indexes", async move {
+        catalog::indexes(Conn::new(&db), &table).await
+    });
+    let indexes = indexes.await?;
+    let needed = NeededIndex {
+        columns,
+        is_unique: false,
+        is_partial: false,
+    };
+    let backend = store.conn().backend();
+    Ok(!indexes.is_empty()
+        && !indexes
+            .iter()
+            .any(|index| index.satisfies(&needed, backend)))
 }
 
 /// Runs every check for `entities` and their outboxes. The order of the calls determines the order
