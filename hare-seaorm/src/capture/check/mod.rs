@@ -4,8 +4,8 @@
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
 //! in [`entities`], [`coverage`], [`deploys`], [`exposure`], [`extensions`], [`field_types`],
 //! [`outbox_table`], [`server_writes`], [`mysql_keys`], [`plain_connection`], [`triggers`],
-//! [`nested_writes`], [`stored_values`] and [`settings`], and their catalog queries are in
-//! [`catalog`].
+//! [`nested_writes`], [`stored_values`], [`settings`] and [`unused_index`], and their catalog
+//! queries are in [`catalog`].
 
 pub(super) mod bypass;
 pub(super) mod catalog;
@@ -25,6 +25,7 @@ mod server_writes;
 mod settings;
 mod stored_values;
 mod triggers;
+mod unused_index;
 
 use futures_util::FutureExt;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr};

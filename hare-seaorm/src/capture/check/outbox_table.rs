@@ -14,7 +14,7 @@ use crate::capture::data::any_outbox::{AnyOutbox, column_names};
 use crate::capture::data::table_name::TableName;
 use crate::error::migration_hint;
 use crate::outbox;
-use crate::store::layout::{NeededIndex, needed_indexes};
+use crate::store::layout::{NeededIndex, PREVIOUS_COLUMNS, needed_indexes};
 use crate::store::row_security::{self, Finding};
 use crate::store::table::{TableNames, table_ref};
 use crate::store::{citus, format, sequence};
@@ -166,8 +166,8 @@ impl Checker<'_> {
         }
     }
 
-    /// Reports each index that an outbox table needs and lacks. Returns the table's existing
-    /// indexes.
+    /// Reports each index that an outbox table needs and lacks, and notes an unused one. Returns
+    /// the table's existing indexes.
     ///
     /// `conflict_columns` are the columns of the unique key that deduplicates events. If the slice
     /// is empty, that key is not required.
@@ -185,6 +185,14 @@ impl Checker<'_> {
             {
                 self.report_missing_index(table, &needed);
             }
+        }
+        let is_previous = |index: &Index| {
+            let columns = index.columns.iter().map(Option::as_deref);
+            columns.eq(PREVIOUS_COLUMNS.map(Some))
+        };
+        // Histories are read through that index, however rarely.
+        if !is_history(table) && indexes.iter().any(is_previous) {
+            self.note_unused_index(table).await?;
         }
         Ok(indexes)
     }
@@ -210,7 +218,7 @@ impl Checker<'_> {
     /// not a problem, because a role that only writes events needs to see none.
     async fn check_policies(&mut self, table: &TableName) -> Result<(), DbErr> {
         let policies = row_security::policies(self.conn, &self.names_of(table)).await?;
-        for finding in policies.findings(table.table != "hare_history") {
+        for finding in policies.findings(!is_history(table)) {
             match finding {
                 Finding::Warning(warning) => self.report.add_warning(warning),
                 Finding::Note(note) => self.report.add_note(note),
@@ -254,6 +262,10 @@ pub(super) fn required_columns(table: &TableName) -> Vec<&'static str> {
         columns.retain(|column| !column.starts_with("hare_"));
     }
     columns
+}
+
+fn is_history(table: &TableName) -> bool {
+    table.table == "hare_history"
 }
 
 fn is_built_in_outbox(table: &TableName) -> bool {
