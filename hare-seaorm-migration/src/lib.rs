@@ -51,6 +51,7 @@ mod m20261227_000001_hare_create_rate_limit;
 mod m20261227_000002_hare_create_subscription;
 mod m20261230_000001_hare_create_schedule;
 mod m20270101_000001_hare_extend_schedule;
+mod m20270102_000001_hare_drop_history_lane;
 mod outbox_table;
 mod skipped;
 
@@ -171,6 +172,7 @@ pub fn history_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![
         Box::new(m20261222_000003_hare_create_history::Migration),
         Box::new(m20261226_000002_hare_create_history_horizon::Migration),
+        Box::new(m20270102_000001_hare_drop_history_lane::Migration),
     ]
 }
 

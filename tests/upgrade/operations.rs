@@ -5,6 +5,7 @@ use hare_seaorm::capture::backfill;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, history, outbox};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::{EntityTrait, QueryOrder};
+use sea_orm_migration::SchemaManager;
 use serde_json::Value as Json;
 
 use crate::baseline::{Baseline, DumpsSince31edf3e, EveryDump};
@@ -58,6 +59,27 @@ async fn stored_history_is_read_and_undone(dumps: DumpsSince31edf3e) {
             .unwrap();
         let names: Vec<_> = readers.iter().map(|reader| &*reader.name).collect();
         assert_eq!(names, ["Zoe", "Max"]);
+    }
+}
+
+#[on_backends(postgres, sqlite)]
+async fn stored_history_works_without_its_lane_index(dumps: DumpsSince31edf3e) {
+    for t in dumps {
+        let manager = SchemaManager::new(&t.db);
+        for (index, is_kept) in [
+            ("hare_history_lane", false),
+            ("hare_history_previous", true),
+        ] {
+            let exists = manager.has_index("hare_history", index).await.unwrap();
+            assert_eq!(exists, is_kept, "{index}");
+        }
+        assert_eq!(changes(&t, 1).await.len(), 2);
+        let admin = OutboxAdmin::new(t.db.clone()).table("hare_history");
+        let report = admin.check().await.unwrap();
+        assert!(
+            report.problems().is_empty() && report.warnings().is_empty(),
+            "{report}"
+        );
     }
 }
 

@@ -128,6 +128,14 @@ impl OutboxTable {
         self.index("topic", &["topic", "sequence"])
     }
 
+    /// Unlike `pending`, `lane` includes dead letters, because a dead letter can block the later
+    /// events of its ordering key.
+    pub(crate) fn partial_lane_index(&self) -> IndexCreateStatement {
+        self.index("lane", &["ordering_key", "sequence"])
+            .and_where(Expr::col("published_at").is_null())
+            .take()
+    }
+
     /// Returns the indexes that are the same on every database.
     fn common_indexes(&self) -> Vec<IndexCreateStatement> {
         let mut indexes = vec![self.index("id", &["id"]).unique().take()];
@@ -144,18 +152,13 @@ impl OutboxTable {
     /// events of one ordering key. Both omit delivered events, so they stay small however many
     /// delivered events the table keeps.
     pub(super) fn indexes_with_predicates(&self) -> Vec<IndexCreateStatement> {
-        let unpublished = || Expr::col("published_at").is_null();
         let mut indexes = self.common_indexes();
         indexes.extend([
             self.index("pending", &["next_attempt_at", "sequence"])
-                .and_where(unpublished())
+                .and_where(Expr::col("published_at").is_null())
                 .and_where(Expr::col("dead_lettered_at").is_null())
                 .take(),
-            // Unlike `pending`, `lane` includes dead letters, because a dead letter can block the
-            // later events of its ordering key.
-            self.index("lane", &["ordering_key", "sequence"])
-                .and_where(unpublished())
-                .take(),
+            self.partial_lane_index(),
             self.index("published", &["published_at"])
                 .and_where(Expr::col("published_at").is_not_null())
                 .take(),

@@ -26,6 +26,9 @@ pub(super) const PENDING_COLUMNS: [&str; 4] = [
 /// The columns of the lane index on MySQL.
 pub(super) const LANE_COLUMNS: [&str; 3] = ["ordering_key", "published_at", "sequence"];
 
+/// The columns of the partial lane index on PostgreSQL and SQLite.
+pub(crate) const PARTIAL_LANE_COLUMNS: [&str; 2] = ["ordering_key", "sequence"];
+
 /// The columns of the optional index that finds previous events in an outbox.
 pub(crate) const PREVIOUS_COLUMNS: [&str; 3] = ["ordering_key", "topic", "sequence"];
 
@@ -61,7 +64,7 @@ pub(crate) fn needed_indexes(
     } else {
         needed.extend([
             partial(&["next_attempt_at", "sequence"]),
-            partial(&["ordering_key", "sequence"]),
+            partial(&PARTIAL_LANE_COLUMNS),
             partial(&["published_at"]),
             partial(&["dead_lettered_at"]),
         ]);

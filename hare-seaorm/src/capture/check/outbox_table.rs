@@ -14,7 +14,7 @@ use crate::capture::data::any_outbox::{AnyOutbox, column_names};
 use crate::capture::data::table_name::TableName;
 use crate::error::migration_hint;
 use crate::outbox;
-use crate::store::layout::{NeededIndex, PREVIOUS_COLUMNS, needed_indexes};
+use crate::store::layout::{NeededIndex, PARTIAL_LANE_COLUMNS, PREVIOUS_COLUMNS, needed_indexes};
 use crate::store::row_security::{self, Finding};
 use crate::store::table::{TableNames, table_ref};
 use crate::store::{citus, format, sequence};
@@ -179,6 +179,10 @@ impl Checker<'_> {
         let indexes = catalog::indexes(self.conn, table).await?;
         let backend = self.conn.backend();
         for needed in needed_indexes(backend, conflict_columns) {
+            // Only relays read the partial lane index, so a migration drops that of the history.
+            if is_history(table) && needed.columns == PARTIAL_LANE_COLUMNS {
+                continue;
+            }
             if !indexes
                 .iter()
                 .any(|index| index.satisfies(&needed, backend))
