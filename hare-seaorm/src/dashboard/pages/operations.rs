@@ -19,8 +19,8 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let list = match operations.as_deref() {
         None => html!(
             "<p class=\"none\">The audit log is unavailable: the table <code>hare_operation</code> is \
-             missing or not readable. Run <code>recommended_migrations()</code> and check the database \
-             user's privileges.</p>"
+             missing or not readable. Run <code>recommended_migrations()</code> and check the \
+             database user's privileges.</p>"
         ),
         Some([]) => html!("<p class=\"none\">No operator actions have been recorded.</p>"),
         Some(operations) => {
