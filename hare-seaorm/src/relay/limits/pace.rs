@@ -15,9 +15,10 @@ const PERIOD: Duration = Duration::from_millis(100);
 /// Returns the minimum time between two rounds, after a period with this many events.
 fn interval_after(events: usize) -> Duration {
     Duration::from_millis(match events {
-        0..40 => 0,
-        40..200 => 10,
-        _ => 20,
+        0..15 => 0,
+        15..50 => 10,
+        50..200 => 20,
+        _ => 40,
     })
 }
 
@@ -74,14 +75,12 @@ mod tests {
     #[test]
     fn only_a_high_rate_is_paced() {
         let pace = Pace::default();
-        let now = trickle(&pace, Instant::now(), Duration::from_millis(5));
-        assert_eq!(pace.next_round_at(now), now);
-        let now = trickle(&pace, now, Duration::from_millis(1));
-        assert_eq!(pace.next_round_at(now), now + Duration::from_millis(10));
-        let now = trickle(&pace, now, Duration::from_micros(250));
-        assert_eq!(pace.next_round_at(now), now + Duration::from_millis(20));
-        let now = trickle(&pace, now, Duration::from_millis(5));
-        assert_eq!(pace.next_round_at(now), now);
+        let mut now = Instant::now();
+        for (per_second, interval_ms) in [(100, 0), (200, 10), (1_000, 20), (3_000, 40), (100, 0)] {
+            now = trickle(&pace, now, Duration::from_secs(1) / per_second);
+            let interval = pace.next_round_at(now) - now;
+            assert_eq!(interval.as_millis(), interval_ms, "{per_second} per second");
+        }
     }
 
     #[test]

@@ -24,8 +24,8 @@ use crate::outbox::OutboxEntity;
 use crate::relay::limits::pauses::PAUSE_CHECK_INTERVAL;
 use crate::relay::planner::NextClaim;
 
-/// How long a pipeline must be quiet before it checks its queue. A busy pipeline finds events
-/// without that query, even if it is [paced](crate::relay::limits::pace).
+/// How long a pipeline must be quiet before it checks its queue, in addition to the interval of its
+/// relay's [pace](crate::relay::limits::pace). A busy pipeline finds events without that query.
 const QUIET_TIME: Duration = Duration::from_millis(25);
 
 /// The shortest wait for a due time, so that events that are due in quick succession share a claim.
@@ -93,7 +93,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         schedule: &mut Schedule,
         batches: &mut InFlightBatches<'_>,
     ) -> WaitEnd {
-        let quiet_at = self.now() + QUIET_TIME;
+        let quiet_at = self.queue.context.pace.next_round_at(self.now()) + QUIET_TIME;
         let timer = self.next_timer(schedule);
         if timer.is_some_and(|timer| timer <= quiet_at) {
             return self.wait(batches, timer).await;
