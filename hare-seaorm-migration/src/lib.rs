@@ -51,7 +51,9 @@ mod m20261227_000001_hare_create_rate_limit;
 mod m20261227_000002_hare_create_subscription;
 mod m20261230_000001_hare_create_schedule;
 mod m20270101_000001_hare_extend_schedule;
-mod m20270102_000001_hare_drop_history_lane;
+mod m20270101_000002_hare_drop_history_lane;
+mod m20270101_000003_hare_vacuum_outbox;
+mod m20270101_000004_hare_vacuum_delivery;
 mod outbox_table;
 mod skipped;
 
@@ -125,9 +127,10 @@ pub fn migrations() -> Vec<Box<dyn MigrationTrait>> {
     let mut migrations: Vec<Box<dyn MigrationTrait>> = vec![
         Box::new(m20261201_000001_hare_create_outbox::Migration),
         Box::new(m20261221_000001_hare_leave_room::Migration),
+        Box::new(m20261222_000005_hare_drop_topic_index::Migration),
+        Box::new(m20270101_000003_hare_vacuum_outbox::Migration),
     ];
     migrations.extend(operation_migrations());
-    migrations.push(Box::new(m20261222_000005_hare_drop_topic_index::Migration));
     // Names start with a timestamp, so this sorts the migrations by age.
     migrations.sort_by(|a, b| a.name().cmp(b.name()));
     migrations
@@ -172,7 +175,7 @@ pub fn history_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![
         Box::new(m20261222_000003_hare_create_history::Migration),
         Box::new(m20261226_000002_hare_create_history_horizon::Migration),
-        Box::new(m20270102_000001_hare_drop_history_lane::Migration),
+        Box::new(m20270101_000002_hare_drop_history_lane::Migration),
     ]
 }
 
@@ -220,9 +223,10 @@ pub fn rate_limit_migrations() -> Vec<Box<dyn MigrationTrait>> {
 #[doc(alias = "fan-out", alias = "consumer group")]
 #[must_use]
 pub fn subscription_migrations() -> Vec<Box<dyn MigrationTrait>> {
-    vec![Box::new(
-        m20261227_000002_hare_create_subscription::Migration,
-    )]
+    vec![
+        Box::new(m20261227_000002_hare_create_subscription::Migration),
+        Box::new(m20270101_000004_hare_vacuum_delivery::Migration),
+    ]
 }
 
 /// Returns the migrations for the table `hare_schedule`.

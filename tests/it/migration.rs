@@ -79,16 +79,46 @@ async fn an_idempotency_key_is_unique_and_nulls_are_not(t: TestDb) {
     assert_eq!(t.count("hare_outbox").await, 7);
 }
 
+async fn storage_parameters(t: &TestDb, table: &str) -> String {
+    let sql = format!(
+        "SELECT COALESCE(array_to_string(reloptions, ' '), '') FROM pg_class \
+         WHERE oid = '{table}'::regclass"
+    );
+    t.rows(&sql).await[0].try_get_by_index(0).unwrap()
+}
+
+#[on_backends(postgres)]
+async fn queues_are_vacuumed_early_unless_an_operator_has_tuned_them(t: TestDb) {
+    let manager = SchemaManager::new(&t.db);
+    for name in ["hare_outbox", "hare_delivery"] {
+        assert_eq!(
+            storage_parameters(&t, name).await,
+            "fillfactor=50 autovacuum_vacuum_scale_factor=0.02 vacuum_index_cleanup=on"
+        );
+    }
+    let table = OutboxTable::new("hare_outbox");
+    table.reset_autovacuum(&manager).await.unwrap();
+    assert_eq!(storage_parameters(&t, "hare_outbox").await, "fillfactor=50");
+
+    t.execute("ALTER TABLE hare_outbox SET (autovacuum_vacuum_scale_factor = 0.001)")
+        .await;
+    let tuned = storage_parameters(&t, "hare_outbox").await;
+    table.set_autovacuum(&manager).await.unwrap();
+    table.reset_autovacuum(&manager).await.unwrap();
+    assert_eq!(storage_parameters(&t, "hare_outbox").await, tuned);
+
+    t.execute("CREATE TABLE parted (LIKE hare_outbox) PARTITION BY RANGE (sequence)")
+        .await;
+    let parted = OutboxTable::new("parted");
+    parted.set_autovacuum(&manager).await.unwrap();
+    assert_eq!(storage_parameters(&t, "parted").await, "");
+}
+
 #[on_every_backend]
 async fn the_fillfactor_leaves_room_for_relay_updates(t: TestDb) {
     if t.backend == Backend::Postgres {
-        let options = t
-            .rows("SELECT reloptions FROM pg_class WHERE oid = 'hare_outbox'::regclass")
-            .await;
-        assert_eq!(
-            options[0].try_get_by_index::<Vec<String>>(0).unwrap(),
-            ["fillfactor=50"]
-        );
+        let parameters = storage_parameters(&t, "hare_outbox").await;
+        assert!(parameters.contains("fillfactor=50"), "{parameters}");
     }
     let db = one_connection(&t).await;
     let table = OutboxTable::new("own");

@@ -176,6 +176,7 @@ async fn a_migration_of_several_steps_can_be_rerun_from_the_start(t: Empty) {
     for _ in 0..2 {
         table.create(&manager).await.unwrap();
         table.set_fillfactor(&manager).await.unwrap();
+        table.set_autovacuum(&manager).await.unwrap();
         table.index_previous(&manager).await.unwrap();
         table.drop_topic_index(&manager).await.unwrap();
         table.create_subscription_tables(&manager).await.unwrap();
@@ -191,6 +192,7 @@ async fn a_migration_of_several_steps_can_be_rerun_from_the_start(t: Empty) {
         table.drop_subscription_tables(&manager).await.unwrap();
         table.drop_previous_index(&manager).await.unwrap();
         table.drop_idempotency_key(&manager).await.unwrap();
+        table.reset_autovacuum(&manager).await.unwrap();
         table.reset_fillfactor(&manager).await.unwrap();
         table.drop(&manager).await.unwrap();
         assert_eq!(schema(&t).await, [""; 0]);

@@ -1,4 +1,4 @@
-//! Reads a table's columns and indexes from the system catalog.
+//! Reads a table's columns, indexes and properties from the system catalog.
 //!
 //! `SchemaManager::has_index` and its siblings are not enough: they take no schema, count an
 //! `INVALID` index as existing, and need a driver feature of `sea-orm-migration`.
@@ -82,6 +82,18 @@ impl TableDdl<'_> {
             is_unique: first.try_get("", "is_unique")?,
             is_valid: first.try_get("", "is_valid")?,
         }))
+    }
+
+    /// Returns whether the table exists, and its row `t` in PostgreSQL's `pg_class` matches
+    /// `condition`.
+    pub(crate) async fn matches_class(&self, condition: &'static str) -> Result<bool, DbErr> {
+        let sql = format!(
+            "SELECT 1 FROM pg_catalog.pg_class t \
+             JOIN pg_catalog.pg_namespace n ON n.oid = t.relnamespace \
+             WHERE n.nspname = COALESCE($1, current_schema()) AND t.relname = $2 AND ({condition})"
+        );
+        let names = [self.schema, Some(self.name)];
+        Ok(!self.query_catalog(&sql, &names).await?.is_empty())
     }
 
     /// Returns the schema's name for SQLite's pragma functions.

@@ -1,5 +1,6 @@
 //! [`OutboxTable`], which creates, alters and drops the built-in and custom outbox tables.
 
+mod autovacuum;
 mod layout;
 mod schedule;
 mod subscriptions;
