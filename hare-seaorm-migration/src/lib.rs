@@ -155,8 +155,8 @@ pub fn operation_migrations() -> Vec<Box<dyn MigrationTrait>> {
 
 /// Returns the migrations that add the index for gap detection to `hare_outbox`.
 ///
-/// Put the list after [`migrations`]. It has no effect on a database that has run
-/// [`recommended_migrations`]. [`OutboxTable::index_previous`] works on every database.
+/// Prefer [`OutboxTable::index_previous`]. This list goes after [`migrations`], and cannot be
+/// combined with [`recommended_migrations`], which has a migration of the same name.
 #[must_use]
 pub fn previous_event_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![Box::new(m20261222_000001_hare_index_previous::Migration)]

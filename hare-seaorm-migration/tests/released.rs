@@ -16,12 +16,12 @@ use sea_orm_migration::sea_orm::{
 /// The most statements that one migration runs.
 const STATEMENTS: usize = 20;
 
-/// A server that has none of the tables. If `has_index` is true, it has every index.
-fn server(backend: DbBackend, version: &str, has_index: bool) -> DatabaseConnection {
+/// A server that has none of the tables. If `is_migrated` is true, it has every table and index.
+fn server(backend: DbBackend, version: &str, is_migrated: bool) -> DatabaseConnection {
     let rows = match backend {
         // The only query is for the version, which is read as the first column.
         DbBackend::MySql => vec![BTreeMap::from([("1", Value::from(version))])],
-        _ if has_index => vec![BTreeMap::from([
+        _ if is_migrated => vec![BTreeMap::from([
             ("name", Value::from("topic")),
             ("is_unique", Value::from(false)),
             ("is_valid", Value::from(true)),
@@ -62,9 +62,14 @@ async fn statements(backend: DbBackend, version: &str) -> String {
         schedule_migrations(),
     ];
     for migration in all.iter().flatten() {
-        let db = server(backend, version, migration.name().contains("_drop_"));
+        let name = migration.name();
+        let db = server(
+            backend,
+            version,
+            name.contains("_drop_") || name.contains("_vacuum_"),
+        );
         migration.up(&SchemaManager::new(&db)).await.unwrap();
-        record(migration.name(), db);
+        record(name, db);
     }
     let db = server(backend, version, false);
     own().create(&SchemaManager::new(&db)).await.unwrap();

@@ -104,13 +104,20 @@ async fn queues_are_vacuumed_early_unless_an_operator_has_tuned_them(t: TestDb) 
         .await;
     let tuned = storage_parameters(&t, "hare_outbox").await;
     table.set_autovacuum(&manager).await.unwrap();
+    let completed = storage_parameters(&t, "hare_outbox").await;
+    assert_eq!(completed, format!("{tuned} vacuum_index_cleanup=on"));
     table.reset_autovacuum(&manager).await.unwrap();
     assert_eq!(storage_parameters(&t, "hare_outbox").await, tuned);
 
     t.execute("CREATE TABLE parted (LIKE hare_outbox) PARTITION BY RANGE (sequence)")
         .await;
-    let parted = OutboxTable::new("parted");
-    parted.set_autovacuum(&manager).await.unwrap();
+    t.execute("CREATE INDEX parted_previous ON parted (ordering_key, topic, sequence)")
+        .await;
+    for name in ["parted", "missing"] {
+        let table = OutboxTable::new(name);
+        table.set_autovacuum(&manager).await.unwrap();
+        table.drop_previous_index(&manager).await.unwrap();
+    }
     assert_eq!(storage_parameters(&t, "parted").await, "");
 }
 

@@ -21,24 +21,24 @@ impl MigratorTrait for AllMigrations {
     }
 }
 
-/// Runs `relay` until it has delivered one more event. Returns its warnings about the index.
-async fn warnings(t: &TestDb, relay: &OutboxRelay, receiver: &MemoryDelivery) -> Vec<String> {
+/// Delivers two batches with `relay`. Returns its warnings about the index.
+async fn warnings(t: &TestDb, relay: OutboxRelay) -> Vec<String> {
     logs::listen();
-    write_keys(t, ["k"]).await;
-    let delivered = receiver.wait_for(receiver.events().len() + 1);
-    within(relay.run_until(delivered)).await.unwrap();
+    for _ in 0..2 {
+        write_keys(t, ["k"]).await;
+        assert_eq!(within(relay.flush(10)).await.unwrap().delivered, 1);
+    }
     let lines = logs::take_own("hare.previous_not_indexed");
     lines.into_iter().map(|line| line.text).collect()
 }
 
 #[on_every_backend]
 async fn a_relay_with_previous_events_warns_until_an_index_has_the_columns(t: TestDb) {
-    let receiver = MemoryDelivery::new();
-    let plain = relay(&t.db, receiver.clone());
-    assert!(warnings(&t, &plain, &receiver).await.is_empty());
+    let relay = || relay(&t.db, MemoryDelivery::new());
+    assert!(warnings(&t, relay()).await.is_empty());
 
-    let relay = plain.previous_events();
-    let [warning] = warnings(&t, &relay, &receiver).await.try_into().unwrap();
+    let logged = warnings(&t, relay().previous_events()).await;
+    let [warning] = logged.try_into().unwrap();
     assert!(
         warning.contains("`OutboxTable::index_previous`"),
         "{warning}"
@@ -46,7 +46,7 @@ async fn a_relay_with_previous_events_warns_until_an_index_has_the_columns(t: Te
 
     t.execute("CREATE INDEX by_hand ON hare_outbox (ordering_key, topic, sequence)")
         .await;
-    assert!(warnings(&t, &relay, &receiver).await.is_empty());
+    assert!(warnings(&t, relay().previous_events()).await.is_empty());
 }
 
 #[on_backends(sqlite)]
@@ -54,25 +54,25 @@ async fn all_migrations_builds_the_index_of_a_direct_relay(t: Empty) {
     AllMigrations::up(&t.another_pool(1).await, None)
         .await
         .unwrap();
-    let receiver = MemoryDelivery::new();
-    let relay = relay(&t.db, receiver.clone()).previous_events();
-    assert!(warnings(&t, &relay, &receiver).await.is_empty());
+    let relay = relay(&t.db, MemoryDelivery::new()).previous_events();
+    assert!(warnings(&t, relay).await.is_empty());
 }
 
 #[on_backends(sqlite)]
 async fn subscriptions_need_the_index_of_deliveries(t: TestDb) {
     let (table, manager) = (OutboxTable::new("hare_outbox"), SchemaManager::new(&t.db));
     table.index_previous(&manager).await.unwrap();
-    let receiver = MemoryDelivery::new();
-    let relay = empty_relay(&t.db)
-        .subscribe(Subscription::new("mail", receiver.clone()))
-        .previous_events();
-    relay.register_subscriptions().await.unwrap();
-    let [warning] = warnings(&t, &relay, &receiver).await.try_into().unwrap();
+    let relay = || {
+        empty_relay(&t.db)
+            .subscribe(Subscription::new("mail", MemoryDelivery::new()))
+            .previous_events()
+    };
+    relay().register_subscriptions().await.unwrap();
+    let [warning] = warnings(&t, relay()).await.try_into().unwrap();
     assert!(warning.contains("index_previous_deliveries"), "{warning}");
 
     table.index_previous_deliveries(&manager).await.unwrap();
-    assert!(warnings(&t, &relay, &receiver).await.is_empty());
+    assert!(warnings(&t, relay()).await.is_empty());
 }
 
 async fn has_note(db: &DatabaseConnection) -> bool {

@@ -84,13 +84,17 @@ impl TableDdl<'_> {
         }))
     }
 
-    /// Returns whether the table exists, and its row `t` in PostgreSQL's `pg_class` matches
-    /// `condition`.
-    pub(crate) async fn matches_class(&self, condition: &'static str) -> Result<bool, DbErr> {
+    /// Returns whether this is an ordinary PostgreSQL table whose row `t` in `pg_class` matches
+    /// the SQL `condition`. A partitioned table is not an ordinary one.
+    pub(crate) async fn is_postgres_table(&self, condition: &str) -> Result<bool, DbErr> {
+        if self.backend() != DbBackend::Postgres {
+            return Ok(false);
+        }
         let sql = format!(
             "SELECT 1 FROM pg_catalog.pg_class t \
              JOIN pg_catalog.pg_namespace n ON n.oid = t.relnamespace \
-             WHERE n.nspname = COALESCE($1, current_schema()) AND t.relname = $2 AND ({condition})"
+             WHERE n.nspname = COALESCE($1, current_schema()) AND t.relname = $2 \
+             AND t.relkind = 'r' AND {condition}"
         );
         let names = [self.schema, Some(self.name)];
         Ok(!self.query_catalog(&sql, &names).await?.is_empty())

@@ -4,34 +4,41 @@
 //! past the entries of its keys. `docs/reference/performance.md` has the measurements.
 
 use sea_orm_migration::prelude::*;
-use sea_orm_migration::sea_orm::DbBackend;
 
 use super::OutboxTable;
 
-/// With so low a scale factor, `vacuum_index_cleanup = auto` would often
-/// [skip the indexes](https://www.postgresql.org/docs/current/sql-vacuum.html), because few of the
-/// table's pages have dead rows.
-const SET: &str = "SET (autovacuum_vacuum_scale_factor = 0.02, vacuum_index_cleanup = on)";
-const RESET: &str = "RESET (autovacuum_vacuum_scale_factor, vacuum_index_cleanup)";
+struct Parameter {
+    name: &'static str,
+    value: &'static str,
+    /// Whether the server's own settings leave a need for the parameter.
+    is_needed: &'static str,
+}
 
-/// Matches a table that has the parameters of [`SET`].
-const HAS_OWN_PARAMETERS: &str =
-    "t.reloptions @> '{autovacuum_vacuum_scale_factor=0.02,vacuum_index_cleanup=on}'";
-
-/// Matches a table that an operator has tuned, or that accepts no storage parameters.
-const MUST_STAY: &str = "t.relkind <> 'r' \
-    OR current_setting('autovacuum_vacuum_scale_factor')::float8 < 0.02 \
-    OR array_to_string(t.reloptions, ',') ~ 'autovacuum_vacuum_(scale_factor|threshold)|index_cleanup'";
+const PARAMETERS: [Parameter; 2] = [
+    Parameter {
+        name: "autovacuum_vacuum_scale_factor",
+        value: "0.02",
+        is_needed: "current_setting('autovacuum_vacuum_scale_factor')::float8 > 0.02",
+    },
+    // With a low scale factor, few pages have dead rows, so `auto` would often skip the indexes:
+    // <https://www.postgresql.org/docs/current/sql-vacuum.html>
+    Parameter {
+        name: "vacuum_index_cleanup",
+        value: "on",
+        is_needed: "true",
+    },
+];
 
 impl OutboxTable {
     /// Makes PostgreSQL vacuum the table when 2 % of its rows are dead, instead of 20 %.
     ///
     /// Relays otherwise slow down between the vacuums of a table that retains millions of events.
-    /// The method also works for `hare_delivery`, and does not block reads or writes.
+    /// The method sets `autovacuum_vacuum_scale_factor` and `vacuum_index_cleanup`, without
+    /// blocking reads or writes. For subscriptions in another schema, also call it on
+    /// `OutboxTable::new("hare_delivery").schema(..)`.
     ///
-    /// It does nothing on other databases, for a partitioned table, or if the server has a lower
-    /// `autovacuum_vacuum_scale_factor`. It also leaves a table alone that has its own scale
-    /// factor, `autovacuum_vacuum_threshold` or `vacuum_index_cleanup`.
+    /// It keeps a parameter that the table already has, and a lower scale factor of the server. It
+    /// does nothing on other databases, or if the table is partitioned or missing.
     ///
     /// # Errors
     ///
@@ -43,14 +50,23 @@ impl OutboxTable {
     /// this method again.
     #[doc(alias = "bloat")]
     pub async fn set_autovacuum(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
-        let is_postgres = manager.get_database_backend() == DbBackend::Postgres;
-        if is_postgres && !self.ddl(manager).matches_class(MUST_STAY).await? {
-            self.alter_storage_parameter(manager, SET).await?;
+        for Parameter {
+            name,
+            value,
+            is_needed,
+        } in PARAMETERS
+        {
+            let is_unset = format!("strpos(concat(t.reloptions), '{name}=') = 0");
+            let condition = format!("{is_needed} AND {is_unset}");
+            if self.ddl(manager).is_postgres_table(&condition).await? {
+                let action = format!("SET ({name} = {value})");
+                self.alter_storage_parameter(manager, &action).await?;
+            }
         }
         Ok(())
     }
 
-    /// Reverts [`set_autovacuum`](Self::set_autovacuum), unless the table has other values by now.
+    /// Reverts [`set_autovacuum`](Self::set_autovacuum). It keeps a parameter with another value.
     ///
     /// # Errors
     ///
@@ -61,9 +77,12 @@ impl OutboxTable {
     /// If the future is dropped, the database may still complete the statement. It is safe to call
     /// this method again.
     pub async fn reset_autovacuum(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
-        let is_postgres = manager.get_database_backend() == DbBackend::Postgres;
-        if is_postgres && self.ddl(manager).matches_class(HAS_OWN_PARAMETERS).await? {
-            self.alter_storage_parameter(manager, RESET).await?;
+        for Parameter { name, value, .. } in PARAMETERS {
+            let is_set = format!("'{name}={value}' = ANY (t.reloptions)");
+            if self.ddl(manager).is_postgres_table(&is_set).await? {
+                let action = format!("RESET ({name})");
+                self.alter_storage_parameter(manager, &action).await?;
+            }
         }
         Ok(())
     }

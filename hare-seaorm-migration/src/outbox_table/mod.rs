@@ -327,15 +327,14 @@ impl OutboxTable {
         manager: &SchemaManager<'_>,
         suffix: &str,
     ) -> Result<(), DbErr> {
-        // Use `CONCURRENTLY` only outside a transaction, because PostgreSQL rejects it inside one.
+        // PostgreSQL rejects `CONCURRENTLY` inside a transaction, and for a partitioned table.
         // An interrupted concurrent drop can leave an `INVALID` index. That is safe, because
         // queries ignore the index and rerunning the migration drops it
         // (<https://www.postgresql.org/docs/current/sql-dropindex.html>).
-        let concurrently = manager.get_database_backend() == DbBackend::Postgres
-            && !manager.get_connection().is_transaction();
-        self.ddl(manager)
-            .drop_index(&self.index_name(suffix), concurrently)
-            .await
+        let ddl = self.ddl(manager);
+        let concurrently =
+            !manager.get_connection().is_transaction() && ddl.is_postgres_table("true").await?;
+        ddl.drop_index(&self.index_name(suffix), concurrently).await
     }
 
     fn ddl<'a>(&'a self, manager: &'a SchemaManager<'_>) -> TableDdl<'a> {

@@ -16,8 +16,9 @@ impl OutboxTable {
     /// Creates `hare_schedule` in this outbox's schema, if it is missing.
     ///
     /// All outboxes of a schema share this table. Use this method for an outbox that has a
-    /// [`schema`](Self::schema), and [`schedule_migrations`](crate::schedule_migrations) otherwise.
-    /// Then call [`extend_schedule_table`](Self::extend_schedule_table).
+    /// [`schema`](Self::schema), and then call
+    /// [`extend_schedule_table`](Self::extend_schedule_table). In the default schema,
+    /// [`recommended_migrations`](crate::recommended_migrations) creates the table.
     ///
     /// # Errors
     /// Returns the database's error if a statement fails.

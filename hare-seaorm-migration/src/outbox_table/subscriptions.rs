@@ -22,7 +22,7 @@ impl OutboxTable {
     /// missing.
     ///
     /// All outboxes of a schema share these tables. Use this method for an outbox that has a
-    /// [`schema`](Self::schema), and [`subscription_migrations`](crate::subscription_migrations)
+    /// [`schema`](Self::schema), and [`recommended_migrations`](crate::recommended_migrations)
     /// otherwise.
     ///
     /// # Errors

@@ -31,7 +31,7 @@ use super::sql::{Fragment, MAX_CHUNK_ROWS, in_sequences, max_list_len, padded, s
 use super::table::{TableNames, quoted, table_ref};
 use super::topics::and_topics;
 use crate::connection::Conn;
-use crate::error::{Error, is_denied, is_unknown_table};
+use crate::error::{Error, is_denied, is_unknown_table, migration_hint};
 use crate::event::topics::TopicFilter;
 
 const TABLE: &str = "hare_horizon";
@@ -434,9 +434,12 @@ fn warn_once(outbox: &str, was_denied: bool) {
     let is_first = WARNED.lock().insert(outbox.to_owned());
     if is_first {
         let fix = if was_denied {
-            "grant SELECT, INSERT and UPDATE on `hare_horizon`"
+            "grant SELECT, INSERT and UPDATE on `hare_horizon`".to_owned()
         } else {
-            "`hare_horizon` is missing: run `hare_seaorm_migration::recommended_migrations()`"
+            format!(
+                "`hare_horizon` is missing: {}",
+                migration_hint("hare_horizon")
+            )
         };
         tracing::warn!(
             name: "hare.horizon_not_recorded",

@@ -1,6 +1,6 @@
 //! Log messages about the state of the outbox: leases of other relays, a misconfigured sequence,
-//! an unsafe database, capture triggers that do not work, a missing index, unfinished renames,
-//! misspelled topics, rules that can never match and unbounded growth.
+//! an unsafe database, capture triggers that do not work, unfinished renames, misspelled topics,
+//! rules that can never match and unbounded growth.
 //!
 //! Invariant: only a relay's first poll waits for a notice. It must wait, or the relay would report
 //! its own leases as those of other relays. A notice whose query fails is skipped.
@@ -14,16 +14,13 @@ use sea_orm::DbBackend;
 
 use super::monitor::log_failure;
 use crate::capture::triggers::{status, unwanted};
-use crate::capture::{TableName, Writers, all_captured, lacks_index};
+use crate::capture::{TableName, Writers, all_captured};
 use crate::connection::Conn;
 use crate::event::topics::spelling::KnownTopics;
 use crate::relay::options::DAY;
 use crate::relay::shared::context::RunContext;
-use crate::relay::shared::state::QueueStates;
-use crate::store::layout::{PREVIOUS_COLUMNS, PREVIOUS_DELIVERY_COLUMNS};
 use crate::store::leases::RelayLeases;
 use crate::store::survey::Survey;
-use crate::store::table::DELIVERY_TABLE;
 
 /// The number of published events at which a relay without retention warns about growth.
 const GROWTH_WARNING_THRESHOLD: u64 = 1_000_000;
@@ -47,39 +44,11 @@ pub(in crate::relay) async fn log_startup_notices(
         log_sequence_findings(context).await;
         log_database_findings(context).await;
         log_trigger_findings(context, outbox).await;
-        if context.options.previous_events {
-            warn_of_missing_previous_index(context, table.clone()).await;
-        }
         let writers = Writers::of(&table);
         warn_of_renames(context, &writers).await;
         if let Some(patterns) = &context.topics.included {
             warn_of_topics(context, &writers, |known| known.misspellings(patterns)).await;
         }
-    }
-}
-
-/// Warns if the relay's queues lack the index that finds previous events. `table` is the outbox.
-async fn warn_of_missing_previous_index(context: &RunContext, mut table: TableName) {
-    let (columns, method) = match context.state.queues {
-        QueueStates::Direct(_) => (PREVIOUS_COLUMNS.to_vec(), "index_previous"),
-        QueueStates::Subscriptions(_) => {
-            DELIVERY_TABLE.clone_into(&mut table.table);
-            (
-                PREVIOUS_DELIVERY_COLUMNS.to_vec(),
-                "index_previous_deliveries",
-            )
-        }
-    };
-    let outbox = context.store.outbox();
-    match lacks_index(&context.store, table.clone(), columns).await {
-        Ok(true) => tracing::warn!(
-            name: "hare.previous_not_indexed",
-            outbox, table = %table,
-            "`previous_events` is slow, because its index is missing; call `OutboxTable::{method}` \
-             in a migration"
-        ),
-        Ok(false) => {}
-        Err(error) => log_failure(outbox, &error),
     }
 }
 

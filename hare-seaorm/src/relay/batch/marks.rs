@@ -8,11 +8,14 @@ use sea_orm::ModelTrait;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
+use crate::capture::{TableName, lacks_index};
 use crate::json::JsonText;
 use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::options::retention::Retentions;
 use crate::store::Store;
+use crate::store::layout::{PREVIOUS_COLUMNS, PREVIOUS_DELIVERY_COLUMNS};
+use crate::store::table::DELIVERY_TABLE;
 
 /// The header that marks a [replayed](crate::relay::OutboxRelay::replay) event. Its value is
 /// `true`.
@@ -63,6 +66,35 @@ pub(in crate::relay) fn warn_if_not_retained<'e, E: OutboxEntity>(
             "consumers cannot detect gaps with `previous_events`, because this topic's retention \
              is zero; keep events for longer than the longest interval between two events of a key"
         );
+    }
+}
+
+/// Warns if the queue of `store` lacks the index that finds previous events.
+pub(in crate::relay) async fn warn_if_not_indexed<E: OutboxEntity>(store: &Store) {
+    let mut table = TableName::of::<E>();
+    let (columns, method) = if store.subscription().is_some() {
+        DELIVERY_TABLE.clone_into(&mut table.table);
+        (
+            PREVIOUS_DELIVERY_COLUMNS.to_vec(),
+            "index_previous_deliveries",
+        )
+    } else {
+        (PREVIOUS_COLUMNS.to_vec(), "index_previous")
+    };
+    let outbox = store.outbox();
+    match lacks_index(store, table.clone(), columns).await {
+        Ok(false) => {}
+        Ok(true) => tracing::warn!(
+            name: "hare.previous_not_indexed",
+            outbox, table = %table,
+            "`previous_events` is slow, because its index is missing; call `OutboxTable::{method}` \
+             in a migration"
+        ),
+        Err(error) => tracing::debug!(
+            name: "hare.previous_index_not_checked",
+            outbox, error = %Chain(&error),
+            "failed to look up the index of previous events"
+        ),
     }
 }
 

@@ -28,7 +28,7 @@ use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::batch::causes::{Causes, remove_too_deep};
 use crate::relay::batch::lane::{Lane, arrange, fail_at};
 use crate::relay::batch::lease::Leases;
-use crate::relay::batch::marks::{set_previous_headers, warn_if_not_retained};
+use crate::relay::batch::marks::{set_previous_headers, warn_if_not_indexed, warn_if_not_retained};
 use crate::relay::batch::outcomes::Outcomes;
 use crate::relay::batch::skipped::Skipped;
 use crate::relay::batch::suspects::Isolation;
@@ -341,6 +341,9 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let (mut lanes, contended) = key_locks.lock(subscription, &sender.control.leases, lanes);
         let is_contended = !contended.is_empty();
         if self.queue.options.previous_events {
+            let check = || warn_if_not_indexed::<E>(store);
+            let checked = &context.state.previous_index_checked;
+            checked.get_or_init(check).await;
             let events = lanes.iter().flat_map(|lane| &lane.events);
             warn_if_not_retained::<E>(store.outbox(), &context.options.retentions, events);
             let events = Vec::from_iter(lanes.iter_mut().flat_map(|lane| &mut lane.events));

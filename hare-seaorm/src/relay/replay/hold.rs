@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::error::{ConfigError, Error};
+use crate::error::{ConfigError, Error, migration_hint};
 use crate::outbox::OutboxEntity;
 use crate::relay::limits::pauses::MAX_CACHE_AGE;
 use crate::relay::operations::outbox_handle::OutboxHandle;
@@ -28,10 +28,10 @@ pub(crate) async fn require_outbox_name(store: &Store) -> Result<OutboxName, Err
         .await?;
     let name = store.name_in_operations().await?;
     name.ok_or_else(|| {
-        ConfigError::new(
-            "the table `hare_operation`, which stores pauses, was not found on this connection: run \
-             `hare_seaorm_migration::recommended_migrations()`",
-        )
+        ConfigError::new(format!(
+            "the table `hare_operation`, which stores pauses, was not found on this connection: {}",
+            migration_hint("hare_operation")
+        ))
         .into()
     })
 }

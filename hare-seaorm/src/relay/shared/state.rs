@@ -39,6 +39,8 @@ pub(in crate::relay) struct RelayState {
     pub(in crate::relay) has_attempts_table: AtomicBool,
     /// Set once the relay has checked whether it lacks the privilege to read pauses.
     pub(in crate::relay) pause_access_checked: OnceCell<()>,
+    /// Set once the relay has looked for the index of previous events.
+    pub(in crate::relay) previous_index_checked: OnceCell<()>,
     /// Whether the relay has searched its options for rules that can never match.
     pub(in crate::relay) has_checked_rules: AtomicBool,
     /// The messages about such rules that it has logged.
@@ -60,6 +62,7 @@ impl RelayState {
             policy_check: PolicyCheck::default(),
             has_attempts_table: AtomicBool::default(),
             pause_access_checked: OnceCell::new(),
+            previous_index_checked: OnceCell::new(),
             has_checked_rules: AtomicBool::default(),
             reported_rules: Mutex::default(),
             horizons: HorizonCache::default(),

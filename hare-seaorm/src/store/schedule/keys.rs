@@ -30,7 +30,7 @@ use crate::store::table::{DELIVERY_TABLE, SCHEDULE_TABLE, SUBSCRIPTION_TABLE, Ta
 pub(super) const IS_NEW_KEY: &str = "NOT EXISTS (SELECT FROM hare_found)";
 
 /// How to add the columns that a table of version 0.1.2 lacks.
-pub(super) const EXTENSION_HINT: &str = "run `recommended_migrations()`, or a migration that \
+pub(super) const EXTENSION_HINT: &str = "run the application's `Migrator`, or a migration that \
     calls `OutboxTable::extend_schedule_table`";
 
 /// Keys by name, and the database's time when they were read.
