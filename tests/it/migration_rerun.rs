@@ -10,7 +10,8 @@ use sea_orm_migration::prelude::{ColumnDef, SchemaManager};
 pub(crate) async fn schema(t: &TestDb) -> Vec<String> {
     let sql = match t.backend {
         Backend::Postgres => {
-            "SELECT concat_ws(' ', c.oid::regclass, c.reloptions, attname, \
+            "SELECT concat_ws(' ', c.oid::regclass, \
+             ARRAY(SELECT unnest(c.reloptions) ORDER BY 1), attname, \
              format_type(atttypid, atttypmod), attnotnull) \
              FROM pg_class c JOIN pg_attribute ON attrelid = c.oid \
              WHERE relnamespace = 'public'::regnamespace AND relkind = 'r' \
