@@ -188,19 +188,20 @@ async fn wait_for_latencies(
     Ok(latencies)
 }
 
-/// Measures the CPU time of the whole machine. Works only on Linux.
+/// Measures the CPU time of all processes on the machine. Works only on Linux.
 ///
-/// It subtracts the idle time from the elapsed time. A tickless kernel measures idle time exactly,
-/// but only samples user and system time, which is inaccurate for short bursts that a timer starts.
+/// The totals in `/proc/stat` depend on what runs at each timer tick. Evenly spaced writes keep a
+/// fixed phase to that tick, which can make the totals wrong by a factor of two. The sum of a
+/// process's user and system time is exact.
 pub struct CpuClock {
     started_at: Instant,
-    idle_at_start: Duration,
+    busy_at_start: Duration,
 }
 
 impl CpuClock {
     pub fn start() -> Result<Self, BoxError> {
         Ok(Self {
-            idle_at_start: read_proc_stat()?.1,
+            busy_at_start: total_cpu_time()?,
             started_at: Instant::now(),
         })
     }
@@ -213,21 +214,27 @@ impl CpuClock {
     }
 
     fn busy_time(&self) -> Result<Duration, BoxError> {
-        let (cpus, idle) = read_proc_stat()?;
-        let available = self.started_at.elapsed() * cpus;
-        Ok(available.saturating_sub(idle.saturating_sub(self.idle_at_start)))
+        Ok(total_cpu_time()?.saturating_sub(self.busy_at_start))
     }
 }
 
-/// Returns the number of CPUs, and the time that they have together been idle since boot.
-fn read_proc_stat() -> Result<(u32, Duration), BoxError> {
-    let stat = std::fs::read_to_string("/proc/stat")
-        .map_err(|error| format!("cannot read /proc/stat ({error}): run this on Linux"))?;
-    let mut lines = stat.lines().filter(|line| line.starts_with("cpu"));
-    let total = lines.next().ok_or("/proc/stat has no `cpu` line")?;
-    // Add up `idle` and `iowait`, which are in ticks of 10 ms.
-    let fields = total.split_whitespace().skip(4).take(2);
-    let ticks: u64 = fields.map(str::parse::<u64>).sum::<Result<_, _>>()?;
-    let cpus = u32::try_from(lines.count())?;
-    Ok((cpus, Duration::from_millis(10 * ticks)))
+/// Returns the CPU time of all processes, including their children that have exited:
+/// <https://man7.org/linux/man-pages/man5/proc_pid_stat.5.html>
+fn total_cpu_time() -> Result<Duration, BoxError> {
+    let entries = std::fs::read_dir("/proc")
+        .map_err(|error| format!("cannot read /proc ({error}): run this on Linux"))?;
+    let mut ticks = 0;
+    for entry in entries {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().parse::<u32>().is_err() {
+            continue;
+        }
+        // The process may have exited since the listing.
+        let stat = std::fs::read_to_string(entry.path().join("stat")).unwrap_or_default();
+        let (_, fields) = stat.rsplit_once(')').unwrap_or_default();
+        // Add up `utime`, `stime`, `cutime` and `cstime`, which are in ticks of 10 ms.
+        let times = fields.split_whitespace().skip(11).take(4);
+        ticks += times.map(str::parse::<u64>).sum::<Result<u64, _>>()?;
+    }
+    Ok(Duration::from_millis(10 * ticks))
 }
