@@ -5,6 +5,9 @@
 //! that is missing here fails the test. To fix that, find the row that it belongs to in the table
 //! of writes in `docs/reference/writes.md`, make sure that the row holds for it, and add it to
 //! `REVIEWED`.
+//!
+//! Also checks that the capturing connections have the methods and traits of SeaORM's. A method
+//! that `Transaction` lacks still compiles through `Deref`, and runs on the plain transaction.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,6 +110,47 @@ const CONNECTIONS: [&str; 9] = [
     "TransactionTrait",
 ];
 
+/// SeaORM's connection types, and their capturing counterparts.
+const COUNTERPARTS: [(&str, &str); 4] = [
+    ("DatabaseConnection", "Connection"),
+    ("DatabaseTransaction", "Transaction"),
+    ("RestrictedConnection", "Restricted"),
+    ("RestrictedTransaction", "Restricted"),
+];
+
+/// The inherent methods that deliberately have no counterpart. Calling one is a compile error.
+/// Never list a method of `DatabaseTransaction`, because `Deref` would supply it.
+const ABSENT: [&str; 7] = [
+    // These expose the driver, which is never captured. Users call them on `plain()`.
+    "DatabaseConnection: as_mock_connection as_proxy_connection into_transaction_log",
+    "DatabaseConnection: get_mysql_connection_pool get_postgres_connection_pool",
+    "DatabaseConnection: get_sqlite_connection_pool",
+    // These set up the schema and the access rules, and write no rows. They work on `plain()`.
+    "DatabaseConnection: get_schema_registry load_rbac load_rbac_from replace_rbac",
+    // These only read the access rules. They work on `plain().restricted_for(user)`.
+    "RestrictedConnection: current_user_role_permissions resources_and_permissions \
+     role_hierarchy_edges role_permissions_by_resources roles_and_ranks",
+    "RestrictedConnection: user_can user_can_run user_id",
+    "RestrictedTransaction: user_can user_can_run user_id",
+];
+
+/// The traits that SeaORM implements for `DatabaseTransaction`, or for a reference to it.
+const TRANSACTION_TRAITS: [&str; 8] = [
+    // `Transaction` implements these too.
+    "ConnectionTrait",
+    "Debug",
+    "StreamTrait",
+    "TransactionSession",
+    "TransactionTrait",
+    // `sea_schema::Connection`, through which SeaORM reads the catalog.
+    "Connection",
+    // It cannot be called.
+    "Drop",
+    // A `DatabaseExecutor` can only hold SeaORM's types. The method takes `self` by value, so a
+    // call through `Deref` does not compile.
+    "IntoDatabaseExecutor",
+];
+
 /// A function builds a write if its return type starts with one of these prefixes.
 const WRITES: [&str; 7] = [
     "Insert",
@@ -151,8 +195,8 @@ fn owner(head: &str) -> &str {
     names.next().unwrap_or_default()
 }
 
-/// Adds the public functions in `source` that reach a database or build a write.
-fn read(source: &str, derive: Option<&str>, functions: &mut Functions) {
+/// Adds the public functions in `source` that reach one of `connections` or build a write.
+fn read(source: &str, derive: Option<&str>, connections: &[&str], functions: &mut Functions) {
     let lines: Vec<&str> = source.lines().collect();
     let (mut item, mut is_test) = (String::new(), false);
     for (number, line) in lines.iter().enumerate() {
@@ -186,7 +230,7 @@ fn read(source: &str, derive: Option<&str>, functions: &mut Functions) {
             .split_once("->")
             .map_or("", |(_, return_type)| return_type);
         let return_type = return_type.split(" where ").next().unwrap_or_default();
-        let reaches = |text: &str| words(text).any(|word| CONNECTIONS.contains(&word));
+        let reaches = |text: &str| words(text).any(|word| connections.contains(&word));
         let is_write = |word: &str| WRITES.iter().any(|write| word.starts_with(write));
         let builds_write = words(return_type)
             .any(|word| is_write(word) || word == "Self" && is_write(owner(&item)));
@@ -237,7 +281,7 @@ fn cargo(arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-fn functions_of_seaorm() -> Functions {
+fn metadata() -> serde_json::Value {
     // Filter by platform, because Cargo may not have downloaded the packages for other platforms.
     let version = cargo(&["-vV"]);
     let host = version
@@ -251,37 +295,52 @@ fn functions_of_seaorm() -> Functions {
         "--filter-platform",
         host,
     ]);
-    let metadata = serde_json::from_str(&metadata).unwrap();
+    serde_json::from_str(&metadata).unwrap()
+}
+
+fn functions_of_seaorm(metadata: &serde_json::Value) -> Functions {
     let mut functions = Functions::new();
-    for path in sources(&source_of("sea-orm", &metadata)) {
-        read(&fs::read_to_string(path).unwrap(), None, &mut functions);
+    for path in sources(&source_of("sea-orm", metadata)) {
+        read(
+            &fs::read_to_string(path).unwrap(),
+            None,
+            &CONNECTIONS,
+            &mut functions,
+        );
     }
-    for path in sources(&source_of("sea-orm-macros", &metadata)) {
+    for path in sources(&source_of("sea-orm-macros", metadata)) {
         let file = path.file_stem().unwrap().to_str().unwrap();
         read(
             &fs::read_to_string(&path).unwrap(),
             Some(file),
+            &CONNECTIONS,
             &mut functions,
         );
     }
     functions
 }
 
+/// Parses lines of the form `Owner: function function`.
+fn parse_list<'a>(lines: impl IntoIterator<Item = &'a str>) -> Functions {
+    let mut functions = Functions::new();
+    for line in lines {
+        let (owner, names) = line.split_once(": ").unwrap();
+        let names = names.split(' ').map(str::to_owned);
+        functions.entry(owner.to_owned()).or_default().extend(names);
+    }
+    functions
+}
+
 #[test]
 fn every_writing_method_of_seaorm_is_reviewed() {
-    let mut functions = functions_of_seaorm();
+    let mut functions = functions_of_seaorm(&metadata());
     for owner in READ {
         assert!(
             functions.remove(owner).is_some(),
             "SeaORM has no `{owner}` any more"
         );
     }
-    let mut reviewed = Functions::new();
-    for line in REVIEWED.lines() {
-        let (owner, names) = line.split_once(": ").unwrap();
-        let names = names.split(' ').map(str::to_owned);
-        reviewed.entry(owner.to_owned()).or_default().extend(names);
-    }
+    let reviewed = parse_list(REVIEWED.lines());
     let none = BTreeSet::new();
     let missing = |these: &Functions, those: &Functions| -> Vec<String> {
         let lines = these.iter().flat_map(|(owner, names)| {
@@ -298,4 +357,55 @@ fn every_writing_method_of_seaorm_is_reviewed() {
     );
     assert!(new.is_empty(), "new in SeaORM, and not reviewed: {new:?}");
     assert!(removed.is_empty(), "not in SeaORM any more: {removed:?}");
+}
+
+#[test]
+fn every_method_of_a_seaorm_connection_has_a_capturing_counterpart() {
+    let metadata = metadata();
+    let theirs = functions_of_seaorm(&metadata);
+    let mut ours = Functions::new();
+    let connections = COUNTERPARTS.map(|(_, capturing)| capturing);
+    for path in sources(&source_of("hare-seaorm", &metadata).join("connection")) {
+        read(
+            &fs::read_to_string(path).unwrap(),
+            None,
+            &connections,
+            &mut ours,
+        );
+    }
+    let mut absent = parse_list(ABSENT);
+    assert!(!absent.contains_key("DatabaseTransaction"));
+    for (plain, capturing) in COUNTERPARTS {
+        let missing = &theirs[plain] - &ours[capturing];
+        let expected = absent.remove(plain).unwrap_or_default();
+        assert_eq!(
+            missing, expected,
+            "methods of `{plain}` that `{capturing}` lacks"
+        );
+    }
+}
+
+#[test]
+fn every_trait_of_a_seaorm_transaction_is_reviewed() {
+    use sea_orm::{ConnectionTrait, StreamTrait, TransactionSession, TransactionTrait};
+
+    fn implements<T: ConnectionTrait + StreamTrait + TransactionSession + TransactionTrait>() {}
+    implements::<hare_seaorm::Transaction>();
+
+    let mut traits = BTreeSet::new();
+    for path in sources(&source_of("sea-orm", &metadata())) {
+        let source = fs::read_to_string(path).unwrap();
+        for line in source.lines().filter(|line| line.starts_with("impl")) {
+            if let Some((implemented, target)) = line.split_once(" for ")
+                && words(target).any(|word| word == "DatabaseTransaction")
+            {
+                let name = implemented.rsplit("::").next().unwrap();
+                traits.insert(owner(name).to_owned());
+            }
+        }
+    }
+    assert_eq!(
+        traits,
+        BTreeSet::from(TRANSACTION_TRAITS.map(str::to_owned))
+    );
 }

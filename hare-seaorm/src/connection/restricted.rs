@@ -1,13 +1,16 @@
 //! A capturing connection for one user of SeaORM's role-based access control.
 
+use std::fmt::{Debug, Display};
+
 use sea_orm::rbac::RbacUserId;
 use sea_orm::{
-    ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, RestrictedConnection, Statement,
-    StatementBuilder, TransactionOptions, TransactionSession, TransactionTrait,
+    AccessMode, ConnectionTrait, DbBackend, DbErr, ExecResult, IsolationLevel, QueryResult,
+    RestrictedConnection, Statement, StatementBuilder, TransactionError, TransactionOptions,
+    TransactionSession, TransactionTrait,
 };
 
 use super::pool::Connection;
-use super::transaction::{Transaction, impl_transaction_trait};
+use super::transaction::{Transaction, commit_if_ok, impl_transaction_trait};
 
 /// A [`Connection`] or [`Transaction`] that enforces one user's RBAC permissions.
 ///
@@ -119,7 +122,52 @@ impl TransactionSession for Restricted<Transaction> {
     }
 }
 
-impl<C: TransactionTrait<Transaction = Transaction>> Restricted<C> {
+impl<C: TransactionTrait<Transaction = Transaction> + Send> Restricted<C> {
+    /// Runs an async closure in a transaction that is restricted to the same user. Commits if the
+    /// closure returns `Ok`, and rolls back if it returns `Err`.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Connection::transaction_async`].
+    ///
+    /// # Cancel safety
+    /// Same as [`Connection::transaction_async`].
+    pub async fn transaction_async<F, T, E>(&self, callback: F) -> Result<T, TransactionError<E>>
+    where
+        F: for<'c> AsyncFnOnce(&'c Restricted<Transaction>) -> Result<T, E> + Send,
+        T: Send,
+        E: Display + Debug + Send,
+    {
+        self.transaction_with_config_async(callback, None, None)
+            .await
+    }
+
+    /// Like [`transaction_async`](Self::transaction_async), with an isolation level and an access
+    /// mode.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`transaction_async`](Self::transaction_async).
+    ///
+    /// # Cancel safety
+    /// Same as [`transaction_async`](Self::transaction_async).
+    pub async fn transaction_with_config_async<F, T, E>(
+        &self,
+        callback: F,
+        isolation_level: Option<IsolationLevel>,
+        access_mode: Option<AccessMode>,
+    ) -> Result<T, TransactionError<E>>
+    where
+        F: for<'c> AsyncFnOnce(&'c Restricted<Transaction>) -> Result<T, E> + Send,
+        T: Send,
+        E: Display + Debug + Send,
+    {
+        let transaction = self
+            .begin_with_config(isolation_level, access_mode)
+            .await
+            .map_err(TransactionError::Connection)?;
+        let outcome = callback(&transaction).await;
+        commit_if_ok(transaction, outcome).await
+    }
+
     /// Begins a transaction that is restricted to the same user.
     async fn start_transaction(
         &self,

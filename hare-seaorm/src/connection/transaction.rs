@@ -8,14 +8,19 @@
 //! Invariant: a rollback-only transaction never commits. If a captured write is cancelled between
 //! its row and its event, the transaction or nested transaction in which it ran becomes
 //! rollback-only. Enforced in [`Transaction::commit`], and tested in `tests/it/capture/abort.rs`.
+//!
+//! Invariant: `Transaction` shadows every inherent method of SeaORM's transaction. A missing method
+//! would still compile through `Deref`, and run without capture. Tested in
+//! `tests/databases/writing_methods.rs`.
 
+use std::fmt::{Debug, Display};
 use std::ops::Deref;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
 use sea_orm::{
-    ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr, TransactionOptions,
-    TransactionSession, TransactionTrait,
+    AccessMode, ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr,
+    IsolationLevel, TransactionError, TransactionOptions, TransactionSession, TransactionTrait,
 };
 
 use super::cancellation::{begin_cancel_safe, run_to_completion};
@@ -66,8 +71,10 @@ pub(super) async fn begin_with_options(
 ///
 /// It dereferences to [`DatabaseTransaction`], so you can pass it to a function that takes
 /// `&DatabaseTransaction`. Captured writes in that function keep this transaction's atomicity
-/// guarantee. Other statements in that function run as on a plain SeaORM transaction and are not
-/// captured.
+/// guarantee. Other statements in that function, such as a generic `update_many`, run as on a plain
+/// SeaORM transaction and **are not captured**. Change the parameter to `&Transaction` or
+/// `&impl ConnectionTrait`. To find such functions, add `sea_orm::DatabaseTransaction` to Clippy's
+/// `disallowed-types`.
 ///
 /// Run one write at a time in a transaction. A captured write normally makes other statements wait
 /// until it finishes. A write that is captured through the entity's hooks (generic code on the
@@ -90,6 +97,59 @@ struct PendingNested {
 impl Transaction {
     pub(crate) fn session(&self) -> &Session {
         &self.session
+    }
+
+    /// Returns the database backend.
+    // `ConnectionTrait` and `StreamTrait` both have this method, which makes a call ambiguous.
+    pub fn get_database_backend(&self) -> DbBackend {
+        self.session.get_database_backend()
+    }
+
+    /// Runs an async closure in a nested transaction, which captures writes like this one. Commits
+    /// it if the closure returns `Ok`, and rolls it back if the closure returns `Err`.
+    ///
+    /// # Errors
+    /// Returns the same errors as
+    /// [`Connection::transaction_async`](crate::Connection::transaction_async).
+    ///
+    /// # Cancel safety
+    /// If cancelled before the commit, the nested transaction is rolled back. The commit itself is
+    /// [not cancel safe](Self::commit).
+    pub async fn transaction_async<F, T, E>(&self, callback: F) -> Result<T, TransactionError<E>>
+    where
+        F: for<'c> AsyncFnOnce(&'c Self) -> Result<T, E> + Send,
+        T: Send,
+        E: Display + Debug + Send,
+    {
+        self.transaction_with_config_async(callback, None, None)
+            .await
+    }
+
+    /// Like [`transaction_async`](Self::transaction_async), with an isolation level and an access
+    /// mode.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`transaction_async`](Self::transaction_async).
+    ///
+    /// # Cancel safety
+    /// Same as [`transaction_async`](Self::transaction_async).
+    pub async fn transaction_with_config_async<F, T, E>(
+        &self,
+        callback: F,
+        isolation_level: Option<IsolationLevel>,
+        access_mode: Option<AccessMode>,
+    ) -> Result<T, TransactionError<E>>
+    where
+        F: for<'c> AsyncFnOnce(&'c Self) -> Result<T, E> + Send,
+        T: Send,
+        E: Display + Debug + Send,
+    {
+        let transaction = self
+            .begin_with_config(isolation_level, access_mode)
+            .await
+            .map_err(TransactionError::Connection)?;
+        let outcome = callback(&transaction).await;
+        commit_if_ok(transaction, outcome).await
     }
 
     /// Commits the transaction, then wakes the relays for the events that it wrote.
@@ -225,8 +285,22 @@ impl TransactionSession for Transaction {
     }
 }
 
+/// Ends the transaction of a callback: commits if its `outcome` is `Ok`, and otherwise rolls back.
+pub(super) async fn commit_if_ok<S: TransactionSession, T, E>(
+    transaction: S,
+    outcome: Result<T, E>,
+) -> Result<T, TransactionError<E>> {
+    let end_result = if outcome.is_ok() {
+        transaction.commit().await
+    } else {
+        transaction.rollback().await
+    };
+    end_result.map_err(TransactionError::Connection)?;
+    outcome.map_err(TransactionError::Transaction)
+}
+
 /// Implements SeaORM's `TransactionTrait` by forwarding its five methods to the type's
-/// `start_transaction` method.
+/// `start_transaction` method. The calling module must import [`commit_if_ok`].
 ///
 /// - `$transaction` is the transaction type as the method signatures spell it, such as `Self`. The
 ///   spelling must match the released API.
@@ -280,12 +354,7 @@ macro_rules! impl_transaction_trait {
                     .await
                     .map_err(sea_orm::TransactionError::Connection)?;
                 let outcome = callback(&transaction).await;
-                let end_result = match outcome {
-                    Ok(_) => transaction.commit().await,
-                    Err(_) => transaction.rollback().await,
-                };
-                end_result.map_err(sea_orm::TransactionError::Connection)?;
-                outcome.map_err(sea_orm::TransactionError::Transaction)
+                commit_if_ok(transaction, outcome).await
             }
         }
     };

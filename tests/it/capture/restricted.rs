@@ -94,6 +94,11 @@ async fn permitted_writes_are_captured_and_the_others_are_denied(t: Shop) {
             .await,
     );
     assert_denied(widget::both::Entity::delete_many().exec(&guest).await);
+    let in_closure = guest.transaction_async::<_, _, DbErr>(async |txn| {
+        assert_denied(Insert::one(new()).exec(txn).await);
+        Ok(())
+    });
+    in_closure.await.unwrap();
     assert_eq!(
         widget::both::Entity::find().all(&t.db).await.unwrap()[0].size,
         8

@@ -318,6 +318,40 @@ async fn a_capturing_transaction_captures_writes_and_rolls_back_their_events(t: 
     assert_eq!(part::Entity::find().all(&t.db).await.unwrap().len(), 1);
 }
 
+#[on_backends(sqlite)]
+async fn async_closures_get_a_capturing_transaction(t: Shop) {
+    t.create_table(part::Entity).await;
+    let db = Connection::new(t.db.clone());
+    let stock = part::Column::Stock;
+    let kept = db.transaction_async::<_, _, DbErr>(async |txn| {
+        // `ConnectionTrait` and `StreamTrait` are in scope, and both have this method.
+        assert_eq!(txn.get_database_backend(), db.get_database_backend());
+        Insert::one(new("a")).exec(txn).await?;
+        let nested =
+            txn.transaction_async(async |txn| restock::<part::Entity, _>(txn, stock).await);
+        assert_eq!(nested.await.unwrap(), 1);
+        let nested = txn.transaction_with_config_async(
+            async |txn| restock::<part::Entity, _>(txn, stock).await,
+            None,
+            None,
+        );
+        assert_eq!(nested.await.unwrap(), 1);
+        let undone = txn.transaction_async::<_, (), DbErr>(async |txn| {
+            restock::<part::Entity, _>(txn, stock).await?;
+            Err(DbErr::Custom("no".to_owned()))
+        });
+        assert!(matches!(
+            undone.await,
+            Err(TransactionError::Transaction(_))
+        ));
+        Ok(())
+    });
+    kept.await.unwrap();
+    assert_eq!(operations(&t).await, ["insert", "update", "update"]);
+    let rows = part::Entity::find().all(&t.db).await.unwrap();
+    assert_eq!(rows[0].stock, 3);
+}
+
 #[on_every_backend]
 async fn a_statement_whose_event_cannot_be_written_is_undone(t: Shop) {
     t.create_table(part::Entity).await;
