@@ -1,7 +1,8 @@
 //! Context headers, such as the actor, tenant or trace, that are added to every event written
-//! inside [`with_context`], and the [`Cause`] of the events that a handler writes.
+//! inside [`with_context`], the [`Cause`] of the events that a handler writes, and the scope of
+//! [`without_capture`].
 //!
-//! Both are stored in a task-local. A write on a pool runs in a spawned task, so it uses
+//! All are stored in a task-local. A write on a pool runs in a spawned task, so it uses
 //! [`inherit_context`] to pass them on.
 
 use std::collections::BTreeMap;
@@ -28,6 +29,8 @@ struct Context {
     headers: Headers,
     /// The event whose handler is running.
     cause: Option<Arc<Cause>>,
+    /// Whether the code runs inside [`without_capture`].
+    is_capture_off: bool,
 }
 
 impl Context {
@@ -181,7 +184,73 @@ pub async fn with_context<F: Future>(headers: ContextHeaders, work: F) -> F::Out
     CONTEXT.scope(context, work).await
 }
 
-/// Wraps `work`, the call of a handler, so that the events that it writes have `cause`.
+/// Runs `work` without change capture, so that its entities write as they would with SeaORM alone.
+///
+/// Use it for imports, seeds and data migrations. The writes and their cascades produce no events
+/// and no history, call no sink, and read no additional columns. Entity hooks still run.
+/// [`enqueue`](crate::outbox::enqueue) and a [backfill](crate::capture::backfill()) still write
+/// their events. Consumers never see the changes, so run a backfill if they need the rows.
+///
+/// Only `work` is affected. Other futures of the same task or transaction are still captured, as
+/// are tasks that `work` spawns and the handlers of a relay that it runs.
+///
+/// ```
+/// # mod loan {
+/// # use hare_seaorm::ChangeCapture;
+/// # use sea_orm::entity::prelude::*;
+/// # #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+/// # #[sea_orm(table_name = "loan")]
+/// # #[hare(capture(app = "library"))]
+/// # pub struct Model {
+/// #     #[sea_orm(primary_key)]
+/// #     pub id: i32,
+/// # }
+/// # #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+/// # pub enum Relation {}
+/// # }
+/// # use sea_orm::{DatabaseConnection, DbErr};
+/// async fn import(db: &DatabaseConnection, loans: Vec<loan::ActiveModel>) -> Result<u64, DbErr> {
+///     let insert = loan::Entity::insert_many(loans);
+///     hare_seaorm::without_capture(insert.exec_without_returning(db)).await
+/// }
+/// ```
+///
+/// # Capture triggers
+///
+/// PostgreSQL's [capture triggers](crate::capture::triggers) skip the writes of an entity's methods
+/// and builders, and those of sea-query statements on a [`Connection`](crate::Connection) or
+/// [`Transaction`](crate::Transaction). They still capture raw SQL, other statements on a plain
+/// connection, and the writes of your own triggers. To stop that too, call
+/// [`disable_for`](crate::capture::triggers::disable_for).
+///
+/// A write fails with [`Error::Unsupported`] if the library cannot make the triggers skip it. An
+/// example is an insert on a plain pool from code that is generic over `ActiveModelTrait`.
+///
+/// # Cancel safety
+///
+/// This function is cancel safe if `work` is.
+#[doc(alias = "import", alias = "seed", alias = "data migration")]
+#[doc(alias = "disable", alias = "suppress", alias = "skip")]
+pub async fn without_capture<F: Future>(work: F) -> F::Output {
+    let mut context = Context::current();
+    Arc::make_mut(&mut context).is_capture_off = true;
+    CONTEXT.scope(context, work).await
+}
+
+/// Returns true inside [`without_capture`].
+pub(crate) fn is_capture_off() -> bool {
+    CONTEXT
+        .try_with(|context| context.is_capture_off)
+        .unwrap_or(false)
+}
+
+/// Wraps `work`, a part of a relay, so that it does not inherit [`without_capture`].
+pub(crate) fn with_capture<F: Future>(work: F) -> impl Future<Output = F::Output> {
+    with_cause(None, work)
+}
+
+/// Wraps `work`, the call of a handler, so that the events that it writes have `cause`. Its writes
+/// are captured even if the caller is inside [`without_capture`].
 pub(crate) fn with_cause<F: Future>(
     cause: Option<Arc<Cause>>,
     work: F,
@@ -191,6 +260,9 @@ pub(crate) fn with_cause<F: Future>(
 
 fn context_with(cause: Option<Arc<Cause>>) -> Arc<Context> {
     let mut context = Context::current();
+    if context.is_capture_off {
+        Arc::make_mut(&mut context).is_capture_off = false;
+    }
     // A delivery that wraps the handler may have overridden an inherited header in the meantime.
     let is_new = |cause: &Arc<Cause>| {
         let current = context.cause.as_ref();

@@ -168,6 +168,7 @@ pub mod wakeup;
 pub use capture::CaptureBehavior;
 pub use connection::Connection;
 pub use connection::transaction::{Transaction, begin};
+pub use context::without_capture;
 #[cfg(feature = "kafka")]
 pub use delivery::KafkaDelivery;
 #[cfg(feature = "nats")]

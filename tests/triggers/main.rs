@@ -39,3 +39,4 @@ mod session;
 mod setup;
 mod tenants;
 mod updated_at;
+mod without_capture;

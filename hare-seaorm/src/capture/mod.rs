@@ -11,6 +11,7 @@
 //! | Share options between entities | [`CaptureProfile`] |
 //! | Pass changes to your code instead of an outbox | [`ChangeSink`] |
 //! | Keep SeaORM hooks such as `before_save` | [`CaptureBehavior`] |
+//! | Import or migrate rows without events | [`without_capture`](crate::without_capture) |
 //! | Emit an event for each existing row | [`backfill()`] |
 //! | Write many rows | [`builders`], [`update_each`], [`insert_select`] |
 //! | Capture raw SQL and other programs, on PostgreSQL | [`triggers`] |

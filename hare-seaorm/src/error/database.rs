@@ -210,6 +210,11 @@ pub(crate) fn is_unknown_column(error: &DbErr) -> bool {
     details.mysql_number == Some(1054) || details.message.starts_with("no such column: ")
 }
 
+/// Like [`is_unknown_column`], but also for PostgreSQL's `undefined_column`.
+pub(crate) fn is_missing_column(error: &DbErr) -> bool {
+    is_unknown_column(error) || driver_details(error).postgres_code == "42703"
+}
+
 /// Returns true if MySQL does not know a setting (`ER_UNKNOWN_SYSTEM_VARIABLE`).
 pub(crate) fn is_unknown_variable(error: &DbErr) -> bool {
     driver_details(error).mysql_number == Some(1193)

@@ -46,6 +46,7 @@ use sea_orm::{DatabaseConnection, EntityTrait, IdenStatic, Iterable};
 
 use crate::capture::TableName;
 use crate::capture::labels;
+use crate::context::with_capture;
 use crate::delivery::{OutboxDelivery, StopSignal};
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::about_subscription;
@@ -268,6 +269,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         let wakeups = self.checked_wakeups()?;
         let stop = StopSignal::default();
         let running = (self.loops.run)(self.context(), self.mode.clone(), wakeups, stop.clone());
+        let running = with_capture(running);
         tokio::pin!(running, shutdown);
         tokio::select! {
             () = &mut running => {}
@@ -309,7 +311,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     pub async fn poll_once(&self) -> Result<PollOutcome, Error> {
         self.check_for_delivery(self.run_problem())?;
         telemetry::describe();
-        (self.loops.poll)(&self.context(), &self.mode, self.outbox.options.batch_size).await
+        let batch_size = self.outbox.options.batch_size;
+        with_capture((self.loops.poll)(&self.context(), &self.mode, batch_size)).await
     }
 
     /// Delivers the events that are due, up to `limit`, and then returns.
@@ -338,7 +341,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         let mut total = PollOutcome::default();
         while total.claimed < limit {
             let batch_size = self.outbox.options.batch_size.min(limit - total.claimed);
-            let outcome = (self.loops.poll)(&context, &self.mode, batch_size).await?;
+            let outcome = with_capture((self.loops.poll)(&context, &self.mode, batch_size)).await?;
             total += outcome;
             if outcome.claimed == 0 {
                 break;

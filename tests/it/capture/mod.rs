@@ -67,4 +67,5 @@ mod tenants;
 mod types;
 mod unchanged;
 mod with;
+mod without_capture;
 mod write_paths;

@@ -8,6 +8,8 @@
 //! Invariant: the names and values of these settings never change, because installed triggers
 //! outlive the version that created them. Tested in `tests/triggers/released.rs`.
 
+use std::sync::LazyLock;
+
 use itertools::Itertools;
 use sea_orm::sea_query::Expr;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
@@ -15,6 +17,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 use super::written_tables::tables_of;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation;
+use crate::capture::schema::registry;
 use crate::capture::sql::regclass;
 use crate::connection::{Conn, DataStatement};
 use crate::error::Error;
@@ -32,6 +35,9 @@ pub(crate) const STATEMENT_ID: &str = "encode(timestamptz_send(statement_timesta
 /// changes `open` to `done`. The after-hook removes the entry.
 pub(crate) const ANNOUNCED_ROWS: &str = "hare_seaorm.announced";
 
+/// The name of the row trigger.
+pub(crate) const ROW_TRIGGER: &str = "0_hare";
+
 /// Returns SQL for the mark of the current statement. Each of `tables` is SQL for a `regclass`.
 pub(crate) fn value(tables: &[String]) -> String {
     let oids = tables.iter().map(|table| format!("CAST({table} AS oid)"));
@@ -48,10 +54,29 @@ pub(super) fn condition<'e>(
         .into_iter()
         .filter(|entity| entity.uses_triggers(backend));
     let tables = marked.map(regclass).sorted().dedup().collect_vec();
-    (!tables.is_empty()).then(|| {
-        let value = value(&tables);
-        format!("(SELECT set_config('{MARK}', {value}, true)) IS NOT NULL")
-    })
+    (!tables.is_empty()).then(|| setting_to(&value(&tables)))
+}
+
+/// Returns a condition that marks every table with capture triggers and is always true.
+///
+/// The tables come from the catalog, because a cascade can reach a table whose entity this program
+/// lacks, or whose schema its role cannot use.
+pub(super) fn condition_for_all_tables() -> String {
+    setting_to(&format!(
+        "concat({STATEMENT_ID}, ARRAY(SELECT tgrelid FROM pg_catalog.pg_trigger \
+         WHERE tgname = '{ROW_TRIGGER}' AND tgparentid = 0))"
+    ))
+}
+
+fn setting_to(value: &str) -> String {
+    format!("(SELECT set_config('{MARK}', {value}, true)) IS NOT NULL")
+}
+
+/// Returns true if an entity of this program sets `triggers`, and they can exist on `conn`.
+pub(crate) fn may_have_triggers(conn: Conn<'_>) -> bool {
+    static IS_USED: LazyLock<bool> =
+        LazyLock::new(|| registry::all().any(|entity| entity.has_triggers));
+    *IS_USED && conn.backend() == DbBackend::Postgres && !conn.is_mock()
 }
 
 /// Returns the [`condition`] for a `WHERE` or `RETURNING` clause.

@@ -13,6 +13,7 @@ use crate::capture::data::operation::Operation;
 use crate::capture::data::options::Code;
 use crate::capture::sql::InsertParts;
 use crate::connection::{Conn, Kind, check_driver, unknown_connection};
+use crate::context::is_capture_off;
 use crate::error::Error;
 
 /// Whether an operation on an entity is captured on a connection.
@@ -42,6 +43,18 @@ pub(crate) fn route(
     }
     check_capture(conn, entity)?;
     Ok(Route::Captured)
+}
+
+/// Rejects an unsupported or forbidden update of `entity`. Inside `without_capture`, every
+/// connection is supported.
+pub(crate) fn check_update(conn: Conn<'_>, entity: &AnyEntity) -> Result<(), DbErr> {
+    match route(conn, entity, Operation::Update) {
+        #[cfg(feature = "rbac")]
+        Err(_) if is_capture_off() => check_permission(conn, &entity.table_ref, Operation::Update),
+        #[cfg(not(feature = "rbac"))]
+        Err(_) if is_capture_off() => Ok(()),
+        result => result.map(drop),
+    }
 }
 
 /// Checks that the connection's RBAC user, if it has one, may perform `operation` on `table`.

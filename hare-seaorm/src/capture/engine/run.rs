@@ -1,21 +1,26 @@
 //! Plans a write and runs it with the first strategy that can perform it.
 
+use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
 use sea_orm::DbErr;
 
 use super::multi_statement;
 use super::outcome::Outcome;
 use super::plan::{CascadeLookup, Plan};
+use super::silent;
 use super::single_statement::{self, Attempt, Request};
 use super::write::{ResultMode, Write};
 use super::written_tables::check_written_tables;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::connection::Conn;
+use crate::context::is_capture_off;
+use crate::error::is_missing_column;
+use crate::logs::Chain;
 
 /// Whether the engine ran a write.
 #[derive(Debug)]
 pub(crate) enum Handled<T> {
-    /// The engine ran the write and wrote its events.
+    /// The engine ran the write and wrote its events, unless capture is off.
     Captured(T),
     /// The write cannot produce an event and has not run. The caller has to run it.
     Passthrough,
@@ -40,6 +45,10 @@ pub(crate) async fn capture(
     write: Write,
     mode: ResultMode,
 ) -> Result<Handled<Outcome>, DbErr> {
+    if is_capture_off() {
+        let outcome = Box::pin(silent::run_for_entity(conn, entity, write, mode)).await?;
+        return Ok(outcome.map_or(Handled::Passthrough, Handled::Captured));
+    }
     check_written_tables(conn, write.statement(), true).await?;
     match Plan::new(conn, entity, write).await? {
         Some(plan) => run(conn, plan, mode).await.map(Handled::Captured),
@@ -67,7 +76,8 @@ pub(crate) fn run(
     mut plan: Plan,
     mode: ResultMode,
 ) -> BoxFuture<'_, Result<Outcome, DbErr>> {
-    Box::pin(async move {
+    let entity = plan.entity;
+    let write = async move {
         if let Attempt::Written(outcome) = try_single_statement(conn, &plan, mode).await? {
             return Ok(outcome);
         }
@@ -81,7 +91,22 @@ pub(crate) fn run(
             }
         }
         multi_statement::run(conn, plan, mode).await
-    })
+    };
+    Box::pin(write.inspect_err(move |error| explain_missing_column(entity, error)))
+}
+
+/// Logs the fix if a write failed for a missing column. The error itself stays the driver's,
+/// because callers match on it.
+fn explain_missing_column(entity: &AnyEntity, error: &DbErr) {
+    if is_missing_column(error) {
+        tracing::warn!(
+            name: "hare.column_missing",
+            model = %entity.label, error = %Chain(error),
+            "a captured write failed for a missing column, and capture reads the entity's fields \
+             even if the write does not set them; apply the pending migrations, or run the write \
+             inside `hare_seaorm::without_capture` if it is part of an older migration"
+        );
+    }
 }
 
 /// Tries to run the write and insert its events in one statement. Returns [`Attempt::Fallback`] if

@@ -30,6 +30,7 @@ use crate::capture::declaration::CapturedEntity;
 use crate::capture::schema::registry;
 use crate::connection::Conn;
 use crate::connection::attribution::Origin;
+use crate::context::is_capture_off;
 
 /// The capacity of [`ENTRIES`]. Cancelled writes leave their entries behind, so the oldest entry is
 /// evicted when the queue is full.
@@ -148,13 +149,14 @@ where
 /// Returns true if anything will look up the entity's expected statements on `conn`.
 ///
 /// A capturing connection looks them up if several entities capture the entity's table. On a plain
-/// connection, only a bypass detector looks them up.
+/// connection, only a bypass detector looks them up. Neither does inside `without_capture`.
 fn needs_tracking(conn: Conn<'_>, entity: &AnyEntity) -> bool {
-    if conn.captures_statements() {
+    let has_reader = if conn.captures_statements() {
         registry::is_shared(entity)
     } else {
         DetectorGuard::exists()
-    }
+    };
+    has_reader && !is_capture_off()
 }
 
 /// Adds an entry for the current task, and evicts the oldest entry if the queue is full.

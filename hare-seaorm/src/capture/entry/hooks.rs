@@ -19,6 +19,9 @@
 //! functions then only run the entity's `CaptureBehavior` hooks and record the *expected
 //! statement*: the SQL that SeaORM is about to run, which lets the connection identify the entity.
 //!
+//! Inside [`without_capture`](crate::without_capture), the hooks emit no event. They only announce
+//! the row of an insert or delete to the entity's triggers, if it has any.
+//!
 //! The hooks return boxed futures, which the derive passes on unchanged. If the generated code
 //! awaited an `async fn` instead, the compiler would prove the engine's whole future `Send` four
 //! times per entity. `benchmarks/build_time.py` measures this.
@@ -55,14 +58,15 @@ use crate::capture::engine::citus::adapt;
 use crate::capture::engine::emit::{EventBatch, build_events, write_events};
 use crate::capture::engine::find::{LockFor, select_for_update, shards, with_stored_values};
 use crate::capture::engine::mark;
-use crate::capture::engine::route::{Route, route};
+use crate::capture::engine::route::{Route, check_update, route};
 use crate::capture::engine::run::{Handled, capture};
 use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::engine::zero_key::reject_replaced_zero;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::{cascades, lookup_needs_transaction};
 use crate::capture::triggers::status::Status;
-use crate::connection::{Conn, ExclusiveConn, Kind};
+use crate::connection::{Conn, ExclusiveConn, Kind, unknown_connection};
+use crate::context::is_capture_off;
 use crate::error::{Error, is_unlockable_relation};
 use crate::transaction::{ResumedWrite, Savepoint, Written, atomic, deliver_signals};
 
@@ -89,8 +93,8 @@ where
         if insert {
             let mode = checked_hook_mode(conn, entity, Operation::Insert).await?;
             let active_model = CaptureBehavior::before_save(active_model, db, true).await?;
-            if mode == HookMode::Savepoint {
-                begin_insert(conn, entity).await?;
+            if matches!(mode, HookMode::Savepoint | HookMode::OffAnnounced) {
+                begin_write(conn, entity, Operation::Insert).await?;
             }
             if mode.emits() || conn.captures_statements() {
                 expect_statement(conn, &active_model, Operation::Insert);
@@ -104,9 +108,8 @@ where
             expect_statement(conn, &active_model, Operation::Update);
             return Ok(active_model);
         }
-        // Call `route` only for its errors. It rejects an unsupported or forbidden update before
-        // the entity's hook can have side effects.
-        route(conn, entity, Operation::Update)?;
+        // Reject an unsupported or forbidden update before the entity's hook can have side effects.
+        check_update(conn, entity)?;
         let active_model = CaptureBehavior::before_save(active_model, db, false).await?;
         // If the primary key is not set, SeaORM returns an error and writes nothing.
         if !active_model.is_update() {
@@ -147,6 +150,8 @@ where
             if mode.emits() {
                 let row = Row::of::<A::Entity>(row.clone());
                 finish_write(conn, mode, Operation::Insert, row).await?;
+            } else if mode == HookMode::OffAnnounced {
+                finish_without_event(conn, entity, Operation::Insert).await?;
             }
         }
         <A as CaptureBehavior>::after_save(row, db, insert).await
@@ -179,7 +184,12 @@ where
         };
         // Check for a cascade even in `Passthrough` mode, where this row gets no event. The delete
         // can still cascade to rows of another entity that is captured.
-        reject_cascading_delete(conn, entity, &key).await?;
+        if !mode.is_off() || mark::may_have_triggers(conn) {
+            reject_cascading_delete(conn, entity, &key).await?;
+        }
+        if mode == HookMode::OffAnnounced {
+            begin_write(conn, entity, Operation::Delete).await?;
+        }
         if !mode.emits() {
             return Ok(active_model);
         }
@@ -216,6 +226,8 @@ where
         if mode.emits() && <A::Entity as EntityTrait>::Column::iter().all(is_unchanged) {
             let row = Row::of::<A::Entity>(active_model.clone().try_into_model()?);
             finish_write(conn, mode, Operation::Delete, row).await?;
+        } else if mode == HookMode::OffAnnounced {
+            finish_without_event(conn, entity, Operation::Delete).await?;
         }
         CaptureBehavior::after_delete(active_model, db).await
     })
@@ -233,6 +245,14 @@ enum HookMode {
     NonAtomic,
     /// On a plain pool with `triggers`: a trigger writes the event in SeaORM's statement.
     Trigger,
+    /// Inside `without_capture`: the hooks do nothing.
+    Off,
+    /// Inside `without_capture`, in a plain transaction with `triggers`: the hooks announce the
+    /// row, so that the triggers skip it.
+    OffAnnounced,
+    /// Inside `without_capture`, on a plain pool with `triggers`: no setting can reach SeaORM's
+    /// statement, so the triggers must not be installed.
+    OffOnPool,
 }
 
 impl HookMode {
@@ -240,9 +260,14 @@ impl HookMode {
     fn emits(self) -> bool {
         matches!(self, Self::Savepoint | Self::NonAtomic)
     }
+
+    fn is_off(self) -> bool {
+        matches!(self, Self::Off | Self::OffAnnounced | Self::OffOnPool)
+    }
 }
 
-/// Like [`hook_mode`], but also rejects a write that relies on triggers which may not fire.
+/// Like [`hook_mode`], but also rejects a write that relies on triggers which may not fire, or
+/// that triggers would capture inside `without_capture`.
 fn checked_hook_mode<'c>(
     conn: Conn<'c>,
     entity: &'static AnyEntity,
@@ -255,6 +280,17 @@ fn checked_hook_mode<'c>(
                 Status::read(conn, entity).await?
         {
             return Err(unsupported_on_pool(entity, operation, &reason));
+        }
+        if mode == HookMode::OffOnPool
+            && !matches!(Status::read(conn, entity).await?, Status::Absent(_))
+        {
+            return Err(unsupported_on_pool(
+                entity,
+                operation,
+                "its capture triggers would write an event despite `without_capture`; run it in a \
+                 transaction, call the entity's own method, or write through a \
+                 `hare_seaorm::Connection`",
+            ));
         }
         Ok(mode)
     })
@@ -271,7 +307,13 @@ fn unsupported_on_pool(entity: &AnyEntity, operation: Operation, reason: &str) -
 /// Returns [`Error::Unsupported`] for a captured write on a plain pool, unless the entity allows
 /// non-atomic writes or has triggers. Errors from [`route`] are passed on.
 fn hook_mode(conn: Conn<'_>, entity: &AnyEntity, operation: Operation) -> Result<HookMode, DbErr> {
-    if conn.captures_statements() || route(conn, entity, operation)? == Route::Plain {
+    if conn.captures_statements() {
+        return Ok(HookMode::Passthrough);
+    }
+    if is_capture_off() {
+        return hook_mode_without_capture(conn, entity, operation);
+    }
+    if route(conn, entity, operation)? == Route::Plain {
         return Ok(HookMode::Passthrough);
     }
     match (conn.kind(), entity.on_pool) {
@@ -286,6 +328,24 @@ fn hook_mode(conn: Conn<'_>, entity: &AnyEntity, operation: Operation) -> Result
         )),
         (Kind::Pool(_), OnPool::NonAtomic) => Ok(HookMode::NonAtomic),
         _ => Ok(HookMode::Savepoint),
+    }
+}
+
+/// Implements [`hook_mode`] for a plain connection inside `without_capture`.
+fn hook_mode_without_capture(
+    conn: Conn<'_>,
+    entity: &AnyEntity,
+    operation: Operation,
+) -> Result<HookMode, DbErr> {
+    let fires_trigger =
+        entity.uses_triggers(conn.backend()) && entity.operations.contains(operation);
+    if !fires_trigger || conn.is_mock() {
+        return Ok(HookMode::Off);
+    }
+    match conn.kind() {
+        Kind::Pool(_) => Ok(HookMode::OffOnPool),
+        Kind::Transaction(_) | Kind::CapturingTransaction(_) => Ok(HookMode::OffAnnounced),
+        Kind::Unknown(type_name) => Err(unknown_connection(type_name).into()),
     }
 }
 
@@ -352,7 +412,8 @@ async fn would_delete_cascade_on_pool(
     }
 }
 
-/// Returns true if deleting the row with `key` would delete or update captured rows.
+/// Returns true if deleting the row with `key` would delete or update captured rows. Inside
+/// `without_capture`, only rows with capture triggers count, which the hooks cannot announce.
 async fn would_delete_cascade(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
@@ -365,18 +426,21 @@ async fn would_delete_cascade(
     let cascade = find_dependent_rows(Some(&cascades), conn, row.iter());
     // Free the row before the dependent rows are read.
     drop(row);
-    Ok(!cascade.await?.is_empty())
+    let cascade = cascade.await?;
+    let has_triggers = |child: &AnyEntity| child.uses_triggers(conn.backend());
+    Ok(!cascade.is_empty() && (!is_capture_off() || cascade.entities().any(has_triggers)))
 }
 
-/// Opens the savepoint of an insert in [`HookMode::Savepoint`].
-fn begin_insert<'c>(
+/// Opens the savepoint of a write whose before-hook reads no row, and announces the row.
+fn begin_write<'c>(
     conn: Conn<'c>,
     entity: &'static AnyEntity,
+    operation: Operation,
 ) -> BoxFuture<'c, Result<(), DbErr>> {
     Box::pin(async move {
         let exclusive = ExclusiveConn::acquire(conn).await?;
         let savepoint = Savepoint::open_between_hooks(&exclusive).await?;
-        suspend(exclusive.conn(), savepoint, entity, Operation::Insert).await
+        suspend(exclusive.conn(), savepoint, entity, operation).await
     })
 }
 
@@ -478,6 +542,22 @@ fn finish_write(
             deliver_signals(conn, write_events(conn, Ok(events)).await?).await
         };
         match emit_event.await {
+            Ok(()) => savepoint.release().await,
+            Err(error) => Err(savepoint.roll_back(error).await),
+        }
+    })
+}
+
+/// Withdraws the announcement and releases the savepoint of [`HookMode::OffAnnounced`].
+fn finish_without_event<'c>(
+    conn: Conn<'c>,
+    entity: &'static AnyEntity,
+    operation: Operation,
+) -> BoxFuture<'c, Result<(), DbErr>> {
+    Box::pin(async move {
+        let resumed = ResumedWrite::acquire(conn).await?;
+        let savepoint = Savepoint::resume(&resumed);
+        match mark::finish_row(resumed.conn(), entity, operation).await {
             Ok(()) => savepoint.release().await,
             Err(error) => Err(savepoint.roll_back(error).await),
         }

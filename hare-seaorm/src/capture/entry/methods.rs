@@ -11,10 +11,9 @@ use sea_orm::{
 };
 
 use super::counted::{capture_delete, capture_update_one};
-use crate::capture::data::operation::Operation;
 use crate::capture::declaration::CapturedEntity;
 use crate::capture::declaration::behavior::CaptureBehavior;
-use crate::capture::engine::route::route;
+use crate::capture::engine::route::check_update;
 use crate::capture::engine::run::{Handled, capture};
 use crate::capture::engine::write::{ResultMode, Write};
 use crate::connection::Conn;
@@ -72,9 +71,8 @@ where
     Box::pin(async move {
         let update = update?;
         let entity = A::Entity::captured();
-        // Call `route` only for its errors. It rejects an unsupported or forbidden update, even one
-        // that sets no column.
-        route(conn, entity, Operation::Update)?;
+        // Reject an unsupported or forbidden update even if it sets no column.
+        check_update(conn, entity)?;
         let statement = update.as_query().clone();
         // If no column is set, SeaORM runs no `UPDATE`, so there is no change to capture.
         if statement.get_values().is_empty() {
@@ -106,9 +104,8 @@ where
         let conn = Conn::new(db);
         let entity = A::Entity::captured();
         let update = Update::one(active_model).validate()?;
-        // Call `route` only for its errors. It rejects an unsupported or forbidden update, even one
-        // that sets no column.
-        route(conn, entity, Operation::Update)?;
+        // Reject an unsupported or forbidden update even if it sets no column.
+        check_update(conn, entity)?;
         match capture_update_one(conn, entity, update.as_query()).await? {
             Handled::Captured(result) => Ok(result),
             Handled::Passthrough => update.exec_without_returning(&conn).await,

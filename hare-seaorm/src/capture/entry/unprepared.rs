@@ -11,6 +11,7 @@ use super::expected::DetectorGuard;
 use crate::capture::schema::registry;
 use crate::capture::sql::written_tables;
 use crate::connection::Conn;
+use crate::context::is_capture_off;
 use crate::logs::Chain;
 
 fn announcement_sql(backend: DbBackend) -> &'static str {
@@ -22,7 +23,7 @@ fn announcement_sql(backend: DbBackend) -> &'static str {
 
 /// Announces that the application is about to run `sql` on `conn`.
 pub(super) async fn announce(conn: Conn<'_>, sql: &str) {
-    if !DetectorGuard::exists() || conn.is_mock() {
+    if !DetectorGuard::exists() || conn.is_mock() || is_capture_off() {
         return;
     }
     let backend = conn.backend();

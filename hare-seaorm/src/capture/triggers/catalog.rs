@@ -11,13 +11,11 @@ use sha2::{Digest, Sha256};
 use super::view::table_behind;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::coverage::OUTBOX_SIGNATURE;
+pub(super) use crate::capture::engine::mark::ROW_TRIGGER;
 use crate::capture::engine::trigger_event::Target;
 use crate::capture::schema::registry;
 use crate::capture::sql::{MAX_IDENTIFIER_LEN, literal, quoted, quoted_table};
 use crate::connection::{Conn, Extension};
-
-/// The name of the row trigger.
-pub(super) const ROW_TRIGGER: &str = "0_hare";
 
 /// A captured table.
 #[derive(Deserialize)]

@@ -1,11 +1,9 @@
 //! The transaction-local settings that control the triggers: the off switch and the headers.
 
-use std::sync::LazyLock;
-
 use futures_util::future::BoxFuture;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
-use crate::capture::schema::registry;
+use crate::capture::engine::mark::may_have_triggers;
 use crate::capture::sql::literal;
 use crate::connection::{Conn, ExclusiveConn, Kind, unknown_connection};
 use crate::context;
@@ -27,7 +25,8 @@ pub(super) const HEADERS: &str = "hare_seaorm.headers";
 pub(super) const CONTEXT: &str = "hare_seaorm.context";
 
 /// Switches the triggers off until `transaction` ends, so that its raw SQL produces no events. The
-/// library still captures the writes that it runs itself.
+/// library still captures the writes that it runs itself, except inside
+/// [`without_capture`](crate::without_capture).
 ///
 /// It runs `SET LOCAL hare_seaorm.triggers = off` on PostgreSQL, and nothing on other databases. In
 /// a nested transaction, the setting lasts until the outermost one ends, unless the nested one is
@@ -73,15 +72,13 @@ pub(crate) enum RawContext {
 impl RawContext {
     /// Returns `None` if `sql` needs no extra statements, or `conn` cannot pass headers to it.
     pub(crate) fn of(conn: Conn<'_>, sql: &str) -> Option<Self> {
-        static IS_USED: LazyLock<bool> =
-            LazyLock::new(|| registry::all().any(|entity| entity.has_triggers));
         let is_exclusive = match conn.kind() {
             Kind::CapturingTransaction(_) => true,
             // The statement comes from a callback of a captured write.
             Kind::Transaction(_) => conn.depth() > 0,
             Kind::Pool(_) | Kind::Unknown(_) => false,
         };
-        if !*IS_USED || !is_exclusive || conn.backend() != DbBackend::Postgres || conn.is_mock() {
+        if !is_exclusive || !may_have_triggers(conn) {
             return None;
         }
         let mut headers = context::headers_without_cause();

@@ -1,8 +1,8 @@
 //! Detects bypasses: statements that write to a captured table without emitting an event.
 //!
-//! Invariant: a statement that belongs to a captured write is never reported. Every other statement
-//! that writes to a captured table is reported, provided that SeaORM passes it to the metric
-//! callback. Tested in `tests/it/capture/bypass.rs`.
+//! Invariant: a statement that belongs to a captured write or runs inside `without_capture` is
+//! never reported. Every other statement that writes to a captured table is reported, provided that
+//! SeaORM passes it to the metric callback. Tested in `tests/it/capture/bypass.rs`.
 //!
 //! A statement belongs to a captured write in two cases:
 //!
@@ -26,6 +26,7 @@ use crate::capture::entry::unprepared::announced_sql;
 use crate::capture::schema::registry;
 use crate::capture::sql::{WrittenTable, redact_literals, written_tables};
 use crate::connection::attribution;
+use crate::context::is_capture_off;
 
 /// The maximum number of distinct statements that a detector records.
 const MAX_RECORDED_BYPASSES: usize = 1_000;
@@ -35,7 +36,8 @@ const MAX_RECORDED_BYPASSES: usize = 1_000;
 /// Examples are raw SQL, and SeaORM's own `Insert::one` or `Update::many` on a plain SeaORM
 /// connection. Use the detector in tests or to inspect a running service. It does not block any
 /// statement. It records each distinct statement for [`found`](Self::found), and logs the
-/// statement's first run as `hare.bypass_found`.
+/// statement's first run as `hare.bypass_found`. It ignores statements inside
+/// [`without_capture`](crate::without_capture).
 ///
 /// ```
 /// # use hare_seaorm::ChangeCapture;
@@ -232,7 +234,7 @@ impl BypassDetector {
     /// Records a bypass for each captured table that the finished statement writes, unless the
     /// statement belongs to a captured write.
     fn inspect(&self, info: &Info<'_>) {
-        if attribution::is_library() {
+        if attribution::is_library() || is_capture_off() {
             return;
         }
         let statement = info.statement;

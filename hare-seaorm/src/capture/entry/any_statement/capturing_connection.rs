@@ -9,12 +9,14 @@ use crate::capture::data::column::Column;
 use crate::capture::data::table_name::TableName;
 use crate::capture::engine::plan::Plan;
 use crate::capture::engine::run::{Handled, run};
+use crate::capture::engine::silent;
 use crate::capture::engine::uncaptured::{self, StatementOutput};
 use crate::capture::engine::write::{ResultMode, Write};
-use crate::capture::engine::written_tables::check_written_tables;
+use crate::capture::engine::written_tables::{check_written_tables, tables_of};
 use crate::capture::schema::registry::resolve_table;
 use crate::capture::sql::returning_clause;
 use crate::connection::{Conn, DataStatement};
+use crate::context::is_capture_off;
 use crate::error::Error;
 
 /// A connection wrapper that captures inserts, updates and deletes, and passes all other statements
@@ -90,6 +92,9 @@ impl<'a> CapturingConnection<'a> {
             return Ok(Handled::Passthrough);
         }
         let is_from_builder = matches!(self.source, EntitySource::Builder { .. });
+        if is_capture_off() {
+            return Box::pin(self.run_without_capture(statement, is_from_builder, returns)).await;
+        }
         // Check the written tables even for a `SELECT`. Its `WITH` clause may write captured rows.
         let table = check_written_tables(self.conn, statement, is_from_builder).await?;
         let Some(mut write) = Write::of(statement) else {
@@ -131,6 +136,32 @@ impl<'a> CapturingConnection<'a> {
             }
         };
         Ok(Handled::Captured(output))
+    }
+
+    /// Implements [`run`](Self::run) inside `without_capture`.
+    async fn run_without_capture(
+        &self,
+        statement: DataStatement<'_>,
+        is_from_builder: bool,
+        returns: ReturnKind,
+    ) -> Result<Handled<StatementOutput>, DbErr> {
+        let conn = self.conn;
+        silent::check_with_clause(conn, statement, is_from_builder).await?;
+        let Some(write) = Write::of(statement) else {
+            return Ok(Handled::Passthrough);
+        };
+        let table = match self.source {
+            EntitySource::Builder { entity, .. } => Some(entity.table.clone()),
+            EntitySource::Table if conn.captures_statements() => {
+                tables_of(statement, conn.backend()).into_iter().next()
+            }
+            EntitySource::Table => None,
+        };
+        let Some(table) = table else {
+            return Ok(Handled::Passthrough);
+        };
+        let output = silent::run(conn, &table, write, returns == ReturnKind::Rows).await?;
+        Ok(output.map_or(Handled::Passthrough, Handled::Captured))
     }
 
     /// Runs a write to an uncaptured table, and emits events for the captured rows that it cascades

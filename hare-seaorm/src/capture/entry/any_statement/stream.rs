@@ -11,6 +11,7 @@ use sea_orm::{
 };
 
 use crate::capture::data::table_name::TableName;
+use crate::capture::engine::mark::may_have_triggers;
 use crate::capture::engine::write::Write;
 use crate::capture::engine::written_tables::{check_with_clause, tables_of, target_table_count};
 use crate::capture::schema::foreign_keys::ParentChange;
@@ -18,6 +19,7 @@ use crate::capture::schema::lookup::cascades_of_uncaptured;
 use crate::capture::schema::registry;
 use crate::capture::sql::InsertParts;
 use crate::connection::{Conn, Connection, Transaction, downcast_statement};
+use crate::context::is_capture_off;
 use crate::error::Error;
 
 /// The future that opens a stream.
@@ -95,6 +97,10 @@ where
         .map(|write| change_to_existing_rows(&write, backend));
     let statement = backend.build(statement);
     Box::pin(async move {
+        // A stream cannot set a mark, so capture triggers would ignore `without_capture`.
+        if !tables.is_empty() && is_capture_off() && !may_have_triggers(Conn::new(db)) {
+            return db.stream_raw(statement).await;
+        }
         if has_writing_cte {
             check_with_clause(Conn::new(db), &tables, &statement.sql).await?;
         } else if let Some((table, change)) = tables.first().zip(parent_change) {

@@ -1,0 +1,99 @@
+//! `without_capture` stops capture for one future, and for nothing else.
+
+use hare_seaorm::capture::{BypassDetector, backfill};
+use hare_seaorm::{
+    CallableDelivery, Connection, OutboxMessage, OutboxRelay, outbox, without_capture,
+};
+use hare_seaorm_tests::shop::widget::both as widget;
+use hare_seaorm_tests::{Shop, on_backends, on_every_backend};
+use sea_orm::sea_query::{Expr, Query};
+use sea_orm::{ActiveModelTrait, ConnectionTrait, DbErr, IntoActiveModel, Set};
+
+use crate::relay::logs;
+
+fn new(name: &str) -> widget::ActiveModel {
+    widget::ActiveModel {
+        name: Set(name.to_owned()),
+        ..Default::default()
+    }
+}
+
+/// Writes as a migration did before the entity had `note`.
+async fn old_migration(db: &impl ConnectionTrait) -> Result<(), DbErr> {
+    let insert = widget::Entity::insert(new("nut"));
+    assert_eq!(insert.exec_without_returning(db).await?, 1);
+    let update = widget::Entity::update_many().col_expr(widget::Column::Size, Expr::val(8));
+    assert_ne!(update.exec(db).await?.rows_affected, 0);
+    Ok(())
+}
+
+#[on_every_backend]
+async fn an_old_data_migration_passes_without_a_newer_column(t: Shop) {
+    logs::listen();
+    t.execute("ALTER TABLE widget DROP COLUMN note").await;
+    old_migration(&t.db).await.unwrap_err();
+    assert!(!logs::about(&"hare_seaorm::without_capture").is_empty());
+
+    without_capture(old_migration(&t.db)).await.unwrap();
+    let txn = hare_seaorm::begin(&t.db).await.unwrap();
+    without_capture(old_migration(&txn)).await.unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(t.count("widget").await, 2);
+    assert_eq!(t.count("hare_outbox").await, 0);
+}
+
+#[on_backends(sqlite, mariadb)]
+async fn no_entry_point_writes_an_event_or_alerts_the_detector(t: Shop) {
+    let mut db = t.another_pool(2).await;
+    let detector = BypassDetector::new();
+    detector.install(&mut db);
+    let capturing = Connection::new(db.clone());
+    let writes = async {
+        let mut row = new("nut").insert(&db).await?.into_active_model();
+        row.size = Set(8);
+        row.clone().update(&db).await?;
+        row.size = Set(9);
+        ActiveModelTrait::update(row.clone(), &db).await?;
+        ActiveModelTrait::delete(row, &db).await?;
+        // Outside the scope, this insert and the delete of a shared table would be rejected.
+        ActiveModelTrait::insert(new("bolt"), &db).await?;
+        let delete = Query::delete().from_table("widget").take();
+        let txn = hare_seaorm::begin(&db).await?;
+        assert_eq!(txn.execute(&delete).await?.rows_affected(), 1);
+        txn.commit().await?;
+        widget::Entity::insert(new("washer"))
+            .exec(&capturing)
+            .await?;
+        capturing.execute_unprepared("DELETE FROM widget").await
+    };
+    without_capture(writes).await.unwrap();
+    assert_eq!(t.count("hare_outbox").await, 0);
+    detector.assert_none();
+}
+
+#[on_backends(sqlite)]
+async fn custom_events_backfills_handlers_and_siblings_still_write_events(t: Shop) {
+    let db = t.db.clone();
+    let handler = CallableDelivery::new(move |_: outbox::Model| {
+        let db = db.clone();
+        async move { new("handled").insert(&db).await }
+    });
+    let relay = OutboxRelay::new(t.db.clone(), handler).topics(["imported"]);
+    let (imported, sibling) = tokio::join!(
+        without_capture(new("imported").insert(&t.db)),
+        new("sibling").insert(&t.db)
+    );
+    imported.and(sibling).unwrap();
+    assert_eq!(t.count("hare_outbox").await, 1);
+
+    without_capture(async {
+        let message = OutboxMessage::new("imported", &1).unwrap();
+        outbox::enqueue(&t.db, message).await.unwrap();
+        assert_eq!(t.count("hare_outbox").await, 2);
+        assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
+        assert_eq!(t.count("hare_outbox").await, 3);
+        backfill::<widget::Entity>(&t.db).await.unwrap();
+    })
+    .await;
+    assert_eq!(t.count("hare_outbox").await, 6);
+}
