@@ -230,6 +230,32 @@ async fn context_headers_record_the_user() -> Result<(), Box<dyn std::error::Err
 }
 
 #[tokio::test]
+async fn an_import_writes_only_its_backfill() -> Result<(), Box<dyn std::error::Error>> {
+    let db = database().await;
+    let readers = [reader::ActiveModel {
+        name: Set("Ada".to_owned()),
+        ..Default::default()
+    }];
+    hare_seaorm::without_capture(async { reader::Entity::insert_many(readers).exec(&db).await })
+        .await?;
+    backfill::<reader::Entity>(&db).await?; // if consumers need the rows
+
+    let events = testing::written(&db).await;
+    assert_eq!(events.topics(), ["library.reader.snapshot"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn migrations_run_without_capture() -> Result<(), Box<dyn std::error::Error>> {
+    use hare_seaorm_tests::Migrator;
+    use sea_orm_migration::MigratorTrait;
+
+    let db = sea_orm::Database::connect("sqlite::memory:").await?;
+    hare_seaorm::without_capture(Migrator::up(&db, None)).await?;
+    Ok(())
+}
+
+#[tokio::test]
 async fn generic_code_writes_through_a_capturing_connection()
 -> Result<(), Box<dyn std::error::Error>> {
     let db = database().await;
