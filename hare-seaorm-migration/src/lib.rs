@@ -19,6 +19,11 @@
 //! To create the table of a custom outbox, use [`OutboxTable`] in one of your own migrations. On
 //! Citus, also call [`enable_two_phase_commit`].
 //!
+//! # Without a `Migrator`
+//!
+//! [`install`](fn@install) creates or upgrades the same tables in one call. For other migration
+//! tools, `hare-outbox sql` prints the steps as SQL, and `sql_steps` (feature `sql`) returns them.
+//!
 //! # Older lists
 //!
 //! [`recommended_migrations`] replaces the other lists of this crate, which keep working.
@@ -37,6 +42,7 @@ mod citus;
 mod ddl;
 mod dialect;
 mod horizon_table;
+mod install;
 mod m20261201_000001_hare_create_outbox;
 mod m20261201_000002_hare_create_inbox;
 mod m20261221_000001_hare_leave_room;
@@ -56,12 +62,17 @@ mod m20270101_000003_hare_vacuum_outbox;
 mod m20270101_000004_hare_vacuum_delivery;
 mod outbox_table;
 mod skipped;
+#[cfg(feature = "sql")]
+mod sql;
 
 use sea_orm_migration::{MigrationName, MigrationTrait};
 
 pub use citus::{disable_two_phase_commit, enable_two_phase_commit};
+pub use install::install;
 pub use outbox_table::OutboxTable;
 use skipped::Skipped;
+#[cfg(feature = "sql")]
+pub use sql::{SqlDialect, SqlStep, sql_steps};
 
 /// Returns the migrations for the tables of every feature. Put the list before your application's
 /// migrations.
@@ -81,7 +92,7 @@ use skipped::Skipped;
 ///   Cleanups and erasures need that too, and privileges on `hare_delivery`.
 ///
 /// `docs/reference/migrations.md` has the steps.
-#[doc(alias = "schema", alias = "setup", alias = "install")]
+#[doc(alias = "schema", alias = "setup")]
 #[must_use]
 pub fn recommended_migrations() -> Vec<Box<dyn MigrationTrait>> {
     use m20261222_000001_hare_index_previous::Migration as IndexPrevious;
