@@ -202,6 +202,28 @@ pub(crate) enum Command {
     },
     /// Check the outbox table's columns, indexes and sequence
     Check,
+    /// Print the library's migrations as SQL, without connecting
+    ///
+    /// Apply each step once, in order, with your migration tool. Later releases only append steps.
+    Sql(SqlOptions),
+}
+
+#[derive(Args)]
+pub(crate) struct SqlOptions {
+    /// Database to write the SQL for
+    #[arg(value_enum)]
+    pub(crate) database: SqlDatabase,
+    /// Print only the steps after this one, for an upgrade
+    #[arg(long, value_name = "STEP", default_value_t = 0)]
+    pub(crate) after: usize,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum SqlDatabase {
+    Postgres,
+    Mysql,
+    Mariadb,
+    Sqlite,
 }
 
 impl Command {
@@ -220,7 +242,7 @@ impl Command {
                 "`subscriptions` takes the name as an argument\n\
                  hint: see `hare-outbox subscriptions --help`"
             }
-            Self::Serve { .. } | Self::Check | Self::Cancel { .. } => {
+            Self::Serve { .. } | Self::Check | Self::Cancel { .. } | Self::Sql(_) => {
                 "this command covers the whole outbox\nhint: omit --subscription"
             }
             _ => return None,

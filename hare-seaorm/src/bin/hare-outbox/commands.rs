@@ -28,6 +28,7 @@ use crate::progress::{spinner, with_progress};
 use crate::replay::replay;
 use crate::retrying::{check_all_dead_lettered, suggest_dead_lettering};
 use crate::serve::serve;
+use crate::sql::print_sql;
 use crate::subscriptions;
 use crate::terminal::{confirm_deletion, write_stderr};
 use crate::text::{
@@ -58,16 +59,25 @@ struct Session {
     output: Output,
 }
 
-/// Connects to the database and runs the command.
+/// Runs the command. Every command except `sql` connects to the database.
 pub(crate) async fn run(arguments: Arguments) -> Result<Outcome, BoxError> {
-    let url = arguments
-        .database_url
-        .ok_or("no database URL: set DATABASE_URL or pass --database-url")?;
     if arguments.subscription.is_some()
         && let Some(problem) = arguments.command.subscription_problem()
     {
         return Err(format!("cannot use --subscription: {problem}").into());
     }
+    if let Command::Sql(options) = &arguments.command {
+        let output = Output {
+            json: arguments.json,
+            table: arguments.table,
+            is_audit_log: false,
+            is_stdout_closed: Cell::new(false),
+        };
+        return print_sql(&output, options).await;
+    }
+    let url = arguments
+        .database_url
+        .ok_or("no database URL: set DATABASE_URL or pass --database-url")?;
     if needs_confirmation(&arguments.command) && !io::stdin().is_terminal() {
         return Err(
             "cannot ask for confirmation without a terminal: add --yes to delete permanently"
@@ -272,6 +282,7 @@ impl Session {
                 allow_changes,
             } => self.serve(listen, allow_changes).await,
             Command::Check => self.check().await,
+            Command::Sql(_) => unreachable!("`sql` runs without a session"),
         }
     }
 

@@ -17,6 +17,14 @@ use uuid::Uuid;
 use crate::event_report::{EventReport, Stage};
 use crate::text::{format_time, subscription_state};
 
+/// A line of `sql`.
+#[derive(Serialize)]
+pub(crate) struct SqlStepLine<'a> {
+    pub(crate) step: usize,
+    pub(crate) name: &'a str,
+    pub(crate) sql: &'a str,
+}
+
 /// A line of `status` for an outbox.
 #[derive(Default, Serialize)]
 pub(crate) struct StatusLine<'a> {

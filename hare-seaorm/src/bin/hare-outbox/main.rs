@@ -11,6 +11,7 @@ mod progress;
 mod replay;
 mod retrying;
 mod serve;
+mod sql;
 mod subscriptions;
 mod terminal;
 mod text;

@@ -615,7 +615,7 @@ impl Output {
     }
 
     /// Prints `value` as JSON on a single line.
-    fn print_json(&self, value: &impl Serialize) -> io::Result<()> {
+    pub(crate) fn print_json(&self, value: &impl Serialize) -> io::Result<()> {
         // Payloads and headers are copied verbatim and may contain line breaks. JSON allows line
         // breaks only between tokens, so replacing them with spaces changes no value.
         self.print_line(&serde_json::to_string(value)?.replace(['\n', '\r'], " "))
