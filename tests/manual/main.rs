@@ -20,6 +20,7 @@ mod feed;
 mod generated;
 mod handlers;
 mod history;
+mod migrations;
 mod operating;
 mod pages;
 mod relay;
