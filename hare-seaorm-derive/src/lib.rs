@@ -319,6 +319,9 @@ pub fn behavior(arguments: TokenStream, item: TokenStream) -> TokenStream {
 /// `ActiveModel`, `Column`, `PrimaryKey`, `Relation` and `ModelEx`. It also implements
 /// `OutboxEntity` for the entity and `OutboxEvent` for the model.
 ///
+/// The entity is not in SeaORM's entity registry, so schema sync neither creates nor alters its
+/// table.
+///
 /// To look up an event by its id, use `Entity::find_by_event_id`. `find_by_id` takes the primary
 /// key, which is `sequence`.
 ///

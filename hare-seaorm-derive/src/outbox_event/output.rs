@@ -7,10 +7,11 @@
 use proc_macro2::{Span, TokenStream};
 use quote::{quote, quote_spanned};
 use syn::spanned::Spanned;
-use syn::{Attribute, Ident, Visibility};
+use syn::{Attribute, Ident, LitStr, Visibility};
 
 use super::arguments::Arguments;
 use super::columns::{ExtraField, standard_fields};
+use crate::sea_orm::SeaOrmAttributes;
 
 /// Everything that code generation needs to know about a custom outbox.
 ///
@@ -43,7 +44,8 @@ impl CheckedOutbox {
         }
     }
 
-    /// Generates the `Model` struct, with the standard fields followed by the extra fields.
+    /// Generates the `Model` struct, with the standard fields followed by the extra fields, and
+    /// its `Entity`.
     fn model_struct(&self) -> TokenStream {
         let private = self.arguments.crate_path.private_module();
         let sea_orm = quote!(#private::sea_orm);
@@ -57,17 +59,94 @@ impl CheckedOutbox {
             !self.conflict_columns.is_empty(),
         );
         let extra_fields = self.extra_fields.iter().map(|extra| &extra.field);
+        // SeaORM generates and registers an `Entity` only for a model with a `table_name`. It also
+        // needs that name for the `Column::Table` variant of `table_iden`.
+        let (naming, entity) = if SeaOrmAttributes::parse(attributes).has("table_iden") {
+            let naming = quote!(table_name = #table_name #(, schema_name = #schema_name)*);
+            (naming, None)
+        } else {
+            // This restates a default. SeaORM's `DeriveModel` parses only the first attribute, and
+            // rejects the marker that `#[sea_orm::model]` appends.
+            (quote!(entity = Entity), Some(self.unregistered_entity()))
+        };
         quote! {
             #[allow(unused_imports)]
             use #sea_orm::entity::prelude::*;
 
             #[#sea_orm::model]
             #[derive(::core::clone::Clone, ::core::fmt::Debug, ::core::cmp::PartialEq, DeriveEntityModel)]
-            #[sea_orm(table_name = #table_name #(, schema_name = #schema_name)*)]
+            #[sea_orm(#naming)]
             #(#attributes)*
             #vis struct Model {
                 #standard
                 #(#extra_fields,)*
+            }
+
+            #entity
+        }
+    }
+
+    /// Generates the `Entity` as SeaORM would, but without adding it to SeaORM's entity registry.
+    /// Schema sync would create a registered outbox without its defaults, or drop its indexes.
+    fn unregistered_entity(&self) -> TokenStream {
+        let private = self.arguments.crate_path.private_module();
+        let sea_orm = quote!(#private::sea_orm);
+        let option = quote!(::core::option::Option);
+        let optional = |text: Option<String>| match text {
+            Some(text) => quote!(#option::Some(#text)),
+            None => quote!(#option::None),
+        };
+        let vis = &self.vis;
+        let table_name = &self.arguments.table_name;
+        let schema_name = optional(self.arguments.schema_name.clone());
+        let attributes = SeaOrmAttributes::parse(&self.attributes);
+        let comment = optional(attributes.string_value("comment").map(LitStr::value));
+        quote! {
+            /// The entity of this outbox.
+            #[derive(
+                ::core::marker::Copy,
+                ::core::clone::Clone,
+                ::core::default::Default,
+                ::core::fmt::Debug
+            )]
+            #vis struct Entity;
+
+            #[automatically_derived]
+            impl #sea_orm::EntityName for Entity {
+                fn schema_name(&self) -> #option<&str> {
+                    #schema_name
+                }
+                fn table_name(&self) -> &'static str {
+                    #table_name
+                }
+                fn comment(&self) -> #option<&str> {
+                    #comment
+                }
+            }
+
+            #[automatically_derived]
+            impl #sea_orm::Iden for Entity {
+                fn unquoted(&self) -> &str {
+                    #table_name
+                }
+            }
+
+            #[automatically_derived]
+            impl #sea_orm::IdenStatic for Entity {
+                fn as_str(&self) -> &'static str {
+                    #table_name
+                }
+            }
+
+            #[automatically_derived]
+            impl #sea_orm::EntityTrait for Entity {
+                type Model = Model;
+                type ModelEx = ModelEx;
+                type ActiveModel = ActiveModel;
+                type ActiveModelEx = ActiveModelEx;
+                type Column = Column;
+                type PrimaryKey = PrimaryKey;
+                type Relation = Relation;
             }
         }
     }

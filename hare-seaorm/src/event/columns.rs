@@ -4,6 +4,43 @@
 //! Each entity writes its derive attribute and its `impl` header itself, because the compiler
 //! quotes those lines in errors that users see.
 
+/// Implements SeaORM's entity traits for `Entity`, without adding it to SeaORM's entity registry.
+/// Schema sync would create a registered table without its defaults, collations and indexes.
+///
+/// SeaORM's derive registers every `Entity` that it generates, and generates none for a model
+/// without a `table_name`. `#[outbox_event]` does the same for custom outboxes.
+macro_rules! unregistered_entity {
+    ($table:literal) => {
+        impl sea_orm::EntityName for Entity {
+            fn table_name(&self) -> &'static str {
+                $table
+            }
+        }
+
+        impl sea_orm::Iden for Entity {
+            fn unquoted(&self) -> &str {
+                $table
+            }
+        }
+
+        impl sea_orm::IdenStatic for Entity {
+            fn as_str(&self) -> &'static str {
+                $table
+            }
+        }
+
+        impl sea_orm::EntityTrait for Entity {
+            type Model = Model;
+            type ModelEx = Model;
+            type ActiveModel = ActiveModel;
+            type ActiveModelEx = ActiveModel;
+            type Column = Column;
+            type PrimaryKey = PrimaryKey;
+            type Relation = Relation;
+        }
+    };
+}
+
 /// Defines an entity's `Model` struct with the library's columns, and applies the attributes passed
 /// to the macro. SeaORM's entity prelude and `JsonText` must be in scope.
 macro_rules! model_with_library_columns {
@@ -117,4 +154,4 @@ macro_rules! library_column_getters {
     };
 }
 
-pub(crate) use {library_column_getters, model_with_library_columns};
+pub(crate) use {library_column_getters, model_with_library_columns, unregistered_entity};

@@ -19,7 +19,7 @@ pub(crate) mod subscription;
 pub(crate) mod topics;
 
 pub use backlog::Backlog;
-pub(crate) use columns::{library_column_getters, model_with_library_columns};
+pub(crate) use columns::{library_column_getters, model_with_library_columns, unregistered_entity};
 pub use dead_letter::DeadLetter;
 pub(crate) use headers::{Headers, abbreviate};
 pub use model::{OutboxEntity, OutboxEvent};

@@ -4,15 +4,23 @@ use std::sync::Arc;
 
 use sea_orm::entity::prelude::*;
 
-use crate::event::{OutboxEntity, OutboxEvent, library_column_getters, model_with_library_columns};
+use crate::event::{
+    OutboxEntity, OutboxEvent, library_column_getters, model_with_library_columns,
+    unregistered_entity,
+};
 use crate::json::JsonText;
 use crate::wakeup::OutboxWakeup;
 
 model_with_library_columns! {
     /// An event in `hare_history`. Captured writes store it, and no relay delivers it.
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel)]
-    #[sea_orm(table_name = "hare_history")]
 }
+
+/// The table `hare_history`.
+#[derive(Copy, Clone, Default, Debug)]
+pub struct Entity;
+
+unregistered_entity!("hare_history");
 
 /// The relations of `hare_history`. There are none.
 #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]

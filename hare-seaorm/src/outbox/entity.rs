@@ -5,15 +5,23 @@ use std::sync::{Arc, OnceLock};
 use sea_orm::entity::prelude::*;
 
 use crate::error::ConfigError;
-use crate::event::{OutboxEntity, OutboxEvent, library_column_getters, model_with_library_columns};
+use crate::event::{
+    OutboxEntity, OutboxEvent, library_column_getters, model_with_library_columns,
+    unregistered_entity,
+};
 use crate::json::JsonText;
 use crate::wakeup::{InProcessWakeup, OutboxWakeup};
 
 model_with_library_columns! {
     /// An event in the built-in outbox. You can read the row, but only relays should update it.
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel)]
-    #[sea_orm(table_name = "hare_outbox")]
 }
+
+/// The built-in outbox, table `hare_outbox`.
+#[derive(Copy, Clone, Default, Debug)]
+pub struct Entity;
+
+unregistered_entity!("hare_outbox");
 
 /// The outbox has no relations.
 #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
