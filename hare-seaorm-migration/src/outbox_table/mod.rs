@@ -152,8 +152,8 @@ impl OutboxTable {
     ///   empty and omits `idempotency_key`.
     ///
     /// An existing table that lacks a column is a [`DbErr::Migration`] too. So is an existing index
-    /// with the same name but a different definition. Returns the database error if a statement
-    /// fails.
+    /// with the same name but a different definition, or if an existing table lacks the default of
+    /// a standard column. Returns the database error if a statement fails.
     ///
     /// # Cancel safety
     ///
@@ -168,8 +168,14 @@ impl OutboxTable {
         } else {
             self.indexes_without_predicates()
         };
+        // The application may set its extra columns in every event.
+        let extra: Vec<_> = self
+            .columns
+            .iter()
+            .map(ColumnDef::get_column_name)
+            .collect();
         self.ddl(manager)
-            .create(self.table_definition(&dialect), indexes)
+            .create_with_unused_defaults(self.table_definition(&dialect), indexes, &extra)
             .await
     }
 

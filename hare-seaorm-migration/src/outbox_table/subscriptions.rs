@@ -46,8 +46,10 @@ impl OutboxTable {
         let name = index(SUBSCRIPTIONS, "name", &["outbox", "name"])
             .unique()
             .take();
+        // The library supplies each subscription's id.
+        let unused = ["id".to_owned()];
         self.sibling(manager, SUBSCRIPTIONS)
-            .create(subscription_table(&dialect), vec![name])
+            .create_with_unused_defaults(subscription_table(&dialect), vec![name], &unused)
             .await
     }
 
