@@ -24,6 +24,7 @@ mod outbox_only;
 mod previous_index;
 mod relay;
 mod rolled_back;
+mod schema_sync;
 mod sequence;
 mod subscriptions;
 mod transaction;

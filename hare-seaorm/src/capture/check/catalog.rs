@@ -374,7 +374,7 @@ pub(super) async fn holds(conn: Conn<'_>, condition: &str) -> Result<bool, DbErr
 }
 
 /// Reads a boolean column, which MariaDB and SQLite return as an integer.
-fn read_bool(row: &QueryResult, index: usize) -> Result<bool, DbErr> {
+pub(super) fn read_bool(row: &QueryResult, index: usize) -> Result<bool, DbErr> {
     row.try_get_by_index::<bool>(index)
         .or_else(|_| Ok(row.try_get_by_index::<i64>(index)? != 0))
 }

@@ -4,12 +4,13 @@
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
 //! in [`entities`], [`coverage`], [`deploys`], [`exposure`], [`extensions`], [`field_types`],
 //! [`outbox_table`], [`server_writes`], [`mysql_keys`], [`plain_connection`], [`triggers`],
-//! [`nested_writes`], [`stored_values`], [`settings`] and [`unused_index`], and their catalog
-//! queries are in [`catalog`].
+//! [`nested_writes`], [`stored_values`], [`settings`], [`column_definitions`] and
+//! [`unused_index`], and their catalog queries are in [`catalog`].
 
 pub(super) mod bypass;
 pub(super) mod catalog;
 mod checker;
+mod column_definitions;
 mod coverage;
 pub(super) mod deploys;
 mod entities;
@@ -55,7 +56,8 @@ use crate::store::layout::NeededIndex;
 /// - the library's own tables have no captured entity and no capture triggers;
 /// - SeaORM can decode each field from the type of its column, except for fields with `select_as`
 ///   or a custom type (on SQLite, only floats and decimals are checked);
-/// - each outbox table exists and has the required columns, unique keys and indexes;
+/// - each outbox table exists and has the required columns, defaults, unique keys and indexes;
+/// - the types and collations of its columns preserve keys, payloads and times;
 /// - `hare_history` meets the same requirements, if an entity uses the `history` option;
 /// - each outbox's wakeup works with this database;
 /// - each outbox numbers its events in increasing order;

@@ -70,7 +70,10 @@ impl Checker<'_> {
             return Ok(());
         }
         let is_complete = self.report.problems().len() == problems;
-        self.check_indexes(table, &outbox.conflict_columns).await?;
+        let indexes = self.check_indexes(table, &outbox.conflict_columns).await?;
+        self.check_column_definitions(table, &indexes).await?;
+        self.check_sibling_defaults(table, &distinct_outboxes(entities))
+            .await?;
         self.check_sequence(table).await?;
         self.check_policies(table).await?;
         // On PostgreSQL, a query on a missing column would abort the caller's transaction.
@@ -99,6 +102,8 @@ impl Checker<'_> {
             &[]
         };
         let indexes = self.check_indexes(table, conflict_columns).await?;
+        self.check_column_definitions(table, &indexes).await?;
+        self.check_sibling_defaults(table, &[]).await?;
         self.check_sequence(table).await?;
         self.check_policies(table).await?;
         let backend = self.conn.backend();
