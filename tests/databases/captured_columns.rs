@@ -63,6 +63,29 @@ async fn likely_secrets_and_uncaptured_columns_are_warnings(t: TestDb) {
     assert_warnings(&t, "Keys", &[]).await;
 }
 
+entity!(grant, "secret_grant", [name = "SecretGrant"], {
+    #[sea_orm(primary_key, auto_increment = false)]
+    pub id: i32,
+    pub lease_token: Option<Uuid>,
+    pub credentials_encrypted: String,
+    pub pkce_verifier: String,
+    pub reset_token: Uuid,
+});
+
+#[on_backends(sqlite)]
+async fn likely_secrets_share_a_warning_that_omits_lease_tokens(t: TestDb) {
+    t.create_table(grant::Entity).await;
+    let report = check_only(&t.db, |label| label.ends_with(".SecretGrant"));
+    let report = report.await.unwrap();
+    let [warning] = report.warnings() else {
+        panic!("{report}")
+    };
+    for part in ["`credentials_encrypted`", "`pkce_verifier`, `reset_token`"] {
+        assert!(warning.contains(part), "{warning}");
+    }
+    assert!(!warning.contains("lease_token"), "{warning}");
+}
+
 macro_rules! profile {
     ($profile:ty, $($constant:item)*) => {
         impl CaptureProfile for $profile {
@@ -171,7 +194,7 @@ async fn mistakes_in_a_profile_are_errors(t: TestDb) {
         "`outbox_columns` copies it",
         "no column `emial`",
         "`staff.StrayColumn` does not use the profile",
-        "`staff.StrayEntity` does not use the profile",
+        "move the entry; the same applies to `staff.StrayEntity`",
     ] {
         assert!(problems.contains(part), "{part}: {problems}");
     }

@@ -65,10 +65,14 @@ async fn assert_warnings(t: &TestDb, name: &str, expected: &[(&str, &str)]) {
     let report = report.await.unwrap();
     let mut warnings = report.warnings().to_vec();
     warnings.retain(|warning| warning.contains("cannot decode"));
-    assert_eq!(warnings.len(), expected.len(), "{report}");
-    for (warning, &(column, advice)) in warnings.iter().zip(expected) {
-        assert!(warning.contains(&format!("column `{column}`")), "{warning}");
-        assert!(warning.contains(advice), "{warning}");
+    // Columns with the same type and the same fix share a warning.
+    let causes = Vec::from_iter(expected.chunk_by(|a, b| a.1 == b.1));
+    assert_eq!(warnings.len(), causes.len(), "{report}");
+    for (warning, cases) in warnings.iter().zip(causes) {
+        for &(column, advice) in cases {
+            assert!(warning.contains(&format!("`{column}`")), "{warning}");
+            assert!(warning.contains(advice), "{warning}");
+        }
     }
 }
 

@@ -68,7 +68,8 @@ async fn their_entities_get_no_events_and_no_triggers(t: AllTables) {
     let report = check_only(&t.db, named(NAMES)).await.unwrap();
     assert_eq!(report.problems(), [""; 0]);
     let warnings = report.warnings().concat();
-    assert_eq!(warnings.matches("--ignore-tables").count(), 2, "{report}");
+    assert_eq!(warnings.matches("--ignore-tables").count(), 1, "{report}");
+    assert!(warnings.contains("; the same applies to `"), "{report}");
 }
 
 #[on_backends(postgres)]
@@ -84,7 +85,9 @@ async fn installed_triggers_are_reported_and_dropped_without_their_entities(t: A
     )
     .await;
     let found = findings(&t.db, &[]).await;
-    assert_eq!(found.len(), 11, "{found:?}");
+    assert_eq!(found.len(), 1, "{found:?}");
+    let (_, others) = found[0].split_once("the same applies to").unwrap();
+    assert_eq!(others.split(", ").count(), 10, "{found:?}");
     assert!(found.concat().contains("`hare_delivery`"), "{found:?}");
     assert_eq!(refresh(&t.db, &[]).await.len(), 11);
     assert_eq!(t.count("pg_trigger WHERE tgname = '0_hare'").await, 0);

@@ -105,6 +105,18 @@ async fn a_starting_relay_logs_damaged_triggers_and_delivers() {
     assert_eq!(relay_warnings(&t).await, [""; 0]);
 }
 
+#[on_backends(postgres)]
+async fn missing_triggers_are_one_warning(t: TestDb) {
+    t.execute(CREATE_LOAN).await;
+    t.execute(CREATE_PERMIT).await;
+    let found = findings(&t.db, &["Loan", "Permit"]).await;
+    assert!(
+        matches!(&found[..], [only] if only.contains("`library.Loan` are not installed")
+            && only.ends_with("the same applies to `library.Permit`")),
+        "{found:?}"
+    );
+}
+
 #[tokio::test]
 async fn refresh_names_an_entity_that_was_added_after_the_installation() {
     let t = TestDb::new(Backend::Postgres).await;

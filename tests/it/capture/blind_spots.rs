@@ -34,11 +34,11 @@ async fn check(db: &impl ConnectionTrait, label: &str) -> Report {
     check_only(db, |known| known == label).await.unwrap()
 }
 
-/// Asserts that the check finds no problem, and one warning for each of `expected`.
+/// Asserts that the check finds no problem, and one warning with all of `expected`, if any.
 async fn assert_warnings(db: &impl ConnectionTrait, label: &str, expected: &[&str]) {
     let report = check(db, label).await;
     let counts = (report.problems().len(), report.warnings().len());
-    assert_eq!(counts, (0, expected.len()), "{report}");
+    assert_eq!(counts, (0, expected.len().min(1)), "{report}");
     for part in expected {
         assert!(
             report.warnings().concat().contains(part),
@@ -92,8 +92,10 @@ async fn a_trigger_that_writes_captured_rows_is_a_warning(t: Market) {
     t.execute("INSERT INTO wagon VALUES (9, 1)").await;
     assert_eq!((t.count("volume").await, t.events().await.len()), (4, 0));
     let expected = [
-        "trigger `adds` on `wagon` writes rows of `shop.Volume`",
-        "trigger `clears` on `wagon` writes `shelf`, which cascades",
+        "`adds`",
+        "writes rows of `shop.Volume`",
+        "`clears`",
+        "writes `shelf`, which cascades",
     ];
     assert_warnings(&t.db, "shop.Volume", &expected).await;
 }
@@ -157,10 +159,7 @@ async fn a_constraint_that_replaces_rows_is_a_warning(t: TestDb) {
         .await
         .unwrap();
     assert_eq!((t.count("volume").await, t.events().await.len()), (0, 0));
-    let expected = [
-        "REPLACE` constraint of `rack`",
-        "REPLACE` constraint of `volume`",
-    ];
+    let expected = ["REPLACE` constraint of", "`rack`", "`volume`"];
     assert_warnings(&t.db, "shop.Volume", &expected).await;
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hare_seaorm::capture::{Report, check, check_only};
-use hare_seaorm::{Error, InProcessWakeup};
+use hare_seaorm::{Connection, Error, InProcessWakeup};
 use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::shop::outbox::Notifying;
 use hare_seaorm_tests::{Backend, Empty, Shop, TestDb, on_backends, on_every_backend};
@@ -322,8 +322,21 @@ async fn two_entities_of_one_table_are_a_warning(t: Shop) {
     both.into_result().unwrap();
 }
 
+#[on_backends(sqlite)]
+async fn missing_tables_are_one_problem(t: TestDb) {
+    let labels = ["checked.Child", "checked.One"];
+    let report = check_only(&t.db, |label| labels.contains(&label));
+    let report = report.await.unwrap();
+    let [problem] = report.problems() else {
+        panic!("{report}")
+    };
+    assert!(problem.contains("`checked.Child` is missing"), "{problem}");
+    let others = "; the same applies to `checked.One` (`checked_shared`)";
+    assert!(problem.ends_with(others), "{problem}");
+}
+
 #[on_every_backend]
-async fn foreign_keys_to_uncaptured_tables_are_warnings(t: Shop) {
+async fn cascades_from_uncaptured_tables_are_one_warning_on_a_plain_connection(t: Shop) {
     t.execute("CREATE TABLE checked_parent (id INT PRIMARY KEY, code INT UNIQUE)")
         .await;
     t.execute(
@@ -339,26 +352,23 @@ async fn foreign_keys_to_uncaptured_tables_are_warnings(t: Shop) {
     let report = report_for(&t, "checked.Child").await;
     assert_eq!(
         (report.problems().len(), report.warnings().len()),
-        (0, 3),
+        (0, 1),
         "{report}"
     );
-    for effect in [
-        "deletes rows of `checked.Child` when rows of `checked_parent` are deleted \
-         (ON DELETE CASCADE)",
-        "changes rows of `checked.Child` when rows of `checked_parent` are deleted \
-         (ON DELETE SET NULL)",
-        "changes rows of `checked.Child` when a key of `checked_parent` is changed \
-         (ON UPDATE CASCADE)",
-    ] {
-        assert_eq!(
-            report
-                .warnings()
-                .iter()
-                .filter(|warning| warning.contains(effect))
-                .count(),
-            1,
-            "{effect}: {report}"
-        );
+    let capturing = Connection::new(t.db.clone());
+    let wrapped = check_only(&capturing, |label| label == "checked.Child");
+    let wrapped = wrapped.await.unwrap();
+    assert!(wrapped.warnings().is_empty(), "{wrapped}");
+    // Raw SQL on the parent loses events on any connection.
+    for findings in [report.warnings().concat(), wrapped.notes().concat()] {
+        for part in [
+            "`checked_parent` (",
+            "ON DELETE CASCADE to `checked.Child`",
+            "ON DELETE SET NULL to `checked.Child`",
+            "ON UPDATE CASCADE to `checked.Child`",
+        ] {
+            assert_eq!(findings.matches(part).count(), 1, "{part}: {findings}");
+        }
     }
     // There is no warning about operations that the entity does not capture.
     assert_eq!(

@@ -296,7 +296,7 @@ async fn undelivered_events_under_a_former_label_cause_a_warning(shop: Shop) {
             "{report}"
         );
     }
-    assert_eq!(count(&report, &[WARNING]), 3, "{report}");
+    assert_eq!(count(&report, &[WARNING]), 1, "{report}");
     let new_topic = ["warning: ", "but not `module_declared.purchase.inserted`"];
     assert_eq!(count(&report, &new_topic), 1, "{report}");
 

@@ -6,7 +6,8 @@ use itertools::Itertools;
 use sea_orm::{DbBackend, DbErr};
 
 use super::catalog;
-use super::report::Report;
+use super::causes::{Case, Causes};
+use super::report::{Level, Report};
 use crate::capture::data::table_name::{TableName, same_name};
 use crate::connection::Conn;
 
@@ -17,6 +18,7 @@ use crate::connection::Conn;
 pub(super) struct Checker<'a> {
     pub(super) conn: Conn<'a>,
     pub(super) report: Report,
+    causes: Causes,
 }
 
 impl<'a> Checker<'a> {
@@ -24,7 +26,15 @@ impl<'a> Checker<'a> {
         Self {
             conn,
             report: Report::default(),
+            causes: Causes::default(),
         }
+    }
+
+    /// Reports a finding that can repeat for each entity, table or column. `message` describes this
+    /// `case`. Cases with an equal `cause` share one finding, so they must have the same fix.
+    pub(super) fn add_case(&mut self, level: Level, cause: &str, case: Case, message: String) {
+        self.causes
+            .add(&mut self.report, level, cause, case, message);
     }
 
     /// Returns the column names of a table. The list is empty if the table does not exist.

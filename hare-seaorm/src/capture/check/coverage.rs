@@ -4,45 +4,24 @@
 
 use sea_orm::sea_query::ArrayType;
 
+use super::causes::Case;
 use super::checker::{Checker, format_names};
+use super::report::Level;
+use super::secret_names::{is_coordination_token, suggests_secret};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::coverage::{Entities, columns_of};
 use crate::capture::data::options::Code;
 
-/// The endings of names that suggest a secret, in lower case and without separators.
-const SECRET_ENDINGS: [&str; 12] = [
-    "accesskey",
-    "apikey",
-    "encryptionkey",
-    "passphrase",
-    "passwd",
-    "password",
-    "privatekey",
-    "pwd",
-    "secret",
-    "secretkey",
-    "signingkey",
-    "token",
-];
-
-/// The words that can follow such an ending, as in `password_hash`.
-const STORED_FORMS: [&str; 6] = [
-    "ciphertext",
-    "digest",
-    "encrypted",
-    "hash",
-    "hashed",
-    "salt",
-];
-
 impl Checker<'_> {
     /// Warns about an entity that is declared on one of the library's tables.
     pub(super) fn warn_of_library_table(&mut self, entity: &AnyEntity) {
-        self.report.add_warning(format!(
+        let message = format!(
             "`{}` is not captured, because `{}` is one of the library's tables: remove \
              `ChangeCapture`, or add the table to `--ignore-tables` of `sea-orm-cli`",
             entity.label, entity.table
-        ));
+        );
+        let case = Case::of(&entity.label).part(&entity.table);
+        self.add_case(Level::Warning, "library table", case, message);
     }
 
     /// Reports the entries of the profile of `entity` that fail to keep data of `entities` out of
@@ -65,11 +44,13 @@ impl Checker<'_> {
                     .into_iter()
                     .all(is_sensitive)
             {
-                self.report.add_problem(format!(
+                let message = format!(
                     "`{}` does not use the profile that lists it in `ENTITIES` or `SENSITIVE`, so \
                      the entry has no effect: set its `profile`, or move the entry",
                     other.label
-                ));
+                );
+                let case = Case::of(&other.label);
+                self.add_case(Level::Problem, "other profile", case, message);
             }
         }
     }
@@ -92,9 +73,13 @@ impl Checker<'_> {
             let is_reviewed = entity.sensitive_indexes.contains(&index)
                 || accepted.contains(&column.name)
                 || entity.coverage.not_sensitive.contains(&column.field);
-            let is_flag = matches!(&column.kind, Some(kind) if kind.element == ArrayType::Bool);
+            let is_harmless = match column.kind.as_ref().map(|kind| &kind.element) {
+                Some(ArrayType::Bool) => true,
+                Some(ArrayType::Uuid) => is_coordination_token(column.field),
+                _ => false,
+            };
             let is_suspect =
-                !is_flag && [column.field, column.name].into_iter().any(suggests_secret);
+                !is_harmless && [column.field, column.name].into_iter().any(suggests_secret);
             if is_suspect && !is_reviewed && (is_in_images || is_copied || column.is_key) {
                 let fix = if column.is_key {
                     "give the table another primary key, or stop capturing it"
@@ -105,11 +90,13 @@ impl Checker<'_> {
                 } else {
                     "mark it `#[hare(sensitive)]`, or list it in the profile's `SENSITIVE`"
                 };
-                self.report.add_warning(format!(
+                let message = format!(
                     "the events of `{}` contain `{}`, which looks like a secret: {fix}; to publish \
                      it, list it in `not_sensitive(...)` or the profile's `NOT_SENSITIVE`",
                     entity.label, column.field
-                ));
+                );
+                let case = Case::of(&entity.label).part(column.field);
+                self.add_case(Level::Warning, &format!("secret: {fix}"), case, message);
             }
         }
     }
@@ -130,11 +117,13 @@ impl Checker<'_> {
         }
         let unknown = self.missing_columns(existing, &accepted);
         if !unknown.is_empty() {
-            self.report.add_problem(format!(
+            let message = format!(
                 "the table `{table}` has no column {}, which `{label}` lists as uncaptured: \
                  correct `uncaptured_columns(...)` or the profile's `UNCAPTURED_COLUMNS`",
-                format_names(unknown)
-            ));
+                format_names(&unknown)
+            );
+            let case = Case::of(label).detail(format_names(unknown));
+            self.add_case(Level::Problem, "unknown uncaptured column", case, message);
         }
         // These entities do not promise whole rows.
         if !entity.operations.any() || !entity.has_images() || coverage.lists_fields {
@@ -145,54 +134,15 @@ impl Checker<'_> {
         let existing: Vec<&str> = existing.iter().map(String::as_str).collect();
         let uncaptured = self.missing_columns(&known, &existing);
         if !uncaptured.is_empty() {
-            self.report.add_warning(format!(
+            let message = format!(
                 "`{label}` does not capture {} of the table `{table}`, so events omit these values \
                  and an undo cannot restore them: give each a field without `#[sea_orm(ignore)]`, \
                  or list it in `uncaptured_columns(...)` or the profile's `UNCAPTURED_COLUMNS` \
                  (see docs/reference/generated-entities.md)",
-                format_names(uncaptured)
-            ));
-        }
-    }
-}
-
-/// Returns true if a field or column called `name` probably holds a credential.
-fn suggests_secret(name: &str) -> bool {
-    let mut name = name.to_ascii_lowercase();
-    name.retain(|letter| letter.is_ascii_alphabetic());
-    let stem = STORED_FORMS
-        .into_iter()
-        .find_map(|form| name.strip_suffix(form))
-        .unwrap_or(&name);
-    SECRET_ENDINGS
-        .into_iter()
-        .any(|ending| stem.ends_with(ending))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_end_of_a_name_decides_whether_it_suggests_a_secret() {
-        for name in [
-            "password",
-            "PasswordHash",
-            "api_secret",
-            "API_KEY",
-            "reset_token_digest",
-        ] {
-            assert!(suggests_secret(name), "{name}");
-        }
-        for name in [
-            "password_changed_at",
-            "api_key_id",
-            "secretary",
-            "tokens",
-            "file_hash",
-            "key",
-        ] {
-            assert!(!suggests_secret(name), "{name}");
+                format_names(&uncaptured)
+            );
+            let case = Case::of(label).detail(format_names(uncaptured));
+            self.add_case(Level::Warning, "column without a field", case, message);
         }
     }
 }

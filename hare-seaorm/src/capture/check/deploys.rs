@@ -5,7 +5,9 @@ use std::iter::zip;
 
 use itertools::Itertools;
 
+use super::causes::Case;
 use super::checker::Checker;
+use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::options::{Code, Piece};
 use crate::capture::data::table_name::{TableName, table_ref};
@@ -19,6 +21,9 @@ use crate::logs::Chain;
 use crate::outbox;
 use crate::store::survey::{FormerKeys, Survey};
 use crate::store::table::TableNames;
+
+/// An entity and one of its former labels.
+type Rename = (&'static AnyEntity, &'static str);
 
 /// The entities that write their events to one outbox.
 pub(crate) struct Writers(Vec<&'static AnyEntity>);
@@ -47,6 +52,11 @@ impl Writers {
     /// Returns a warning for each former label whose undelivered events have other ordering keys
     /// than new events. It runs no query unless a rename has changed the keys.
     pub(crate) async fn rename_warnings(&self, survey: Survey<'_>) -> Result<Vec<String>, Error> {
+        let pending = self.pending_renames(survey).await?;
+        Ok(pending.into_iter().map(rename_warning).collect())
+    }
+
+    async fn pending_renames(&self, survey: Survey<'_>) -> Result<Vec<Rename>, Error> {
         let (renames, keys): (Vec<_>, Vec<_>) = self
             .renames()
             .filter_map(|(entity, label)| Some(((entity, label), keys_under(entity, label)?)))
@@ -55,17 +65,7 @@ impl Writers {
             return Ok(Vec::new());
         }
         let found = survey.with_undelivered_events(&keys).await?;
-        let warning = |index: usize| {
-            let (entity, label) = renames[index];
-            format!(
-                "`{}` has undelivered events under its former label `{label}`, which new events of \
-                 the same rows can overtake because their ordering keys differ: keep the former \
-                 label with `name` and `app` in `#[hare(capture(...))]`, or deliver these events \
-                 before the new version writes; a backfill repairs a consumer's existing rows",
-                entity.label
-            )
-        };
-        Ok(found.into_iter().map(warning).collect())
+        Ok(found.into_iter().map(|index| renames[index]).collect())
     }
 
     /// Returns a warning for each topic that a stored subscription probably misses by mistake.
@@ -129,7 +129,7 @@ impl Writers {
     }
 
     /// Returns each former label with its entity.
-    fn renames(&self) -> impl Iterator<Item = (&'static AnyEntity, &'static str)> {
+    fn renames(&self) -> impl Iterator<Item = Rename> {
         self.0.iter().flat_map(|&entity| {
             entity
                 .former_labels
@@ -137,6 +137,16 @@ impl Writers {
                 .map(move |label| (entity, label.as_str()))
         })
     }
+}
+
+fn rename_warning((entity, label): Rename) -> String {
+    format!(
+        "`{}` has undelivered events under its former label `{label}`, which new events of \
+         the same rows can overtake because their ordering keys differ: keep the former \
+         label with `name` and `app` in `#[hare(capture(...))]`, or deliver these events \
+         before the new version writes; a backfill repairs a consumer's existing rows",
+        entity.label
+    )
 }
 
 /// Describes the entity's ordering keys under `label`, if they differ from its current ones.
@@ -176,25 +186,31 @@ impl Checker<'_> {
         let names =
             TableNames::of::<outbox::Entity>(self.conn.backend()).in_table(table_ref(table));
         let survey = Survey::Caller(self.conn, &names);
-        for (subject, warnings) in [
-            (
-                "events under former labels",
-                writers.rename_warnings(survey).await,
-            ),
-            (
-                "misspelled topics",
-                Writers::of(table).topic_warnings(survey).await,
-            ),
-        ] {
-            match warnings {
-                Ok(warnings) => warnings
-                    .into_iter()
-                    .for_each(|warning| self.report.add_warning(warning)),
-                Err(error) => self.report.add_note(format!(
-                    "`{table}` was not checked for {subject}: {}",
-                    Chain(&error)
-                )),
+        let renames = writers.pending_renames(survey).await;
+        let mistakes = Writers::of(table).topic_warnings(survey).await;
+        match renames {
+            Ok(renames) => {
+                for rename @ (entity, label) in renames {
+                    let case = Case::of(&entity.label).part(label);
+                    self.add_case(Level::Warning, "former label", case, rename_warning(rename));
+                }
             }
+            Err(error) => self.note_unchecked(table, "events under former labels", &error),
         }
+        match mistakes {
+            Ok(warnings) => {
+                for warning in warnings {
+                    self.report.add_warning(warning);
+                }
+            }
+            Err(error) => self.note_unchecked(table, "misspelled topics", &error),
+        }
+    }
+
+    fn note_unchecked(&mut self, table: &TableName, subject: &str, error: &Error) {
+        self.report.add_note(format!(
+            "`{table}` was not checked for {subject}: {}",
+            Chain(error)
+        ));
     }
 }

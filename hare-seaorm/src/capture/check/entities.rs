@@ -6,7 +6,9 @@
 use sea_orm::{DbBackend, DbErr};
 
 use super::catalog::{self, Diversion, DiversionKind};
+use super::causes::{Case, format_cases};
 use super::checker::{Checker, format_names};
+use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{Delete, Insert, Update};
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys, ParentChange};
@@ -28,8 +30,9 @@ impl Checker<'_> {
         entities: &[&'static AnyEntity],
     ) -> Result<(), DbErr> {
         if let Some(error) = &entity.config_error {
-            self.report
-                .add_problem(format!("cannot capture `{}`: {error}", entity.label));
+            let message = format!("cannot capture `{}`: {error}", entity.label);
+            let case = Case::of(&entity.label);
+            self.add_case(Level::Problem, &error.to_string(), case, message);
         }
         self.check_shared_table(entity, entities);
         self.check_reused_label(entity, entities);
@@ -46,11 +49,13 @@ impl Checker<'_> {
                 && entity.image_indexes.contains(index)
                 && column.json_with.is_none()
             {
-                self.report.add_warning(format!(
+                let message = format!(
                     "the events of `{}` contain `{}`, although it is marked `sensitive`: remove it \
                      from `fields(...)`, mask it with `json_with`, or remove the mark",
                     entity.label, column.field
-                ));
+                );
+                let case = Case::of(&entity.label).part(column.field);
+                self.add_case(Level::Warning, "sensitive field", case, message);
             }
         }
     }
@@ -63,13 +68,15 @@ impl Checker<'_> {
             .map(|other| &other.label)
             .collect();
         if labels.len() > 1 {
-            self.report.add_warning(format!(
+            let message = format!(
                 "the table `{}` is captured by {} entities, {}: a write produces events only for \
                  the entity that it goes through",
                 entity.table,
                 labels.len(),
                 format_names(&labels)
-            ));
+            );
+            let case = Case::of(&entity.table).detail(format_names(labels));
+            self.add_case(Level::Warning, "shared table", case, message);
         }
     }
 
@@ -88,11 +95,13 @@ impl Checker<'_> {
                     .outboxes()
                     .any(|outbox| outbox.table == history_source.table)
             {
-                self.report.add_warning(format!(
+                let message = format!(
                     "`{}` lists `{}` in `renamed_from`, but the entity of the table `{}` now has \
                      that name, so their histories are mixed: give that entity another `name`",
                     entity.label, other.label, other.table
-                ));
+                );
+                let case = Case::of(&entity.label).part(&other.label);
+                self.add_case(Level::Warning, "reused label", case, message);
             }
         }
     }
@@ -103,10 +112,12 @@ impl Checker<'_> {
         let AnyEntity { label, table, .. } = entity;
         let existing = self.existing_columns(table).await?;
         if existing.is_empty() {
-            self.report.add_problem(format!(
+            let message = format!(
                 "the table `{table}` of `{label}` is missing: run the application's migrations or, \
                  if the table is in another database, exclude the entity with `capture::check_only`"
-            ));
+            );
+            let case = Case::of(label).part(table);
+            self.add_case(Level::Problem, "missing table", case, message);
             return Ok(());
         }
         let required: Vec<_> = entity.columns.iter().map(|column| column.name).collect();
@@ -114,11 +125,13 @@ impl Checker<'_> {
         if missing.is_empty() {
             self.check_field_types(entity).await?;
         } else {
-            self.report.add_problem(format!(
+            let message = format!(
                 "the table `{table}` has no column {}, which `{label}` declares: run the \
                  application's migrations",
-                format_names(missing)
-            ));
+                format_names(&missing)
+            );
+            let case = Case::of(label).detail(format_names(missing));
+            self.add_case(Level::Problem, "missing column", case, message);
         }
         self.check_uncaptured_columns(entity, &existing);
         for diversion in catalog::diversions(self.conn, table).await? {
@@ -144,12 +157,14 @@ impl Checker<'_> {
                     .any(|index| index.has_column(column.name, backend))
         });
         if !fields.is_empty() {
-            self.report.add_note(format!(
+            let message = format!(
                 "`{}` does not declare {} as unique, so an update can miss the cascade of a \
                  foreign key that is being added at that moment: add `#[sea_orm(unique)]`",
                 entity.label,
-                format_names(fields)
-            ));
+                format_names(&fields)
+            );
+            let case = Case::of(&entity.label).detail(format_names(fields));
+            self.add_case(Level::Note, "undeclared unique", case, message);
         }
         Ok(())
     }
@@ -190,67 +205,71 @@ impl Checker<'_> {
                  table and write to it directly",
             ),
         };
-        self.report.add_warning(format!(
+        let message = format!(
             "the {object_type} `{}` on `{}` {effect} during {} of `{}`, so any rows that it writes \
              instead produce no events: {hint}",
             diversion.name,
             diversion.table,
             affected_operations.join(" and "),
             entity.label
-        ));
+        );
+        let cause = format!("{effect} during {affected_operations:?}");
+        let object = format!("`{}` on `{}`", diversion.name, diversion.table);
+        let case = Case::of(&entity.label).detail(object);
+        self.add_case(Level::Warning, &cause, case, message);
     }
 
-    /// Warns about foreign keys through which a write to an uncaptured table cascades to the table
-    /// of one of `entities`.
+    /// Reports the foreign keys through which a write to an uncaptured table cascades to the table
+    /// of one of `entities`. A capturing connection follows them, unless the write is raw SQL.
     pub(super) fn check_cascades(&mut self, entities: &[&'static AnyEntity], keys: &ForeignKeys) {
         let backend = self.conn.backend();
+        let mut cases = Vec::new();
         for entity in entities {
             for key in keys.all.iter() {
                 if key.child.is(&entity.table, backend)
                     && key.parent.entities(backend).next().is_none()
                 {
-                    // Check both writes to the parent that can cascade: a delete, and an update of
-                    // the referenced columns. `None` stands for an unknown new value.
-                    let updated_columns =
-                        key.referenced.iter().map(|column| (column.clone(), None));
-                    let key_update = ParentChange::Update(updated_columns.collect());
-                    self.check_uncaptured_parent(entity, key, &ParentChange::Delete);
-                    self.check_uncaptured_parent(entity, key, &key_update);
+                    for action in captured_actions(entity, key, backend) {
+                        let detail = format!("{action} to `{}`", entity.label);
+                        cases.push(Case::of(&key.parent.name.table).detail(detail));
+                    }
                 }
             }
         }
+        if cases.is_empty() {
+            return;
+        }
+        let parents = format_cases(&cases);
+        if self.conn.captures_statements() {
+            self.report.add_note(format!(
+                "raw SQL on these uncaptured tables cascades to captured rows without an event: \
+                 {parents}; write to them with entities or sea-query statements on this connection"
+            ));
+        } else {
+            self.report.add_warning(format!(
+                "these uncaptured tables cascade to captured rows, which produces no events on a \
+                 plain connection: {parents}; write to them through a `hare_seaorm::Connection`, \
+                 or derive `ChangeCapture` on their entities (with an empty `operations()` if they \
+                 need no events of their own)"
+            ));
+        }
     }
+}
 
-    /// Warns if `key` cascades `parent_change` from an uncaptured parent table to the rows of
-    /// `entity`. There is no warning if `entity` does not capture the resulting delete or update.
-    fn check_uncaptured_parent(
-        &mut self,
-        entity: &AnyEntity,
-        key: &ForeignKey,
-        parent_change: &ParentChange,
-    ) {
-        let effect = match parent_change.effect_on_children(key, self.conn.backend()) {
-            Some(ParentChange::Delete) if entity.operations.delete => "deletes",
-            Some(ParentChange::Update(_)) if entity.operations.update => "changes",
-            _ => return,
-        };
-        let parent = &key.parent.name.table;
-        let cause = match parent_change {
-            ParentChange::Delete => format!(
-                "rows of `{parent}` are deleted (ON DELETE {})",
-                key.on_delete.as_str()
-            ),
-            ParentChange::Update(_) => format!(
-                "a key of `{parent}` is changed (ON UPDATE {})",
-                key.on_update.as_str()
-            ),
-        };
-        self.report.add_warning(format!(
-            "a foreign key {effect} rows of `{}` when {cause}, but `{parent}` is not captured, so \
-             these changes produce no events on a plain connection: write to `{parent}` through a \
-             `hare_seaorm::Connection`, or derive `ChangeCapture` on its entity (with an empty \
-             `operations()` if it needs no events of its own)",
-            entity.label
-        ));
+/// Returns the actions of `key`, such as `ON DELETE CASCADE`, whose effect `entity` captures.
+fn captured_actions(entity: &AnyEntity, key: &ForeignKey, backend: DbBackend) -> Vec<String> {
+    // `None` stands for an unknown new value.
+    let updated_columns = key.referenced.iter().map(|column| (column.clone(), None));
+    let key_update = ParentChange::Update(updated_columns.collect());
+    let mut actions = Vec::new();
+    for (change, event, action) in [
+        (ParentChange::Delete, "DELETE", key.on_delete.as_str()),
+        (key_update, "UPDATE", key.on_update.as_str()),
+    ] {
+        let effect = change.effect_on_children(key, backend);
+        if effect.is_some_and(|effect| entity.operations.contains(effect.operation())) {
+            actions.push(format!("ON {event} {action}"));
+        }
     }
+    actions
 }

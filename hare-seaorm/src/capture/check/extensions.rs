@@ -6,7 +6,9 @@
 
 use sea_orm::DbErr;
 
+use super::causes::Case;
 use super::checker::Checker;
+use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::options::Code;
 use crate::capture::engine::{PORTABLE_HINT, supports_single_statement};
@@ -27,28 +29,34 @@ impl Checker<'_> {
                 let AnyEntity { table, label, .. } = entity;
                 let name = quoted_table(entity);
                 if extension == Extension::Citus && is_citus_view(self.conn, &name).await? {
-                    self.report.add_warning(format!(
+                    let message = format!(
                         "`{label}` reads the view `{table}`, and a Citus shard move does not wait \
                          for locks in a view, so a backfill during a move can emit outdated rows: \
                          capture the view's tables instead"
-                    ));
+                    );
+                    let case = Case::of(label).part(table);
+                    self.add_case(Level::Warning, "Citus view", case, message);
                 }
                 if !extension.manages(self.conn, &name).await? {
                     continue;
                 }
                 if supports_single_statement(entity) {
-                    self.report.add_warning(format!(
+                    let message = format!(
                         "the table `{table}` of `{label}` is {}, on which some captured writes \
                          fail: {PORTABLE_HINT}",
                         extension.table_kind()
-                    ));
+                    );
+                    let case = Case::of(label).part(table);
+                    self.add_case(Level::Warning, extension.table_kind(), case, message);
                 }
                 if extension == Extension::Citus && entity.code == Code::Sink {
-                    self.report.add_note(format!(
+                    let message = format!(
                         "if the sink of `{label}` writes an ordinary table on the coordinator, \
                          Citus can commit a row without that write: give the table an `AFTER \
                          INSERT` trigger that executes `hare_two_phase_commit()`"
-                    ));
+                    );
+                    let case = Case::of(label);
+                    self.add_case(Level::Note, "Citus sink", case, message);
                 }
             }
         }
@@ -70,12 +78,14 @@ impl Checker<'_> {
                 .any(|effect| keys.may_emit_through(key, &effect));
             let (parent, child) = (layouts.get(&key.parent.name), layouts.get(&key.child.name));
             if may_emit && citus::is_unlockable(parent, child) {
-                self.report.add_warning(format!(
+                let message = format!(
                     "a write that cascades from `{}` to `{}` is rejected: {}",
                     key.parent.name,
                     key.child.name,
                     citus::UNLOCKABLE_REASON
-                ));
+                );
+                let case = Case::of(&key.parent.name).detail(format!("to `{}`", key.child.name));
+                self.add_case(Level::Warning, "Citus cascade", case, message);
             }
         }
         Ok(())

@@ -10,7 +10,9 @@
 use sea_orm::{DbBackend, DbErr};
 
 use super::catalog::table_query;
+use super::causes::Case;
 use super::checker::Checker;
+use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::value_kind::ValueKind;
@@ -146,10 +148,12 @@ impl Checker<'_> {
             Ok(row) => row,
             // A role need not have access to the tables of all entities in its program.
             Err(error) => {
-                self.report.add_note(format!(
+                let message = format!(
                     "the field types of `{}` were not checked: {error}",
                     entity.label
-                ));
+                );
+                let case = Case::of(&entity.label).detail(error.to_string());
+                self.add_case(Level::Note, "unchecked field types", case, message);
                 return;
             }
         };
@@ -204,12 +208,14 @@ impl Checker<'_> {
         if !entity.operations.any() {
             return;
         }
-        self.report.add_warning(format!(
+        let message = format!(
             "SeaORM cannot decode {values} in the column `{}` of `{}` into the field `{}`, so \
              captured writes of `{}` can fail: {fix}, or give the field and the column matching \
              types",
             column.name, entity.table, column.field, entity.label
-        ));
+        );
+        let case = Case::of(&entity.label).part(column.name);
+        self.add_case(Level::Warning, &format!("{values}: {fix}"), case, message);
     }
 }
 

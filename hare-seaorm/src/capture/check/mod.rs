@@ -5,10 +5,12 @@
 //! in [`entities`], [`coverage`], [`deploys`], [`exposure`], [`extensions`], [`field_types`],
 //! [`outbox_table`], [`server_writes`], [`mysql_keys`], [`plain_connection`], [`triggers`],
 //! [`nested_writes`], [`stored_values`], [`settings`], [`column_definitions`] and
-//! [`unused_index`], and their catalog queries are in [`catalog`].
+//! [`unused_index`], and their catalog queries are in [`catalog`]. [`causes`] merges the findings
+//! that repeat.
 
 pub(super) mod bypass;
 pub(super) mod catalog;
+mod causes;
 mod checker;
 mod column_definitions;
 mod coverage;
@@ -22,6 +24,7 @@ mod nested_writes;
 mod outbox_table;
 mod plain_connection;
 mod report;
+mod secret_names;
 mod server_writes;
 mod settings;
 mod stored_values;
@@ -67,7 +70,7 @@ use crate::store::layout::NeededIndex;
 /// - row-level security hides none of the library's rows from this role;
 /// - the library's tables are not open to a role that an entity's row-level security restricts;
 /// - entities of different tables that share an outbox have different names;
-/// - no foreign key cascades from an uncaptured table into a captured one;
+/// - on a plain connection, no foreign key cascades from an uncaptured table into a captured one;
 /// - no trigger or rule can divert rows from a captured table;
 /// - no trigger, rule or `ON CONFLICT REPLACE` constraint changes captured rows;
 /// - [capture triggers](super::triggers) are installed, enabled and current;
@@ -79,7 +82,8 @@ use crate::store::layout::NeededIndex;
 ///   (see [`erase_column`](crate::history::erase_column)).
 ///
 /// Pass the connection that the application writes through, because some findings apply only to a
-/// plain SeaORM connection.
+/// plain SeaORM connection. A cause that affects several entities or columns produces one finding,
+/// which lists them all.
 ///
 /// On PostgreSQL, the check reports a problem if an outbox's sequence is cached, descending, or
 /// behind the highest value in its table. The message includes the SQL that fixes the sequence.

@@ -7,7 +7,9 @@ use std::iter::zip;
 use sea_orm::{DbBackend, DbErr};
 
 use super::catalog::no_pad_types;
+use super::causes::Case;
 use super::checker::Checker;
+use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::same_name;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys};
@@ -40,10 +42,12 @@ impl Checker<'_> {
         let (parent, child) = (&key.parent.name.table, &key.child.name.table);
         let parent_types = no_pad_types(self.conn, &key.parent.name).await?;
         if parent_types.is_empty() {
-            self.report.add_warning(format!(
+            let message = format!(
                 "this role cannot see `{parent}` or its foreign keys, so a cascade through it to \
                  `{child}` produces no events: grant SELECT on `{parent}`"
-            ));
+            );
+            let case = Case::of(parent).detail(format!("to `{child}`"));
+            self.add_case(Level::Warning, "hidden parent", case, message);
             return Ok(());
         }
         // InnoDB's foreign keys compare a `CHAR` with its padding, but a query compares it without.
@@ -51,11 +55,13 @@ impl Checker<'_> {
         for (column, referenced) in zip(&key.columns, &key.referenced) {
             let types = type_of(&child_types, column).zip(type_of(&parent_types, referenced));
             if matches!(types, Some(("char", "varchar") | ("varchar", "char"))) {
-                self.report.add_note(format!(
+                let message = format!(
                     "the foreign key on `{child}`.`{column}` mixes CHAR and VARCHAR in a NO PAD \
                      collation, so its cascades produce no events for values that are padded with \
                      spaces: give both columns the same type"
-                ));
+                );
+                let case = Case::of(child).part(column);
+                self.add_case(Level::Note, "mixed padding", case, message);
             }
         }
         Ok(())

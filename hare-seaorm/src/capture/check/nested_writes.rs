@@ -9,7 +9,9 @@ use itertools::{Itertools, chain};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
 use super::catalog::Definition;
+use super::causes::Case;
 use super::checker::{Checker, format_names};
+use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::schema::foreign_keys::{ForeignKeys, ParentChange};
 use crate::capture::sql::assigned_columns;
@@ -55,13 +57,15 @@ impl Checker<'_> {
             for entity in covered {
                 let captured = &*entity.table.table;
                 if by_trigger.contains(captured) && by_statement.contains(captured) {
-                    self.report.add_warning(format!(
+                    let message = format!(
                         "the {kind} `{name}` on `{table}` can write rows of `{}` during a \
                          statement that also changes that table, so their events can be out of \
                          order, repeated or missing: assign to `NEW` in a `BEFORE` trigger, or \
                          write these rows in a separate statement",
                         entity.label
-                    ));
+                    );
+                    let case = Case::of(&entity.label).detail(format!("`{name}` on `{table}`"));
+                    self.add_case(Level::Warning, "nested write", case, message);
                 }
             }
         }
@@ -79,12 +83,15 @@ impl Checker<'_> {
             .into_group_map();
         for entity in covered {
             if let Some(names) = by_table.get(&entity.table.table) {
-                self.report.add_note(format!(
-                    "if a statement writes `{}` and calls {}, the events of the function's writes \
-                     can be missing or out of order: call it in a separate statement",
-                    entity.table,
-                    format_names(names.iter().sorted().dedup())
-                ));
+                let functions = format_names(names.iter().sorted().dedup());
+                let message = format!(
+                    "if a statement writes `{}` and calls {functions}, the events of the \
+                     function's writes can be missing or out of order: call it in a separate \
+                     statement",
+                    entity.table
+                );
+                let case = Case::of(&entity.table).detail(functions);
+                self.add_case(Level::Note, "writing function", case, message);
             }
         }
     }

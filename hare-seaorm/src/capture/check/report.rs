@@ -6,13 +6,22 @@ use crate::error::{ConfigError, Error};
 
 /// The findings of [`check`](super::check()): problems, warnings and notes.
 ///
-/// Each finding is a message that describes what was found and, where possible, how to fix it.
+/// Each finding is a message that describes what was found and, where possible, how to fix it. If
+/// several entities or columns share a cause, one finding describes the first and lists the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[must_use = "a report has no effect unless you read it or call `into_result`"]
 pub struct Report {
     problems: Vec<String>,
     warnings: Vec<String>,
     notes: Vec<String>,
+}
+
+/// The severity of a finding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Level {
+    Problem,
+    Warning,
+    Note,
 }
 
 impl Report {
@@ -56,6 +65,15 @@ impl Report {
     pub(crate) fn add_warning(&mut self, warning: String) {
         if !self.warnings.contains(&warning) {
             self.warnings.push(warning);
+        }
+    }
+
+    /// Returns the findings of `level`. Callers must keep the position of each finding.
+    pub(super) fn findings_mut(&mut self, level: Level) -> &mut Vec<String> {
+        match level {
+            Level::Problem => &mut self.problems,
+            Level::Warning => &mut self.warnings,
+            Level::Note => &mut self.notes,
         }
     }
 

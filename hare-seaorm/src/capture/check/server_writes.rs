@@ -7,8 +7,10 @@ use itertools::Itertools;
 use sea_orm::{DbBackend, DbErr};
 
 use super::catalog::{self, Definition};
+use super::causes::Case;
 use super::checker::Checker;
 use super::nested_writes::cascades_to_any;
+use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
 use crate::capture::data::table_name::TableName;
@@ -112,10 +114,12 @@ impl Checker<'_> {
             } else {
                 "write these rows from the application instead"
             };
-            self.report.add_warning(format!(
+            let message = format!(
                 "the {kind} `{name}` on `{table}` writes {rows}, and these changes produce no \
                  events: {hint}"
-            ));
+            );
+            let case = Case::of(table).detail(format!("`{name}` writes {rows}"));
+            self.add_case(Level::Warning, hint, case, message);
         }
         Ok(())
     }
@@ -135,12 +139,19 @@ impl Checker<'_> {
             && let Some((operation @ (Insert | Delete), true)) = raising_trigger(sql, "fail")
             && let Some(entity) = self.find_capturing(entities, table, &[operation]).await?
         {
-            self.report.add_warning(format!(
+            let message = format!(
                 "the trigger `{name}` on `{table}` uses `RAISE(FAIL)`, so a generic {operation} of \
                  `{}` can fail but keep its change, without an event: use `RAISE(ABORT, ...)`, or \
                  write through a `hare_seaorm::Connection`",
                 entity.label
-            ));
+            );
+            let case = Case::of(table).part(name);
+            self.add_case(
+                Level::Warning,
+                &format!("failed {operation}"),
+                case,
+                message,
+            );
         }
         Ok(())
     }
@@ -159,11 +170,13 @@ impl Checker<'_> {
                     .await?
                     .is_some())
         {
-            self.report.add_warning(format!(
+            let message = format!(
                 "an `ON CONFLICT REPLACE` constraint of `{table}` deletes conflicting rows, and \
                  neither these deletes nor their cascades produce events: remove the clause and \
                  use an upsert"
-            ));
+            );
+            let case = Case::of(table);
+            self.add_case(Level::Warning, "replacing constraint", case, message);
         }
         Ok(())
     }
@@ -187,20 +200,26 @@ impl Checker<'_> {
                 continue;
             }
             match catalog::view_definition(self.conn, &table).await? {
-                Some(sql) if sql.is_empty() => self.report.add_note(format!(
-                    "the view `{table}` of `{label}` was not checked for cascades that produce no \
-                     events, because the role lacks `SHOW VIEW`"
-                )),
+                Some(sql) if sql.is_empty() => {
+                    let message = format!(
+                        "the view `{table}` of `{label}` was not checked for cascades that produce \
+                         no events, because the role lacks `SHOW VIEW`"
+                    );
+                    let case = Case::of(label).part(&table);
+                    self.add_case(Level::Note, "hidden view", case, message);
+                }
                 Some(sql) => {
                     let sources = view_sources(&sql, keys.backend).into_iter();
                     pending.extend(sources.map(|source| self.qualify(source, &table)));
                 }
                 None if table != *view && misses_cascade(entity, &table, keys) => {
-                    self.report.add_warning(format!(
+                    let message = format!(
                         "`{label}` is declared on the view `{view}`, through which the foreign \
                          keys of `{table}` are not followed, so their cascades can lack events: \
                          declare the entity on the table"
-                    ));
+                    );
+                    let case = Case::of(label).part(&table);
+                    self.add_case(Level::Warning, "view", case, message);
                 }
                 None => {}
             }
@@ -220,11 +239,13 @@ impl Checker<'_> {
             && !keys.child_columns(&entity.table).is_empty()
             && catalog::has_row_security(self.conn, entity).await?
         {
-            self.report.add_note(format!(
+            let message = format!(
                 "a cascade can lack the events of the rows of `{}` that row-level security hides: \
                  let a role that changes a parent select and update all its children",
                 entity.label
-            ));
+            );
+            let case = Case::of(&entity.label);
+            self.add_case(Level::Note, "hidden children", case, message);
         }
         Ok(())
     }

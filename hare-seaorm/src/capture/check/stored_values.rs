@@ -9,8 +9,10 @@ use itertools::Itertools;
 use sea_orm::DbErr;
 use serde_json::value::RawValue;
 
+use super::causes::Case;
 use super::checker::Checker;
 use super::outbox_table::required_columns;
+use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::table_name::{TableName, table_ref};
@@ -92,22 +94,30 @@ impl Checker<'_> {
         for column in omitted_columns(entity) {
             let mut names = column.former_fields.iter().chain([&column.field]);
             if names.any(|name| fields.contains_key(*name)) {
-                self.report.add_warning(format!(
+                let message = format!(
                     "events of `{label}` in `{table}` still contain `{field}`, which the entity \
                      now omits: remove it with \
                      `history::erase_column::<{module}::Entity>(\"{field}\", &db)`",
                     label = entity.label,
                     module = entity.module,
                     field = column.field,
-                ));
+                );
+                let case = Case::of(&entity.label).part(column.field);
+                self.add_case(Level::Warning, &format!("stored in {table}"), case, message);
             }
         }
     }
 
     fn note_not_sampled(&mut self, table: &TableName, reason: &str) {
-        self.report.add_note(format!(
-            "`{table}` was not checked for old values of omitted fields: {reason}"
-        ));
+        let message =
+            format!("`{table}` was not checked for old values of omitted fields: {reason}");
+        let case = Case::of(table);
+        self.add_case(
+            Level::Note,
+            &format!("not sampled: {reason}"),
+            case,
+            message,
+        );
     }
 }
 

@@ -4,7 +4,9 @@
 
 use sea_orm::{DbBackend, DbErr};
 
+use super::causes::Case;
 use super::checker::Checker;
+use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::triggers::status::Status;
 use crate::capture::triggers::{duplicates, unwanted};
@@ -26,10 +28,10 @@ impl Checker<'_> {
         }
         if self.conn.backend() == DbBackend::Postgres {
             for warning in unwanted::warnings(self.conn, entities).await? {
-                self.report.add_warning(warning);
+                self.add_trigger_finding(Level::Warning, entities, warning);
             }
             for problem in duplicates::unmarked_writers(self.conn, entities).await? {
-                self.report.add_problem(problem);
+                self.add_trigger_finding(Level::Problem, entities, problem);
             }
         }
         Ok((covered, uncovered))
@@ -37,16 +39,40 @@ impl Checker<'_> {
 
     async fn has_working_triggers(&mut self, entity: &AnyEntity) -> Result<bool, DbErr> {
         match Status::read(self.conn, entity).await? {
-            Status::Absent(warning) => self.report.add_warning(warning),
-            Status::Stale(problem) | Status::Broken(problem) => self.report.add_problem(problem),
+            Status::Absent(warning) => self.add_trigger_finding(Level::Warning, &[entity], warning),
+            Status::Stale(problem) | Status::Broken(problem) => {
+                self.add_trigger_finding(Level::Problem, &[entity], problem)
+            }
             Status::Working { warnings } => {
                 let duplicates = duplicates::in_recent_events(self.conn, entity).await?;
-                for warning in warnings.into_iter().chain(duplicates) {
-                    self.report.add_warning(warning);
+                for warning in warnings {
+                    self.add_trigger_finding(Level::Warning, &[entity], warning);
+                }
+                if let Some(warning) = duplicates {
+                    let case = Case::of(&entity.label);
+                    self.add_case(Level::Warning, "duplicate events", case, warning);
                 }
                 return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    /// Adds a message about one of `entities`, or else about the first name that it quotes.
+    ///
+    /// Relays and errors use the same messages, so they arrive as text. Two of them have the same
+    /// cause if they differ only in the name and the table of their subject.
+    fn add_trigger_finding(&mut self, level: Level, entities: &[&AnyEntity], message: String) {
+        let mut quoted = message.split('`').skip(1).step_by(2);
+        let is_named = |label: &str| quoted.clone().any(|name| name == label);
+        let (name, table) = match entities.iter().find(|entity| is_named(&entity.label)) {
+            Some(entity) => (entity.label.as_str(), entity.table.to_string()),
+            None => (quoted.next().unwrap_or_default(), String::new()),
+        };
+        let cause = message
+            .replace(&format!("`{name}`"), "``")
+            .replace(&format!("`{table}`"), "``");
+        let case = Case::of(name);
+        self.add_case(level, &cause, case, message);
     }
 }

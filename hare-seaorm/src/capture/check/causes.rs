@@ -1,0 +1,124 @@
+//! Merges the findings that share a cause, so that a report does not grow with the entities.
+//!
+//! The first case of a cause is described in full, and the others are listed after it.
+//!
+//! Invariant: merging never omits a case. Tested below, and in `tests/it/capture/check.rs`.
+
+use std::fmt;
+
+use itertools::Itertools;
+
+use super::report::{Level, Report};
+
+/// One occurrence of a cause: an entity or a table, and optionally the affected part of it.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Case {
+    name: String,
+    detail: Option<String>,
+}
+
+impl Case {
+    pub(super) fn of(name: impl fmt::Display) -> Self {
+        Self {
+            name: name.to_string(),
+            detail: None,
+        }
+    }
+
+    /// Adds the name of the affected part, such as a field.
+    pub(super) fn part(self, name: impl fmt::Display) -> Self {
+        self.detail(format!("`{name}`"))
+    }
+
+    /// Adds text that is printed as it is.
+    pub(super) fn detail(mut self, text: String) -> Self {
+        self.detail = Some(text);
+        self
+    }
+}
+
+/// The causes that a report already has a finding for.
+#[derive(Default)]
+pub(super) struct Causes(Vec<Cause>);
+
+struct Cause {
+    level: Level,
+    key: String,
+    /// The position of the finding among those of its level.
+    index: usize,
+    /// The description of `cases[0]`.
+    message: String,
+    cases: Vec<Case>,
+}
+
+impl Causes {
+    /// Adds `message` to `report`, or lists `case` in the finding that has the same `key`.
+    pub(super) fn add(
+        &mut self,
+        report: &mut Report,
+        level: Level,
+        key: &str,
+        case: Case,
+        message: String,
+    ) {
+        let findings = report.findings_mut(level);
+        let is_same = |cause: &Cause| cause.level == level && cause.key == key;
+        let Some(position) = self.0.iter().position(is_same) else {
+            self.0.push(Cause {
+                level,
+                key: key.to_owned(),
+                index: findings.len(),
+                message: message.clone(),
+                cases: vec![case],
+            });
+            findings.push(message);
+            return;
+        };
+        let cause = &mut self.0[position];
+        if !cause.cases.contains(&case) {
+            cause.cases.push(case);
+            let others = format_cases(&cause.cases[1..]);
+            findings[cause.index] = format!("{}; the same applies to {others}", cause.message);
+        }
+    }
+}
+
+/// Lists each name once, with its details in parentheses.
+pub(super) fn format_cases(cases: &[Case]) -> String {
+    let with_details = |name: &str| {
+        let own = cases.iter().filter(|case| case.name == name);
+        let mut details = own.filter_map(|case| case.detail.as_deref()).unique();
+        match details.join(", ").as_str() {
+            "" => format!("`{name}`"),
+            details => format!("`{name}` ({details})"),
+        }
+    };
+    let names = cases.iter().map(|case| case.name.as_str()).unique();
+    names.map(with_details).join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_cause_has_one_finding_that_lists_each_case_once() {
+        let (mut causes, mut report) = (Causes::default(), Report::default());
+        report.add_warning("unrelated".to_owned());
+        for (level, key, name, part) in [
+            (Level::Warning, "odd", "A", "x"),
+            (Level::Warning, "old", "A", "x"),
+            (Level::Note, "odd", "B", "x"),
+            (Level::Warning, "odd", "B", "x"),
+            (Level::Warning, "odd", "A", "x"),
+            (Level::Warning, "odd", "C", "x"),
+            (Level::Warning, "odd", "B", "y"),
+        ] {
+            let message = format!("{name}.{part} is {key}");
+            causes.add(&mut report, level, key, Case::of(name).part(part), message);
+        }
+        let merged = "A.x is odd; the same applies to `B` (`x`, `y`), `C` (`x`)";
+        assert_eq!(report.warnings(), ["unrelated", merged, "A.x is old"]);
+        assert_eq!(report.notes(), ["B.x is odd"]);
+    }
+}

@@ -1,0 +1,142 @@
+//! Guesses from a name whether a column holds a secret.
+
+use std::iter::successors;
+
+/// The endings of names that suggest a secret, in lower case and without separators.
+const SECRET_ENDINGS: &[&str] = &[
+    "accesskey",
+    "apikey",
+    "apikeys",
+    "authcode",
+    "authorizationcode",
+    "backupcode",
+    "backupcodes",
+    "ciphertext",
+    "codeverifier",
+    "connectionstring",
+    "credential",
+    "credentials",
+    "encrypted",
+    "encryptionkey",
+    "hmackey",
+    "masterkey",
+    "otp",
+    "otpcode",
+    "otpseed",
+    "passcode",
+    "passphrase",
+    "passwd",
+    "password",
+    "pkceverifier",
+    "privatekey",
+    "pwd",
+    "recoverycode",
+    "recoverycodes",
+    "secret",
+    "secretkey",
+    "secrets",
+    "seedphrase",
+    "sessionkey",
+    "signingkey",
+    "token",
+];
+
+/// The words that can follow such an ending, as in `password_hash`.
+const STORED_FORMS: &[&str] = &[
+    "blob",
+    "digest",
+    "enc",
+    "hash",
+    "hashed",
+    "json",
+    "pem",
+    "plaintext",
+    "salt",
+    "sealed",
+    "sha",
+    "value",
+    "verifier",
+];
+
+/// The purposes of tokens that coordinate writers and grant no access, as in `lease_token`.
+const COORDINATION_WORDS: &[&str] = &[
+    "concurrency",
+    "fence",
+    "fencing",
+    "idempotency",
+    "lease",
+    "lock",
+    "version",
+];
+
+/// Returns true if a field or column called `name` probably holds a credential.
+pub(super) fn suggests_secret(name: &str) -> bool {
+    let mut name = name.to_ascii_lowercase();
+    // A flag can be an integer, as on MySQL.
+    if name.starts_with("is_") || name.starts_with("has_") {
+        return false;
+    }
+    name.retain(|letter| letter.is_ascii_alphabetic());
+    let mut stems = successors(Some(name.as_str()), |&stem| {
+        STORED_FORMS
+            .iter()
+            .find_map(|&form| stem.strip_suffix(form))
+    });
+    stems.any(|stem| SECRET_ENDINGS.iter().any(|&ending| stem.ends_with(ending)))
+}
+
+/// Returns true if a UUID in the field `name` only coordinates writers. Other UUIDs, such as a
+/// `reset_token`, can be secrets.
+pub(super) fn is_coordination_token(name: &str) -> bool {
+    // Compare whole words, because an `unlock_token` grants access.
+    name.strip_suffix("_token").is_some_and(|purpose| {
+        let mut words = purpose.split('_');
+        words.any(|word| COORDINATION_WORDS.contains(&word))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_end_of_a_name_decides_whether_it_suggests_a_secret() {
+        for name in [
+            "password",
+            "PasswordHash",
+            "api_secret",
+            "API_KEY",
+            "reset_token_digest",
+            "credentials_encrypted",
+            "credentials_json_enc",
+            "pkce_verifier",
+            "private_key_pem",
+            "token_sha256",
+        ] {
+            assert!(suggests_secret(name), "{name}");
+        }
+        for name in [
+            "password_changed_at",
+            "api_key_id",
+            "credential_id",
+            "is_encrypted",
+            "secretary",
+            "tokens",
+            "file_hash",
+            "verifier",
+            "key",
+        ] {
+            assert!(!suggests_secret(name), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_token_that_grants_access_is_no_coordination_token() {
+        for name in ["lease_token", "job_lock_token", "lease_owner_token"] {
+            assert!(is_coordination_token(name), "{name}");
+        }
+        for name in ["token", "reset_token", "unlock_token", "lease_secret"] {
+            assert!(!is_coordination_token(name), "{name}");
+        }
+    }
+}
