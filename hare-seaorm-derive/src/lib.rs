@@ -178,7 +178,7 @@ mod template;
 /// |---|---|
 /// | `#[hare(sensitive)]` | Omits the column's value from events, unless `fields` lists the column. |
 /// | `#[hare(json_with = path)]` | Serialises the column's value with a function. |
-/// | `#[hare(renamed_from("old_name"))]` | Lists the field's former names, so that history can read older events. |
+/// | `#[hare(renamed_from("old_name"))]` | Lists the field's former names, so that history and handlers can read older events. |
 ///
 /// A `json_with` function takes the field by reference and returns any value that implements
 /// `Serialize`. Use it to mask or reformat a value, or for a type that the library cannot convert
@@ -188,6 +188,9 @@ mod template;
 /// contains the primary key.
 ///
 /// A former field name can appear only once per entity, and cannot be the name of a current column.
+///
+/// The column name in SeaORM's `#[sea_orm(renamed_from = "old_name")]`, in snake case, also counts
+/// as a former field name. It is ignored if it is the name of a current, former or removed field.
 ///
 /// # Generated code
 ///

@@ -29,6 +29,9 @@ program::cases! {
         #[sea_orm(column_name = "note")] #[hare(renamed_from("note"))]
         remark: [String] = "new".into()
     }.strict().default_value(Column::Remark, "unused");
+    rename_sea_orm::order in "orders" (app = "rename_sea_orm") {
+        #[sea_orm(column_name = "note", renamed_from = "label")] remark: [String] = "new".into()
+    }.strict();
     retype_column::order in "orders" (app = "retype_column") {
         #[sea_orm(column_name = "note")] amount: [String] = "a few".into()
     }.strict();

@@ -24,6 +24,9 @@ program::cases! {
     rename_declared::order in "orders" (app = "rename_declared") {
         note: [String] = "gift".into()
     }.strict();
+    rename_sea_orm::order in "orders" (app = "rename_sea_orm") {
+        #[sea_orm(column_name = "note")] label: [String] = "gift".into()
+    }.strict();
     retype_column::order in "orders" (app = "retype_column") {
         amount: [i32] = 7
     }.strict();

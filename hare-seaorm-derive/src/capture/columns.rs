@@ -27,6 +27,8 @@ pub(super) struct Column {
     pub(super) json_with: Option<Path>,
     /// The field's former names.
     pub(super) renamed_from: Vec<LitStr>,
+    /// The column's former name in the database, from `#[sea_orm(renamed_from = "...")]`.
+    pub(super) former_column: Option<LitStr>,
 }
 
 /// A column is identified by its variant.
@@ -99,6 +101,7 @@ impl ModelField {
                     .as_ref()
                     .map(|key| key.names.clone())
                     .unwrap_or_default(),
+                former_column: sea_orm.string_value("renamed_from").cloned(),
             }))
         };
 

@@ -85,7 +85,7 @@ fn check_entity<'a>(
         .iter()
         .filter_map(|field| ModelField::parse(field, errors))
         .collect();
-    let stored: Vec<_> = stored_columns(&fields).cloned().collect();
+    let mut stored: Vec<_> = stored_columns(&fields).cloned().collect();
     let captured = selection::captured_columns(&attributes.columns, &fields, errors);
     let selected = selection::selected_columns(&attributes.columns, &captured);
     let copied = outbox_columns::copied_columns(&attributes.outbox_columns, &fields, errors);
@@ -101,6 +101,7 @@ fn check_entity<'a>(
         .collect();
     renames::check_labels(&attributes, errors);
     renames::check_fields(&attributes, &stored, errors);
+    renames::add_former_columns(&attributes, &mut stored);
     triggers::check_conflicts(&attributes, &selected, errors);
     let app = resolve_app(&attributes, errors);
     CheckedEntity {

@@ -1,6 +1,9 @@
-//! Validates the former names in `renamed_from` and `removed_fields`.
+//! Validates the former names in `renamed_from` and `removed_fields`, and adds those that
+//! SeaORM's own `renamed_from` implies.
 
 use darling::error::Accumulator;
+use heck::ToSnakeCase;
+use syn::LitStr;
 
 use super::columns::Column;
 use crate::attributes::StructAttributes;
@@ -66,6 +69,38 @@ pub(super) fn check_fields(
     seen.report_duplicates(errors);
 }
 
+/// Adds the former field name that each `#[sea_orm(renamed_from = "...")]` implies.
+///
+/// SeaORM's attribute names a database column, but events have field names. The field is assumed to
+/// have had the column's name in snake case, as it does by default, with `rename_all` and in
+/// generated entities. A name that has another meaning is skipped. It is no error, because the
+/// attribute is valid for SeaORM.
+pub(super) fn add_former_columns(attributes: &StructAttributes, stored: &mut [Column]) {
+    let implied = |column: &Column| {
+        let former = column.former_column.as_ref()?;
+        Some(LitStr::new(&former.value().to_snake_case(), former.span()))
+    };
+    let mut names: Vec<String> = attributes
+        .removed_fields
+        .iter()
+        .map(LitStr::value)
+        .collect();
+    for column in stored.iter() {
+        names.push(column.field_name.clone());
+        names.extend(column.renamed_from.iter().map(LitStr::value));
+        names.extend(implied(column).map(|former| former.value()));
+    }
+    for column in stored {
+        let Some(former) = implied(column) else {
+            continue;
+        };
+        let name = former.value();
+        if !name.is_empty() && names.iter().filter(|other| **other == name).count() == 1 {
+            column.renamed_from.push(former);
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use darling::Error;
@@ -114,6 +149,51 @@ mod tests {
         );
         let found = errors(options, quote!(#[hare(renamed_from("state", "phase"))]));
         assert!(found.is_empty(), "{found:?}");
+    }
+
+    #[test]
+    fn a_former_column_name_is_a_former_field_name_unless_it_has_another_meaning() {
+        let fields: FieldsNamed = parse_quote!({
+            #[sea_orm(primary_key, renamed_from = "number")]
+            id: i32,
+            #[sea_orm(column_name = "endsAt", renamed_from = "dueAt")]
+            ends_at: String,
+            #[sea_orm(renamed_from = "label")]
+            #[hare(renamed_from("caption"))]
+            title: String,
+            #[sea_orm(renamed_from = "state")]
+            #[hare(renamed_from("state"))]
+            status: String,
+            #[sea_orm(column_name = "body", renamed_from = "text")]
+            text: String,
+            #[sea_orm(renamed_from = "title")]
+            subtitle: String,
+            #[sea_orm(renamed_from = "caption")]
+            legend: String,
+            #[sea_orm(renamed_from = "cents")]
+            euros: i32,
+        });
+        let input: DeriveInput = parse_quote! {
+            #[hare(capture(app = "library", removed_fields("cents")))]
+            struct Model #fields
+        };
+        let mut errors = Error::accumulator();
+        let entity = crate::capture::check_entity(&input, &fields, &mut errors);
+        errors.finish().expect("no errors");
+        let mut found = Vec::new();
+        for column in &entity.stored_columns {
+            for former in &column.renamed_from {
+                found.push(format!("{} -> {}", former.value(), column.field_name));
+            }
+        }
+        let expected = [
+            "number -> id",
+            "due_at -> ends_at",
+            "caption -> title",
+            "label -> title",
+            "state -> status",
+        ];
+        assert_eq!(found, expected);
     }
 
     #[test]
