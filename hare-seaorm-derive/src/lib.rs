@@ -191,6 +191,7 @@ mod template;
 ///
 /// The column name in SeaORM's `#[sea_orm(renamed_from = "old_name")]`, in snake case, also counts
 /// as a former field name. It is ignored if it is the name of a current, former or removed field.
+/// Unlike a name in `#[hare(renamed_from(...))]`, it is applied after a handler's `upcast`.
 ///
 /// # Generated code
 ///

@@ -32,6 +32,10 @@ program::cases! {
     rename_sea_orm::order in "orders" (app = "rename_sea_orm") {
         #[sea_orm(column_name = "note", renamed_from = "label")] remark: [String] = "new".into()
     }.strict();
+    convert_sea_orm::order in "orders" (app = "convert_sea_orm") {
+        #[sea_orm(column_name = "amount", renamed_from = "cents")] euros: [i32] = 9,
+        #[sea_orm(column_name = "note", renamed_from = "label")] remark: [String] = "new".into()
+    }.strict().upcast(crate::cents_as_euros);
     retype_column::order in "orders" (app = "retype_column") {
         #[sea_orm(column_name = "note")] amount: [String] = "a few".into()
     }.strict();
@@ -83,6 +87,13 @@ program::cases! {
 fn amount_as_text(row: &mut Json) {
     if let Some(amount) = row["amount"].as_i64() {
         row["amount"] = format!("{amount} pieces").into();
+    }
+}
+
+/// Leaves `cents` in the row, where it must not replace `euros`.
+fn cents_as_euros(row: &mut Json) {
+    if let Some(cents) = row["cents"].as_i64() {
+        row["euros"] = (cents / 100).into();
     }
 }
 

@@ -27,6 +27,10 @@ program::cases! {
     rename_sea_orm::order in "orders" (app = "rename_sea_orm") {
         #[sea_orm(column_name = "note")] label: [String] = "gift".into()
     }.strict();
+    convert_sea_orm::order in "orders" (app = "convert_sea_orm") {
+        #[sea_orm(column_name = "amount")] cents: [i32] = 700,
+        #[sea_orm(column_name = "note")] label: [String] = "gift".into()
+    }.strict();
     retype_column::order in "orders" (app = "retype_column") {
         amount: [i32] = 7
     }.strict();

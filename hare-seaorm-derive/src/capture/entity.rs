@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use proc_macro2::TokenStream;
-use syn::Visibility;
+use syn::{LitStr, Visibility};
 
 use super::columns::Column;
 use super::outbox_columns::CopiedColumn;
@@ -22,6 +22,8 @@ pub(super) struct CheckedEntity<'a> {
     pub(super) has_model_ex: bool,
     /// All columns of the table, in declaration order.
     pub(super) stored_columns: Vec<Column>,
+    /// The former field names that only SeaORM's `renamed_from` implies.
+    pub(super) implied_fields: Vec<LitStr>,
     /// The columns whose values events contain, in output order.
     pub(super) selected_columns: Vec<Column>,
     /// The columns that `skip_unchanged` compares, if the entity or its profile sets that option.

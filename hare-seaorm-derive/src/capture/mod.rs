@@ -101,7 +101,7 @@ fn check_entity<'a>(
         .collect();
     renames::check_labels(&attributes, errors);
     renames::check_fields(&attributes, &stored, errors);
-    renames::add_former_columns(&attributes, &mut stored);
+    let implied_fields = renames::add_former_columns(&attributes, &mut stored);
     triggers::check_conflicts(&attributes, &selected, errors);
     let app = resolve_app(&attributes, errors);
     CheckedEntity {
@@ -109,6 +109,7 @@ fn check_entity<'a>(
         private: attributes.crate_path.private_module(),
         has_model_ex: input.ident == "ModelEx",
         stored_columns: stored,
+        implied_fields,
         selected_columns: selected,
         compared_columns: compared,
         copied_columns: copied,

@@ -69,13 +69,17 @@ pub(super) fn check_fields(
     seen.report_duplicates(errors);
 }
 
-/// Adds the former field name that each `#[sea_orm(renamed_from = "...")]` implies.
+/// Adds the former field name that each `#[sea_orm(renamed_from = "...")]` implies, and returns the
+/// added names.
 ///
 /// SeaORM's attribute names a database column, but events have field names. The field is assumed to
 /// have had the column's name in snake case, as it does by default, with `rename_all` and in
 /// generated entities. A name that has another meaning is skipped. It is no error, because the
 /// attribute is valid for SeaORM.
-pub(super) fn add_former_columns(attributes: &StructAttributes, stored: &mut [Column]) {
+pub(super) fn add_former_columns(
+    attributes: &StructAttributes,
+    stored: &mut [Column],
+) -> Vec<LitStr> {
     let implied = |column: &Column| {
         let former = column.former_column.as_ref()?;
         Some(LitStr::new(&former.value().to_snake_case(), former.span()))
@@ -90,15 +94,18 @@ pub(super) fn add_former_columns(attributes: &StructAttributes, stored: &mut [Co
         names.extend(column.renamed_from.iter().map(LitStr::value));
         names.extend(implied(column).map(|former| former.value()));
     }
+    let mut added = Vec::new();
     for column in stored {
         let Some(former) = implied(column) else {
             continue;
         };
         let name = former.value();
         if !name.is_empty() && names.iter().filter(|other| **other == name).count() == 1 {
-            column.renamed_from.push(former);
+            column.renamed_from.push(former.clone());
+            added.push(former);
         }
     }
+    added
 }
 
 #[cfg(test)]
@@ -194,6 +201,8 @@ mod tests {
             "state -> status",
         ];
         assert_eq!(found, expected);
+        let implied = Vec::from_iter(entity.implied_fields.iter().map(syn::LitStr::value));
+        assert_eq!(implied, ["number", "due_at", "label"]);
     }
 
     #[test]

@@ -63,6 +63,8 @@ pub(super) struct Envelope<'u> {
     upcasts: &'u Upcasts,
     /// For each side, the values that its row cannot represent.
     exact: BTreeMap<String, Members>,
+    /// The implied former names that an upcast has converted or removed. `changed` keeps them.
+    converted: Vec<&'static str>,
 }
 
 impl<'u> Envelope<'u> {
@@ -87,6 +89,7 @@ impl<'u> Envelope<'u> {
             sequence,
             upcasts,
             exact: exact.unwrap_or_default(),
+            converted: Vec::new(),
         })
     }
 
@@ -129,9 +132,21 @@ impl<'u> Envelope<'u> {
             return Ok(None);
         };
         let mut exact = self.exact.remove(side).unwrap_or_default();
-        use_current_names(self.entity, &mut fields);
-        use_current_names(self.entity, &mut exact);
+        apply_declared_renames(self.entity, &mut fields);
+        apply_declared_renames(self.entity, &mut exact);
+        // SeaORM's `renamed_from` does not promise that the value has kept its meaning, so an
+        // upcast gets the old name, and may convert the field.
+        let mut implied = self.entity.implied_fields.to_vec();
+        implied.retain(|former| fields.contains_key(*former));
         self.upcasts.rewrite(&mut fields, &mut exact)?;
+        for former in implied {
+            // `exact` only follows the row. Otherwise its old value would replace a converted one.
+            if rename_member(self.entity, former, &mut fields) {
+                rename_member(self.entity, former, &mut exact);
+            } else {
+                self.converted.push(former);
+            }
+        }
         Ok(Some(Image {
             entity: self.entity,
             sequence: self.sequence,
@@ -182,7 +197,13 @@ impl<'u> Envelope<'u> {
         let mut members = members.map_err(|error| {
             format!("its primary key has other fields ({error}); {USE_OWN_STRUCT}")
         })?;
-        use_current_names(self.entity, &mut members);
+        apply_declared_renames(self.entity, &mut members);
+        // An upcast does not get the `pk`, so its value may be one that needs a conversion.
+        if self.upcasts.functions.is_empty() {
+            for former in self.entity.implied_fields {
+                rename_member(self.entity, former, &mut members);
+            }
+        }
         Ok(members)
     }
 
@@ -190,7 +211,9 @@ impl<'u> Envelope<'u> {
     pub(super) fn with_rows<T>(mut self, before: Option<T>, after: Option<T>) -> ReceivedChange<T> {
         self.change.model.clone_from(&self.entity.label);
         for name in self.change.changed.iter_mut().flatten() {
-            if let Some(column) = column_of_field(self.entity, name) {
+            if !self.converted.contains(&name.as_str())
+                && let Some(column) = column_of_field(self.entity, name)
+            {
                 column.field.clone_into(name);
             }
         }
@@ -302,18 +325,28 @@ fn column_of_field<'e>(entity: &'e AnyEntity, name: &str) -> Option<&'e Column> 
     current.or_else(|| entity.model_columns().find(was_named))
 }
 
-/// Renames the members that have a former name of a field, unless the current name is present too.
-fn use_current_names(entity: &AnyEntity, members: &mut Members) {
+/// Renames the members that have a name in a field's `#[hare(renamed_from(...))]`.
+fn apply_declared_renames(entity: &AnyEntity, members: &mut Members) {
     for column in entity.model_columns() {
-        for &former in column.former_fields {
-            if !members.contains_key(column.field)
-                && column_of_field(entity, former).is_some_and(|own| own.name == column.name)
-                && let Some(json) = members.remove(former)
-            {
-                members.insert(column.field.to_owned(), json);
+        for former in column.former_fields {
+            if !entity.implied_fields.contains(former) {
+                rename_member(entity, former, members);
             }
         }
     }
+}
+
+/// Gives the member `former` its field's current name, unless that name is present too. Returns
+/// whether it renamed the member.
+fn rename_member(entity: &AnyEntity, former: &str, members: &mut Members) -> bool {
+    if let Some(column) = column_of_field(entity, former)
+        && !members.contains_key(column.field)
+        && let Some(json) = members.remove(former)
+    {
+        members.insert(column.field.to_owned(), json);
+        return true;
+    }
+    false
 }
 
 fn decode_key<E: CapturedEntity>(members: &Members) -> Result<PrimaryKeyOf<E>, String> {

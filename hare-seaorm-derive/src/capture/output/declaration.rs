@@ -50,6 +50,7 @@ impl CheckedEntity<'_> {
         let renamed_from = &self.attributes.renamed_from;
         let removed_fields = &self.attributes.removed_fields;
         let former_fields = self.former_fields();
+        let implied_fields = &self.implied_fields;
         let history = self.history();
         let triggers = self.triggers();
         let payload = self.enum_option("Payload", self.attributes.payload, "PAYLOAD", "After");
@@ -107,6 +108,7 @@ impl CheckedEntity<'_> {
                         renamed_from: &[#(#renamed_from),*],
                         removed_fields: &[#(#removed_fields),*],
                         former_fields: #former_fields,
+                        implied_fields: &[#(#implied_fields),*],
                         history: #history,
                         payload: #payload,
                         operations: #operations,

@@ -63,6 +63,8 @@ pub struct AnyEntity {
     pub(crate) former_labels: Vec<String>,
     /// The fields that older events may have and the entity no longer has.
     pub(crate) removed_fields: &'static [&'static str],
+    /// The columns' former field names that only SeaORM's `renamed_from` implies.
+    pub(crate) implied_fields: &'static [&'static str],
     pub(crate) payload: Payload,
     pub(crate) operations: Operations,
     pub(crate) coverage: Coverage,

@@ -87,6 +87,7 @@ impl AnyEntity {
             former_labels: former_labels(declaration.app, &label, declaration.renamed_from),
             label,
             removed_fields: declaration.removed_fields,
+            implied_fields: declaration.implied_fields,
             app: declaration.app,
             name: declaration.name,
             payload: declaration.payload,

@@ -163,6 +163,8 @@ pub struct Declaration<E: EntityTrait> {
     pub removed_fields: &'static [&'static str],
     /// Pairs of a field's current name and its former names.
     pub former_fields: &'static [(&'static str, &'static [&'static str])],
+    /// The names in `former_fields` that only SeaORM's `renamed_from` implies.
+    pub implied_fields: &'static [&'static str],
     /// Whether events are copied to `hare_history`.
     pub history: bool,
     /// The row data that events contain.

@@ -124,9 +124,12 @@ impl<M: OutboxEvent> Subscription<M> {
     /// ```
     ///
     /// The function gets the `before` and `after` objects of every event, including replayed ones,
-    /// so it must leave a current row as it is. Fields that are declared in `renamed_from` already
-    /// have their current names. The stored event does not change. A field that the event lacks
-    /// stays missing if it is `null` afterwards, because `&mut row["name"]` alone inserts a `null`.
+    /// so it must leave a current row as it is. The stored event does not change. A field that the
+    /// event lacks stays missing if it is `null` afterwards, because `&mut row["name"]` alone
+    /// inserts a `null`.
+    ///
+    /// Fields with `#[hare(renamed_from(...))]` already have their current names. SeaORM's
+    /// `renamed_from` applies afterwards, if the row still has the old name and lacks the new one.
     ///
     /// Several functions run in the order in which they were added, and before any
     /// [`default_value`](Self::default_value) or condition applies. They can run several times for
