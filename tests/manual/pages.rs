@@ -64,7 +64,12 @@ fn blocks(page: &str) -> Vec<(usize, String)> {
 fn every_block_of_code_is_in_a_source_that_is_run() {
     let root = root();
     let mut sources = Vec::new();
-    for folder in ["tests/manual", "tests/transports", "examples"] {
+    for folder in [
+        "tests/manual",
+        "tests/transports",
+        "tests/frameworks/actix/src",
+        "examples",
+    ] {
         files(&root.join(folder), &[".rs", ".py"], &mut sources);
     }
     let sources: Vec<String> = sources
