@@ -20,6 +20,7 @@ mod declarations;
 mod engines;
 mod entities;
 mod fixture;
+mod hare_orm;
 mod imports;
 mod isolation;
 mod json_digits;
