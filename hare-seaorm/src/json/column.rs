@@ -5,6 +5,11 @@
 //! SeaORM's JSON conversion is unsuitable: it adds SQL quotes to dates, rounds decimals and cannot
 //! write bytes.
 //!
+//! A decimal keeps the scale that the driver decoded, which on PostgreSQL can differ from the
+//! stored one: sqlx reads `0.00` as `0`. Restoring the scale would change the ordering key and the
+//! history of a row whose primary key has such a value. `docs/reference/capturing.md` lists the
+//! forms.
+//!
 //! A *document* is the value of a JSON column. `Value::Json` holds a parsed document, in which
 //! numbers beyond 64 bits are already rounded. When the library reads the row itself, it avoids the
 //! rounding by using the column's stored text ([`write_document`]). A NaN in a typed JSON column
