@@ -6,8 +6,6 @@ use std::collections::BTreeMap;
 use super::{OutboxAdmin, RecordedChanges};
 use crate::error::Error;
 
-const AUDIT_LOG_TABLE: &str = "hare_history";
-
 /// A summary of an audit log, returned by [`OutboxAdmin::audit_log_status`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -25,7 +23,7 @@ impl OutboxAdmin {
     /// No relay delivers an audit log's events, so [`status`](Self::status) counts all of them as
     /// pending. Use [`audit_log_status`](Self::audit_log_status) instead.
     pub fn is_audit_log(&self) -> bool {
-        self.table.table == AUDIT_LOG_TABLE
+        self.table.is_history()
     }
 
     /// Counts all events in the table as recorded changes, in total and per topic.

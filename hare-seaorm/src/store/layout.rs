@@ -33,7 +33,7 @@ pub(crate) const PARTIAL_LANE_COLUMNS: [&str; 2] = ["ordering_key", "sequence"];
 pub(crate) const PREVIOUS_COLUMNS: [&str; 3] = ["ordering_key", "topic", "sequence"];
 
 /// The columns of the corresponding index of `hare_delivery`.
-pub(crate) const PREVIOUS_DELIVERY_COLUMNS: [&str; 4] =
+pub(super) const PREVIOUS_DELIVERY_COLUMNS: [&str; 4] =
     ["ordering_key", "topic", "subscription_id", "sequence"];
 
 /// Returns the indexes that an outbox table needs. `conflict_columns` are the columns that make an

@@ -8,9 +8,10 @@ use std::collections::HashMap;
 use sea_orm::{DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
+use super::layout::{PREVIOUS_COLUMNS, PREVIOUS_DELIVERY_COLUMNS};
 use super::run::{Store, model};
 use super::sql::{Fragment, max_list_len, padded, statement, table_sql};
-use super::table::TableNames;
+use super::table::{DELIVERY_TABLE, TableNames};
 use crate::error::Error;
 
 const DURING: &str = "looking for previous events";
@@ -28,7 +29,34 @@ struct Position {
     lease_token: Option<Uuid>,
 }
 
+/// The optional index that the lookups in one queue need.
+pub(crate) struct PreviousIndex {
+    pub(crate) schema: Option<String>,
+    pub(crate) table: String,
+    pub(crate) columns: Vec<&'static str>,
+    /// The method of `OutboxTable` that creates the index.
+    pub(crate) method: &'static str,
+}
+
 impl Store {
+    /// Returns the index that [`previous`](Self::previous) needs.
+    pub(crate) fn previous_index(&self) -> PreviousIndex {
+        let (table, columns, method): (&str, &[_], _) = match self.names.subscription {
+            Some(_) => (
+                DELIVERY_TABLE,
+                &PREVIOUS_DELIVERY_COLUMNS,
+                "index_previous_deliveries",
+            ),
+            None => (&self.names.name, &PREVIOUS_COLUMNS, "index_previous"),
+        };
+        PreviousIndex {
+            schema: self.names.schema.clone(),
+            table: table.to_owned(),
+            columns: columns.to_vec(),
+            method,
+        }
+    }
+
     /// Returns the id of the preceding event for each event in `sequences` that has one.
     ///
     /// The preceding event is the latest earlier event with the same topic and ordering key. Only

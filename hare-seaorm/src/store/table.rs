@@ -33,7 +33,7 @@ use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
 
 pub(super) const SUBSCRIPTION_TABLE: &str = "hare_subscription";
-pub(crate) const DELIVERY_TABLE: &str = "hare_delivery";
+pub(super) const DELIVERY_TABLE: &str = "hare_delivery";
 pub(super) const SCHEDULE_TABLE: &str = "hare_schedule";
 
 /// The columns of an outbox that `hare_delivery` has too.

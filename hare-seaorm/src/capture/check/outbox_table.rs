@@ -185,7 +185,7 @@ impl Checker<'_> {
         let backend = self.conn.backend();
         for needed in needed_indexes(backend, conflict_columns) {
             // Only relays read the partial lane index, so a migration drops that of the history.
-            if is_history(table) && needed.columns == PARTIAL_LANE_COLUMNS {
+            if table.is_history() && needed.columns == PARTIAL_LANE_COLUMNS {
                 continue;
             }
             if !indexes
@@ -200,7 +200,7 @@ impl Checker<'_> {
             columns.eq(PREVIOUS_COLUMNS.map(Some))
         };
         // Histories are read through that index, however rarely.
-        if !is_history(table) && indexes.iter().any(is_previous) {
+        if !table.is_history() && indexes.iter().any(is_previous) {
             self.note_unused_index(table).await?;
         }
         Ok(indexes)
@@ -227,7 +227,7 @@ impl Checker<'_> {
     /// not a problem, because a role that only writes events needs to see none.
     async fn check_policies(&mut self, table: &TableName) -> Result<(), DbErr> {
         let policies = row_security::policies(self.conn, &self.names_of(table)).await?;
-        for finding in policies.findings(!is_history(table)) {
+        for finding in policies.findings(!table.is_history()) {
             match finding {
                 Finding::Warning(warning) => self.report.add_warning(warning),
                 Finding::Note(note) => self.report.add_note(note),
@@ -271,10 +271,6 @@ pub(super) fn required_columns(table: &TableName) -> Vec<&'static str> {
         columns.retain(|column| !column.starts_with("hare_"));
     }
     columns
-}
-
-fn is_history(table: &TableName) -> bool {
-    table.table == "hare_history"
 }
 
 fn is_built_in_outbox(table: &TableName) -> bool {

@@ -1,4 +1,4 @@
-//! Notes an index of previous events that an outbox maintains but nobody reads.
+//! Notes an unused index of previous events.
 //!
 //! Only PostgreSQL is checked. SQLite has no usage counters, and those of MariaDB and MySQL need
 //! further privileges or settings. Tested in `tests/it/previous_index.rs`.

@@ -23,6 +23,11 @@ impl TableName {
             table: entity.table_name().to_owned(),
         }
     }
+
+    /// Returns true for `hare_history`, in any schema.
+    pub(crate) fn is_history(&self) -> bool {
+        self.table == "hare_history"
+    }
 }
 
 impl fmt::Display for TableName {

@@ -14,8 +14,6 @@ use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::options::retention::Retentions;
 use crate::store::Store;
-use crate::store::layout::{PREVIOUS_COLUMNS, PREVIOUS_DELIVERY_COLUMNS};
-use crate::store::table::DELIVERY_TABLE;
 
 /// The header that marks a [replayed](crate::relay::OutboxRelay::replay) event. Its value is
 /// `true`.
@@ -70,19 +68,15 @@ pub(in crate::relay) fn warn_if_not_retained<'e, E: OutboxEntity>(
 }
 
 /// Warns if the queue of `store` lacks the index that finds previous events.
-pub(in crate::relay) async fn warn_if_not_indexed<E: OutboxEntity>(store: &Store) {
-    let mut table = TableName::of::<E>();
-    let (columns, method) = if store.subscription().is_some() {
-        DELIVERY_TABLE.clone_into(&mut table.table);
-        (
-            PREVIOUS_DELIVERY_COLUMNS.to_vec(),
-            "index_previous_deliveries",
-        )
-    } else {
-        (PREVIOUS_COLUMNS.to_vec(), "index_previous")
+pub(in crate::relay) async fn warn_if_not_indexed(store: &Store) {
+    let index = store.previous_index();
+    let table = TableName {
+        schema: index.schema,
+        table: index.table,
     };
+    let method = index.method;
     let outbox = store.outbox();
-    match lacks_index(store, table.clone(), columns).await {
+    match lacks_index(store, table.clone(), index.columns).await {
         Ok(false) => {}
         Ok(true) => tracing::warn!(
             name: "hare.previous_not_indexed",

@@ -341,7 +341,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let (mut lanes, contended) = key_locks.lock(subscription, &sender.control.leases, lanes);
         let is_contended = !contended.is_empty();
         if self.queue.options.previous_events {
-            let check = || warn_if_not_indexed::<E>(store);
+            let check = || warn_if_not_indexed(store);
             let checked = &context.state.previous_index_checked;
             checked.get_or_init(check).await;
             let events = lanes.iter().flat_map(|lane| &lane.events);
