@@ -1,5 +1,5 @@
 //! Tables that were created from the library's entities, as SeaORM's schema sync does.
-//! `tests/frameworks` runs the sync itself.
+//! `tests/frameworks/actix` runs the sync itself.
 
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{Report, check_only};
@@ -8,6 +8,8 @@ use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::{DbErr, Schema};
 use sea_orm_migration::SchemaManager;
+
+use crate::relay::logs;
 
 /// Returns the report of `hare-outbox check`, after comparing it with that of the startup check.
 async fn check(t: &TestDb) -> Report {
@@ -24,6 +26,14 @@ async fn check(t: &TestDb) -> Report {
 async fn migrate(t: &TestDb) -> Result<(), DbErr> {
     let manager = SchemaManager::new(&t.db);
     OutboxTable::new("hare_outbox").create(&manager).await
+}
+
+/// Reruns the outbox's migration, and returns the columns that it warns of.
+async fn inexact_columns(t: &TestDb) -> String {
+    logs::listen();
+    migrate(t).await.unwrap();
+    let warning = logs::take_own("hare.existing_columns_inexact").pop();
+    warning.map_or_else(String::new, |line| line.fields["columns"].clone())
 }
 
 /// Runs the SQL that ends each finding.
@@ -60,7 +70,9 @@ async fn an_outbox_created_from_its_entity_is_rejected_until_it_is_fixed(t: Shop
         apply_fixes(&t, report.problems()).await;
     }
     // The table can be written now, so the migration accepts it whatever its types.
-    migrate(&t).await.unwrap();
+    let inexact = inexact_columns(&t).await;
+    let is_mysql = matches!(t.backend, Backend::MySql | Backend::MariaDb);
+    assert_eq!(inexact.contains("ordering_key"), is_mysql, "{inexact}");
     let report = check(&t).await;
     let expected: &[&str] = match t.backend {
         Backend::MySql => &["byte for byte", "as `json`", "other than `datetime(6)`"],
@@ -72,6 +84,7 @@ async fn an_outbox_created_from_its_entity_is_rejected_until_it_is_fixed(t: Shop
 
     apply_fixes(&t, report.warnings()).await;
     assert_findings(check(&t).await.warnings(), &[]);
+    assert_eq!(inexact_columns(&t).await, "");
     let message = OutboxMessage::new("a", &1).unwrap();
     outbox::enqueue(&t.db, message).await.unwrap();
 }
@@ -86,7 +99,8 @@ async fn lossy_types_and_an_unused_table_without_defaults_are_warnings(t: Shop) 
          ALTER TABLE hare_inbox ALTER processed_at DROP DEFAULT",
     )
     .await;
-    migrate(&t).await.unwrap();
+    let inexact = inexact_columns(&t).await;
+    assert_eq!(inexact, "payload, ordering_key, lease_until");
     let report = check(&t).await;
     assert_findings(report.problems(), &[]);
     assert_findings(

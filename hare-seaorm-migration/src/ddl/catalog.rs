@@ -42,53 +42,6 @@ impl TableDdl<'_> {
         name_values(&self.query_catalog(sql, &names).await?)
     }
 
-    /// Returns the columns that get no value if an `INSERT` omits them.
-    ///
-    /// The list is empty for a view, and for a table with a `BEFORE INSERT` trigger, which may set
-    /// any column. Outside strict mode, MariaDB and MySQL set a `NOT NULL` integer to zero. The
-    /// library's startup check applies the same rules.
-    pub(super) async fn columns_without_default(&self) -> Result<Vec<String>, DbErr> {
-        let sql = match self.backend() {
-            // The bits of `tgtype` are 1 for row-level, 2 for before and 4 for insert.
-            DbBackend::Postgres => {
-                "SELECT a.attname::text AS name FROM pg_catalog.pg_attribute a \
-                 JOIN pg_catalog.pg_class t ON t.oid = a.attrelid \
-                 JOIN pg_catalog.pg_namespace n ON n.oid = t.relnamespace \
-                 JOIN pg_catalog.pg_type y ON y.oid = a.atttypid \
-                 WHERE n.nspname = COALESCE($1, current_schema()) AND t.relname = $2 \
-                 AND t.relkind IN ('r', 'p') AND a.attnum > 0 AND NOT a.attisdropped \
-                 AND NOT a.atthasdef AND a.attidentity = '' AND y.typdefault IS NULL \
-                 AND NOT EXISTS (SELECT 1 FROM pg_catalog.pg_trigger g \
-                     WHERE g.tgrelid = t.oid AND g.tgtype & 7 = 7)"
-            }
-            DbBackend::MySql => {
-                "SELECT CAST(COLUMN_NAME AS CHAR) AS name FROM information_schema.COLUMNS \
-                 WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ? \
-                 AND COALESCE(COLUMN_DEFAULT, 'NULL') = 'NULL' AND EXTRA NOT LIKE '%auto_increment%' \
-                 AND (INSTR(@@sql_mode, 'STRICT') > 0 OR IS_NULLABLE = 'YES' \
-                     OR DATA_TYPE NOT LIKE '%int' OR COLUMN_KEY = 'PRI') \
-                 AND NOT EXISTS (SELECT 1 FROM information_schema.VIEWS \
-                     WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ?) \
-                 AND NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS \
-                     WHERE EVENT_OBJECT_SCHEMA = COALESCE(?, DATABASE()) AND EVENT_OBJECT_TABLE = ? \
-                     AND EVENT_MANIPULATION = 'INSERT' AND ACTION_TIMING = 'BEFORE')"
-            }
-            // An `integer` primary key is the rowid. A view has no primary key.
-            _ => {
-                "WITH c AS (SELECT * FROM pragma_table_info(?, ?)) SELECT name FROM c \
-                 WHERE dflt_value IS NULL AND NOT (pk > 0 AND lower(type) = 'integer') \
-                 AND EXISTS (SELECT 1 FROM c WHERE pk > 0)"
-            }
-        };
-        let table = Some(self.name);
-        let names = match self.backend() {
-            DbBackend::Postgres => vec![self.schema, table],
-            DbBackend::MySql => [self.schema, table].repeat(3),
-            _ => vec![table, self.sqlite_schema()],
-        };
-        name_values(&self.query_catalog(sql, &names).await?)
-    }
-
     /// Returns this table's index called `name`, or `None` if the table has no such index.
     pub(super) async fn find_index(&self, name: &str) -> Result<Option<ExistingIndex>, DbErr> {
         let sql = match self.backend() {
@@ -148,12 +101,12 @@ impl TableDdl<'_> {
     }
 
     /// Returns the schema's name for SQLite's pragma functions.
-    fn sqlite_schema(&self) -> Option<&str> {
+    pub(super) fn sqlite_schema(&self) -> Option<&str> {
         self.schema.or(Some("main"))
     }
 
     /// Runs a catalog query with `names` as its parameters.
-    async fn query_catalog(
+    pub(super) async fn query_catalog(
         &self,
         sql: &str,
         names: &[Option<&str>],
@@ -165,6 +118,6 @@ impl TableDdl<'_> {
 }
 
 /// Returns the value of the `name` column of each row.
-fn name_values(rows: &[QueryResult]) -> Result<Vec<String>, DbErr> {
+pub(super) fn name_values(rows: &[QueryResult]) -> Result<Vec<String>, DbErr> {
     rows.iter().map(|row| row.try_get("", "name")).collect()
 }

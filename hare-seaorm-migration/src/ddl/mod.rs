@@ -10,6 +10,7 @@
 //! Tested in `tests/it/migration_rerun.rs`.
 
 mod catalog;
+mod existing_table;
 
 use sea_orm_migration::prelude::*;
 use sea_orm_migration::sea_orm::{DbBackend, Statement, StatementBuilder};
@@ -60,22 +61,22 @@ impl<'a> TableDdl<'a> {
 
     /// Creates the table and its indexes, or whichever of them are missing.
     ///
-    /// Fails if the table already exists without a default that the library's inserts rely on.
+    /// If the table already exists, its [columns are checked](Self::check_columns).
     pub(crate) async fn create(
         &self,
         table: TableCreateStatement,
         indexes: Vec<IndexCreateStatement>,
     ) -> Result<(), DbErr> {
-        self.create_with_unused_defaults(table, indexes, &[]).await
+        self.create_with_unchecked(table, indexes, &[]).await
     }
 
-    /// Like [`create`](Self::create), but an existing table may lack the defaults of the columns
-    /// in `unused`, because the library does not rely on them.
-    pub(crate) async fn create_with_unused_defaults(
+    /// Like [`create`](Self::create), but does not check the columns in `unchecked`, because the
+    /// library does not rely on their defaults and types.
+    pub(crate) async fn create_with_unchecked(
         &self,
         mut table: TableCreateStatement,
         indexes: Vec<IndexCreateStatement>,
-        unused: &[String],
+        unchecked: &[String],
     ) -> Result<(), DbErr> {
         table.table(self.table_ref());
         // MySQL commits DDL implicitly. Defining the indexes in the `CREATE TABLE` keeps it atomic.
@@ -97,7 +98,7 @@ impl<'a> TableDdl<'a> {
             result => result?,
         };
         if outcome == EnsureOutcome::AlreadyReached {
-            self.require_defaults(&table, unused).await?;
+            self.check_columns(&table, unchecked).await?;
         }
         let has_created_indexes = has_inline_indexes && outcome == EnsureOutcome::Executed;
         if !has_created_indexes {
@@ -106,36 +107,6 @@ impl<'a> TableDdl<'a> {
             }
         }
         Ok(())
-    }
-
-    /// Fails if the existing table lacks a default or an auto-increment that `table` defines for
-    /// a column outside `unused`. A table that SeaORM created from an entity has no defaults.
-    async fn require_defaults(
-        &self,
-        table: &TableCreateStatement,
-        unused: &[String],
-    ) -> Result<(), DbErr> {
-        let unfilled = self.columns_without_default().await?;
-        let missing: Vec<_> = table
-            .get_columns()
-            .iter()
-            .filter(|column| {
-                let spec = column.get_column_spec();
-                spec.default.is_some() || spec.auto_increment
-            })
-            .map(ColumnDef::get_column_name)
-            .filter(|name| contains_column(&unfilled, name) && !unused.contains(name))
-            .collect();
-        if missing.is_empty() {
-            return Ok(());
-        }
-        Err(DbErr::Migration(format!(
-            "table `{}` already exists without a default or auto-increment for `{}`, so it cannot \
-             be written (was it created from an entity, as schema sync does?): drop it if it is \
-             empty, or else fix it as `hare-outbox check` advises, then rerun the migration",
-            self.name,
-            missing.join("`, `")
-        )))
     }
 
     /// Returns true if InnoDB's default row format limits index keys to 767 bytes, which is too

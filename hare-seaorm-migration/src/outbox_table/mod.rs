@@ -152,8 +152,8 @@ impl OutboxTable {
     ///   empty and omits `idempotency_key`.
     ///
     /// An existing table that lacks a column is a [`DbErr::Migration`] too. So is an existing index
-    /// with the same name but a different definition, or if an existing table lacks the default of
-    /// a standard column. Returns the database error if a statement fails.
+    /// with the same name but a different definition, and an existing table that lacks the default
+    /// of a standard column. Returns the database error if a statement fails.
     ///
     /// # Cancel safety
     ///
@@ -175,7 +175,7 @@ impl OutboxTable {
             .map(ColumnDef::get_column_name)
             .collect();
         self.ddl(manager)
-            .create_with_unused_defaults(self.table_definition(&dialect), indexes, &extra)
+            .create_with_unchecked(self.table_definition(&dialect), indexes, &extra)
             .await
     }
 

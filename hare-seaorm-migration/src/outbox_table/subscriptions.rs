@@ -47,9 +47,9 @@ impl OutboxTable {
             .unique()
             .take();
         // The library supplies each subscription's id.
-        let unused = ["id".to_owned()];
+        let unchecked = ["id".to_owned()];
         self.sibling(manager, SUBSCRIPTIONS)
-            .create_with_unused_defaults(subscription_table(&dialect), vec![name], &unused)
+            .create_with_unchecked(subscription_table(&dialect), vec![name], &unchecked)
             .await
     }
 

@@ -1,0 +1,136 @@
+//! Checks the columns of a table that a migration finds instead of creating it.
+//!
+//! A table that SeaORM created from an entity has all the column names, but no defaults. On MariaDB
+//! and MySQL, it also has the wrong types and collations. The library's startup check applies the
+//! same rules, and prints the statements that fix the table. Tested in `tests/it/schema_sync.rs`.
+
+use sea_orm_migration::prelude::*;
+use sea_orm_migration::sea_orm::DbBackend;
+
+use super::catalog::name_values;
+use super::{TableDdl, contains_column};
+
+impl TableDdl<'_> {
+    /// Compares the existing table with the columns of `table` that are not in `unchecked`.
+    ///
+    /// Fails if a default or an auto-increment is missing. Only warns of a type or collation that
+    /// breaks a guarantee, because such a table can be written.
+    pub(super) async fn check_columns(
+        &self,
+        table: &TableCreateStatement,
+        unchecked: &[String],
+    ) -> Result<(), DbErr> {
+        let select = |found: &[String], applies: fn(&ColumnDef) -> bool| -> Vec<String> {
+            let columns = table.get_columns().iter().filter(|column| applies(column));
+            columns
+                .map(ColumnDef::get_column_name)
+                .filter(|name| contains_column(found, name) && !unchecked.contains(name))
+                .collect()
+        };
+        let unfilled = select(&self.columns_without_default().await?, has_default);
+        if !unfilled.is_empty() {
+            return Err(DbErr::Migration(format!(
+                "table `{}` already exists without a default or auto-increment for `{}`, so it \
+                 cannot be written (was it created from an entity, as schema sync does?): drop it \
+                 if it is empty, or else fix it as `hare-outbox check` advises, then rerun the \
+                 migration",
+                self.name,
+                unfilled.join("`, `")
+            )));
+        }
+        let inexact = select(&self.inexact_columns().await?, has_dialect_type);
+        if !inexact.is_empty() {
+            tracing::warn!(
+                name: "hare.existing_columns_inexact",
+                table = self.name, columns = inexact.join(", "),
+                "the existing table has types or collations that can merge keys, rewrite JSON or \
+                 round times; `hare-outbox check` prints the statements that fix an outbox"
+            );
+        }
+        Ok(())
+    }
+
+    /// Returns the columns that get no value if an `INSERT` omits them.
+    ///
+    /// The list is empty for a view, and for a table with a `BEFORE INSERT` trigger, which may set
+    /// any column. Outside strict mode, MariaDB and MySQL set a `NOT NULL` integer to zero.
+    async fn columns_without_default(&self) -> Result<Vec<String>, DbErr> {
+        let sql = match self.backend() {
+            // The bits of `tgtype` are 1 for row-level, 2 for before and 4 for insert.
+            DbBackend::Postgres => {
+                "SELECT a.attname::text AS name FROM pg_catalog.pg_attribute a \
+                 JOIN pg_catalog.pg_class t ON t.oid = a.attrelid \
+                 JOIN pg_catalog.pg_namespace n ON n.oid = t.relnamespace \
+                 JOIN pg_catalog.pg_type y ON y.oid = a.atttypid \
+                 WHERE n.nspname = COALESCE($1, current_schema()) AND t.relname = $2 \
+                 AND t.relkind IN ('r', 'p') AND a.attnum > 0 AND NOT a.attisdropped \
+                 AND NOT a.atthasdef AND a.attidentity = '' AND y.typdefault IS NULL \
+                 AND NOT EXISTS (SELECT 1 FROM pg_catalog.pg_trigger g \
+                     WHERE g.tgrelid = t.oid AND g.tgtype & 7 = 7)"
+            }
+            DbBackend::MySql => {
+                "SELECT CAST(COLUMN_NAME AS CHAR) AS name FROM information_schema.COLUMNS \
+                 WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ? \
+                 AND COALESCE(COLUMN_DEFAULT, 'NULL') = 'NULL' AND EXTRA NOT LIKE '%auto_increment%' \
+                 AND (INSTR(@@sql_mode, 'STRICT') > 0 OR IS_NULLABLE = 'YES' \
+                     OR DATA_TYPE NOT LIKE '%int' OR COLUMN_KEY = 'PRI') \
+                 AND NOT EXISTS (SELECT 1 FROM information_schema.VIEWS \
+                     WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ?) \
+                 AND NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS \
+                     WHERE EVENT_OBJECT_SCHEMA = COALESCE(?, DATABASE()) AND EVENT_OBJECT_TABLE = ? \
+                     AND EVENT_MANIPULATION = 'INSERT' AND ACTION_TIMING = 'BEFORE')"
+            }
+            // An `integer` primary key is the rowid. A view has no primary key.
+            _ => {
+                "WITH c AS (SELECT * FROM pragma_table_info(?, ?)) SELECT name FROM c \
+                 WHERE dflt_value IS NULL AND NOT (pk > 0 AND lower(type) = 'integer') \
+                 AND EXISTS (SELECT 1 FROM c WHERE pk > 0)"
+            }
+        };
+        let table = Some(self.name);
+        let names = match self.backend() {
+            DbBackend::Postgres => vec![self.schema, table],
+            DbBackend::MySql => [self.schema, table].repeat(3),
+            _ => vec![table, self.sqlite_schema()],
+        };
+        name_values(&self.query_catalog(sql, &names).await?)
+    }
+
+    /// Returns the columns that do not compare text byte for byte, keep JSON text unchanged, or
+    /// store an instant with microseconds. SQLite's declared types affect none of that.
+    async fn inexact_columns(&self) -> Result<Vec<String>, DbErr> {
+        let sql = match self.backend() {
+            DbBackend::Postgres => {
+                "SELECT a.attname::text AS name FROM pg_catalog.pg_attribute a \
+                 JOIN pg_catalog.pg_class t ON t.oid = a.attrelid \
+                 JOIN pg_catalog.pg_namespace n ON n.oid = t.relnamespace \
+                 JOIN pg_catalog.pg_type y ON y.oid = a.atttypid \
+                 LEFT JOIN pg_catalog.pg_collation l ON l.oid = a.attcollation \
+                 WHERE n.nspname = COALESCE($1, current_schema()) AND t.relname = $2 \
+                 AND (y.typname IN ('citext', 'jsonb', 'timestamp') OR NOT l.collisdeterministic \
+                     OR y.typname = 'timestamptz' AND a.atttypmod NOT IN (-1, 6))"
+            }
+            DbBackend::MySql => {
+                "SELECT CAST(COLUMN_NAME AS CHAR) AS name FROM information_schema.COLUMNS \
+                 WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ? \
+                 AND (DATA_TYPE IN ('json', 'timestamp') \
+                     OR DATA_TYPE = 'datetime' AND DATETIME_PRECISION < 6 \
+                     OR DATA_TYPE IN ('char', 'varchar') AND COLLATION_NAME NOT LIKE '%nopad_bin' \
+                         AND COLLATION_NAME NOT LIKE '%0900_bin')"
+            }
+            _ => return Ok(Vec::new()),
+        };
+        let names = [self.schema, Some(self.name)];
+        name_values(&self.query_catalog(sql, &names).await?)
+    }
+}
+
+fn has_default(column: &ColumnDef) -> bool {
+    let spec = column.get_column_spec();
+    spec.default.is_some() || spec.auto_increment
+}
+
+/// Returns true if `Dialect` has chosen the column's type, as it does for keys, JSON and times.
+fn has_dialect_type(column: &ColumnDef) -> bool {
+    matches!(column.get_column_type(), Some(ColumnType::Custom(_)))
+}
