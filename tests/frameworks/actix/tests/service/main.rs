@@ -2,16 +2,18 @@
 #![deny(warnings)]
 
 use hare_seaorm::outbox;
-use sea_orm::prelude::Uuid;
 use sea_orm::{ConnectionTrait, Database, EntityTrait};
 use serde_json::{Value as Json, json};
 use tokio::task::JoinSet;
 
+use crate::databases::{on_mysql, on_postgres, on_sqlite};
 use crate::http::Request;
 use crate::process::Process;
 
+mod databases;
 mod http;
 mod process;
+mod schema_sync;
 
 const RUNS: usize = 6;
 
@@ -20,45 +22,17 @@ const CONCURRENT_WRITES: usize = 32;
 
 #[tokio::test]
 async fn the_service_delivers_and_stops_cleanly_on_postgres() {
-    let default = "postgres://postgres@127.0.0.1:5432/postgres";
-    on_server("HARE_TEST_POSTGRES_URL", default, "WITH (FORCE)").await;
+    on_postgres(run_repeatedly).await;
 }
 
 #[tokio::test]
 async fn the_service_delivers_and_stops_cleanly_on_mysql() {
-    let default = "mysql://root@127.0.0.1:3384/mysql";
-    on_server("HARE_TEST_MYSQL_URL", default, "").await;
+    on_mysql(run_repeatedly).await;
 }
 
 #[tokio::test]
 async fn the_service_delivers_and_stops_cleanly_on_sqlite() {
-    let folder = format!("{}/{}", env!("CARGO_TARGET_TMPDIR"), database_name());
-    std::fs::create_dir_all(&folder).unwrap();
-    run_repeatedly(format!("sqlite://{folder}/library.db?mode=rwc")).await;
-    std::fs::remove_dir_all(folder).unwrap();
-}
-
-fn database_name() -> String {
-    format!("hare_test_{}", Uuid::now_v7().simple())
-}
-
-/// Runs the test in a new database, and drops the database afterwards.
-async fn on_server(variable: &str, default_url: &str, drop_options: &str) {
-    let url = std::env::var(variable).unwrap_or_else(|_| default_url.to_owned());
-    let server = Database::connect(&url)
-        .await
-        .expect("the server is unavailable: run `scripts/services up`");
-    let name = database_name();
-    let create = format!("CREATE DATABASE {name}");
-    server.execute_unprepared(&create).await.unwrap();
-
-    let (path, query) = url.split_at(url.find('?').unwrap_or(url.len()));
-    let (host, _) = path.rsplit_once('/').unwrap();
-    // The task catches a panic, so that a failed test also drops its database.
-    let outcome = tokio::spawn(run_repeatedly(format!("{host}/{name}{query}"))).await;
-    let drop = format!("DROP DATABASE {name} {drop_options}");
-    server.execute_unprepared(&drop).await.unwrap();
-    outcome.unwrap();
+    on_sqlite(run_repeatedly).await;
 }
 
 /// An event's topic, the id of the request that wrote it, and the title of its book.

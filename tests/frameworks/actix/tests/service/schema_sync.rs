@@ -1,11 +1,14 @@
 //! SeaORM's schema sync, next to the library's tables and a custom outbox.
-#![deny(warnings)]
 
 use hare_seaorm::capture::check;
-use hare_seaorm_frameworks::{database, on_postgres, take_events};
-use hare_seaorm_migration::OutboxTable;
-use sea_orm::{ConnectionTrait, Database, DatabaseConnection, EntityName, Set};
+use hare_seaorm::outbox;
+use hare_seaorm_migration::{OutboxTable, install};
+use sea_orm::{
+    ConnectionTrait, Database, DatabaseConnection, DbBackend, EntityName, EntityTrait, Set,
+};
 use sea_orm_migration::prelude::{ColumnDef, SchemaManager};
+
+use crate::databases::{on_mysql, on_postgres, on_sqlite};
 
 pub mod loan {
     use sea_orm::entity::prelude::*;
@@ -30,23 +33,20 @@ pub mod billing_outbox {
 
 /// Syncs the entities of this program and of the library.
 async fn sync(db: &DatabaseConnection) {
-    for prefix in ["schema_sync::*", "hare_seaorm::*"] {
+    for prefix in ["service::*", "hare_seaorm::*"] {
         db.get_schema_registry(prefix).sync(db).await.unwrap();
     }
 }
 
-#[tokio::test]
-async fn sync_creates_no_outbox() {
-    let db = Database::connect("sqlite::memory:").await.unwrap();
+async fn sync_neither_creates_nor_alters_an_outbox(url: String) {
+    let db = Database::connect(url).await.unwrap();
     sync(&db).await;
-    let manager = SchemaManager::new(&db);
-    assert!(manager.has_table("loan").await.unwrap());
     for table in ["hare_outbox", "hare_history", "billing_outbox"] {
-        assert!(!manager.has_table(table).await.unwrap(), "{table}");
+        let query = format!("SELECT 1 FROM {table}");
+        assert!(db.execute_unprepared(&query).await.is_err(), "{table}");
     }
-}
 
-async fn sync_keeps_the_outboxes(db: DatabaseConnection) {
+    install(&db).await.unwrap();
     OutboxTable::new(billing_outbox::Entity.table_name())
         .column(ColumnDef::new("tenant").integer().not_null())
         .conflict(["tenant", "idempotency_key"])
@@ -55,25 +55,32 @@ async fn sync_keeps_the_outboxes(db: DatabaseConnection) {
         .unwrap();
     sync(&db).await;
     // This fails if the sync has dropped the index.
-    db.execute_unprepared("DROP INDEX billing_outbox_idempotency_key")
-        .await
-        .unwrap();
+    let drop_index = match db.get_database_backend() {
+        DbBackend::MySql => "DROP INDEX billing_outbox_idempotency_key ON billing_outbox",
+        _ => "DROP INDEX billing_outbox_idempotency_key",
+    };
+    db.execute_unprepared(drop_index).await.unwrap();
+
     check(&db).await.unwrap().into_result().unwrap();
     let loan = loan::ActiveModel {
         title: Set("Emma".to_owned()),
         ..Default::default()
     };
     loan.insert(&db).await.unwrap();
-    assert_eq!(take_events(&db).await.len(), 1);
+    assert_eq!(outbox::Entity::find().all(&db).await.unwrap().len(), 1);
 }
 
 #[tokio::test]
-async fn sync_keeps_the_outboxes_on_sqlite() {
-    let (db, _detector) = database().await;
-    sync_keeps_the_outboxes(db).await;
+async fn sync_leaves_the_outboxes_alone_on_postgres() {
+    on_postgres(sync_neither_creates_nor_alters_an_outbox).await;
 }
 
 #[tokio::test]
-async fn sync_keeps_the_outboxes_on_postgres() {
-    on_postgres(sync_keeps_the_outboxes).await;
+async fn sync_leaves_the_outboxes_alone_on_mysql() {
+    on_mysql(sync_neither_creates_nor_alters_an_outbox).await;
+}
+
+#[tokio::test]
+async fn sync_leaves_the_outboxes_alone_on_sqlite() {
+    on_sqlite(sync_neither_creates_nor_alters_an_outbox).await;
 }
