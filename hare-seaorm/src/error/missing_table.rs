@@ -4,12 +4,13 @@
 //! failed. Tested in `tests/it/missing_tables.rs`.
 
 /// The library's tables.
-const TABLES: [&str; 10] = [
+const TABLES: [&str; 11] = [
     "hare_attempt",
     "hare_delivery",
     "hare_history",
     "hare_horizon",
     "hare_inbox",
+    "hare_migration",
     "hare_operation",
     "hare_outbox",
     "hare_rate_limit",
@@ -22,7 +23,8 @@ pub(crate) const SEARCH_PATH_HINT: &str =
     "on PostgreSQL, the table's schema must also be on the role's `search_path`";
 
 const LIBRARY_TABLE_HINT: &str = "run `hare_seaorm_migration::recommended_migrations()` in the \
-    application's `Migrator` (for an existing database, read its documentation first)";
+    application's `Migrator` (for an existing database, read its documentation first), or call \
+    `hare_seaorm_migration::install`";
 
 const CUSTOM_TABLE_HINT: &str =
     "run the migration that creates it (for a custom outbox, with `OutboxTable::create`)";
