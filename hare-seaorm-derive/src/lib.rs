@@ -190,8 +190,9 @@ mod template;
 /// A former field name can appear only once per entity, and cannot be the name of a current column.
 ///
 /// The column name in SeaORM's `#[sea_orm(renamed_from = "old_name")]`, in snake case, also counts
-/// as a former field name. It is ignored if it is the name of a current, former or removed field.
-/// Unlike a name in `#[hare(renamed_from(...))]`, it is applied after a handler's `upcast`.
+/// as a former field name. It is ignored if it is the name of a current, former or removed field,
+/// or if another column was renamed from this field's name. Unlike a name in
+/// `#[hare(renamed_from(...))]`, it is applied after a handler's `upcast`.
 ///
 /// # Generated code
 ///

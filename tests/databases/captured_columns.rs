@@ -70,6 +70,8 @@ entity!(grant, "secret_grant", [name = "SecretGrant"], {
     pub credentials_encrypted: String,
     pub pkce_verifier: String,
     pub reset_token: Uuid,
+    #[sea_orm(column_name = "access_token")]
+    pub lock_token: Uuid,
 });
 
 #[on_backends(sqlite)]
@@ -80,7 +82,10 @@ async fn likely_secrets_share_a_warning_that_omits_lease_tokens(t: TestDb) {
     let [warning] = report.warnings() else {
         panic!("{report}")
     };
-    for part in ["`credentials_encrypted`", "`pkce_verifier`, `reset_token`"] {
+    for part in [
+        "`credentials_encrypted`",
+        "`pkce_verifier`, `reset_token`, `lock_token`",
+    ] {
         assert!(warning.contains(part), "{warning}");
     }
     assert!(!warning.contains("lease_token"), "{warning}");

@@ -169,6 +169,8 @@ async fn the_check_warns_once_about_a_trigger_on_partitions(t: TestDb) {
     )
     .await;
     assert_warns(&t, &["trigger `of_all`", "`ledger`"]).await;
+    let warning = warnings(&t).await.concat();
+    assert!(!warning.contains("the same applies"), "{warning}");
 }
 
 #[on_backends(postgres, postgres18)]

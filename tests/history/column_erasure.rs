@@ -94,8 +94,9 @@ async fn check_warns_about_stored_values_of_omitted_fields(t: Clinic) {
 
     let found = findings(&t).await;
     for table in TABLES {
-        for field in ["`email`", "`phone`"] {
-            let names_both = |text: &String| text.contains(table) && text.contains(field);
+        for field in ["email", "phone"] {
+            let call = format!("::Entity>(\"{field}\", &db)`");
+            let names_both = |text: &String| text.contains(table) && text.contains(&call);
             assert!(found.iter().any(names_both), "{found:?}");
         }
     }

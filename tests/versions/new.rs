@@ -36,6 +36,9 @@ program::cases! {
         #[sea_orm(column_name = "amount", renamed_from = "cents")] euros: [i32] = 9,
         #[sea_orm(column_name = "note", renamed_from = "label")] remark: [String] = "new".into()
     }.strict().upcast(crate::cents_as_euros);
+    null_sea_orm::order in "orders" (app = "null_sea_orm") {
+        #[sea_orm(column_name = "note", renamed_from = "label")] remark: [String] = "new".into()
+    }.strict().upcast(crate::label_as_null);
     retype_column::order in "orders" (app = "retype_column") {
         #[sea_orm(column_name = "note")] amount: [String] = "a few".into()
     }.strict();
@@ -94,6 +97,13 @@ fn amount_as_text(row: &mut Json) {
 fn cents_as_euros(row: &mut Json) {
     if let Some(cents) = row["cents"].as_i64() {
         row["euros"] = (cents / 100).into();
+    }
+}
+
+/// Leaves `label` in the row, where it must not replace the `null`.
+fn label_as_null(row: &mut Json) {
+    if row.get("label").is_some() {
+        row["remark"] = Json::Null;
     }
 }
 

@@ -31,6 +31,9 @@ program::cases! {
         #[sea_orm(column_name = "amount")] cents: [i32] = 700,
         #[sea_orm(column_name = "note")] label: [String] = "gift".into()
     }.strict();
+    null_sea_orm::order in "orders" (app = "null_sea_orm") {
+        #[sea_orm(column_name = "note")] label: [String] = "gift".into()
+    }.strict();
     retype_column::order in "orders" (app = "retype_column") {
         amount: [i32] = 7
     }.strict();

@@ -76,6 +76,9 @@ pub(super) fn check_fields(
 /// have had the column's name in snake case, as it does by default, with `rename_all` and in
 /// generated entities. A name that has another meaning is skipped. It is no error, because the
 /// attribute is valid for SeaORM.
+///
+/// A field is also skipped if another column was renamed from its name. In an old event, that name
+/// has the other column's value, and only an unknown field keeps the event from being misread.
 pub(super) fn add_former_columns(
     attributes: &StructAttributes,
     stored: &mut [Column],
@@ -92,15 +95,17 @@ pub(super) fn add_former_columns(
     for column in stored.iter() {
         names.push(column.field_name.clone());
         names.extend(column.renamed_from.iter().map(LitStr::value));
-        names.extend(implied(column).map(|former| former.value()));
     }
+    let implied_names = Vec::from_iter(stored.iter().filter_map(implied).map(|name| name.value()));
+    names.extend_from_slice(&implied_names);
     let mut added = Vec::new();
     for column in stored {
         let Some(former) = implied(column) else {
             continue;
         };
         let name = former.value();
-        if !name.is_empty() && names.iter().filter(|other| **other == name).count() == 1 {
+        let is_unique = names.iter().filter(|other| **other == name).count() == 1;
+        if !name.is_empty() && is_unique && !implied_names.contains(&column.field_name) {
             column.renamed_from.push(former.clone());
             added.push(former);
         }
@@ -162,6 +167,7 @@ mod tests {
     fn a_former_column_name_is_a_former_field_name_unless_it_has_another_meaning() {
         let fields: FieldsNamed = parse_quote!({
             #[sea_orm(primary_key, renamed_from = "number")]
+            #[hare(renamed_from("serial"))]
             id: i32,
             #[sea_orm(column_name = "endsAt", renamed_from = "dueAt")]
             ends_at: String,
@@ -194,15 +200,15 @@ mod tests {
             }
         }
         let expected = [
+            "serial -> id",
             "number -> id",
             "due_at -> ends_at",
             "caption -> title",
-            "label -> title",
             "state -> status",
         ];
         assert_eq!(found, expected);
         let implied = Vec::from_iter(entity.implied_fields.iter().map(syn::LitStr::value));
-        assert_eq!(implied, ["number", "due_at", "label"]);
+        assert_eq!(implied, ["number", "due_at"]);
     }
 
     #[test]

@@ -138,10 +138,12 @@ impl<'u> Envelope<'u> {
         // upcast gets the old name, and may convert the field.
         let mut implied = self.entity.implied_fields.to_vec();
         implied.retain(|former| fields.contains_key(*former));
-        self.upcasts.rewrite(&mut fields, &mut exact)?;
+        let added_nulls = self.upcasts.rewrite(&mut fields, &mut exact)?;
         for former in implied {
+            let is_nulled = column_of_field(self.entity, former)
+                .is_some_and(|column| added_nulls.iter().any(|name| name == column.field));
             // `exact` only follows the row. Otherwise its old value would replace a converted one.
-            if rename_member(self.entity, former, &mut fields) {
+            if !is_nulled && rename_member(self.entity, former, &mut fields) {
                 rename_member(self.entity, former, &mut exact);
             } else {
                 self.converted.push(former);
@@ -271,7 +273,10 @@ impl Image<'_> {
     fn check_not_renamed(&self, column: &Column) -> Result<(), String> {
         let entity = self.entity;
         let is_unknown = |name: &&str| {
-            column_of_field(entity, name).is_none() && !entity.removed_fields.contains(name)
+            // The column's implied name remains if an upcast has prevented the rename.
+            (entity.implied_fields.contains(name) && column.former_fields.contains(name))
+                || (column_of_field(entity, name).is_none()
+                    && !entity.removed_fields.contains(name))
         };
         match self.fields.keys().map(String::as_str).find(is_unknown) {
             Some(unknown) => Err(format!(

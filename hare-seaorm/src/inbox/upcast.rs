@@ -29,10 +29,15 @@ pub struct Upcasts {
 impl Upcasts {
     /// Passes `image` to the functions, and removes the fields that they change from `exact`.
     ///
-    /// The other fields keep their text, because parsing rounds large numbers.
-    pub(super) fn rewrite(&self, image: &mut Members, exact: &mut Members) -> Result<(), String> {
+    /// The other fields keep their text, because parsing rounds large numbers. Returns the fields
+    /// that the functions added as `null`, which `image` does not get.
+    pub(super) fn rewrite(
+        &self,
+        image: &mut Members,
+        exact: &mut Members,
+    ) -> Result<Vec<String>, String> {
         if self.functions.is_empty() {
-            return Ok(());
+            return Ok(Vec::new());
         }
         // A value that exceeds the limits of `serde_json::Value` is hidden from the functions.
         let original: serde_json::Map<String, Json> = image
@@ -49,7 +54,11 @@ impl Upcasts {
             return Err("`upcast` must leave the row as a JSON object".to_owned());
         };
         // Indexing a `&mut Value` inserts `null`, which must not pass for the row's value.
+        let mut added_nulls = Vec::new();
         row.retain(|field, value| {
+            if value.is_null() && !image.contains_key(field) {
+                added_nulls.push(field.clone());
+            }
             original.contains_key(field) || !value.is_null() && !image.contains_key(field)
         });
         let is_unchanged = |field: &String| row.get(field) == original.get(field);
@@ -59,7 +68,7 @@ impl Upcasts {
             let json = to_raw_value(value).map_err(|error| error.to_string())?;
             image.insert(field.clone(), json);
         }
-        Ok(())
+        Ok(added_nulls)
     }
 }
 

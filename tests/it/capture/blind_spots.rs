@@ -92,10 +92,8 @@ async fn a_trigger_that_writes_captured_rows_is_a_warning(t: Market) {
     t.execute("INSERT INTO wagon VALUES (9, 1)").await;
     assert_eq!((t.count("volume").await, t.events().await.len()), (4, 0));
     let expected = [
-        "`adds`",
-        "writes rows of `shop.Volume`",
-        "`clears`",
-        "writes `shelf`, which cascades",
+        "`adds` on `wagon` writes rows of `shop.Volume`",
+        "`clears` writes `shelf`, which cascades",
     ];
     assert_warnings(&t.db, "shop.Volume", &expected).await;
 }

@@ -30,7 +30,7 @@ const AS_IS: Outcome = Handled("");
 const ROLL_FORWARD: Outcome = Waits("deploy that version");
 
 /// Each case, with the outcomes of an old event in a new relay and of a new event in an old relay.
-const CASES: [(&str, Outcome, Outcome); 23] = [
+const CASES: [(&str, Outcome, Outcome); 24] = [
     ("add_option", Handled("note: None"), AS_IS),
     ("add_column", Waits(".default_value(Column::Note,"), AS_IS),
     ("add_with_default", Handled(r#"note: "none""#), AS_IS),
@@ -47,6 +47,7 @@ const CASES: [(&str, Outcome, Outcome); 23] = [
         Handled(r#"euros: 7, remark: "gift""#),
         ROLL_FORWARD,
     ),
+    ("null_sea_orm", Waits("unknown field `label`"), ROLL_FORWARD),
     ("retype_column", Waits(".upcast("), ROLL_FORWARD),
     ("retype_with_upcast", Handled("7 pieces"), ROLL_FORWARD),
     ("add_variant", Handled("status: Open"), ROLL_FORWARD),

@@ -73,13 +73,14 @@ impl Checker<'_> {
             let is_reviewed = entity.sensitive_indexes.contains(&index)
                 || accepted.contains(&column.name)
                 || entity.coverage.not_sensitive.contains(&column.field);
-            let is_harmless = match column.kind.as_ref().map(|kind| &kind.element) {
+            let is_harmless = |name: &str| match column.kind.as_ref().map(|kind| &kind.element) {
                 Some(ArrayType::Bool) => true,
-                Some(ArrayType::Uuid) => is_coordination_token(column.field),
+                Some(ArrayType::Uuid) => is_coordination_token(name),
                 _ => false,
             };
-            let is_suspect =
-                !is_harmless && [column.field, column.name].into_iter().any(suggests_secret);
+            let is_suspect = [column.field, column.name]
+                .into_iter()
+                .any(|name| suggests_secret(name) && !is_harmless(name));
             if is_suspect && !is_reviewed && (is_in_images || is_copied || column.is_key) {
                 let fix = if column.is_key {
                     "give the table another primary key, or stop capturing it"

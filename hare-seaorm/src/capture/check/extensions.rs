@@ -84,7 +84,8 @@ impl Checker<'_> {
                     key.child.name,
                     citus::UNLOCKABLE_REASON
                 );
-                let case = Case::of(&key.parent.name).detail(format!("to `{}`", key.child.name));
+                let case =
+                    Case::of(&key.parent.name).detail(format!("cascades to `{}`", key.child.name));
                 self.add_case(Level::Warning, "Citus cascade", case, message);
             }
         }

@@ -152,7 +152,7 @@ impl Checker<'_> {
                     "the field types of `{}` were not checked: {error}",
                     entity.label
                 );
-                let case = Case::of(&entity.label).detail(error.to_string());
+                let case = Case::of(&entity.label);
                 self.add_case(Level::Note, "unchecked field types", case, message);
                 return;
             }

@@ -46,7 +46,7 @@ impl Checker<'_> {
                 "this role cannot see `{parent}` or its foreign keys, so a cascade through it to \
                  `{child}` produces no events: grant SELECT on `{parent}`"
             );
-            let case = Case::of(parent).detail(format!("to `{child}`"));
+            let case = Case::of(parent).detail(format!("cascades to `{child}`"));
             self.add_case(Level::Warning, "hidden parent", case, message);
             return Ok(());
         }

@@ -85,13 +85,16 @@ pub(super) fn suggests_secret(name: &str) -> bool {
     stems.any(|stem| SECRET_ENDINGS.iter().any(|&ending| stem.ends_with(ending)))
 }
 
-/// Returns true if a UUID in the field `name` only coordinates writers. Other UUIDs, such as a
-/// `reset_token`, can be secrets.
+/// Returns true if a UUID in the field or column `name` only coordinates writers. Other UUIDs, such
+/// as a `reset_token`, can be secrets.
 pub(super) fn is_coordination_token(name: &str) -> bool {
-    // Compare whole words, because an `unlock_token` grants access.
+    // Compare the whole last word, because `unlock_token` and `lease_access_token` grant access.
     name.strip_suffix("_token").is_some_and(|purpose| {
-        let mut words = purpose.split('_');
-        words.any(|word| COORDINATION_WORDS.contains(&word))
+        let mut words = purpose.rsplit('_').peekable();
+        words.next_if(|word| matches!(*word, "owner" | "holder"));
+        words
+            .next()
+            .is_some_and(|word| COORDINATION_WORDS.contains(&word))
     })
 }
 
@@ -132,10 +135,23 @@ mod tests {
 
     #[test]
     fn a_token_that_grants_access_is_no_coordination_token() {
-        for name in ["lease_token", "job_lock_token", "lease_owner_token"] {
+        for name in [
+            "lease_token",
+            "job_lock_token",
+            "lease_owner_token",
+            "lock_holder_token",
+        ] {
             assert!(is_coordination_token(name), "{name}");
         }
-        for name in ["token", "reset_token", "unlock_token", "lease_secret"] {
+        for name in [
+            "token",
+            "reset_token",
+            "unlock_token",
+            "lease_secret",
+            "lease_access_token",
+            "lock_reset_owner_token",
+            "owner_token",
+        ] {
             assert!(!is_coordination_token(name), "{name}");
         }
     }

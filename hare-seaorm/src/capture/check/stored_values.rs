@@ -94,15 +94,13 @@ impl Checker<'_> {
         for column in omitted_columns(entity) {
             let mut names = column.former_fields.iter().chain([&column.field]);
             if names.any(|name| fields.contains_key(*name)) {
+                let (label, module, field) = (&entity.label, &entity.module, column.field);
+                let call = format!("`history::erase_column::<{module}::Entity>(\"{field}\", &db)`");
                 let message = format!(
                     "events of `{label}` in `{table}` still contain `{field}`, which the entity \
-                     now omits: remove it with \
-                     `history::erase_column::<{module}::Entity>(\"{field}\", &db)`",
-                    label = entity.label,
-                    module = entity.module,
-                    field = column.field,
+                     now omits: remove it with {call}"
                 );
-                let case = Case::of(&entity.label).part(column.field);
+                let case = Case::of(label).detail(call);
                 self.add_case(Level::Warning, &format!("stored in {table}"), case, message);
             }
         }

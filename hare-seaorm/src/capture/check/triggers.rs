@@ -27,11 +27,12 @@ impl Checker<'_> {
             }
         }
         if self.conn.backend() == DbBackend::Postgres {
-            for warning in unwanted::warnings(self.conn, entities).await? {
-                self.add_trigger_finding(Level::Warning, entities, warning);
+            for (subject, warning) in unwanted::warnings(self.conn, entities).await? {
+                let cause = warning.replace(&format!("`{subject}`"), "``");
+                self.add_case(Level::Warning, &cause, Case::of(subject), warning);
             }
-            for problem in duplicates::unmarked_writers(self.conn, entities).await? {
-                self.add_trigger_finding(Level::Problem, entities, problem);
+            for (entity, problem) in duplicates::unmarked_writers(self.conn, entities).await? {
+                self.add_trigger_finding(Level::Problem, entity, problem);
             }
         }
         Ok((covered, uncovered))
@@ -39,18 +40,18 @@ impl Checker<'_> {
 
     async fn has_working_triggers(&mut self, entity: &AnyEntity) -> Result<bool, DbErr> {
         match Status::read(self.conn, entity).await? {
-            Status::Absent(warning) => self.add_trigger_finding(Level::Warning, &[entity], warning),
+            Status::Absent(warning) => self.add_trigger_finding(Level::Warning, entity, warning),
             Status::Stale(problem) | Status::Broken(problem) => {
-                self.add_trigger_finding(Level::Problem, &[entity], problem)
+                self.add_trigger_finding(Level::Problem, entity, problem)
             }
             Status::Working { warnings } => {
                 let duplicates = duplicates::in_recent_events(self.conn, entity).await?;
                 for warning in warnings {
-                    self.add_trigger_finding(Level::Warning, &[entity], warning);
+                    self.add_trigger_finding(Level::Warning, entity, warning);
                 }
                 if let Some(warning) = duplicates {
-                    let case = Case::of(&entity.label);
-                    self.add_case(Level::Warning, "duplicate events", case, warning);
+                    // Each warning names its own events, so it is not merged.
+                    self.report.add_warning(warning);
                 }
                 return Ok(true);
             }
@@ -58,21 +59,14 @@ impl Checker<'_> {
         Ok(false)
     }
 
-    /// Adds a message about one of `entities`, or else about the first name that it quotes.
+    /// Adds a message about `entity`.
     ///
     /// Relays and errors use the same messages, so they arrive as text. Two of them have the same
-    /// cause if they differ only in the name and the table of their subject.
-    fn add_trigger_finding(&mut self, level: Level, entities: &[&AnyEntity], message: String) {
-        let mut quoted = message.split('`').skip(1).step_by(2);
-        let is_named = |label: &str| quoted.clone().any(|name| name == label);
-        let (name, table) = match entities.iter().find(|entity| is_named(&entity.label)) {
-            Some(entity) => (entity.label.as_str(), entity.table.to_string()),
-            None => (quoted.next().unwrap_or_default(), String::new()),
-        };
+    /// cause if they differ only in the entity's label and table.
+    fn add_trigger_finding(&mut self, level: Level, entity: &AnyEntity, message: String) {
         let cause = message
-            .replace(&format!("`{name}`"), "``")
-            .replace(&format!("`{table}`"), "``");
-        let case = Case::of(name);
-        self.add_case(level, &cause, case, message);
+            .replace(&format!("`{}`", entity.label), "``")
+            .replace(&format!("`{}`", entity.table), "``");
+        self.add_case(level, &cause, Case::of(&entity.label), message);
     }
 }

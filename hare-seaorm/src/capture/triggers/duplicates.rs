@@ -21,11 +21,11 @@ use crate::connection::Conn;
 const MAX_SCANNED_EVENTS: u32 = 1_000;
 const MAX_PAYLOAD_BYTES: u32 = 65_536;
 
-/// Returns a problem for each of `entities` whose writes in this process get two events.
+/// Returns each of `entities` whose writes in this process get two events, with the problem.
 pub(crate) async fn unmarked_writers(
     conn: Conn<'_>,
     entities: &[&'static AnyEntity],
-) -> Result<Vec<String>, DbErr> {
+) -> Result<Vec<(&'static AnyEntity, String)>, DbErr> {
     let mut unmarked = entities.to_vec();
     unmarked.retain(|entity| !entity.has_triggers && entity.operations.any());
     let tables: Value = unmarked.iter().map(|entity| quoted_table(entity)).collect();
@@ -48,11 +48,12 @@ pub(crate) async fn unmarked_writers(
         // If another entity of the table has the option, triggers with another label are its own.
         let is_shared = registry::wants_triggers(&entity.table);
         if !is_shared || body.contains(&literal(label)) {
-            problems.push(format!(
+            let problem = format!(
                 "`{}` has capture triggers, but `{label}` does not set `triggers`, so its writes \
                  produce duplicate events: set the option, or run `capture::triggers::remove`",
                 entity.table
-            ));
+            );
+            problems.push((*entity, problem));
         }
     }
     Ok(problems)

@@ -68,16 +68,19 @@ impl LibraryTriggers {
 
 /// Returns a warning for each of the library's tables that has triggers, and for each of `entities`
 /// that has triggers although its profile leaves it out. `conn` must be PostgreSQL.
+///
+/// Each pair is the table's name or the entity's label, and the warning.
 pub(crate) async fn warnings(
     conn: Conn<'_>,
     entities: &[&'static AnyEntity],
-) -> Result<Vec<String>, DbErr> {
+) -> Result<Vec<(String, String)>, DbErr> {
     let mut warnings = Vec::new();
     for LibraryTriggers { table, .. } in LibraryTriggers::find(conn).await? {
-        warnings.push(format!(
+        let warning = format!(
             "the library's table `{table}` has capture triggers, so events can produce more events \
              without end: run `capture::triggers::refresh` as the table's owner"
-        ));
+        );
+        warnings.push((table, warning));
     }
     for entity in entities {
         let is_wanted = entity.is_selected() || registry::wants_triggers(&entity.table);
@@ -85,11 +88,12 @@ pub(crate) async fn warnings(
             && let Some(table) = Table::read(conn, entity).await?
             && table.was_installed()
         {
-            warnings.push(format!(
+            let warning = format!(
                 "the profile's `ENTITIES` leaves out `{}`, but its capture triggers still produce \
                  events: run `capture::triggers::remove` with `only` for this entity",
                 entity.label
-            ));
+            );
+            warnings.push((entity.label.clone(), warning));
         }
     }
     Ok(warnings)

@@ -136,8 +136,11 @@ async fn log_trigger_findings(context: &RunContext, outbox: TypeId) {
     }
     let db = store.db().clone();
     let writers = Vec::from_iter(all_captured().filter(|entity| entity.outbox.id == outbox));
-    let mut queries =
-        vec![async move { unwanted::warnings(Conn::new(&db), &writers).await }.boxed()];
+    let unwanted_triggers = async move {
+        let found = unwanted::warnings(Conn::new(&db), &writers).await;
+        found.map(|found| Vec::from_iter(found.into_iter().map(|(_, warning)| warning)))
+    };
+    let mut queries = vec![unwanted_triggers.boxed()];
     for entity in status::entities_of(outbox, backend) {
         let db = store.db().clone();
         queries.push(async move { status::findings(Conn::new(&db), entity).await }.boxed());

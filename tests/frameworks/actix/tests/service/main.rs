@@ -2,7 +2,7 @@
 #![deny(warnings)]
 
 use hare_seaorm::outbox;
-use sea_orm::{ConnectionTrait, Database, EntityTrait};
+use sea_orm::{Database, EntityTrait};
 use serde_json::{Value as Json, json};
 use tokio::task::JoinSet;
 
