@@ -228,7 +228,9 @@ pub async fn with_context<F: Future>(headers: ContextHeaders, work: F) -> F::Out
 ///
 /// # Cancel safety
 ///
-/// This function is cancel safe if `work` is.
+/// This function is cancel safe if `work` is. With capture triggers, you must roll back a plain
+/// transaction after a generic write in it was cancelled. Otherwise, the triggers may skip a later
+/// write of that transaction.
 #[doc(alias = "import", alias = "seed", alias = "data migration")]
 #[doc(alias = "disable", alias = "suppress", alias = "skip")]
 pub async fn without_capture<F: Future>(work: F) -> F::Output {
@@ -276,7 +278,8 @@ fn context_with(cause: Option<Arc<Cause>>) -> Arc<Context> {
     context
 }
 
-/// Wraps `work` so that it runs with the caller's context headers, even in another task.
+/// Wraps `work` so that it runs with the caller's context headers and [`without_capture`] scope,
+/// even in another task.
 ///
 /// The context is captured when this function is called, not when the future is first polled.
 pub(crate) fn inherit_context<F: Future>(work: F) -> impl Future<Output = F::Output> {

@@ -69,6 +69,12 @@ async fn the_triggers_skip_cascades_in_the_scope(t: TestDb) {
          INSERT INTO renewal VALUES (1, 1), (2, 2)",
     )
     .await;
+    let txn = t.db.begin().await.unwrap();
+    let generic = without_capture(ActiveModelTrait::delete(row!(reader, 1), &txn)).await;
+    let error = generic.unwrap_err().to_string();
+    assert!(error.contains("inside `without_capture`"), "{error}");
+    txn.rollback().await.unwrap();
+
     let db = Connection::new(t.db.clone());
     let writes = async {
         row!(reader, 1).delete(&t.db).await?;
@@ -78,4 +84,28 @@ async fn the_triggers_skip_cascades_in_the_scope(t: TestDb) {
     without_capture(writes).await.unwrap();
     assert_eq!(t.count("renewal").await, 0);
     assert_events(&t, "").await;
+}
+
+#[on_backends(postgres)]
+async fn generic_writes_pass_on_an_old_schema_without_triggers(t: TestDb) {
+    t.execute(CREATE_LOAN).await;
+    t.execute(
+        "CREATE TABLE reader (id int PRIMARY KEY);
+         CREATE TABLE renewal (id int PRIMARY KEY,
+           parent_id int REFERENCES reader ON DELETE CASCADE);
+         INSERT INTO reader VALUES (1), (2); INSERT INTO renewal VALUES (1, 1), (2, 2)",
+    )
+    .await;
+    let writes = async {
+        // Both tables lack `status`.
+        ActiveModelTrait::delete(row!(reader, 1), &t.db).await?;
+        let txn = t.db.begin().await?;
+        ActiveModelTrait::delete(row!(reader, 2), &txn).await?;
+        txn.commit().await?;
+        t.execute("DROP TABLE hare_outbox CASCADE").await;
+        ActiveModelTrait::insert(late(1), &t.db).await
+    };
+    without_capture(writes).await.unwrap();
+    assert_eq!(t.count("renewal").await, 0);
+    assert_eq!(t.count("loan").await, 1);
 }

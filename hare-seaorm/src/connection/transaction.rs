@@ -300,7 +300,7 @@ pub(super) async fn commit_if_ok<S: TransactionSession, T, E>(
 }
 
 /// Implements SeaORM's `TransactionTrait` by forwarding its five methods to the type's
-/// `start_transaction` method. The calling module must import [`commit_if_ok`].
+/// `start_transaction` method.
 ///
 /// - `$transaction` is the transaction type as the method signatures spell it, such as `Self`. The
 ///   spelling must match the released API.
@@ -354,7 +354,7 @@ macro_rules! impl_transaction_trait {
                     .await
                     .map_err(sea_orm::TransactionError::Connection)?;
                 let outcome = callback(&transaction).await;
-                commit_if_ok(transaction, outcome).await
+                $crate::connection::transaction::commit_if_ok(transaction, outcome).await
             }
         }
     };

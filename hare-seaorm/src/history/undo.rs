@@ -43,8 +43,9 @@ use crate::transaction::{Written, atomic};
 /// satisfies the foreign keys and unique constraints.
 ///
 /// These writes are captured like any others, each with its own event and the context headers of
-/// this call. SeaORM's hooks do not run. On a pool, the undo runs in its own transaction. Inside a
-/// transaction, it runs in a savepoint.
+/// this call. Inside [`without_capture`](crate::without_capture), they are not captured, so history
+/// still shows the changes as applied. SeaORM's hooks do not run. On a pool, the undo runs in its
+/// own transaction. Inside a transaction, it runs in a savepoint.
 ///
 /// If the events cannot show that a value is restored exactly, the undo proceeds and logs the
 /// warning `hare.undo_inexact`. It does the same if a trigger overwrites a restored value, or if it

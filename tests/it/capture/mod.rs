@@ -1,7 +1,7 @@
 /// Declares an entity on the `widget` table, with capture options that are specific to a test.
 macro_rules! widget {
     ($module:ident, $($capture:tt)*) => {
-        mod $module {
+        pub(super) mod $module {
             use hare_seaorm::ChangeCapture;
             use sea_orm::entity::prelude::*;
 

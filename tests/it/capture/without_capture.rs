@@ -1,14 +1,16 @@
 //! `without_capture` stops capture for one future, and for nothing else.
 
-use hare_seaorm::capture::{BypassDetector, backfill};
+use hare_seaorm::capture::{BypassDetector, backfill, update_each};
 use hare_seaorm::{
     CallableDelivery, Connection, OutboxMessage, OutboxRelay, outbox, without_capture,
 };
 use hare_seaorm_tests::shop::widget::both as widget;
+use hare_seaorm_tests::shop::{customer, order};
 use hare_seaorm_tests::{Shop, on_backends, on_every_backend};
-use sea_orm::sea_query::{Expr, Query};
+use sea_orm::sea_query::{Expr, OnConflict, Query};
 use sea_orm::{ActiveModelTrait, ConnectionTrait, DbErr, IntoActiveModel, Set};
 
+use super::sink::audited;
 use crate::relay::logs;
 
 fn new(name: &str) -> widget::ActiveModel {
@@ -32,7 +34,8 @@ async fn an_old_data_migration_passes_without_a_newer_column(t: Shop) {
     logs::listen();
     t.execute("ALTER TABLE widget DROP COLUMN note").await;
     old_migration(&t.db).await.unwrap_err();
-    assert!(!logs::about(&"hare_seaorm::without_capture").is_empty());
+    let lines = logs::take_own("hare.column_missing");
+    assert!(lines[0].text.contains("hare_seaorm::without_capture"));
 
     without_capture(old_migration(&t.db)).await.unwrap();
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
@@ -96,4 +99,45 @@ async fn custom_events_backfills_handlers_and_siblings_still_write_events(t: Sho
     })
     .await;
     assert_eq!(t.count("hare_outbox").await, 6);
+}
+
+#[on_backends(sqlite)]
+async fn upserts_bulk_and_nested_writes_sinks_and_cascades_emit_nothing(t: Shop) {
+    t.execute(
+        "DROP TABLE order_line;
+         CREATE TABLE order_line (order_id INT REFERENCES widget (id) ON DELETE CASCADE,
+           number INT, product TEXT, quantity INT, PRIMARY KEY (order_id, number));
+         INSERT INTO widget (id, name) VALUES (1, 'nut');
+         INSERT INTO order_line VALUES (1, 1, 'nut', 1)",
+    )
+    .await;
+    let resized = |size: i32| widget::ActiveModel {
+        id: Set(1),
+        size: Set(size),
+        ..new("nut")
+    };
+    let writes = async {
+        let on_conflict = OnConflict::column(widget::Column::Id)
+            .update_column(widget::Column::Size)
+            .to_owned();
+        let upsert = widget::Entity::insert(resized(8)).on_conflict(on_conflict);
+        assert_eq!(upsert.exec_with_returning(&t.db).await?.size, 8);
+        assert_eq!(update_each(&t.db, [resized(9)]).await?[0].size, 9);
+        let order = order::ActiveModel::builder()
+            .set_status(order::Status::Open)
+            .set_total(1);
+        let customer = customer::ActiveModel::builder()
+            .set_name("Ann")
+            .set_password("x");
+        customer.add_order(order).save(&t.db).await?;
+        new_widget!(audited).insert(&t.db).await?;
+        resized(9).delete(&t.db).await
+    };
+    without_capture(writes).await.unwrap();
+    assert_eq!(t.count("\"order\"").await, 1);
+    assert_eq!(t.count("widget").await, 1);
+    assert_eq!(t.count("order_line").await, 0);
+    // The sink of `audited` writes to `plain`.
+    assert_eq!(t.count("plain").await, 0);
+    assert_eq!(t.count("hare_outbox").await, 0);
 }

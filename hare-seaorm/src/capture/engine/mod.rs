@@ -35,7 +35,7 @@
 //! # Other entry points
 //!
 //! - [`uncaptured`] runs a write to an uncaptured table that cascades to captured rows.
-//! - [`silent`] handles the writes inside [`without_capture`](crate::without_capture).
+//! - [`capture_off`] handles the writes inside [`without_capture`](crate::without_capture).
 //! - [`snapshot`] emits events for existing rows during a backfill, without changing the rows.
 //!   [`batches`] decides how many rows it holds in memory at a time.
 //! - [`written_tables`] rejects a `WITH` clause that would change captured rows without events.
@@ -46,6 +46,7 @@
 
 mod assignments;
 pub(super) mod batches;
+pub(super) mod capture_off;
 pub(super) mod cascade;
 pub(super) mod citus;
 pub(super) mod emit;
@@ -58,7 +59,6 @@ pub(super) mod postgres;
 mod retry;
 pub(super) mod route;
 pub(super) mod run;
-pub(super) mod silent;
 mod single_statement;
 pub(super) mod snapshot;
 pub(super) mod uncaptured;

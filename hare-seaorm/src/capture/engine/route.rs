@@ -48,13 +48,12 @@ pub(crate) fn route(
 /// Rejects an unsupported or forbidden update of `entity`. Inside `without_capture`, every
 /// connection is supported.
 pub(crate) fn check_update(conn: Conn<'_>, entity: &AnyEntity) -> Result<(), DbErr> {
-    match route(conn, entity, Operation::Update) {
+    if is_capture_off() {
         #[cfg(feature = "rbac")]
-        Err(_) if is_capture_off() => check_permission(conn, &entity.table_ref, Operation::Update),
-        #[cfg(not(feature = "rbac"))]
-        Err(_) if is_capture_off() => Ok(()),
-        result => result.map(drop),
+        check_permission(conn, &entity.table_ref, Operation::Update)?;
+        return Ok(());
     }
+    route(conn, entity, Operation::Update).map(drop)
 }
 
 /// Checks that the connection's RBAC user, if it has one, may perform `operation` on `table`.

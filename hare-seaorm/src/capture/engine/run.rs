@@ -4,10 +4,10 @@ use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
 use sea_orm::DbErr;
 
+use super::capture_off;
 use super::multi_statement;
 use super::outcome::Outcome;
 use super::plan::{CascadeLookup, Plan};
-use super::silent;
 use super::single_statement::{self, Attempt, Request};
 use super::write::{ResultMode, Write};
 use super::written_tables::check_written_tables;
@@ -46,7 +46,7 @@ pub(crate) async fn capture(
     mode: ResultMode,
 ) -> Result<Handled<Outcome>, DbErr> {
     if is_capture_off() {
-        let outcome = Box::pin(silent::run_for_entity(conn, entity, write, mode)).await?;
+        let outcome = Box::pin(capture_off::run_for_entity(conn, entity, write, mode)).await?;
         return Ok(outcome.map_or(Handled::Passthrough, Handled::Captured));
     }
     check_written_tables(conn, write.statement(), true).await?;

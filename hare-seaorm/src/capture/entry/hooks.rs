@@ -64,7 +64,7 @@ use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::engine::zero_key::reject_replaced_zero;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::{cascades, lookup_needs_transaction};
-use crate::capture::triggers::status::Status;
+use crate::capture::triggers::status::{Status, are_installed};
 use crate::connection::{Conn, ExclusiveConn, Kind, unknown_connection};
 use crate::context::is_capture_off;
 use crate::error::{Error, is_unlockable_relation};
@@ -281,9 +281,7 @@ fn checked_hook_mode<'c>(
         {
             return Err(unsupported_on_pool(entity, operation, &reason));
         }
-        if mode == HookMode::OffOnPool
-            && !matches!(Status::read(conn, entity).await?, Status::Absent(_))
-        {
+        if mode == HookMode::OffOnPool && are_installed(conn, entity).await? {
             return Err(unsupported_on_pool(
                 entity,
                 operation,
@@ -359,7 +357,8 @@ fn primary_key<A: ActiveModelTrait>(active_model: &A) -> Option<Key> {
 /// Fails with [`Error::Unsupported`] if deleting the row with `key` would cascade to captured rows.
 ///
 /// The hooks cannot capture a cascade. They would have to write its events before SeaORM's `DELETE`
-/// runs, and the events would be wrong if that `DELETE` then failed.
+/// runs, and the events would be wrong if that `DELETE` then failed. Inside `without_capture`,
+/// they cannot announce the dependent rows to capture triggers.
 async fn reject_cascading_delete(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
@@ -376,11 +375,13 @@ async fn reject_cascading_delete(
     if !would_cascade {
         return Ok(());
     }
+    let cascade = if is_capture_off() {
+        "inside `without_capture` that can cascade to a table with capture triggers"
+    } else {
+        "that cascades to captured rows"
+    };
     Err(Error::unsupported(
-        format!(
-            "a generic delete of `{}` that cascades to captured rows",
-            entity.label
-        ),
+        format!("a generic delete of `{}` {cascade}", entity.label),
         "call the entity's own method, or run the generic code on a `hare_seaorm::Connection` or \
          in one of its transactions",
     )
@@ -412,8 +413,10 @@ async fn would_delete_cascade_on_pool(
     }
 }
 
-/// Returns true if deleting the row with `key` would delete or update captured rows. Inside
-/// `without_capture`, only rows with capture triggers count, which the hooks cannot announce.
+/// Returns true if deleting the row with `key` would delete or update captured rows.
+///
+/// Inside `without_capture`, returns true if the delete can reach an entity whose triggers are
+/// installed. It reads no rows there, because a table may still lack some of its entity's columns.
 async fn would_delete_cascade(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
@@ -422,13 +425,20 @@ async fn would_delete_cascade(
     let Some(cascades) = cascades(conn, entity, ParentChange::Delete).await? else {
         return Ok(false);
     };
+    if is_capture_off() {
+        let keys = &cascades.keys;
+        for child in keys.reachable_entities(&cascades.table, &cascades.cause) {
+            if child.uses_triggers(conn.backend()) && are_installed(conn, child).await? {
+                return Ok(true);
+            }
+        }
+        return Ok(false);
+    }
     let row = lock_row(conn, entity, key).await?;
     let cascade = find_dependent_rows(Some(&cascades), conn, row.iter());
     // Free the row before the dependent rows are read.
     drop(row);
-    let cascade = cascade.await?;
-    let has_triggers = |child: &AnyEntity| child.uses_triggers(conn.backend());
-    Ok(!cascade.is_empty() && (!is_capture_off() || cascade.entities().any(has_triggers)))
+    Ok(!cascade.await?.is_empty())
 }
 
 /// Opens the savepoint of a write whose before-hook reads no row, and announces the row.

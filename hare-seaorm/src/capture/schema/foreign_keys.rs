@@ -92,16 +92,32 @@ impl ForeignKeys {
     /// Returns true if applying `cause` to rows of `table` may cascade to rows that emit an event,
     /// through any number of foreign keys.
     pub(crate) fn may_cascade_to_captured(&self, table: &TableName, cause: &ParentChange) -> bool {
-        self.search_from_table(table, cause, &mut Vec::new())
+        self.search_from_table(table, cause, &mut Vec::new(), &mut |_| true)
+    }
+
+    /// Returns the entities that may emit an event if `cause` cascades from rows of `table`,
+    /// possibly with duplicates.
+    pub(crate) fn reachable_entities(
+        &self,
+        table: &TableName,
+        cause: &ParentChange,
+    ) -> Vec<&'static AnyEntity> {
+        let mut entities = Vec::new();
+        self.search_from_table(table, cause, &mut Vec::new(), &mut |entity| {
+            entities.push(entity);
+            false
+        });
+        entities
     }
 
     /// Returns true if applying `effect` to child rows of `key` may emit an event, either for those
     /// rows or for rows that they cascade to.
     pub(crate) fn may_emit_through(&self, key: &ForeignKey, effect: &ParentChange) -> bool {
-        self.search_from_key(key, effect, &mut Vec::new())
+        self.search_from_key(key, effect, &mut Vec::new(), &mut |_| true)
     }
 
-    /// The depth-first search behind [`Self::may_cascade_to_captured`].
+    /// The depth-first search behind [`Self::may_cascade_to_captured`]. It passes each entity
+    /// that may emit an event to `is_match`, and stops at the first match.
     ///
     /// Foreign keys can form cycles, so `visited` records each table and change that was searched.
     fn search_from_table(
@@ -109,6 +125,7 @@ impl ForeignKeys {
         table: &TableName,
         cause: &ParentChange,
         visited: &mut Vec<(TableName, ParentChange)>,
+        is_match: &mut dyn FnMut(&'static AnyEntity) -> bool,
     ) -> bool {
         let node = (table.clone(), cause.clone());
         if visited.contains(&node) {
@@ -118,11 +135,12 @@ impl ForeignKeys {
         self.referencing(table).any(|key| {
             cause
                 .effect_on_children(key, self.backend)
-                .is_some_and(|effect| self.search_from_key(key, &effect, visited))
+                .is_some_and(|effect| self.search_from_key(key, &effect, visited, is_match))
         })
     }
 
-    /// Returns true if applying `effect` to the child rows of `key` may emit an event.
+    /// Returns true if applying `effect` to the child rows of `key` may emit an event of an entity
+    /// that `is_match` accepts.
     ///
     /// That is the case if an entity on the child table captures the operation, or if `effect`
     /// cascades from the child table to captured rows.
@@ -131,11 +149,13 @@ impl ForeignKeys {
         key: &ForeignKey,
         effect: &ParentChange,
         visited: &mut Vec<(TableName, ParentChange)>,
+        is_match: &mut dyn FnMut(&'static AnyEntity) -> bool,
     ) -> bool {
-        let captures_effect =
-            |entity: &'static AnyEntity| entity.operations.contains(effect.operation());
+        let captures_effect = |entity: &'static AnyEntity| {
+            entity.operations.contains(effect.operation()) && is_match(entity)
+        };
         key.child.entities(self.backend).any(captures_effect)
-            || self.search_from_table(&key.child.name, effect, visited)
+            || self.search_from_table(&key.child.name, effect, visited, is_match)
     }
 }
 

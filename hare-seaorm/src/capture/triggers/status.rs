@@ -130,6 +130,13 @@ impl Status {
     }
 }
 
+/// Returns true if the entity's table has capture triggers in any state, or is a view of such a
+/// table. Unlike [`Status::Broken`], this does not depend on the table's columns or on the outbox.
+pub(crate) async fn are_installed(conn: Conn<'_>, entity: &AnyEntity) -> Result<bool, DbErr> {
+    let table = Table::read(conn, entity).await?;
+    Ok(table.is_some_and(|table| table.was_installed() || table.viewed.is_some()))
+}
+
 pub(super) fn not_installed(entity: &AnyEntity) -> String {
     format!(
         "the capture triggers of `{}` are not installed, so raw SQL produces no events: run \

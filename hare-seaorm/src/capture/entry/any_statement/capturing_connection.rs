@@ -7,9 +7,9 @@ use super::target::target_entity;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::table_name::TableName;
+use crate::capture::engine::capture_off;
 use crate::capture::engine::plan::Plan;
 use crate::capture::engine::run::{Handled, run};
-use crate::capture::engine::silent;
 use crate::capture::engine::uncaptured::{self, StatementOutput};
 use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::engine::written_tables::{check_written_tables, tables_of};
@@ -146,7 +146,7 @@ impl<'a> CapturingConnection<'a> {
         returns: ReturnKind,
     ) -> Result<Handled<StatementOutput>, DbErr> {
         let conn = self.conn;
-        silent::check_with_clause(conn, statement, is_from_builder).await?;
+        capture_off::reject_unmarkable_with_clause(conn, statement, is_from_builder).await?;
         let Some(write) = Write::of(statement) else {
             return Ok(Handled::Passthrough);
         };
@@ -160,7 +160,7 @@ impl<'a> CapturingConnection<'a> {
         let Some(table) = table else {
             return Ok(Handled::Passthrough);
         };
-        let output = silent::run(conn, &table, write, returns == ReturnKind::Rows).await?;
+        let output = capture_off::run(conn, &table, write, returns == ReturnKind::Rows).await?;
         Ok(output.map_or(Handled::Passthrough, Handled::Captured))
     }
 

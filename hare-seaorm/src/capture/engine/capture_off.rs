@@ -32,7 +32,7 @@ pub(super) async fn run_for_entity(
     mut write: Write,
     mode: ResultMode,
 ) -> Result<Option<Outcome>, DbErr> {
-    check_with_clause(conn, write.statement(), true).await?;
+    reject_unmarkable_with_clause(conn, write.statement(), true).await?;
     let returns_rows = mode == ResultMode::Rows;
     if returns_rows {
         write.set_returning(entity.returning(conn.backend(), true));
@@ -46,7 +46,7 @@ pub(super) async fn run_for_entity(
 
 /// Rejects a `WITH` clause that writes captured rows, but only if triggers may capture them. The
 /// main statement may be unable to set a mark.
-pub(crate) async fn check_with_clause(
+pub(crate) async fn reject_unmarkable_with_clause(
     conn: Conn<'_>,
     statement: DataStatement<'_>,
     is_entity_write: bool,
@@ -117,6 +117,7 @@ async fn run_insert(
     let mut statement = backend.build(insert);
     statement.sql += if has_returning { ", " } else { " RETURNING " };
     statement.sql += &mark::condition_for_all_tables();
+    statement.sql += " AS hare_mark";
     if returns_rows && has_returning {
         return conn
             .query_all_raw(statement)
