@@ -12,8 +12,10 @@ pub(crate) async fn schema(t: &TestDb) -> Vec<String> {
         Backend::Postgres => {
             "SELECT concat_ws(' ', c.oid::regclass, \
              ARRAY(SELECT unnest(c.reloptions) ORDER BY 1), attname, \
-             format_type(atttypid, atttypmod), attnotnull) \
+             format_type(atttypid, atttypmod), attnotnull, attidentity, \
+             pg_get_expr(adbin, adrelid)) \
              FROM pg_class c JOIN pg_attribute ON attrelid = c.oid \
+             LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum \
              WHERE relnamespace = 'public'::regnamespace AND relkind = 'r' \
              AND attnum > 0 AND NOT attisdropped \
              UNION ALL SELECT concat_ws(' ', pg_get_indexdef(indexrelid), indisvalid) \
@@ -22,7 +24,7 @@ pub(crate) async fn schema(t: &TestDb) -> Vec<String> {
         }
         Backend::MariaDb | Backend::MySql => {
             "SELECT CAST(CONCAT_WS(' ', TABLE_NAME, COLUMN_NAME, COLUMN_TYPE, \
-             COLLATION_NAME, IS_NULLABLE) AS CHAR) \
+             COLLATION_NAME, IS_NULLABLE, COLUMN_DEFAULT, EXTRA) AS CHAR) \
              FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() \
              UNION ALL SELECT CAST(CONCAT_WS(' ', TABLE_NAME, INDEX_NAME, NON_UNIQUE, \
              SEQ_IN_INDEX, COLUMN_NAME) AS CHAR) \

@@ -64,6 +64,21 @@ async fn an_outbox_created_from_its_entity_is_rejected_until_it_is_fixed(t: Shop
     let report = check(&t).await;
     assert_findings(report.problems(), &[MISSING]);
 
+    let is_mysql = t.backend.is_mysql_family();
+    if is_mysql {
+        // A row may have been written with the help of a trigger that the user cannot see.
+        t.execute(
+            "INSERT INTO hare_outbox \
+                 (id, topic, payload, headers, created_at, attempts, claims, releases_key) \
+             VALUES ('0123456789abcdef', 'a', '1', '{}', NOW(), 0, 0, FALSE)",
+        )
+        .await;
+        migrate(&t).await.unwrap();
+        let report = check(&t).await;
+        assert_findings(report.problems(), &[]);
+        assert!(report.warnings().iter().any(|text| text.contains(MISSING)));
+    }
+
     if t.backend == Backend::Sqlite {
         t.execute("DROP TABLE hare_outbox").await;
     } else {
@@ -71,7 +86,6 @@ async fn an_outbox_created_from_its_entity_is_rejected_until_it_is_fixed(t: Shop
     }
     // The table can be written now, so the migration accepts it whatever its types.
     let inexact = inexact_columns(&t).await;
-    let is_mysql = matches!(t.backend, Backend::MySql | Backend::MariaDb);
     assert_eq!(inexact.contains("ordering_key"), is_mysql, "{inexact}");
     let report = check(&t).await;
     let expected: &[&str] = match t.backend {
@@ -91,16 +105,23 @@ async fn an_outbox_created_from_its_entity_is_rejected_until_it_is_fixed(t: Shop
 
 #[on_backends(postgres)]
 async fn lossy_types_and_an_unused_table_without_defaults_are_warnings(t: Shop) {
+    t.insert_event("hare_history", &[]).await.unwrap();
     t.execute(
         "CREATE COLLATION lax (provider = icu, locale = 'und-u-ks-level2', deterministic = false); \
          ALTER TABLE hare_outbox ALTER ordering_key TYPE text COLLATE lax, \
              ALTER payload TYPE jsonb, ALTER lease_until TYPE timestamptz(0); \
          ALTER TABLE hare_history ALTER sequence DROP IDENTITY; \
-         ALTER TABLE hare_inbox ALTER processed_at DROP DEFAULT",
+         ALTER TABLE hare_inbox ALTER processed_at DROP DEFAULT; \
+         CREATE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'; \
+         CREATE TRIGGER fill BEFORE INSERT ON hare_inbox FOR EACH ROW EXECUTE FUNCTION fill(); \
+         ALTER TABLE hare_inbox DISABLE TRIGGER fill",
     )
     .await;
     let inexact = inexact_columns(&t).await;
-    assert_eq!(inexact, "payload, ordering_key, lease_until");
+    assert_eq!(
+        inexact,
+        "payload json, ordering_key varchar(255), lease_until timestamp with time zone"
+    );
     let report = check(&t).await;
     assert_findings(report.problems(), &[]);
     assert_findings(
@@ -115,4 +136,6 @@ async fn lossy_types_and_an_unused_table_without_defaults_are_warnings(t: Shop) 
     );
     apply_fixes(&t, report.warnings()).await;
     assert_findings(check(&t).await.warnings(), &[]);
+    // The new identity continues after the existing row.
+    t.insert_event("hare_history", &[]).await.unwrap();
 }

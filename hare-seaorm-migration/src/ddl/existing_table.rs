@@ -14,46 +14,70 @@ impl TableDdl<'_> {
     /// Compares the existing table with the columns of `table` that are not in `unchecked`.
     ///
     /// Fails if a default or an auto-increment is missing. Only warns of a type or collation that
-    /// breaks a guarantee, because such a table can be written.
+    /// breaks a guarantee, because such a table can be written. Also only warns of a missing
+    /// default if a [hidden trigger](Self::may_have_hidden_trigger) may set the column.
     pub(super) async fn check_columns(
         &self,
         table: &TableCreateStatement,
         unchecked: &[String],
     ) -> Result<(), DbErr> {
-        let select = |found: &[String], applies: fn(&ColumnDef) -> bool| -> Vec<String> {
-            let columns = table.get_columns().iter().filter(|column| applies(column));
-            columns
-                .map(ColumnDef::get_column_name)
-                .filter(|name| contains_column(found, name) && !unchecked.contains(name))
-                .collect()
-        };
-        let unfilled = select(&self.columns_without_default().await?, has_default);
+        let select =
+            |found: &[String], describe: fn(&ColumnDef) -> Option<String>| -> Vec<String> {
+                let columns = table.get_columns().iter().filter(|column| {
+                    let name = column.get_column_name();
+                    contains_column(found, &name) && !unchecked.contains(&name)
+                });
+                columns.filter_map(describe).collect()
+            };
+        let unfilled = select(&self.columns_without_default().await?, name_if_defaulted);
         if !unfilled.is_empty() {
-            return Err(DbErr::Migration(format!(
-                "table `{}` already exists without a default or auto-increment for `{}`, so it \
-                 cannot be written (was it created from an entity, as schema sync does?): drop it \
-                 if it is empty, or else fix it as `hare-outbox check` advises, then rerun the \
-                 migration",
-                self.name,
-                unfilled.join("`, `")
-            )));
+            if !self.may_have_hidden_trigger().await {
+                return Err(DbErr::Migration(format!(
+                    "table `{}` already exists without a default or auto-increment for `{}`, so it \
+                     cannot be written (was it created from an entity, as schema sync does?): drop \
+                     it if it is empty, or else fix it as `hare-outbox check` advises, then rerun \
+                     the migration",
+                    self.name,
+                    unfilled.join("`, `")
+                )));
+            }
+            tracing::warn!(
+                name: "hare.existing_defaults_missing",
+                table = self.name, columns = unfilled.join(", "),
+                "the existing table lacks defaults, so it cannot be written unless a trigger sets \
+                 these columns; `hare-outbox check` prints the statements that fix an outbox"
+            );
         }
-        let inexact = select(&self.inexact_columns().await?, has_dialect_type);
+        let inexact = select(&self.inexact_columns().await?, name_and_dialect_type);
         if !inexact.is_empty() {
             tracing::warn!(
                 name: "hare.existing_columns_inexact",
                 table = self.name, columns = inexact.join(", "),
                 "the existing table has types or collations that can merge keys, rewrite JSON or \
-                 round times; `hare-outbox check` prints the statements that fix an outbox"
+                 round times; `columns` has the expected types, and `hare-outbox check` prints the \
+                 statements that fix an outbox"
             );
         }
         Ok(())
     }
 
+    /// Returns true for a MariaDB or MySQL table that has a row. These servers hide triggers from
+    /// a user without the `TRIGGER` privilege, and a row suggests that the table can be written.
+    /// A failed probe counts as no row.
+    async fn may_have_hidden_trigger(&self) -> bool {
+        if self.backend() != DbBackend::MySql {
+            return false;
+        }
+        let sql = format!("SELECT 1 FROM {} LIMIT 1", self.quoted_name());
+        let rows = self.query_catalog(&sql, &[]).await;
+        rows.is_ok_and(|rows| !rows.is_empty())
+    }
+
     /// Returns the columns that get no value if an `INSERT` omits them.
     ///
-    /// The list is empty for a view, and for a table with a `BEFORE INSERT` trigger, which may set
-    /// any column. Outside strict mode, MariaDB and MySQL set a `NOT NULL` integer to zero.
+    /// The list is empty for a view, and if the table or a partition has an enabled `BEFORE INSERT`
+    /// trigger, which may set any column. Outside strict mode, MariaDB and MySQL set a `NOT NULL`
+    /// integer to zero.
     async fn columns_without_default(&self) -> Result<Vec<String>, DbErr> {
         let sql = match self.backend() {
             // The bits of `tgtype` are 1 for row-level, 2 for before and 4 for insert.
@@ -66,7 +90,8 @@ impl TableDdl<'_> {
                  AND t.relkind IN ('r', 'p') AND a.attnum > 0 AND NOT a.attisdropped \
                  AND NOT a.atthasdef AND a.attidentity = '' AND y.typdefault IS NULL \
                  AND NOT EXISTS (SELECT 1 FROM pg_catalog.pg_trigger g \
-                     WHERE g.tgrelid = t.oid AND g.tgtype & 7 = 7)"
+                     WHERE g.tgtype & 7 = 7 AND g.tgenabled <> 'D' AND (g.tgrelid = t.oid \
+                         OR g.tgrelid IN (SELECT relid FROM pg_catalog.pg_partition_tree(t.oid))))"
             }
             DbBackend::MySql => {
                 "SELECT CAST(COLUMN_NAME AS CHAR) AS name FROM information_schema.COLUMNS \
@@ -125,12 +150,16 @@ impl TableDdl<'_> {
     }
 }
 
-fn has_default(column: &ColumnDef) -> bool {
+/// Returns the column's name if it has a default or an auto-increment.
+fn name_if_defaulted(column: &ColumnDef) -> Option<String> {
     let spec = column.get_column_spec();
-    spec.default.is_some() || spec.auto_increment
+    (spec.default.is_some() || spec.auto_increment).then(|| column.get_column_name())
 }
 
-/// Returns true if `Dialect` has chosen the column's type, as it does for keys, JSON and times.
-fn has_dialect_type(column: &ColumnDef) -> bool {
-    matches!(column.get_column_type(), Some(ColumnType::Custom(_)))
+/// Returns the column's name and type if `Dialect` chose the type, as for keys, JSON and times.
+fn name_and_dialect_type(column: &ColumnDef) -> Option<String> {
+    let Some(ColumnType::Custom(sql_type)) = column.get_column_type() else {
+        return None;
+    };
+    Some(format!("{} {sql_type}", column.get_column_name()))
 }

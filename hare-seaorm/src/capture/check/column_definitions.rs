@@ -13,6 +13,7 @@ use super::catalog::{self, Index};
 use super::checker::{Checker, format_names};
 use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::data::table_name::{TableName, same_name};
+use crate::capture::sql::literal;
 use crate::connection::{CatalogScope, Conn};
 use crate::store::table::{quoted, table_ref};
 
@@ -58,6 +59,9 @@ const TIME_COLUMNS: [&str; 5] = [
     "dead_lettered_at",
 ];
 
+/// The attributes of a [`Fill::Now`] column on MariaDB and MySQL.
+const MYSQL_DEFAULT_NOW: &str = "NOT NULL DEFAULT (UTC_TIMESTAMP(6))";
+
 /// A column as the catalog describes it.
 struct Column {
     name: String,
@@ -80,8 +84,15 @@ impl Checker<'_> {
         indexes: &[Index],
     ) -> Result<(), DbErr> {
         let found = Definitions::read(self.conn, table).await?;
-        if let Some(problem) = found.missing_defaults(OUTBOX_DEFAULTS) {
-            self.report.add_problem(problem);
+        if let Some(finding) = found.missing_defaults(OUTBOX_DEFAULTS) {
+            if found.may_have_hidden_trigger(self.conn).await {
+                self.report.add_warning(format!(
+                    "unless it has a trigger that is hidden from users without the `TRIGGER` \
+                     privilege, {finding}"
+                ));
+            } else {
+                self.report.add_problem(finding);
+            }
         }
         let keys = found.inexact_keys(indexes);
         // The two servers have different names for the collation.
@@ -163,6 +174,17 @@ impl<'a> Definitions<'a> {
             .find(|column| same_name(&column.name, name, self.backend))
     }
 
+    /// Returns true for a MariaDB or MySQL table that has a row. These servers hide triggers from
+    /// a user without the `TRIGGER` privilege, and a row suggests that the table can be written.
+    /// A failed probe counts as no row.
+    async fn may_have_hidden_trigger(&self, conn: Conn<'_>) -> bool {
+        if self.backend != DbBackend::MySql {
+            return false;
+        }
+        let has_row = format!("EXISTS (SELECT 1 FROM {})", self.quoted_table());
+        catalog::holds(conn, &has_row).await.unwrap_or(false)
+    }
+
     /// Returns the finding about the `defaults` that the table lacks, if there are any.
     fn missing_defaults(&self, defaults: Defaults) -> Option<String> {
         let missing = defaults
@@ -179,15 +201,32 @@ impl<'a> Definitions<'a> {
             }
             Fill::AutoIncrement => format!("MODIFY {name} bigint NOT NULL AUTO_INCREMENT"),
             Fill::Now if is_postgres => format!("ALTER {name} SET DEFAULT clock_timestamp()"),
-            Fill::Now => format!("MODIFY {name} datetime(6) NOT NULL DEFAULT (UTC_TIMESTAMP(6))"),
+            Fill::Now => format!("MODIFY {name} datetime(6) {MYSQL_DEFAULT_NOW}"),
             Fill::Constant(value) => format!("ALTER {name} SET DEFAULT {value}"),
         });
         let fix = if self.backend == DbBackend::Sqlite {
-            "SQLite cannot add a default, so drop the table if it is empty, and create it with its \
-             migration from `hare_seaorm_migration` (for an outbox, `OutboxTable::create`)"
+            "SQLite cannot add a default, so drop the table if it is empty, delete the records of \
+             its migrations from `seaql_migrations` or `hare_migration`, and run the migrations \
+             again"
                 .to_owned()
         } else {
-            format!("run `{}`", self.alter_table(clauses))
+            let mut sql = self.alter_table(clauses);
+            for (name, fill) in &missing {
+                match fill {
+                    // A new identity starts at 1, even if the table has rows.
+                    Fill::AutoIncrement if is_postgres => {
+                        let table = self.quoted_table();
+                        sql = format!(
+                            "{sql}; SELECT setval(pg_get_serial_sequence({}, '{name}'), \
+                             max({name})) FROM {table}",
+                            literal(&table)
+                        );
+                    }
+                    Fill::Now if !is_postgres => sql.insert_str(0, self.set_utc()),
+                    _ => {}
+                }
+            }
+            format!("run `{sql}`")
         };
         Some(format!(
             "the table `{}` has no default or auto-increment for {}, so it cannot be written (was \
@@ -224,6 +263,7 @@ impl<'a> Definitions<'a> {
             keys,
             "without comparing byte for byte, so values such as `a` and `A` can count as one key \
              or topic",
+            "",
             |column| match self.backend {
                 DbBackend::Postgres => "text COLLATE \"default\"".to_owned(),
                 _ => format!(
@@ -242,6 +282,7 @@ impl<'a> Definitions<'a> {
         self.retype(
             &self.select(&JSON_COLUMNS, |sql_type| sql_type == wrong),
             &format!("as `{wrong}`, which reorders keys and can change numbers"),
+            "",
             |_| right.to_owned(),
         )
     }
@@ -257,10 +298,20 @@ impl<'a> Definitions<'a> {
             &self.select(&TIME_COLUMNS, is_wrong),
             &format!(
                 "in a type other than `{right}`, so due times and leases can be rounded, shifted \
-                 or out of range (convert them in a session whose time zone is UTC)"
+                 or out of range"
             ),
+            self.set_utc(),
             |_| right.to_owned(),
         )
+    }
+
+    /// Returns the prefix of a statement that converts times. The conversion uses the session's
+    /// time zone.
+    fn set_utc(&self) -> &'static str {
+        match self.backend {
+            DbBackend::Postgres => "SET TIME ZONE 'UTC'; ",
+            _ => "SET time_zone = '+00:00'; ",
+        }
     }
 
     /// Returns the columns among `names` whose type matches `is_wanted`.
@@ -273,11 +324,12 @@ impl<'a> Definitions<'a> {
     }
 
     /// Returns a finding that the table stores `columns` badly, with the statement that gives each
-    /// its `new_type`. Returns `None` if there are no such columns.
+    /// its `new_type`, after `prefix`. Returns `None` if there are no such columns.
     fn retype(
         &self,
         columns: &[&Column],
         how: &str,
+        prefix: &str,
         new_type: impl Fn(&Column) -> String,
     ) -> Option<String> {
         if columns.is_empty() {
@@ -289,13 +341,13 @@ impl<'a> Definitions<'a> {
             match self.backend {
                 DbBackend::Postgres => format!("ALTER {name} TYPE {sql_type}"),
                 _ if column.name == "created_at" => {
-                    format!("MODIFY {name} {sql_type} NOT NULL DEFAULT (UTC_TIMESTAMP(6))")
+                    format!("MODIFY {name} {sql_type} {MYSQL_DEFAULT_NOW}")
                 }
                 _ => format!("MODIFY {name} {sql_type}{}", column.attributes),
             }
         });
         Some(format!(
-            "the outbox table `{}` stores {} {how}: run `{}`",
+            "the outbox table `{}` stores {} {how}: run `{prefix}{}`",
             self.table,
             format_names(columns.iter().map(|column| &column.name)),
             self.alter_table(clauses)
@@ -303,17 +355,20 @@ impl<'a> Definitions<'a> {
     }
 
     fn alter_table(&self, mut clauses: impl Iterator<Item = String>) -> String {
+        format!("ALTER TABLE {} {}", self.quoted_table(), clauses.join(", "))
+    }
+
+    fn quoted_table(&self) -> String {
         let table = table_ref(self.table.schema.clone(), self.table.table.clone());
-        let table = quoted(self.backend, table);
-        format!("ALTER TABLE {table} {}", clauses.join(", "))
+        quoted(self.backend, table)
     }
 }
 
 /// Builds the query for the fields of [`Column`].
 ///
-/// A `BEFORE INSERT` trigger may set any column, so all columns of its table count as filled.
-/// Outside strict mode, MariaDB and MySQL set a `NOT NULL` integer to zero. The migrations apply
-/// the same rules to an existing table.
+/// An enabled `BEFORE INSERT` trigger on the table or a partition may set any column, so all
+/// columns then count as filled. Outside strict mode, MariaDB and MySQL set a `NOT NULL` integer to
+/// zero. The migrations apply the same rules to an existing table.
 fn columns_query(backend: DbBackend, table: &TableName) -> Statement {
     let sql = match backend {
         // The bits of `tgtype` are 1 for row-level, 2 for before and 4 for insert.
@@ -321,7 +376,8 @@ fn columns_query(backend: DbBackend, table: &TableName) -> Statement {
             "SELECT a.attname::text, pg_catalog.format_type(a.atttypid, a.atttypmod), \
                 a.atthasdef OR a.attidentity <> '' OR y.typdefault IS NOT NULL \
                     OR EXISTS (SELECT 1 FROM pg_catalog.pg_trigger g \
-                        WHERE g.tgrelid = c.oid AND g.tgtype & 7 = 7), \
+                        WHERE g.tgtype & 7 = 7 AND g.tgenabled <> 'D' AND (g.tgrelid = c.oid \
+                            OR g.tgrelid IN (SELECT relid FROM pg_catalog.pg_partition_tree(c.oid)))), \
                 y.typname = 'citext' OR l.collisdeterministic IS FALSE, ''::text \
              FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_class c ON c.oid = a.attrelid \
              JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace \
