@@ -159,7 +159,7 @@ async fn every_missing_table_is_reported_as_a_problem(t: Empty) {
         let named = all
             .problems()
             .iter()
-            .filter(|problem| problem.contains(&format!("table `{table}`")));
+            .filter(|problem| problem.contains(&format!("`{table}`")));
         assert_eq!(named.count(), 1, "{table}: {all}");
     }
 }

@@ -36,6 +36,9 @@ async fn an_old_data_migration_passes_without_a_newer_column(t: Shop) {
     old_migration(&t.db).await.unwrap_err();
     let lines = logs::take_own("hare.column_missing");
     assert!(lines[0].text.contains("hare_seaorm::without_capture"));
+    // On SQLite, only the update fails: SeaORM decodes a missing optional column as `None`.
+    t.execute("DELETE FROM widget").await;
+    t.execute("DELETE FROM hare_outbox").await;
 
     without_capture(old_migration(&t.db)).await.unwrap();
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
