@@ -5,7 +5,7 @@ use hare_seaorm::{Connection, OutboxMessage, outbox};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::*;
 use sea_orm::sea_query::OnConflict;
-use sea_orm::{Set, TransactionTrait};
+use sea_orm::{NotSet, Set, TransactionTrait};
 use serde_json::json;
 
 use crate::entities::{entity, event_summaries};
@@ -96,6 +96,17 @@ async fn generic_writes_emit_the_value(t: TestDb) {
     write(&txn).await;
     txn.commit().await.unwrap();
     assert_eq!(event_summaries(&t.take_events().await), expected(1));
+}
+
+#[on_backends(sqlite)]
+async fn the_name_of_a_missing_column_is_not_taken_for_its_value(t: TestDb) {
+    t.execute("CREATE TABLE cast_meter (id int PRIMARY KEY, state int NOT NULL)")
+        .await;
+    let mut row = row(0);
+    row.reading = NotSet;
+    let error = row.insert(&t.db).await.unwrap_err().to_string();
+    assert!(error.contains("no such column: reading"), "{error}");
+    assert_eq!(t.count("hare_outbox").await, 0);
 }
 
 #[on_backends(mariadb, mysql)]

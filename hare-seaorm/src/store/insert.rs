@@ -298,8 +298,9 @@ async fn execute_returning<O: OutboxEntity>(
 
 fn return_all_columns<O: OutboxEntity>(insert: &mut InsertStatement, backend: DbBackend) {
     let returned = |column: O::Column| {
-        let expr = column.select_as(column.into_returning_expr(backend));
-        returning::named(expr, column.as_str(), backend)
+        let expr = column.into_returning_expr(backend);
+        let cast = |expr| column.select_as(expr);
+        returning::named(expr, cast, column.as_str(), backend)
     };
     insert.returning(Query::returning().exprs(O::Column::iter().map(returned)));
 }

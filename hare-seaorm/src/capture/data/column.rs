@@ -65,7 +65,8 @@ impl Column {
     /// Returns the column for a `RETURNING` list, with any cast that the model needs to decode it.
     /// The result has the column's name.
     pub(crate) fn returning_expr(&self, backend: DbBackend) -> Expr {
-        returning::named(self.unnamed_returning_expr(backend), self.name, backend)
+        let expr = self.typed.returning_expr(backend);
+        returning::named(expr, |expr| self.cast_for_select(expr), self.name, backend)
     }
 
     /// Returns the column as SeaORM writes it in a `RETURNING` list, without an alias.
