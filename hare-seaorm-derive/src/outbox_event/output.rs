@@ -60,8 +60,10 @@ impl CheckedOutbox {
         );
         let extra_fields = self.extra_fields.iter().map(|extra| &extra.field);
         // SeaORM generates and registers an `Entity` only for a model with a `table_name`. It also
-        // needs that name for the `Column::Table` variant of `table_iden`.
-        let (naming, entity) = if SeaOrmAttributes::parse(attributes).has("table_iden") {
+        // needs that name for the `Column::Table` variant of `table_iden`. The user's own
+        // `table_name` is an error, which a second `Entity` would bury under many more.
+        let own = SeaOrmAttributes::parse(attributes);
+        let (naming, entity) = if own.has("table_iden") || own.has("table_name") {
             let naming = quote!(table_name = #table_name #(, schema_name = #schema_name)*);
             (naming, None)
         } else {
