@@ -5,13 +5,14 @@
 //!
 //! Tested in `tests/it/schema_sync.rs`.
 
+use std::collections::BTreeSet;
+
 use itertools::Itertools;
 use sea_orm::sea_query::IntoTableRef;
 use sea_orm::{DbBackend, DbErr, QueryResult, Statement, Value};
 
 use super::catalog::{self, Index};
 use super::checker::{Checker, format_names};
-use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::data::table_name::{TableName, same_name};
 use crate::capture::sql::literal;
 use crate::connection::{CatalogScope, Conn};
@@ -110,25 +111,27 @@ impl Checker<'_> {
         Ok(())
     }
 
-    /// Warns of the library's other tables in the schema of `outbox` that lack a default. That is
-    /// not a problem, because the application may not use them. Skips the `declared` outboxes,
+    /// Warns of the library's other tables in the schemas of `outboxes` that lack a default. That
+    /// is not a problem, because the application may not use them. Skips the `outboxes` themselves,
     /// which are checked in full.
     pub(super) async fn check_sibling_defaults(
         &mut self,
-        outbox: &TableName,
-        declared: &[&AnyOutbox],
+        outboxes: &[&TableName],
     ) -> Result<(), DbErr> {
-        for (name, defaults) in SIBLINGS {
-            let table = TableName {
-                schema: outbox.schema.clone(),
-                table: name.to_owned(),
-            };
-            if table == *outbox || declared.iter().any(|other| other.table == table) {
-                continue;
-            }
-            let found = Definitions::read(self.conn, &table).await?;
-            if let Some(warning) = found.missing_defaults(defaults) {
-                self.report.add_warning(warning);
+        let schemas = BTreeSet::from_iter(outboxes.iter().map(|outbox| &outbox.schema));
+        for schema in schemas {
+            for (name, defaults) in SIBLINGS {
+                let table = TableName {
+                    schema: schema.clone(),
+                    table: name.to_owned(),
+                };
+                if outboxes.contains(&&table) {
+                    continue;
+                }
+                let found = Definitions::read(self.conn, &table).await?;
+                if let Some(warning) = found.missing_defaults(defaults) {
+                    self.report.add_warning(warning);
+                }
             }
         }
         Ok(())

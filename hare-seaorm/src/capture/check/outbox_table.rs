@@ -31,15 +31,19 @@ pub(super) enum TablePresence {
 }
 
 impl Checker<'_> {
-    /// Checks each outbox that at least one of `entities` writes to.
+    /// Checks each outbox that at least one of `entities` writes to, and then the library's other
+    /// tables in their schemas.
     pub(super) async fn check_outboxes(
         &mut self,
         entities: &[&'static AnyEntity],
     ) -> Result<(), DbErr> {
+        let mut existing = Vec::new();
         for outbox in distinct_outboxes(entities) {
-            self.check_declared_outbox(outbox, entities).await?;
+            if self.check_declared_outbox(outbox, entities).await? == TablePresence::Exists {
+                existing.push(&outbox.table);
+            }
         }
-        Ok(())
+        self.check_sibling_defaults(&existing).await
     }
 
     /// Checks that an outbox's wakeup is configured correctly and that its table matches its
@@ -49,7 +53,7 @@ impl Checker<'_> {
         &mut self,
         outbox: &AnyOutbox,
         entities: &[&'static AnyEntity],
-    ) -> Result<(), DbErr> {
+    ) -> Result<TablePresence, DbErr> {
         let table = &outbox.table;
         if let Some(wakeup) = (outbox.wakeup)()
             && let Err(error) = wakeup.check(self.conn.backend())
@@ -67,20 +71,18 @@ impl Checker<'_> {
             .check_outbox_columns(table, &outbox.columns, Some(labels.as_str()))
             .await?;
         if presence == TablePresence::Missing {
-            return Ok(());
+            return Ok(presence);
         }
         let is_complete = self.report.problems().len() == problems;
         let indexes = self.check_indexes(table, &outbox.conflict_columns).await?;
         self.check_column_definitions(table, &indexes).await?;
-        self.check_sibling_defaults(table, &distinct_outboxes(entities))
-            .await?;
         self.check_sequence(table).await?;
         self.check_policies(table).await?;
         // On PostgreSQL, a query on a missing column would abort the caller's transaction.
         if is_complete {
             self.check_deploys(table, entities).await;
         }
-        Ok(())
+        Ok(presence)
     }
 
     /// Checks an outbox table whose declaration is not available.
@@ -103,7 +105,7 @@ impl Checker<'_> {
         };
         let indexes = self.check_indexes(table, conflict_columns).await?;
         self.check_column_definitions(table, &indexes).await?;
-        self.check_sibling_defaults(table, &[]).await?;
+        self.check_sibling_defaults(&[table]).await?;
         self.check_sequence(table).await?;
         self.check_policies(table).await?;
         let backend = self.conn.backend();
