@@ -13,6 +13,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany};
 
 use super::catalog::CatalogScope;
 use super::conn::Conn;
+use super::identifier::backticked;
 use crate::error::{is_denied, is_unknown_table};
 
 #[derive(Debug, PartialEq, Eq)]
@@ -81,11 +82,7 @@ impl Conn<'_> {
         schema: Option<&str>,
         table: &str,
     ) -> Result<String, DbErr> {
-        let quoted_names: Vec<String> = schema
-            .into_iter()
-            .chain([table])
-            .map(|name| format!("`{}`", name.replace('`', "``")))
-            .collect();
+        let quoted_names: Vec<String> = schema.into_iter().chain([table]).map(backticked).collect();
         let show = format!("{prefix}SHOW CREATE TABLE {}", quoted_names.join("."));
         let show = Statement::from_string(DbBackend::MySql, show);
         let Some(row) = self.query_one_raw(show).await? else {

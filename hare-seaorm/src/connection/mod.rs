@@ -15,6 +15,7 @@ mod conn;
 mod downcast;
 mod exclusive;
 mod extensions;
+mod identifier;
 mod indexes;
 mod kind;
 #[cfg(any(
@@ -54,6 +55,7 @@ pub(crate) use exclusive::ExclusiveConn;
 pub(crate) use extensions::{Extension, is_citus_view};
 #[cfg(feature = "macros")]
 pub use hare_seaorm_derive::ConnectionWrapper;
+pub(crate) use identifier::backticked;
 pub(crate) use indexes::MysqlIndex;
 pub(crate) use kind::Kind;
 pub use pool::Connection;

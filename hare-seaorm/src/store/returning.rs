@@ -3,6 +3,8 @@
 use sea_orm::DbBackend;
 use sea_orm::sea_query::{BinOper, Expr, ExprTrait};
 
+use crate::connection::backticked;
+
 /// Applies `cast` to `expr`, which is the column `name`, in a form whose result has that name.
 ///
 /// PostgreSQL names a cast after its column, but SQLite
@@ -20,6 +22,6 @@ pub(crate) fn named(
     }
     // If the table lacks the column, SQLite reads a double-quoted name as a string, which the alias
     // would pass off as the value (<https://www.sqlite.org/quirks.html#dblquote>).
-    let column = Expr::cust(format!("`{}`", name.replace('`', "``")));
+    let column = Expr::cust(backticked(name));
     cast(column).binary(BinOper::As, Expr::col(name))
 }

@@ -1,4 +1,4 @@
-//! Table names, and helpers that compare and quote identifiers.
+//! Table names, and a helper that compares identifiers.
 
 use std::fmt;
 
@@ -53,9 +53,4 @@ pub(crate) fn same_name(a: &str, b: &str, backend: DbBackend) -> bool {
     } else {
         a.eq_ignore_ascii_case(b)
     }
-}
-
-/// Quotes an identifier for MySQL.
-pub(crate) fn backticked(name: &str) -> String {
-    format!("`{}`", name.replace('`', "``"))
 }

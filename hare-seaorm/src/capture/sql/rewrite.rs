@@ -4,6 +4,7 @@ use sea_orm::Value;
 
 use super::insert_parts::Assignment;
 use super::sql_fragment::{PARAMETER_MARKER, SqlFragment};
+use crate::connection::backticked;
 
 impl SqlFragment {
     /// Adds `condition` to the `DO UPDATE` clause of a PostgreSQL upsert, so that a conflicting row
@@ -56,7 +57,7 @@ impl SqlFragment {
         if let Some(noop_column) = noop_column
             && assignments.iter().all(is_noop)
         {
-            let column = format!("`{}`", noop_column.replace('`', "``"));
+            let column = backticked(noop_column);
             assignments = vec![Self::from_text(format!("{column} = {column}"))];
         }
         let mut assignments = assignments.into_iter();

@@ -12,7 +12,7 @@ use sea_orm::sea_query::{ArrayType, Expr, SelectStatement};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
-use crate::capture::data::table_name::backticked;
+use crate::connection::backticked;
 use crate::error::Error;
 use crate::json::JsonText;
 

@@ -7,13 +7,13 @@ use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, ExecResult, Value};
 use super::errors::inserted_row_not_found;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
-use crate::capture::data::table_name::backticked;
 use crate::capture::engine::find::mysql::Index;
 use crate::capture::engine::find::{Reader, RowOrKey};
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::ResultMode;
 use crate::capture::engine::zero_key::{ZeroKey, reject_replaced_zero};
 use crate::capture::sql::{InsertParts, SqlFragment};
+use crate::connection::backticked;
 use crate::error::Error;
 
 /// The maximum number of generated keys in one read. Each key adds an expression to the condition.

@@ -16,10 +16,9 @@ use serde_json::value::RawValue;
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
-use crate::capture::data::table_name::backticked;
 use crate::capture::engine::multi_statement::errors::unsupported_statement;
 use crate::capture::sql::{InsertParts, SqlFragment};
-use crate::connection::Conn;
+use crate::connection::{Conn, backticked};
 use crate::error::{Error, is_too_large};
 use crate::json::mysql_json_object;
 
