@@ -21,7 +21,7 @@ const STRUCT_KEYS: [&str; 2] = ["capture", "crate"];
 /// The keys of `#[hare(...)]` on a field.
 const FIELD_KEYS: [&str; 3] = ["json_with", "renamed_from", "sensitive"];
 /// The keys inside `capture(...)`.
-const CAPTURE_KEYS: [&str; 30] = [
+const CAPTURE_KEYS: [&str; 31] = [
     "app",
     "envelope",
     "exclude",
@@ -37,6 +37,7 @@ const CAPTURE_KEYS: [&str; 30] = [
     "operation_format",
     "operations",
     "ordering_key",
+    "ordering_key_may_change",
     "ordering_key_with",
     "outbox",
     "outbox_columns",
@@ -132,7 +133,8 @@ pub(crate) enum TopicSource {
 /// The source of an event's ordering key: `ordering_key`, `ordering_key_with` or `unordered`.
 #[derive(Debug, Clone)]
 pub(crate) enum OrderingKeySource {
-    Template(Template),
+    /// A template, and the span of its string literal.
+    Template(Template, Span),
     Function(Path),
     Unordered,
 }
@@ -180,6 +182,8 @@ pub(crate) struct StructAttributes {
     pub(crate) columns: ColumnSelection,
     pub(crate) topic: Option<TopicSource>,
     pub(crate) ordering_key: Option<OrderingKeySource>,
+    /// The span of the `ordering_key_may_change` key.
+    pub(crate) ordering_key_may_change: Option<Span>,
     pub(crate) envelope: Option<&'static str>,
     pub(crate) operation_format: Option<&'static str>,
     pub(crate) handler: Option<ChangeHandler>,
@@ -309,7 +313,12 @@ impl StructAttributes {
             "topic_with" => self.topic = Some(TopicSource::Function(key.path("function")?)),
             "ordering_key" => {
                 let template = parse_template(key, TemplateKind::OrderingKey)?;
-                self.ordering_key = Some(OrderingKeySource::Template(template));
+                let span = key.string()?.span();
+                self.ordering_key = Some(OrderingKeySource::Template(template, span));
+            }
+            "ordering_key_may_change" => {
+                self.ordering_key_may_change = Some(key.span);
+                key.expect_flag()?;
             }
             "ordering_key_with" => {
                 self.ordering_key = Some(OrderingKeySource::Function(key.path("function")?))

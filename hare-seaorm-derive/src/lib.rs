@@ -75,6 +75,7 @@ mod template;
 /// | `topic_with = path` | Computes the topic with a function. | None |
 /// | `ordering_key = "template"` | Sets the ordering key from a template. | `"{label}:{pk}"` |
 /// | `ordering_key_with = path` | Computes the ordering key with a function. | None |
+/// | `ordering_key_may_change` | Allows updates that change a row's ordering key. | Off |
 /// | `unordered` | Writes events without an ordering key. | Off |
 ///
 /// Entities of different tables need different labels, or relays fail to start. A package named
@@ -83,6 +84,11 @@ mod template;
 /// A topic template can use the placeholders `{app}`, `{model}`, `{table}` and `{operation}`. An
 /// ordering key template can use `{label}`, `{pk}`, `{app}`, `{model}` and `{table}`. Write `{{` or
 /// `}}` for a literal brace.
+///
+/// Any other placeholder in an ordering key names a field, as in `"shop.Order:{order_id}"`, which
+/// orders a line's events with those of its order. The field cannot be `sensitive`, a float, JSON
+/// or an array. If it is NULL, the event has the key `{label}:{pk}`. An update that changes it
+/// fails, unless the entity sets `ordering_key_may_change`.
 ///
 /// The `topic_with` and `ordering_key_with` functions take a `&CapturedChange<Entity>`.
 /// `topic_with` returns a `String`, and `ordering_key_with` an `Option<String>`. Either can wrap

@@ -62,12 +62,14 @@ pub(crate) enum Piece {
     /// A placeholder. Holds the name of the matching variant of `hare-seaorm`'s `Piece`, such as
     /// `"PrimaryKey"` for `{pk}`.
     Placeholder(&'static str),
+    /// Any other placeholder of an ordering key, which must name one of the entity's columns.
+    Column(String),
 }
 
 /// A parsed and validated template.
 pub(crate) type Template = Vec<Piece>;
 
-/// Splits `template` into literal text and placeholders.
+/// Splits `template` into literal text and placeholders. The caller checks each [`Piece::Column`].
 ///
 /// # Errors
 /// Returns one message per problem: an unmatched brace, an invalid placeholder, an empty template,
@@ -92,14 +94,14 @@ pub(crate) fn parse(template: &str, kind: TemplateKind) -> Result<Template, Vec<
                 let name: String = std::iter::from_fn(|| chars.next_if(is_not_brace)).collect();
                 if chars.next_if_eq(&'}').is_none() {
                     errors.push(unmatched_brace('{'));
-                } else if let Some(variant) = find_variant(&name, kind.placeholders()) {
+                } else if let Some(piece) = placeholder(&name, kind) {
                     total_literal_chars += literal.chars().count();
                     if !literal.is_empty() {
                         pieces.push(Piece::Text(std::mem::take(&mut literal)));
                     }
-                    pieces.push(Piece::Placeholder(variant));
+                    pieces.push(piece);
                 } else {
-                    errors.push(invalid_placeholder_message(&name, kind));
+                    errors.push(invalid_placeholder_message(&name, kind, &[]));
                 }
             }
             '}' => errors.push(unmatched_brace('}')),
@@ -131,19 +133,33 @@ pub(crate) fn parse(template: &str, kind: TemplateKind) -> Result<Template, Vec<
     }
 }
 
-/// Returns the error message for a placeholder that a `kind` template does not allow.
+/// Returns the piece for `{name}`. A built-in placeholder takes precedence over a column.
+fn placeholder(name: &str, kind: TemplateKind) -> Option<Piece> {
+    match find_variant(name, kind.placeholders()) {
+        Some(variant) => Some(Piece::Placeholder(variant)),
+        None => (kind == TemplateKind::OrderingKey).then(|| Piece::Column(name.to_owned())),
+    }
+}
+
+/// Returns the error message for a placeholder that a `kind` template does not allow. `columns` are
+/// the field names that it allows in addition to the built-in placeholders.
 ///
 /// If the placeholder belongs to the other kind of template, the message says so. For an unknown
 /// placeholder, it suggests a similar name or lists the allowed ones.
-fn invalid_placeholder_message(name: &str, kind: TemplateKind) -> String {
-    let expected = expected_placeholders(kind);
+pub(crate) fn invalid_placeholder_message(
+    name: &str,
+    kind: TemplateKind,
+    columns: &[&str],
+) -> String {
+    let mut known: Vec<&str> = kind.placeholders().iter().map(|(name, _)| *name).collect();
+    known.extend_from_slice(columns);
+    let expected = expected_placeholders(&known);
     if find_variant(name, kind.other().placeholders()).is_some() {
         return format!(
             "`{{{name}}}` can only be used in {} template; {expected}",
             kind.other()
         );
     }
-    let known: Vec<_> = kind.placeholders().iter().map(|(name, _)| *name).collect();
     match diagnostics::suggest(name, &known) {
         Some(similar) => {
             format!(
@@ -155,12 +171,8 @@ fn invalid_placeholder_message(name: &str, kind: TemplateKind) -> String {
 }
 
 /// Returns a hint such as "expected one of `{app}`, `{model}`".
-fn expected_placeholders(kind: TemplateKind) -> String {
-    let placeholders: Vec<_> = kind
-        .placeholders()
-        .iter()
-        .map(|(name, _)| format!("{{{name}}}"))
-        .collect();
+fn expected_placeholders(names: &[&str]) -> String {
+    let placeholders: Vec<_> = names.iter().map(|name| format!("{{{name}}}")).collect();
     format!(
         "expected one of {}",
         diagnostics::quoted_list(&placeholders)
@@ -198,11 +210,12 @@ mod tests {
             ])
         );
         assert_eq!(
-            parse("{label}:{pk}", TemplateKind::OrderingKey),
+            parse("{label}:{pk}{order_id}", TemplateKind::OrderingKey),
             Ok(vec![
                 Piece::Placeholder("Label"),
                 text(":"),
-                Piece::Placeholder("PrimaryKey")
+                Piece::Placeholder("PrimaryKey"),
+                Piece::Column("order_id".to_owned())
             ])
         );
     }
@@ -230,7 +243,7 @@ mod tests {
             "`{pk}` can only be used in an ordering key template; expected one of `{app}`"
         ));
         assert!(
-            only_error("{operation}", TemplateKind::OrderingKey)
+            invalid_placeholder_message("operation", TemplateKind::OrderingKey, &[])
                 .starts_with("`{operation}` can only be used in a topic template")
         );
     }

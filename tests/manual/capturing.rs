@@ -23,9 +23,11 @@ mod order_line {
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "order_line")]
     #[hare(capture(app = "shop", topic = "{app}.{table}.{operation}"))]
+    #[hare(capture(ordering_key = "shop.Order:{order_id}"))]
     pub struct Model {
         #[sea_orm(primary_key)]
         pub id: i32,
+        pub order_id: i32,
         pub pieces: i32,
     }
 }
@@ -175,6 +177,7 @@ async fn each_write_emits_the_documented_event() -> Result<(), Box<dyn std::erro
     returned.status = Set("returned".to_owned());
     returned.update(&db).await?;
     order_line::ActiveModel {
+        order_id: Set(7),
         pieces: Set(2),
         ..Default::default()
     }
@@ -200,6 +203,9 @@ async fn each_write_emits_the_documented_event() -> Result<(), Box<dyn std::erro
         }),
     );
     events.assert_one("shop.order_line.inserted", json!({"after": {"pieces": 2}}));
+    let line = order_line::Entity::find().one(&db).await?.unwrap();
+    let key = <order_line::Entity as hare_seaorm::capture::CapturedEntity>::ordering_key(&line)?;
+    assert_eq!(key.as_deref(), Some("shop.Order:7"));
     events.assert_one(
         "library.member.inserted",
         json!({"after": {"email": "ada@example.com"}}),

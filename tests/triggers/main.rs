@@ -25,6 +25,7 @@ mod library_writes;
 mod logs;
 mod nested;
 mod options;
+mod parent_keys;
 mod partitions;
 mod privileges;
 mod profile_lists;

@@ -22,6 +22,7 @@ use crate::sea_orm::SeaOrmAttributes;
 
 mod columns;
 mod entity;
+mod ordering_key;
 mod outbox_columns;
 mod output;
 mod package;
@@ -89,9 +90,10 @@ fn check_entity<'a>(
     let captured = selection::captured_columns(&attributes.columns, &fields, errors);
     let selected = selection::selected_columns(&attributes.columns, &captured);
     let copied = outbox_columns::copied_columns(&attributes.outbox_columns, &fields, errors);
-    // A copied value is part of the event, even if `fields` or `exclude` omit it from the payload.
+    let in_ordering_key = ordering_key::columns(&attributes, &fields, errors);
+    // These values are part of the event, even if `fields` or `exclude` omit them from the payload.
     let sources = copied.iter().map(|column| &column.source);
-    let candidates = captured.iter().chain(sources);
+    let candidates = captured.iter().chain(sources).chain(&in_ordering_key);
     let compared = selection::compared_columns(candidates, &attributes.ignored, &fields, errors);
     let not_sensitive = attributes
         .not_sensitive

@@ -57,7 +57,7 @@ pub struct ColumnErasureReport {
     /// The envelope keys that an `extend` function added to those events.
     pub remaining_extensions: BTreeSet<String>,
     /// The custom columns of the entity's outbox, `topic` if the entity uses `topic_with`, and
-    /// `ordering_key` if it uses `ordering_key_with`.
+    /// `ordering_key` if it uses `ordering_key_with` or has the column in its `ordering_key`.
     pub remaining_columns: BTreeSet<String>,
 }
 
@@ -184,12 +184,17 @@ fn field_names(entity: &AnyEntity, field: &str) -> Result<Vec<&'static str>, Err
 
 fn initial_report(entity: &AnyEntity, column: &ErasedColumn) -> ColumnErasureReport {
     let mut remaining = remaining_columns(entity, &EraseOptions::new());
-    remaining.extend(entity.ordering_key_with.is_some().then_some("ordering_key"));
+    let is_in_ordering_key = entity
+        .ordering_columns()
+        .any(|recorded| column.fields.contains(&recorded.field));
+    if is_in_ordering_key || entity.ordering_key_with.is_some() {
+        remaining.push("ordering_key");
+    }
     let is_in_images = entity
         .image_columns()
         .any(|recorded| column.fields.contains(&recorded.field));
     ColumnErasureReport {
-        is_still_captured: entity.has_images() && is_in_images,
+        is_still_captured: (entity.has_images() && is_in_images) || is_in_ordering_key,
         remaining_columns: remaining.into_iter().map(str::to_owned).collect(),
         ..ColumnErasureReport::default()
     }

@@ -79,8 +79,9 @@
 //!
 //! A row's events are looked up by their ordering key, which has these consequences:
 //!
-//! - An entity with `unordered` or `ordering_key_with` has a per-row history only if it also has
-//!   the `history` option. An entity with a `sink` has no history at all.
+//! - An entity needs the `history` option for a per-row history if it has `unordered`,
+//!   `ordering_key_with`, or an `ordering_key` with a column outside the primary key. An entity
+//!   with a `sink` has no history at all.
 //! - If you change an entity's `app` or `name`, declare the old one with `renamed_from`.
 //! - If a row's primary key was changed, its whole history is found under the new key.
 //! - After a change of the `ordering_key` template, only [`with_key`] finds a row's older events,

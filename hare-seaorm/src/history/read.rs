@@ -50,8 +50,9 @@ use crate::store::row_security::Command;
 /// # Errors
 ///
 /// - [`Error::Unsupported`] if the entity has a `sink`, because no outbox stores its changes.
-/// - [`Error::Unsupported`] if the entity uses `unordered` or `ordering_key_with` without
-///   `history`, because its events cannot be looked up by row.
+/// - [`Error::Unsupported`] if the entity lacks `history`, and uses `unordered`,
+///   `ordering_key_with` or an `ordering_key` with a column outside the primary key. Its events
+///   cannot be looked up by row.
 /// - [`Error::Unsupported`] if several tenants share the outbox, or if the entity seems to have
 ///   been renamed without `renamed_from`.
 /// - [`Error::Database`] or [`Error::Retryable`] if a query fails.
@@ -445,6 +446,12 @@ pub(super) fn ordering_keys(entity: &'static AnyEntity, key: &Key) -> Result<Vec
         return Err(cannot_load(
             "the entity uses `ordering_key_with`, so the events of one row can have different \
              ordering keys",
+        ));
+    }
+    if entity.ordering_key_needs_row() && entity.history.is_none() {
+        return Err(cannot_load(
+            "the entity's `ordering_key` has a column outside the primary key, so the events of \
+             one row can have different ordering keys",
         ));
     }
     let ordering_key = |label| {

@@ -116,12 +116,12 @@ fn row_of(entity: &'static AnyEntity, change: &Change) -> Option<String> {
 }
 
 /// Returns the ordering keys that the changed rows of `entity` have in its outbox. Returns `None`
-/// if its events are unordered, or if a function computes their keys.
+/// if its events are unordered, or if their keys depend on more than the primary key.
 fn ordering_keys(
     entity: &'static AnyEntity,
     changes: &[Change],
 ) -> Result<Option<Vec<String>>, Error> {
-    if entity.ordering_key.is_none() || entity.ordering_key_with.is_some() {
+    if entity.ordering_key.is_none() || entity.ordering_key_needs_row() {
         return Ok(None);
     }
     let mut keys = BTreeSet::new();

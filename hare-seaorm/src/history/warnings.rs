@@ -41,14 +41,14 @@ pub(super) fn warn_incomplete(entity: &AnyEntity, problem: &'static str) {
 /// Logs once per process if the entity's events can hold column values outside their payloads.
 pub(super) fn warn_if_values_remain(entity: &AnyEntity) {
     let copies_values = !entity.copied_columns.is_empty()
-        || entity.ordering_key_with.is_some()
+        || entity.ordering_key_needs_row()
         || entity.topic_with.is_some();
     if copies_values && is_first(entity, "erasure") {
         tracing::warn!(
             name: "hare.erasure_incomplete",
             model = %entity.label,
-            "`erase` keeps the values from `outbox_columns`, `ordering_key_with` and `topic_with`; \
-             use `history::erase_with` to remove or review them"
+            "`erase` keeps the values from `outbox_columns`, `ordering_key`, `ordering_key_with` \
+             and `topic_with`; use `history::erase_with` to remove or review them"
         );
     }
 }

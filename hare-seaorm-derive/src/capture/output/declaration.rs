@@ -75,6 +75,7 @@ impl CheckedEntity<'_> {
             template: ordering_key,
             function: ordering_key_with,
         } = self.ordering_key();
+        let ordering_key_may_change = self.attributes.ordering_key_may_change.is_some();
         let envelope = self.enum_option(
             "EnvelopeForm",
             self.attributes.envelope,
@@ -124,6 +125,7 @@ impl CheckedEntity<'_> {
                         topic_with: #topic_with,
                         ordering_key: #ordering_key,
                         ordering_key_with: #ordering_key_with,
+                        ordering_key_may_change: #ordering_key_may_change,
                         code: #handler_kind,
                         envelope: #envelope,
                         operation_format: #operation_format,
@@ -364,7 +366,7 @@ impl CheckedEntity<'_> {
                 template: none.clone(),
                 function: none,
             },
-            (Some(OrderingKeySource::Template(template)), _) => TemplatedFields {
+            (Some(OrderingKeySource::Template(template, _)), _) => TemplatedFields {
                 template: some(self.template_pieces(template)),
                 function: none,
             },
@@ -516,6 +518,7 @@ impl CheckedEntity<'_> {
         let private = &self.private;
         let pieces = template.iter().map(|piece| match piece {
             Piece::Text(text) => quote!(#private::Piece::Text(#text)),
+            Piece::Column(field) => quote!(#private::Piece::Column(#field)),
             Piece::Placeholder(variant) => {
                 let variant = format_ident!("{variant}");
                 quote!(#private::Piece::#variant)

@@ -69,6 +69,8 @@ impl Checker<'_> {
                 .copied_columns
                 .iter()
                 .any(|(_, source)| *source == index);
+            let is_in_ordering_key = entity.ordering_indexes.contains(&index);
+            let is_published = is_in_images || is_copied || is_in_ordering_key || column.is_key;
             // Other checks report a sensitive column that is in events.
             let is_reviewed = entity.sensitive_indexes.contains(&index)
                 || accepted.contains(&column.name)
@@ -81,9 +83,11 @@ impl Checker<'_> {
             let is_suspect = [column.field, column.name]
                 .into_iter()
                 .any(|name| suggests_secret(name) && !is_harmless(name));
-            if is_suspect && !is_reviewed && (is_in_images || is_copied || column.is_key) {
+            if is_suspect && !is_reviewed && is_published {
                 let fix = if column.is_key {
                     "give the table another primary key, or stop capturing it"
+                } else if is_in_ordering_key {
+                    "remove it from `ordering_key`"
                 } else if is_copied {
                     "remove it from `outbox_columns`"
                 } else if entity.coverage.lists_fields {

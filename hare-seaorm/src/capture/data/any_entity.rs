@@ -14,7 +14,7 @@ use super::any_outbox::AnyOutbox;
 use super::column::Column;
 use super::coverage::Coverage;
 use super::key::{Key, stored_form};
-use super::operation::Operations;
+use super::operation::{Operation, Operations};
 use super::operation_format::OperationFormat;
 use super::options::{Code, EnvelopeForm, OnPool, Payload, Piece, Strategy};
 use super::outbox_column::OutboxColumn;
@@ -47,6 +47,8 @@ pub struct AnyEntity {
     /// The indexes in `columns` of the [compared columns](Self::compared_columns). `None` unless
     /// the entity sets `skip_unchanged`.
     pub(crate) compared_indexes: Option<Vec<usize>>,
+    /// The indexes in `columns` of the [ordering columns](Self::ordering_columns).
+    pub(crate) ordering_indexes: Vec<usize>,
     /// The outbox's custom columns that are copied from the row, sorted by name. Each has the index
     /// of its source in `columns`.
     pub(crate) copied_columns: Vec<(OutboxColumn, usize)>,
@@ -80,6 +82,8 @@ pub struct AnyEntity {
     pub(crate) ordering_key: Option<Cow<'static, [Piece]>>,
     /// The function that computes the ordering key. It takes precedence over the template.
     pub(crate) ordering_key_with: Option<ChangeCallback<Option<String>>>,
+    /// Whether an update may change a row's ordering key without an error or a warning.
+    pub(crate) ordering_key_may_change: bool,
     pub(crate) code: Code,
     pub(crate) envelope: EnvelopeForm,
     pub(crate) operation_format: OperationFormat,
@@ -179,14 +183,53 @@ impl AnyEntity {
             .map(|(column, source)| (column, &self.columns[*source]))
     }
 
+    /// Returns the columns that the ordering key template names, in field order.
+    pub(crate) fn ordering_columns(&self) -> impl Iterator<Item = &Column> + Clone {
+        let indexes = self.ordering_indexes.iter();
+        indexes.map(|index| &self.columns[*index])
+    }
+
+    /// Returns true if an update must not change the [ordering columns](Self::ordering_columns).
+    pub(crate) fn has_fixed_columns(&self) -> bool {
+        !self.ordering_indexes.is_empty() && !self.ordering_key_may_change && self.operations.any()
+    }
+
+    /// Returns the columns that an update must not change, because the row would get another
+    /// ordering key.
+    pub(crate) fn fixed_columns(&self) -> impl Iterator<Item = &Column> + Clone {
+        self.ordering_columns()
+            .filter(move |_| self.has_fixed_columns())
+    }
+
+    /// Returns true if a row's primary key is not enough to compute its ordering key.
+    pub(crate) fn ordering_key_needs_row(&self) -> bool {
+        self.ordering_key_with.is_some() || self.ordering_columns().any(|column| !column.is_key)
+    }
+
+    /// Returns true if the library must see the rows of `operation`: to emit their events, or to
+    /// check their [fixed columns](Self::fixed_columns). After an unchecked update, a row's delete
+    /// could overtake its insert.
+    pub(crate) fn observes(&self, operation: Operation) -> bool {
+        self.operations.contains(operation)
+            || (operation == Operation::Update && self.has_fixed_columns())
+    }
+
     /// Returns true if building events needs more of a row than its primary key.
     pub(crate) fn needs_row_values(&self) -> bool {
-        self.payload != Payload::Keys || self.skips_unchanged() || !self.copied_columns.is_empty()
+        self.payload != Payload::Keys
+            || self.skips_unchanged()
+            || !self.copied_columns.is_empty()
+            || !self.ordering_indexes.is_empty()
+    }
+
+    /// Returns true if an update compares each row with its old version.
+    pub(crate) fn compares_rows(&self) -> bool {
+        self.skips_unchanged() || self.has_fixed_columns()
     }
 
     /// Returns true if an update needs each row's old values, for its event or for a comparison.
     pub(crate) fn needs_old_rows(&self) -> bool {
-        self.payload == Payload::BeforeAndAfter || self.skips_unchanged()
+        self.payload == Payload::BeforeAndAfter || self.compares_rows()
     }
 
     /// Returns the field names of the model columns that satisfy `predicate`.

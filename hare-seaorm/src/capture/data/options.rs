@@ -102,4 +102,6 @@ pub enum Piece {
     Label,
     /// `{pk}`: the values of the primary key, joined by `:`.
     PrimaryKey,
+    /// A column, by the name of its field, such as `{order_id}`.
+    Column(&'static str),
 }

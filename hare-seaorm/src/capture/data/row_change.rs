@@ -1,13 +1,10 @@
 //! A change to one row, from which an event is built.
 
-use sea_orm::prelude::DateTimeUtc;
-
 use super::any_entity::AnyEntity;
 use super::key::Key;
 use super::operation::Operation;
 use super::options::Payload;
 use super::row::Row;
-use super::typed_entity::{AnyChange, ChangeParts};
 use crate::event::topics::TopicFilter;
 
 /// The insert, update or delete of one row.
@@ -24,8 +21,8 @@ pub(crate) struct RowChange<'a> {
     pub(crate) before: Option<&'a Row>,
     /// The after image. `None` for a delete, or if only the key was read.
     pub(crate) after: Option<&'a Row>,
-    /// The row before an update, which `skip_unchanged` compares with `after`. Unlike `before`, it
-    /// never appears in an event. `None` if it was not read.
+    /// The row before an update, for comparisons with `after`. Unlike `before`, it never appears in
+    /// an event. `None` if it was not read.
     pub(crate) old_row: Option<&'a Row>,
     /// The backfill's options, if a backfill emits this event for an existing row. `None` if the
     /// row was actually written.
@@ -108,23 +105,5 @@ impl<'a> RowChange<'a> {
     pub(crate) fn set_old_row(&mut self, row: Option<&'a Row>) {
         self.old_row = row;
         self.before = row.filter(|_| self.entity.payload == Payload::BeforeAndAfter);
-    }
-
-    /// Returns the `CapturedChange` that the entity's callbacks receive.
-    ///
-    /// The result contains clones of the images, unless the entity's payload mode is
-    /// [`Payload::Keys`].
-    pub(crate) fn to_captured_change(&self, occurred_at: DateTimeUtc) -> AnyChange {
-        let has_images = self.entity.payload != Payload::Keys;
-        let image = |row: Option<&'a Row>| row.filter(|_| has_images).map(Row::parts);
-        self.entity.typed.captured_change(ChangeParts {
-            operation: self.operation,
-            key: self.key.clone(),
-            changed: self.changed.clone(),
-            before: image(self.before),
-            after: image(self.after),
-            is_snapshot: self.snapshot.is_some(),
-            occurred_at,
-        })
     }
 }

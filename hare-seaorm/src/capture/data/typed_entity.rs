@@ -64,6 +64,8 @@ pub(crate) struct ChangeParts<'a> {
     pub(crate) changed: Option<Vec<&'static str>>,
     pub(crate) before: Option<RowParts<'a>>,
     pub(crate) after: Option<RowParts<'a>>,
+    /// The ordering key, if its template has columns.
+    pub(crate) column_key: Option<String>,
     pub(crate) is_snapshot: bool,
     pub(crate) occurred_at: DateTimeUtc,
 }

@@ -31,6 +31,8 @@ pub struct CapturedChange<E: EntityTrait> {
     changed: Option<Vec<&'static str>>,
     before: Option<TypedRow<E>>,
     after: Option<TypedRow<E>>,
+    /// The ordering key, if its template has columns.
+    column_key: Option<String>,
     is_snapshot: bool,
     occurred_at: DateTimeUtc,
 }
@@ -44,6 +46,7 @@ impl<E: CapturedEntity> CapturedChange<E> {
             changed: change.changed,
             before: change.before.map(TypedRow::from_parts),
             after: change.after.map(TypedRow::from_parts),
+            column_key: change.column_key,
             is_snapshot: change.is_snapshot,
             occurred_at: change.occurred_at,
         }
@@ -53,7 +56,7 @@ impl<E: CapturedEntity> CapturedChange<E> {
     ///
     /// `before` and `after` are this change's rows, converted with [`TypedRow::to_row`]. The caller
     /// must own the converted rows, because a `RowChange` only borrows them. Pass `None` to render
-    /// a template, which reads no rows.
+    /// a template without columns.
     fn to_row_change<'r>(&self, before: Option<&'r Row>, after: Option<&'r Row>) -> RowChange<'r> {
         RowChange {
             entity: E::captured(),
@@ -163,7 +166,10 @@ impl<E: CapturedEntity> CapturedChange<E> {
     ///
     /// Returns [`Error::Validation`] if the primary key cannot be formatted as text.
     pub fn templated_ordering_key(&self) -> Result<Option<String>, Error> {
-        self.to_row_change(None, None).templated_ordering_key()
+        match &self.column_key {
+            Some(key) => Ok(Some(key.clone())),
+            None => self.to_row_change(None, None).templated_ordering_key(),
+        }
     }
 }
 

@@ -24,7 +24,7 @@ use crate::capture::data::any_model::{AnyModel, EntityModel, expect_downcast};
 use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::data::column::{Column, JsonWith, TypedColumn};
 use crate::capture::data::key::Key;
-use crate::capture::data::options::Code;
+use crate::capture::data::options::{Code, Piece};
 use crate::capture::data::outbox_column::OutboxColumn;
 use crate::capture::data::row::Row;
 use crate::capture::data::table_name::TableName;
@@ -82,6 +82,7 @@ impl AnyEntity {
             sensitive_indexes: columns.indexes_of(&field_names(declaration.sensitive)),
             compared_indexes: columns.compared_indexes(&key_indexes, compared.as_deref()),
             key_indexes,
+            ordering_indexes: columns.named_by(&stored, declaration.ordering_key.as_deref()),
             copied_columns: columns.with_sources(declaration.outbox_columns),
             generates_keys: E::PrimaryKey::auto_increment(),
             former_labels: former_labels(declaration.app, &label, declaration.renamed_from),
@@ -100,6 +101,7 @@ impl AnyEntity {
             topic_with: erase_callback::<E, _>(declaration.topic_with),
             ordering_key: declaration.ordering_key,
             ordering_key_with: erase_callback::<E, _>(declaration.ordering_key_with),
+            ordering_key_may_change: declaration.ordering_key_may_change,
             code: declaration.code,
             envelope: declaration.envelope,
             operation_format: declaration.operation_format,
@@ -183,6 +185,16 @@ impl Columns {
     fn indexes_of(&self, fields: &[FieldName]) -> Vec<usize> {
         fields
             .iter()
+            .filter_map(|names| self.index_of(names.column))
+            .collect()
+    }
+
+    /// Returns the indexes of those `fields` for which `template` has a placeholder.
+    fn named_by(&self, fields: &[FieldName], template: Option<&[Piece]>) -> Vec<usize> {
+        let template = template.unwrap_or_default();
+        fields
+            .iter()
+            .filter(|names| template.contains(&Piece::Column(names.field)))
             .filter_map(|names| self.index_of(names.column))
             .collect()
     }

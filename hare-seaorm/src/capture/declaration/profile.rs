@@ -109,7 +109,8 @@ pub trait CaptureProfile {
 
     /// The ordering key template, or `None` for unordered events. The default is `{label}:{pk}`.
     ///
-    /// The placeholders are `{label}`, `{pk}`, `{app}`, `{model}` and `{table}`.
+    /// The placeholders are `{label}`, `{pk}`, `{app}`, `{model}` and `{table}`. Only an entity's
+    /// own `ordering_key` option can name its columns.
     const ORDERING_KEY: Option<&'static str> = Some("{label}:{pk}");
 
     /// The payload format. The default is [`EnvelopeForm::Plain`].
@@ -151,8 +152,8 @@ pub trait CaptureProfile {
 
     /// The columns to treat as `#[hare(sensitive)]`, such as `&[&user::Column::Password]`.
     ///
-    /// If one is part of the primary key or a source of `outbox_columns`, captured writes of its
-    /// entity fail with [`Error::Config`].
+    /// If one is part of the primary key or the ordering key, or a source of `outbox_columns`,
+    /// captured writes of its entity fail with [`Error::Config`].
     const SENSITIVE: &'static [&'static dyn ProfileColumn] = &[];
 
     /// The columns that [`check`](crate::capture::check()) accepts in events although their names

@@ -1,12 +1,15 @@
-//! Applies the rules that the derive cannot, because it sees neither a profile's lists nor, in
-//! SeaORM's expanded format, the table and its primary key.
+//! Applies the rules that the derive cannot, because it sees neither a profile's lists, nor the
+//! types behind aliases, nor the table and its primary key in SeaORM's expanded format.
 //!
 //! Invariants:
 //! - A column in a profile's `SENSITIVE` is treated like a field with `#[hare(sensitive)]`. Tested
 //!   in `tests/databases/captured_columns.rs`.
 //! - The library's tables are never captured. Tested in `tests/triggers/library_tables.rs`.
 
+use sea_orm::sea_query::ArrayType;
+
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::column::Column;
 use crate::capture::data::coverage::{columns_of, is_library_table};
 use crate::capture::data::operation::Operations;
 use crate::error::ConfigError;
@@ -52,6 +55,16 @@ fn refusal(entity: &AnyEntity) -> Option<String> {
             "`{table}` is one of the library's tables, which are never captured"
         ));
     }
+    if let Some(column) = entity
+        .ordering_columns()
+        .find(|column| has_unstable_text(column))
+    {
+        return Some(format!(
+            "cannot use `{}` of the table `{table}` in an ordering key: equal floats, JSON \
+             documents and arrays can have different texts; use a column with an id",
+            column.field
+        ));
+    }
     entity.sensitive_indexes.iter().find_map(|index| {
         let column = &entity.columns[*index];
         let reason = if column.is_key {
@@ -62,6 +75,8 @@ fn refusal(entity: &AnyEntity) -> Option<String> {
             .any(|(_, source)| source == index)
         {
             "`outbox_columns` copies it to every event"
+        } else if entity.ordering_indexes.contains(index) {
+            "it is part of the ordering key, which every event includes"
         } else {
             return None;
         };
@@ -69,5 +84,15 @@ fn refusal(entity: &AnyEntity) -> Option<String> {
             "cannot mark `{}` of the table `{table}` as `sensitive`: {reason}",
             column.field
         ))
+    })
+}
+
+fn has_unstable_text(column: &Column) -> bool {
+    column.kind.as_ref().is_some_and(|kind| {
+        kind.is_list
+            || matches!(
+                kind.element,
+                ArrayType::Float | ArrayType::Double | ArrayType::Json
+            )
     })
 }

@@ -92,7 +92,8 @@ const fn take_piece(rest: &mut &'static str, kind: TemplateKind) -> Result<Piece
             }
             TemplateKind::OrderingKey => {
                 "the profile's `ORDERING_KEY` has an unknown placeholder; expected one of `{label}`, \
-                 `{pk}`, `{app}`, `{model}`, `{table}`"
+                 `{pk}`, `{app}`, `{model}`, `{table}`; to use a column, set `ordering_key` in the \
+                 entity's `#[hare(capture(...))]`"
             }
         }),
         [b'{', ..] => Err(match kind {
@@ -177,6 +178,7 @@ mod tests {
             ("{a{app}", TemplateKind::Topic),
             ("{pk}", TemplateKind::Topic),
             ("{operation}", TemplateKind::OrderingKey),
+            ("{order_id}", TemplateKind::OrderingKey),
             ("{}", TemplateKind::OrderingKey),
         ] {
             let mut rest = template;

@@ -26,6 +26,7 @@ use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::typed_entity::AnyChange;
 use crate::capture::event::draft::Draft;
+use crate::capture::event::key_change::check_key_changes;
 use crate::capture::event::unchanged::Recording;
 use crate::connection::{CallbackConn, Conn, Kind, RollbackReason};
 use crate::error::Error;
@@ -139,7 +140,7 @@ impl EventBatch {
 ///
 /// # Errors
 /// Returns an error if an event cannot be built, for example [`Error::Validation`] for a value that
-/// has no JSON form.
+/// has no JSON form, or for an update that must not change the row's ordering key.
 pub(crate) fn build_events(
     entity: &'static AnyEntity,
     changes: &[RowChange<'_>],
@@ -149,6 +150,7 @@ pub(crate) fn build_events(
         return Err(error.clone().into());
     }
     let occurred_at: DateTimeUtc = chrono::Utc::now();
+    check_key_changes(entity, changes, occurred_at)?;
     if entity.has_callbacks() {
         // Reject a MySQL zero date (`0000-00-00`). The entity's functions receive each row as a
         // model, which cannot represent that date.
@@ -349,7 +351,7 @@ async fn with_rollback_check<T>(
 ///
 /// The headers are always checked. The topic and ordering key are checked only if the entity has
 /// custom functions, such as `topic_with`, which may have set them. Without such functions, their
-/// only variable part is the row's primary key, which came from PostgreSQL and cannot contain NUL.
+/// only variable parts are the row's values, which came from PostgreSQL and cannot contain NUL.
 fn reject_nul_characters(entity: &AnyEntity, events: &[NewEvent]) -> Result<(), Error> {
     let has_functions = entity.has_callbacks();
     for event in events {

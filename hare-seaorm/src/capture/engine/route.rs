@@ -22,7 +22,7 @@ pub(crate) enum Route {
     /// The write emits no events for its rows, because the entity does not capture this operation
     /// or the connection is a mock.
     Plain,
-    /// The write emits an event for each row.
+    /// The write emits an event for each row, or is an update whose rows are only checked.
     Captured,
 }
 
@@ -38,7 +38,7 @@ pub(crate) fn route(
 ) -> Result<Route, DbErr> {
     #[cfg(feature = "rbac")]
     check_permission(conn, &entity.table_ref, operation)?;
-    if !entity.operations.contains(operation) || conn.is_mock() {
+    if !entity.observes(operation) || conn.is_mock() {
         return Ok(Route::Plain);
     }
     check_capture(conn, entity)?;

@@ -3,10 +3,12 @@
 //! Start at [`draft`], which combines the other modules.
 
 mod additions;
+mod captured_change;
 pub(crate) mod cloud_events;
 pub(crate) mod draft;
 pub(crate) mod envelope;
 pub(crate) mod exact;
+pub(crate) mod key_change;
 mod outbox_columns;
 pub(crate) mod routing;
 pub(crate) mod unchanged;

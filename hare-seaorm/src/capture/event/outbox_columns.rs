@@ -26,11 +26,7 @@ impl RowChange<'_> {
                     ),
                 ));
             };
-            // For a zero date, the model holds only a placeholder.
-            if source.is_date && row.document(source.field).is_some() {
-                row.reject_zero_date()?;
-            }
-            let value = row.get(source);
+            let value = row.checked_value(source)?;
             values.push(ExtraValue {
                 column: target.name,
                 expr: (target.save_as)(Expr::val(value.clone())),

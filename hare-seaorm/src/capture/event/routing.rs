@@ -13,15 +13,18 @@ use sha2::{Digest, Sha256};
 
 use super::envelope::SNAPSHOT;
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
 use crate::capture::data::options::Piece;
+use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::typed_entity::AnyChange;
 use crate::error::Error;
 use crate::json::write_value;
 use crate::outbox::{MAX_KEY_CHARS, check_key};
 
-/// The ordering key template of the copies in `hare_history`: `{label}:{pk}`.
+/// A row's own ordering key, `{label}:{pk}`. The copies in `hare_history` have it, and so does an
+/// event whose template has a column that is NULL.
 pub(crate) const HISTORY_KEY: [Piece; 3] = [Piece::Label, Piece::Text(":"), Piece::PrimaryKey];
 
 /// The texts of the `{operation}` placeholder.
@@ -96,12 +99,32 @@ impl RowChange<'_> {
         let operation = self.operation_text();
         let mut key = String::new();
         for piece in template {
-            match piece_text(self.entity, label, operation, piece) {
+            let text = match piece {
+                Piece::PrimaryKey => Some(self.key_text()?),
+                Piece::Column(field) => self.field_text(field)?,
+                _ => piece_text(self.entity, label, operation, piece),
+            };
+            match text {
                 Some(text) => key.push_str(&text),
-                None => key.push_str(&self.key_text()?),
+                // Rows without a parent must not share a key, or they would block each other.
+                None => return self.render_ordering_key(&HISTORY_KEY, label),
             }
         }
         Ok(shorten(key))
+    }
+
+    /// Returns the text of a column placeholder, or `None` for NULL.
+    fn field_text(&self, field: &str) -> Result<Option<String>, Error> {
+        let entity = self.entity;
+        let has_field = |column: &Column| column.field == field;
+        // `history` has only the primary key of a row.
+        if let Some(index) = entity.key().position(has_field) {
+            return value_text(&self.key[index], "the primary key").map(Some);
+        }
+        match entity.ordering_columns().find(|column| has_field(column)) {
+            Some(column) => column_text(entity, self.after.or(self.before), column),
+            None => Err(unread_field_error(entity, field)),
+        }
     }
 
     /// Returns the text of the `{operation}` placeholder, such as `updated` or `snapshot`.
@@ -120,6 +143,31 @@ impl RowChange<'_> {
             .map(|value| value_text(value, "the primary key"))
             .process_results(|mut parts| parts.join(":"))
     }
+}
+
+/// Returns the text of `column` in an ordering key, or `None` for NULL. It is the text that `{pk}`
+/// has for the same value, so a `json_with` function does not apply.
+///
+/// # Errors
+/// Fails if `row` is `None`, or if the value has no text, like a MySQL zero date.
+pub(super) fn column_text(
+    entity: &AnyEntity,
+    row: Option<&Row>,
+    column: &Column,
+) -> Result<Option<String>, Error> {
+    let row = row.ok_or_else(|| unread_field_error(entity, column.field))?;
+    let value = row.checked_value(column)?;
+    if value == value.as_null() {
+        return Ok(None);
+    }
+    value_text(&value, &format!("the column `{}`", column.field)).map(Some)
+}
+
+fn unread_field_error(entity: &AnyEntity, field: &str) -> Error {
+    Error::cannot(
+        format!("compute an ordering key of `{}`", entity.label),
+        format!("the field `{field}` was not read; this is a bug in hare-seaorm"),
+    )
 }
 
 /// Renders the entity's topic template. `operation` is the text for `{operation}`, such as
@@ -155,7 +203,7 @@ pub(crate) fn topics_for_label(entity: &AnyEntity, label: &str) -> Option<Vec<St
 ///
 /// If the entity copies its events to `hare_history`, the result is the ordering key of the copies.
 /// If it does not, the result is the ordering key in the outbox. That key is `None` if the events
-/// are unordered or a function computes their keys.
+/// are unordered, or if their keys depend on more than the primary key.
 ///
 /// # Errors
 /// Returns [`Error::Validation`] if the primary key cannot be formatted as text.
@@ -170,7 +218,7 @@ pub(crate) fn history_key(
     if entity.history.is_some() {
         return change.render_ordering_key(&HISTORY_KEY, label).map(Some);
     }
-    if entity.ordering_key_with.is_some() {
+    if entity.ordering_key_needs_row() {
         return Ok(None);
     }
     change.templated_ordering_key_for_label(label)
@@ -178,7 +226,7 @@ pub(crate) fn history_key(
 
 /// Renders one piece of a template as if the entity's label were `label`.
 ///
-/// `operation` is the text for `{operation}`. Returns `None` for `{pk}`, which depends on the row.
+/// `operation` is the text for `{operation}`. Returns `None` if the piece depends on the row.
 pub(crate) fn piece_text(
     entity: &AnyEntity,
     label: &str,
@@ -193,7 +241,7 @@ pub(crate) fn piece_text(
         Piece::Table => Some(entity.table.table.clone()),
         Piece::Operation => Some(operation.to_owned()),
         Piece::Label => Some(label.to_owned()),
-        Piece::PrimaryKey => None,
+        Piece::PrimaryKey | Piece::Column(_) => None,
     }
 }
 

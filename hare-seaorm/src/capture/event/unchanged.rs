@@ -13,6 +13,7 @@
 use sea_orm::Value;
 
 use crate::capture::data::column::Column;
+use crate::capture::data::operation::Operation;
 use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
 use crate::json::{nanosecond_time, write_value};
@@ -29,9 +30,13 @@ pub(crate) enum Recording {
 }
 
 impl RowChange<'_> {
-    /// Returns where this change's event goes. Only `skip_unchanged` can hold an event back.
+    /// Returns where this change's event goes.
     pub(crate) fn recording(&self) -> Recording {
         let entity = self.entity;
+        // Such an update was only read to check its ordering key.
+        if self.operation == Operation::Update && !entity.operations.update {
+            return Recording::Nowhere;
+        }
         let rows = self.old_row.zip(self.after);
         let Some((old, new)) = rows.filter(|_| entity.skips_unchanged()) else {
             return Recording::Everywhere;

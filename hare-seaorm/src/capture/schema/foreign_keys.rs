@@ -151,9 +151,8 @@ impl ForeignKeys {
         visited: &mut Vec<(TableName, ParentChange)>,
         is_match: &mut dyn FnMut(&'static AnyEntity) -> bool,
     ) -> bool {
-        let captures_effect = |entity: &'static AnyEntity| {
-            entity.operations.contains(effect.operation()) && is_match(entity)
-        };
+        let captures_effect =
+            |entity: &'static AnyEntity| entity.observes(effect.operation()) && is_match(entity);
         key.child.entities(self.backend).any(captures_effect)
             || self.search_from_table(&key.child.name, effect, visited, is_match)
     }

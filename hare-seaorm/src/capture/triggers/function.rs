@@ -16,7 +16,9 @@ use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
 use crate::capture::data::options::OnPool;
 use crate::capture::engine::mark::{ANNOUNCED_ROWS, MARK, STATEMENT_ID};
 use crate::capture::engine::postgres::json::{is_encodable, utc_date_time};
-use crate::capture::engine::trigger_event::{CLOUD_EVENT_PAYLOAD, Target, insert_event};
+use crate::capture::engine::trigger_event::{
+    CLOUD_EVENT_PAYLOAD, Target, insert_event, reject_key_change,
+};
 use crate::capture::sql::{is_select, literal, quoted};
 
 /// Declares the variables that [`prepare_row`] and [`insert_event`] use.
@@ -63,9 +65,9 @@ impl Function {
         let columns = stored_columns(entity, table)?;
         let target = target(entity, table)?;
         let schemas = schemas(entity, table, &columns)?;
+        let needs_rust = || format!("only Rust can encode its events: {OPT_OUT}");
         let event = |operation, clauses: &str| {
-            insert_event(entity, &target, operation, clauses)
-                .ok_or_else(|| format!("only Rust can encode its events: {OPT_OUT}"))
+            insert_event(entity, &target, operation, clauses).ok_or_else(needs_rust)
         };
         // PL/pgSQL caches the column types of `old` and `new` in its plans. With this condition,
         // `ALTER TABLE` invalidates a plan, for example if it replaces an enum.
@@ -89,7 +91,8 @@ impl Function {
             .join(", ");
         let key_differs = entity.key().map(differs).join(" OR ");
         let insert = if_captured(Insert)?;
-        let update = if_captured(Update)?;
+        let key_check = reject_key_change(entity, &depends_on_table).ok_or_else(needs_rust)?;
+        let update = format!("{key_check}{}", if_captured(Update)?);
         let delete = if_captured(Delete)?;
         let logic = format!(
             include_str!("function.sql"),
@@ -171,6 +174,7 @@ pub(super) fn check_declaration(entity: &AnyEntity) -> Result<(), String> {
     let rust_only = images
         .chain(entity.key())
         .chain(entity.tracked_columns())
+        .chain(entity.ordering_columns())
         .find(|column| !is_encodable(column))
         .or_else(|| entity.key().chain(copied).find(is_json));
     let reason = if entity.has_callbacks() {

@@ -9,6 +9,7 @@ use itertools::Itertools;
 use super::catalog::{ROW_TRIGGER, Table, ViewedTable};
 use super::function::{Function, VARIABLES};
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::operation::Operation;
 use crate::capture::engine::mark::{self, ANNOUNCED_ROWS, MARK};
 use crate::capture::sql::literal;
 
@@ -38,7 +39,9 @@ fn triggers(entity: &AnyEntity, table: &Table) -> Vec<Trigger> {
     let (name, operations) = (&table.name, entity.operations);
     let (events, bits): (Vec<&str>, Vec<u8>) = [
         operations.insert.then_some(("INSERT", INSERT)),
-        operations.update.then_some(("UPDATE", UPDATE)),
+        entity
+            .observes(Operation::Update)
+            .then_some(("UPDATE", UPDATE)),
         operations.delete.then_some(("DELETE", DELETE)),
     ]
     .into_iter()

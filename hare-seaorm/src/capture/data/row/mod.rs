@@ -94,6 +94,15 @@ impl Row {
         column.typed.get(&*self.model)
     }
 
+    /// Like [`get`](Self::get), but fails if the column has a zero date, for which the model holds
+    /// only a placeholder.
+    pub(crate) fn checked_value(&self, column: &Column) -> Result<Value, Error> {
+        if column.is_date && self.document(column.field).is_some() {
+            self.reject_zero_date()?;
+        }
+        Ok(self.get(column))
+    }
+
     /// Returns the primary key, including the [stored forms](stored_form) of its values.
     pub(crate) fn key(&self) -> Key {
         let key: Key = self.entity.key().map(|column| self.get(column)).collect();

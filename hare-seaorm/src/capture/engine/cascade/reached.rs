@@ -137,7 +137,7 @@ impl ReachedBatch {
     /// # Errors
     /// Returns [`Error::Unsupported`] if a row whose primary key changed cannot be found again.
     pub(super) async fn into_events(self, conn: Conn<'_>) -> Result<EventBatch, DbErr> {
-        if !self.entity.operations.contains(self.change.operation()) {
+        if !self.entity.observes(self.change.operation()) {
             return Ok(build_events(self.entity, &[])?);
         }
         if self.change == ParentChange::Delete {

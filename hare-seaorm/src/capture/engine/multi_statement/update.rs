@@ -58,8 +58,8 @@ struct Update<'s> {
     writer: &'s Writer<'s>,
     statement: &'s UpdateStatement,
     /// Whether whole rows must be read before the update. This is true if the events contain before
-    /// images, or if `skip_unchanged` compares the rows. It is also true if the update cascades,
-    /// because a foreign key may reference any column.
+    /// images, or if old and new rows are compared. It is also true if the update cascades, because
+    /// a foreign key may reference any column.
     needs_before_images: bool,
     /// The field names of the assigned columns.
     assigned_fields: Vec<&'static str>,
@@ -383,7 +383,7 @@ impl<'s> Update<'s> {
     fn events(&self, before: Vec<RowOrKey>, after: &[RowOrKey]) -> Result<EventBatch, Error> {
         let entity = self.writer.entity;
         // An entity that does not capture updates may still need the events of the cascade.
-        if !entity.operations.contains(Operation::Update) {
+        if !entity.observes(Operation::Update) {
             return build_events(entity, &[]);
         }
         let before_images: HashMap<Key, RowOrKey> = before

@@ -40,7 +40,8 @@ pub(super) struct CachedStatement {
 }
 
 impl CachedStatement {
-    /// Builds the statement for `write`. Returns `None` if a value can only be encoded in Rust.
+    /// Builds the statement for `write`. Returns `None` if a value can only be encoded in Rust, or
+    /// if the write has no events.
     pub(super) fn build(
         entity: &AnyEntity,
         write: RewrittenWrite<'_>,
@@ -51,6 +52,9 @@ impl CachedStatement {
             .iter()
             .filter(|event| entity.operations.contains(event.operation))
             .collect();
+        if captured.is_empty() {
+            return None;
+        }
         let target = Target::declared(entity);
         let event_rows = select_all_events(entity, &target, &write.returned, &captured)?;
 
@@ -91,7 +95,7 @@ impl CachedStatement {
         let mark = mark::condition(DbBackend::Postgres, [entity]);
         Some(Self {
             template: sql,
-            conditions: mark.into_iter().chain(write.postcondition).collect(),
+            conditions: mark.into_iter().chain(write.postconditions).collect(),
             topics,
             upserted_columns: write.upserted_columns,
             is_guarded_upsert: write.is_guarded_upsert,

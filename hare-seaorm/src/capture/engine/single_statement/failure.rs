@@ -5,6 +5,7 @@ use sea_orm::DbErr;
 
 use super::cache::StatementCache;
 use super::event::insert_start;
+use super::key_change;
 use super::request::Attempt;
 use super::rewrite::KEY_CHANGED;
 use super::table::TableKind;
@@ -31,6 +32,7 @@ pub(crate) const PORTABLE_HINT: &str = "set `strategy = \"portable\"` in `#[hare
 /// # Errors
 /// - If the multi-statement strategy avoids the error but `conn` is a transaction, returns
 ///   [`Error::Retryable`].
+/// - If an update changed a row's ordering key, returns [`Error::Validation`].
 /// - If Citus or TimescaleDB rejected the statement, returns [`Error::Unsupported`].
 /// - If inserting the events failed, returns an error about the outbox.
 /// - Otherwise the caller's write failed, and `error` is returned unchanged.
@@ -49,6 +51,9 @@ pub(super) fn fall_back_or_fail(
     if is_unknown_setting(&error, KEY_CHANGED) {
         let reason = "another transaction changed the key of a matching row";
         return fall_back_on_pool(conn, "an update", reason, error);
+    }
+    if let Some(refusal) = key_change::refusal(entity, &error) {
+        return Err(refusal.into());
     }
     if is_rejected_by_extension(&error) {
         let what = format!("this write of `{}` in one statement", entity.label);

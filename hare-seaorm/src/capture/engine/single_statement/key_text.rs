@@ -1,5 +1,5 @@
-//! SQL for the texts that contain a written row's primary key: the ordering key and the subject of
-//! a CloudEvent. They must match the texts that `capture/event/routing.rs` builds in Rust.
+//! SQL for the texts that contain values of a written row: the ordering key and the subject of a
+//! CloudEvent. They must match the texts that `capture/event/routing.rs` builds in Rust.
 
 use sea_orm::sea_query::ArrayType;
 
@@ -10,55 +10,84 @@ use crate::capture::data::column::Column;
 use crate::capture::data::operation::Operation;
 use crate::capture::data::options::Piece;
 use crate::capture::engine::postgres::json::{MAX_SHORT_VALUE_CHARS, is_short};
-use crate::capture::event::routing::{LONG_KEY_PREFIX_CHARS, piece_text, shorten};
+use crate::capture::event::routing::{HISTORY_KEY, LONG_KEY_PREFIX_CHARS, piece_text, shorten};
 use crate::outbox::MAX_KEY_CHARS;
 
 /// A part of a text that is built for each row.
-enum Segment {
+enum Segment<'e> {
     /// Text that is the same for every row.
     Literal(String),
-    /// The values of the row's primary key columns, joined by `:`.
-    PrimaryKey,
+    /// The values of these columns, joined by `:`.
+    Columns(Vec<&'e Column>),
 }
 
-/// Returns SQL for the ordering key that consists of `pieces`.
+/// Returns SQL for the ordering key that consists of `pieces`, or for the row's own key if one of
+/// their columns is NULL.
 ///
 /// A key that is longer than [`MAX_KEY_CHARS`] is shortened. Returns `None` if the ordering key
-/// contains a primary key column that can only be formatted in Rust.
+/// contains a column that can only be formatted in Rust.
 pub(super) fn ordering_key(
     entity: &AnyEntity,
     pieces: &[Piece],
     returned: &ReturnedColumns<'_>,
     operation: Operation,
 ) -> Option<Template> {
-    let segments: Vec<Segment> = pieces
-        .iter()
-        .map(|piece| piece_text(entity, &entity.label, operation.past_tense(), piece))
-        .map(|text| text.map_or(Segment::PrimaryKey, Segment::Literal))
-        .collect();
+    let mut segments = Vec::new();
+    let mut null_checks = Vec::new();
+    for piece in pieces {
+        segments.push(match piece {
+            Piece::PrimaryKey => Segment::Columns(entity.key().collect()),
+            Piece::Column(field) => {
+                let mut columns = entity.ordering_columns();
+                let column = columns.find(|column| column.field == *field)?;
+                let value = returned.value(RowVersion::Written, column)?;
+                null_checks.push(format!("{value} IS NULL"));
+                Segment::Columns(vec![column])
+            }
+            _ => Segment::Literal(piece_text(
+                entity,
+                &entity.label,
+                operation.past_tense(),
+                piece,
+            )?),
+        });
+    }
+    let key = limited_text(returned, &segments)?;
+    if null_checks.is_empty() {
+        return Some(key);
+    }
+    let mut sql = Template::from_text(format!("CASE WHEN {} THEN ", null_checks.join(" OR ")));
+    sql.append(ordering_key(entity, &HISTORY_KEY, returned, operation)?);
+    sql.push(" ELSE ");
+    sql.append(key);
+    sql.push(" END");
+    Some(sql)
+}
+
+/// Like [`concat_segments`], but limits the text to [`MAX_KEY_CHARS`] characters.
+fn limited_text(returned: &ReturnedColumns<'_>, segments: &[Segment<'_>]) -> Option<Template> {
     let mut literal_text = String::new();
-    let mut key_count = 0;
-    for segment in &segments {
+    let mut columns: Vec<&Column> = Vec::new();
+    for segment in segments {
         match segment {
             Segment::Literal(text) => literal_text.push_str(text),
-            Segment::PrimaryKey => key_count += 1,
+            Segment::Columns(listed) => columns.extend_from_slice(listed),
         }
     }
-    if key_count == 0 {
+    if columns.is_empty() {
         let mut sql = Template::default();
         sql.push_constant(&shorten(literal_text));
         return Some(sql);
     }
 
-    let sql = concat_segments(entity, returned, &segments)?;
+    let sql = concat_segments(returned, segments)?;
     // Skip the length check in SQL if the column types guarantee that the ordering key fits.
-    let has_short_key = entity
-        .key()
+    let has_short_values = columns
+        .iter()
         .all(|column| column.kind.as_ref().is_some_and(is_short));
     // The `+ 1` allows for the `:` between the values of a composite key.
-    let max_primary_key_chars = entity.key().len() * (MAX_SHORT_VALUE_CHARS + 1);
-    let max_chars = literal_text.chars().count() + key_count * max_primary_key_chars;
-    if has_short_key && max_chars <= MAX_KEY_CHARS {
+    let max_chars = literal_text.chars().count() + columns.len() * (MAX_SHORT_VALUE_CHARS + 1);
+    if has_short_values && max_chars <= MAX_KEY_CHARS {
         Some(sql)
     } else {
         Some(shorten_if_too_long(sql))
@@ -70,7 +99,7 @@ pub(super) fn primary_key_text(
     entity: &AnyEntity,
     returned: &ReturnedColumns<'_>,
 ) -> Option<Template> {
-    concat_segments(entity, returned, &[Segment::PrimaryKey])
+    concat_segments(returned, &[Segment::Columns(entity.key().collect())])
 }
 
 /// Returns SQL that limits `text` to [`MAX_KEY_CHARS`] characters, as [`shorten`] does in Rust.
@@ -88,16 +117,11 @@ fn shorten_if_too_long(text: Template) -> Template {
     sql
 }
 
-/// Returns SQL that concatenates `segments`, or `None` if a key column can only be formatted in
-/// Rust.
+/// Returns SQL that concatenates `segments`, or `None` if a column can only be formatted in Rust.
 ///
 /// The SQL uses `concat`, which formats a value as the server sends it to clients. A cast to `text`
 /// would strip the trailing spaces of a `char(n)`.
-fn concat_segments(
-    entity: &AnyEntity,
-    returned: &ReturnedColumns<'_>,
-    segments: &[Segment],
-) -> Option<Template> {
+fn concat_segments(returned: &ReturnedColumns<'_>, segments: &[Segment<'_>]) -> Option<Template> {
     let mut sql = Template::from_text("concat(");
     for (segment_index, segment) in segments.iter().enumerate() {
         if segment_index > 0 {
@@ -105,8 +129,8 @@ fn concat_segments(
         }
         match segment {
             Segment::Literal(text) => sql.push_constant(text),
-            Segment::PrimaryKey => {
-                for (column_index, column) in entity.key().enumerate() {
+            Segment::Columns(columns) => {
+                for (column_index, column) in columns.iter().enumerate() {
                     if column_index > 0 {
                         sql.push(", ':', ");
                     }
@@ -119,8 +143,7 @@ fn concat_segments(
     Some(sql)
 }
 
-/// Returns the `concat` argument for one primary key column, or `None` if the column can only be
-/// formatted in Rust.
+/// Returns the `concat` argument for one column, or `None` if it can only be formatted in Rust.
 ///
 /// The resulting text is the value's JSON form, without the quotes if that is a string.
 fn key_column_text(returned: &ReturnedColumns<'_>, column: &Column) -> Option<String> {

@@ -13,6 +13,7 @@
 //!
 //! A write falls back to the multi-statement strategy if the entity's Rust code has to see each
 //! change, if a value can only be encoded in Rust, or if the write may cascade to captured rows.
+//! So does a write that assigns a column of the ordering key, unless that key may change.
 //! When foreign keys have not been looked up, the statement contains a *guard*: a condition that
 //! stops the write if it would trigger a foreign key action.
 //!
@@ -27,6 +28,7 @@ mod exact;
 mod failure;
 mod guard;
 mod json_depth;
+mod key_change;
 mod key_text;
 mod outbox_columns;
 mod request;

@@ -14,7 +14,7 @@ use super::returned::{ReturnedColumns, RowVersion};
 use super::shape::StatementShape;
 use super::template::Template;
 use super::unchanged::{ChangeConditions, Fingerprints};
-use super::{exact, guard};
+use super::{exact, guard, key_change};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::operation::Operation;
@@ -26,7 +26,7 @@ use crate::capture::engine::find::keys::is_key_condition;
 use crate::capture::engine::postgres::json::json_of;
 use crate::capture::engine::postgres::old_row::{self, OldRowSql, PLACEHOLDER_IMAGE, upsert_table};
 use crate::capture::engine::write::Write;
-use crate::capture::sql::{InsertParts, RowFilter, SqlFragment};
+use crate::capture::sql::{InsertParts, RowFilter, SqlFragment, may_change};
 use crate::capture::sql::{quoted, quoted_table};
 
 /// The name of a setting that does not exist. An UPDATE reads it to raise a recognisable error if
@@ -34,6 +34,9 @@ use crate::capture::sql::{quoted, quoted_table};
 pub(super) const KEY_CHANGED: &str = "hare_seaorm.a_key_changed_meanwhile";
 
 const POSTGRES: DbBackend = DbBackend::Postgres;
+
+/// A condition on `hare_written` that selects the rows that an upsert has updated.
+const WAS_UPDATED: &str = "\"hare_written\".\"was\" <> ''";
 
 /// A write that returns the values that its events need.
 pub(super) struct RewrittenWrite<'e> {
@@ -46,8 +49,8 @@ pub(super) struct RewrittenWrite<'e> {
     pub(super) extra_aliases: &'static str,
     /// One entry for each operation that the write may perform on a row. Only an upsert has two.
     pub(super) events: Vec<EventSpec>,
-    /// A condition that checks the result of the write, and raises an error if it is incomplete.
-    pub(super) postcondition: Option<String>,
+    /// Conditions that check the result of the write, and raise an error if it is not valid.
+    pub(super) postconditions: Vec<String>,
     /// The columns that an upsert assigns in existing rows. Empty for other writes.
     pub(super) upserted_columns: Vec<String>,
     /// Whether the write is an upsert with a foreign key guard.
@@ -63,7 +66,7 @@ impl<'e> RewrittenWrite<'e> {
             returned,
             extra_aliases: "",
             events: vec![event],
-            postcondition: None,
+            postconditions: Vec::new(),
             upserted_columns: Vec::new(),
             is_guarded_upsert: false,
         }
@@ -72,8 +75,8 @@ impl<'e> RewrittenWrite<'e> {
 
 /// Rewrites the write of `request`.
 ///
-/// Returns `None` if the write's SQL cannot be parsed, or if its before images cannot be read
-/// within the same statement.
+/// Returns `None` if the write's SQL cannot be parsed, if its before images cannot be read within
+/// the same statement, or if it assigns a [fixed column](key_change).
 pub(super) fn rewrite<'e>(
     request: &Request<'_>,
     shape: &StatementShape,
@@ -127,8 +130,9 @@ fn rewrite_insert<'e>(
 /// placeholder if events have no before image. Returns `None` if a value of the old row cannot be
 /// encoded in SQL.
 ///
-/// `was` can have up to four parts: the image, its `hare_exact` entries, and the two
-/// [`Fingerprints`] of `skip_unchanged`. They are separated by `chr(1)`, which JSON cannot contain.
+/// `was` can have several parts: the image, its `hare_exact` entries, the [`Fingerprints`] of
+/// `skip_unchanged`, and those of the fixed columns. They are separated by `chr(1)`, which JSON
+/// cannot contain.
 fn rewrite_upsert<'e>(
     request: &Request<'_>,
     shape: &StatementShape,
@@ -137,6 +141,11 @@ fn rewrite_upsert<'e>(
     mut returned: ReturnedColumns<'e>,
 ) -> Option<RewrittenWrite<'e>> {
     let entity = request.entity;
+    let is_assigned =
+        |column: &Column| parts.changed_columns.iter().any(|name| name == column.name);
+    if entity.fixed_columns().any(is_assigned) {
+        return None;
+    }
     let assignments = parts.assignments();
     let table = upsert_table(entity, statement);
     let before_image = if entity.payload == Payload::BeforeAndAfter {
@@ -146,15 +155,45 @@ fn rewrite_upsert<'e>(
     };
     let mut saved = match &before_image {
         Some(image) => image.save.clone(),
-        None if entity.skips_unchanged() => format!("{PLACEHOLDER_IMAGE} || chr(1)"),
+        None if entity.compares_rows() => format!("{PLACEHOLDER_IMAGE} || chr(1)"),
         None => PLACEHOLDER_IMAGE.to_owned(),
     };
+    // Appends a part to `was`, and returns SQL that reads it back. The image has the first two.
+    let mut part_count = 2;
+    let mut passed = Vec::new();
+    let mut pass = |fingerprint: String| {
+        passed.push(fingerprint);
+        part_count += 1;
+        format!("split_part(\"hare_written\".\"was\", chr(1), {part_count})")
+    };
+    let old_value = |column: &Column| old_row::old_value(&table, column);
     let mut changes = None;
     if entity.skips_unchanged() {
-        let (save, read) = pass_fingerprints(entity, &table)?;
-        saved = format!("concat({saved}, chr(1), {save})");
+        let old = Fingerprints::of(entity, old_value)?;
+        let compared = pass(old.compared);
+        // Without history copies, both fingerprints cover the same columns.
+        let tracked = if entity.history.is_some() {
+            pass(old.tracked)
+        } else {
+            compared.clone()
+        };
+        let read = Fingerprints { compared, tracked };
         returned.add(RowVersion::Written, entity.tracked_columns());
         changes = Some(ChangeConditions::new(entity, &returned, &read)?);
+    }
+    let mut postconditions = Vec::new();
+    if entity.has_fixed_columns() {
+        let old = key_change::fingerprints(entity, old_value)?;
+        let read: Vec<String> = old.into_iter().map(pass).collect();
+        postconditions.push(key_change::postcondition(
+            entity,
+            &returned,
+            &read,
+            WAS_UPDATED,
+        )?);
+    }
+    if !passed.is_empty() {
+        saved = format!("concat({saved}, chr(1), {})", passed.join(", chr(1), "));
     }
     let old_row = OldRowSql::of(entity, &table, assignments, &saved);
 
@@ -179,7 +218,7 @@ fn rewrite_upsert<'e>(
     let updated = EventSpec {
         operation: Operation::Update,
         changed: Some(Changed::Assigned(upserted_fields(entity, assignments))),
-        row_filter: Some("\"hare_written\".\"was\" <> ''"),
+        row_filter: Some(WAS_UPDATED),
         before: before_image.map(|image| image.read),
         changes,
     };
@@ -189,31 +228,10 @@ fn rewrite_upsert<'e>(
         returned,
         extra_aliases: ", \"was\"",
         events: vec![inserted, updated],
-        postcondition: None,
+        postconditions,
         upserted_columns: columns,
         is_guarded_upsert: guard.is_some(),
     })
-}
-
-/// Returns SQL that passes the fingerprints of an upsert's conflicting row through `was`: the
-/// arguments of `concat` that save them, and the expressions that read them back.
-///
-/// Returns `None` if a column can only be encoded in Rust.
-fn pass_fingerprints(entity: &AnyEntity, table: &str) -> Option<(String, Fingerprints)> {
-    let Fingerprints { compared, tracked } =
-        Fingerprints::of(entity, |column| old_row::old_value(table, column))?;
-    // Without history copies, both fingerprints cover the same columns.
-    let (save, tracked_part) = if entity.history.is_some() {
-        (format!("{compared}, chr(1), {tracked}"), 4)
-    } else {
-        (compared, 3)
-    };
-    let part = |number: u8| format!("split_part(\"hare_written\".\"was\", chr(1), {number})");
-    let read = Fingerprints {
-        compared: part(3),
-        tracked: part(tracked_part),
-    };
-    Some((save, read))
 }
 
 /// SQL that passes the before image of an upserted row through the text column `was`.
@@ -230,7 +248,7 @@ impl UpsertBeforeImage {
     fn new(entity: &AnyEntity, table: &str) -> Option<Self> {
         let image = old_row::image(table, entity.image_columns(), json_of)?;
         let has_entries = exact::is_possible(entity);
-        if !has_entries && !entity.skips_unchanged() {
+        if !has_entries && !entity.compares_rows() {
             return Some(Self {
                 save: image,
                 read: JsonImage {
@@ -270,11 +288,22 @@ fn rewrite_update<'e>(
     statement: &UpdateStatement,
 ) -> Option<RewrittenWrite<'e>> {
     let entity = request.entity;
+    let is_assigned = |column: &Column| may_change(statement, column.name, POSTGRES);
+    if entity.fixed_columns().any(is_assigned) {
+        return None;
+    }
     let guard = guard::for_update_or_delete(request, shape);
     let needs_before = entity.needs_old_rows();
     let mut returned = ReturnedColumns::new(entity, shape.mode);
     let changed = Changed::Assigned(updated_fields(entity, statement));
     let event = EventSpec::for_update(entity, &mut returned, changed)?;
+    let mut postconditions = Vec::new();
+    if entity.has_fixed_columns() {
+        returned.add(RowVersion::Old, entity.fixed_columns());
+        let old =
+            key_change::fingerprints(entity, |column| returned.value(RowVersion::Old, column))?;
+        postconditions.push(key_change::postcondition(entity, &returned, &old, "true")?);
+    }
     let unfiltered = without_condition(entity.table_ref.clone(), statement);
     let filter = RowFilter::of_update(statement, &unfiltered, POSTGRES);
 
@@ -289,9 +318,10 @@ fn rewrite_update<'e>(
         // `SET` values come first in the caller's statement, so skip that many parameters.
         let select = Template::from_caller_sql(&select, update.parameters().len());
         let leading_ctes = locked_cte(entity, &returned, select);
+        postconditions.extend(may_miss_rows.then(|| missed_row_check(entity)));
         return Some(RewrittenWrite {
             leading_ctes,
-            postcondition: may_miss_rows.then(|| missed_row_check(entity)),
+            postconditions,
             ..RewrittenWrite::new(&update, returned, event)
         });
     }
@@ -303,7 +333,10 @@ fn rewrite_update<'e>(
     update.and_where_option(guard);
     update.returning(returned.returning_clause(Column::select_expr, returning_old, None));
     let sql = SqlFragment::of(&update, POSTGRES);
-    Some(RewrittenWrite::new(&sql, returned, event))
+    Some(RewrittenWrite {
+        postconditions,
+        ..RewrittenWrite::new(&sql, returned, event)
+    })
 }
 
 /// Returns a SELECT that locks the rows that `statement` updates: those that match `filter` and

@@ -1,17 +1,20 @@
 //! Adapts the SQL for events to the rows `old` and `new` of a
 //! [capture trigger](crate::capture::triggers).
 
-use itertools::Itertools;
+use itertools::{Itertools, izip};
 
 use super::cached_statement::insert_events;
 pub(crate) use super::event::CLOUD_EVENT_PAYLOAD;
 use super::event::{Changed, EventSpec, select_events};
+use super::key_change::fingerprints;
 use super::returned::{ReturnedColumns, RowVersion};
 use super::template::Template;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation;
 use crate::capture::engine::postgres::old_row::old_value;
 use crate::capture::engine::write::ResultMode;
+use crate::capture::event::key_change::key_change_error;
+use crate::capture::sql::literal;
 
 pub(crate) use super::target::Target;
 
@@ -46,4 +49,21 @@ pub(crate) fn insert_event(
     sql.push(" ");
     sql.append(insert);
     sql.into_plpgsql()
+}
+
+/// Returns PL/pgSQL statements that fail if an update has changed a fixed column, or `None` if a
+/// value can only be encoded in Rust. Each comparison also requires `condition`.
+pub(crate) fn reject_key_change(entity: &AnyEntity, condition: &str) -> Option<String> {
+    let old = fingerprints(entity, |column| old_value("old", column))?;
+    let new = fingerprints(entity, |column| old_value("new", column))?;
+    let mut statements = izip!(entity.fixed_columns(), old, new).map(|(column, old, new)| {
+        let message = literal(&key_change_error(entity, column).to_string());
+        format!(
+            "IF {condition} AND {old} <> {new} THEN
+        RAISE check_violation USING MESSAGE = {message};
+      END IF;
+      "
+        )
+    });
+    Some(statements.join(""))
 }

@@ -66,7 +66,7 @@ impl ChangeConditions {
 ///
 /// The text of a `ROW` quotes its members and distinguishes NULL from every other value
 /// (<https://www.postgresql.org/docs/current/rowtypes.html#ROWTYPES-IO-SYNTAX>).
-fn fingerprint<'c>(
+pub(super) fn fingerprint<'c>(
     columns: impl Iterator<Item = &'c Column>,
     column_sql: &impl Fn(&Column) -> Option<String>,
 ) -> Option<String> {

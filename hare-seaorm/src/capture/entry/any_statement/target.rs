@@ -17,7 +17,7 @@ use crate::error::Error;
 /// 1. The connection's preferred entity, which the many-to-many link methods set. If the connection
 ///    has none, the entity whose before-hook announced this statement (see [`expected`]).
 /// 2. The only entity that captures the statement's operation.
-/// 3. The table's first entity, if no entity captures the operation.
+/// 3. If no entity captures the operation, the first with fixed columns, or else the first.
 ///
 /// # Errors
 /// Returns [`Error::Unsupported`] if the first rule does not apply and several entities capture the
@@ -61,10 +61,14 @@ pub(super) fn target_entity(
         )
         .into()),
         (Some(entity), None) => Ok(*entity),
-        // No entity captures the operation, so any of them will do. The statement still needs an
-        // entity, because it may cascade to captured rows.
-        (None, _) => table.entities.first().copied().ok_or_else(|| {
-            DbErr::Custom("internal error: a captured table has no entity".to_owned())
-        }),
+        // No entity captures the operation. The statement still needs an entity, because it may
+        // change an ordering key or cascade to captured rows.
+        (None, _) => {
+            let mut entities = table.entities.iter();
+            let checking = entities.find(|entity| entity.has_fixed_columns());
+            checking.or(table.entities.first()).copied().ok_or_else(|| {
+                DbErr::Custom("internal error: a captured table has no entity".to_owned())
+            })
+        }
     }
 }

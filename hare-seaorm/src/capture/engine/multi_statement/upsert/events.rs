@@ -53,6 +53,6 @@ pub(super) fn upsert_events(
         }
     }
     changes.extend(updates);
-    changes.retain(|change| entity.operations.contains(change.operation));
+    changes.retain(|change| entity.observes(change.operation));
     build_events(entity, &changes)
 }

@@ -325,7 +325,7 @@ impl WrittenRows {
         });
         let changes: Vec<_> = inserts
             .chain(updates)
-            .filter(|change| entity.operations.contains(change.operation))
+            .filter(|change| entity.observes(change.operation))
             .collect();
         build_events(entity, &changes)
     }

@@ -1,0 +1,33 @@
+//! Converts a change to the form that an entity's functions receive.
+
+use sea_orm::prelude::DateTimeUtc;
+
+use crate::capture::data::row::Row;
+use crate::capture::data::row_change::RowChange;
+use crate::capture::data::typed_entity::{AnyChange, ChangeParts};
+
+impl<'a> RowChange<'a> {
+    /// Returns the `CapturedChange` that the entity's callbacks receive.
+    ///
+    /// The result contains clones of the images, unless the entity's payload mode is `"keys"`.
+    pub(crate) fn to_captured_change(&self, occurred_at: DateTimeUtc) -> AnyChange {
+        let has_images = self.entity.has_images();
+        let image = |row: Option<&'a Row>| row.filter(|_| has_images).map(Row::parts);
+        // The result may have no row to render the key from. If rendering fails, so does `draft`.
+        let column_key = if self.entity.ordering_indexes.is_empty() {
+            None
+        } else {
+            self.templated_ordering_key().ok().flatten()
+        };
+        self.entity.typed.captured_change(ChangeParts {
+            operation: self.operation,
+            key: self.key.clone(),
+            changed: self.changed.clone(),
+            before: image(self.before),
+            after: image(self.after),
+            column_key,
+            is_snapshot: self.snapshot.is_some(),
+            occurred_at,
+        })
+    }
+}
