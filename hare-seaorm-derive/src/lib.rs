@@ -133,8 +133,9 @@ mod template;
 ///
 /// With `skip_unchanged`, an update or upsert produces an event only for the rows in which it
 /// changes a captured column. All columns are captured unless `fields` or `exclude` omits them, so
-/// a new value in a `sensitive` column counts. The primary key and the sources of `outbox_columns`
-/// count too. To disregard other columns, list them in `skip_unchanged(ignore(updated_at))`.
+/// a new value in a `sensitive` column counts. The primary key, the sources of `outbox_columns`
+/// and the fields in `ordering_key` count too. To disregard other columns, list them in
+/// `skip_unchanged(ignore(updated_at))`.
 ///
 /// With `history`, a change of any column is still written to `hare_history`.
 ///
