@@ -16,11 +16,12 @@ entity!(stamp, "stamp", [
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: i32,
     pub branch: String,
+    #[sea_orm(select_as = "bigint")]
     pub card_id: Option<i64>,
 });
 
 const CREATE_STAMP: &str =
-    "CREATE TABLE stamp (id int PRIMARY KEY, branch char(4) NOT NULL, card_id bigint)";
+    "CREATE TABLE stamp (id int PRIMARY KEY, branch char(4) NOT NULL, card_id numeric(5, 1))";
 
 #[on_backends(postgres, matrix(postgres18))]
 async fn raw_sql_has_the_key_of_the_columns_and_cannot_change_it(t: TestDb) {
@@ -45,10 +46,37 @@ async fn raw_sql_has_the_key_of_the_columns_and_cannot_change_it(t: TestDb) {
         assert!(error.contains(&format!("it changes `{field}`")), "{error}");
     }
     t.execute("UPDATE stamp SET branch = 'Rom'").await;
+    stamp::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
     t.execute("TRUNCATE stamp").await;
     assert_eq!(
         take_summaries(&t).await,
-        ["delete Rom /7", "delete Stamp:2"]
+        ["*delete Rom /7", "delete Stamp:2"]
+    );
+}
+
+#[on_backends(postgres, matrix(postgres18))]
+async fn a_move_between_partitions_changes_the_key_only_with_the_primary_key(t: TestDb) {
+    let ddl = "CREATE TABLE stamp (id int, branch text, card_id bigint, day int,
+          PRIMARY KEY (id, day)) PARTITION BY LIST (day);
+        CREATE TABLE stamp_1 PARTITION OF stamp FOR VALUES IN (1);
+        CREATE TABLE stamp_2 PARTITION OF stamp FOR VALUES IN (2);
+        INSERT INTO stamp VALUES (1, 'Rom', 7, 1)";
+    install(&t, ddl, &["Stamp"]).await;
+    let sql = "UPDATE stamp SET day = 2, card_id = 8";
+    let error = t.db.execute_unprepared(sql).await.unwrap_err().to_string();
+    assert!(error.contains("it changes `card_id`"), "{error}");
+
+    t.execute("UPDATE stamp SET day = 2").await;
+    t.execute("UPDATE stamp SET day = 1, card_id = 8, id = 2")
+        .await;
+    assert_eq!(
+        take_summaries(&t).await,
+        [
+            "delete Rom/7",
+            "insert Rom/7",
+            "delete Rom/7",
+            "insert Rom/8"
+        ]
     );
 }
 

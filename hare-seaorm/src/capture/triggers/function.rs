@@ -16,9 +16,7 @@ use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
 use crate::capture::data::options::OnPool;
 use crate::capture::engine::mark::{ANNOUNCED_ROWS, MARK, STATEMENT_ID};
 use crate::capture::engine::postgres::json::{is_encodable, utc_date_time};
-use crate::capture::engine::trigger_event::{
-    CLOUD_EVENT_PAYLOAD, Target, insert_event, reject_key_change,
-};
+use crate::capture::engine::trigger_event::{CLOUD_EVENT_PAYLOAD, KeyChecks, Target, insert_event};
 use crate::capture::sql::{is_select, literal, quoted};
 
 /// Declares the variables that [`prepare_row`] and [`insert_event`] use.
@@ -90,10 +88,10 @@ impl Function {
             })
             .join(", ");
         let key_differs = entity.key().map(differs).join(" OR ");
-        let insert = if_captured(Insert)?;
-        let key_check = reject_key_change(entity, &depends_on_table).ok_or_else(needs_rust)?;
-        let update = format!("{key_check}{}", if_captured(Update)?);
-        let delete = if_captured(Delete)?;
+        let checks = KeyChecks::new(entity, &depends_on_table).ok_or_else(needs_rust)?;
+        let insert = format!("{}{}", checks.insert, if_captured(Insert)?);
+        let update = format!("{}{}", checks.update, if_captured(Update)?);
+        let delete = format!("{}{}", checks.delete, if_captured(Delete)?);
         let logic = format!(
             include_str!("function.sql"),
             ANNOUNCED_ROWS = ANNOUNCED_ROWS,

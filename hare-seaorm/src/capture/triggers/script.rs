@@ -9,7 +9,6 @@ use itertools::Itertools;
 use super::catalog::{ROW_TRIGGER, Table, ViewedTable};
 use super::function::{Function, VARIABLES};
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::operation::Operation;
 use crate::capture::engine::mark::{self, ANNOUNCED_ROWS, MARK};
 use crate::capture::sql::literal;
 
@@ -37,12 +36,12 @@ struct Trigger {
 
 fn triggers(entity: &AnyEntity, table: &Table) -> Vec<Trigger> {
     let (name, operations) = (&table.name, entity.operations);
+    // A move between partitions changes a fixed column through a delete and an insert.
+    let checks_keys = entity.has_fixed_columns();
     let (events, bits): (Vec<&str>, Vec<u8>) = [
-        operations.insert.then_some(("INSERT", INSERT)),
-        entity
-            .observes(Operation::Update)
-            .then_some(("UPDATE", UPDATE)),
-        operations.delete.then_some(("DELETE", DELETE)),
+        (operations.insert || checks_keys).then_some(("INSERT", INSERT)),
+        (operations.update || checks_keys).then_some(("UPDATE", UPDATE)),
+        (operations.delete || checks_keys).then_some(("DELETE", DELETE)),
     ]
     .into_iter()
     .flatten()

@@ -9,14 +9,21 @@ use super::event::{Changed, EventSpec, select_events};
 use super::key_change::fingerprints;
 use super::returned::{ReturnedColumns, RowVersion};
 use super::template::Template;
+use super::unchanged::fingerprint;
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::column::Column;
 use crate::capture::data::operation::Operation;
+use crate::capture::engine::mark::STATEMENT_ID;
 use crate::capture::engine::postgres::old_row::old_value;
 use crate::capture::engine::write::ResultMode;
 use crate::capture::event::key_change::key_change_error;
 use crate::capture::sql::literal;
 
 pub(crate) use super::target::Target;
+
+/// SQL for the name of the setting that holds the last row that was deleted from a partition. Each
+/// trigger depth has its own, because another trigger can write between a move's two halves.
+const DELETED_ROW: &str = "concat('hare_seaorm.deleted_', pg_trigger_depth())";
 
 /// Returns a PL/pgSQL statement that inserts the event of one row into `target`, or `None` if a
 /// value can only be encoded in Rust.
@@ -51,19 +58,71 @@ pub(crate) fn insert_event(
     sql.into_plpgsql()
 }
 
-/// Returns PL/pgSQL statements that fail if an update has changed a fixed column, or `None` if a
-/// value can only be encoded in Rust. Each comparison also requires `condition`.
-pub(crate) fn reject_key_change(entity: &AnyEntity, condition: &str) -> Option<String> {
-    let old = fingerprints(entity, |column| old_value("old", column))?;
-    let new = fingerprints(entity, |column| old_value("new", column))?;
-    let mut statements = izip!(entity.fixed_columns(), old, new).map(|(column, old, new)| {
-        let message = literal(&key_change_error(entity, column).to_string());
-        format!(
-            "IF {condition} AND {old} <> {new} THEN
+/// The PL/pgSQL statements that each operation runs to refuse a change of a fixed column. They are
+/// empty if the entity has no such column.
+///
+/// An update that moves a row to another partition fires only the triggers of a delete and then an
+/// insert (<https://www.postgresql.org/docs/current/trigger-definition.html>). The delete therefore
+/// saves its row, and an insert of the same primary key is compared with it.
+#[derive(Default)]
+pub(crate) struct KeyChecks {
+    pub(crate) insert: String,
+    pub(crate) update: String,
+    pub(crate) delete: String,
+}
+
+impl KeyChecks {
+    /// Returns `None` if a value can only be encoded in Rust. Each check also requires `condition`.
+    pub(crate) fn new(entity: &AnyEntity, condition: &str) -> Option<Self> {
+        if !entity.has_fixed_columns() {
+            return Some(Self::default());
+        }
+        let old = fingerprints(entity, |column| old_value("old", column))?;
+        let new = fingerprints(entity, |column| old_value("new", column))?;
+        let identity = |row: &str| {
+            let key = fingerprint(entity.key(), &|column: &Column| old_value(row, column))?;
+            Some(format!("concat({STATEMENT_ID}, hare_table, {key})"))
+        };
+        let (old_identity, new_identity) = (identity("old")?, identity("new")?);
+
+        let saved = |part: usize| {
+            format!("split_part(current_setting({DELETED_ROW}, true), chr(1), {part})")
+        };
+        let deleted: Vec<String> = (2..).take(old.len()).map(saved).collect();
+        let in_partition = format!("{condition} AND TG_RELID <> hare_table");
+        let is_move = format!("{in_partition} AND {} = {new_identity}", saved(1));
+        Some(Self {
+            insert: reject_differences(entity, &is_move, &deleted, &new),
+            update: reject_differences(entity, condition, &old, &new),
+            // `TRUNCATE` runs the statements of a delete too.
+            delete: format!(
+                "IF {in_partition} AND TG_OP = 'DELETE' THEN
+        PERFORM set_config({DELETED_ROW}, concat_ws(chr(1), {old_identity}, {}), true)
+          WHERE {condition};
+      END IF;
+      ",
+                old.join(", ")
+            ),
+        })
+    }
+}
+
+/// Returns statements that fail if `condition` holds and the [`fingerprints`] differ.
+fn reject_differences(
+    entity: &AnyEntity,
+    condition: &str,
+    old: &[String],
+    new: &[String],
+) -> String {
+    izip!(entity.fixed_columns(), old, new)
+        .map(|(column, old, new)| {
+            let message = literal(&key_change_error(entity, column).to_string());
+            format!(
+                "IF {condition} AND {old} <> {new} THEN
         RAISE check_violation USING MESSAGE = {message};
       END IF;
       "
-        )
-    });
-    Some(statements.join(""))
+            )
+        })
+        .join("")
 }
