@@ -26,7 +26,7 @@ use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::typed_entity::AnyChange;
 use crate::capture::event::draft::Draft;
-use crate::capture::event::key_change::check_key_changes;
+use crate::capture::event::key_change::{reject_key_change, warn_if_key_changed};
 use crate::capture::event::unchanged::Recording;
 use crate::connection::{CallbackConn, Conn, Kind, RollbackReason};
 use crate::error::Error;
@@ -150,7 +150,6 @@ pub(crate) fn build_events(
         return Err(error.clone().into());
     }
     let occurred_at: DateTimeUtc = chrono::Utc::now();
-    check_key_changes(entity, changes, occurred_at)?;
     if entity.has_callbacks() {
         // Reject a MySQL zero date (`0000-00-00`). The entity's functions receive each row as a
         // model, which cannot represent that date.
@@ -163,6 +162,7 @@ pub(crate) fn build_events(
     batch.headers = context::headers();
     let headers = batch.headers.to_json();
     for change in changes {
+        reject_key_change(change)?;
         match change.recording() {
             Recording::Everywhere => {}
             Recording::HistoryOnly => batch.history_only.push(batch.history_keys.len()),
@@ -177,6 +177,7 @@ pub(crate) fn build_events(
         batch.recipient_id = recipient.map(|recipient| recipient.subscription_id);
         if entity.code != Code::Sink {
             let draft = change.draft(occurred_at, &headers, captured_change.as_ref())?;
+            warn_if_key_changed(change, draft.event.ordering_key.as_deref(), occurred_at);
             if recipient.is_some_and(|recipient| !recipient.topics.includes(&draft.event.topic)) {
                 continue;
             }

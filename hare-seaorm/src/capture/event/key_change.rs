@@ -14,33 +14,23 @@ use parking_lot::Mutex;
 use sea_orm::prelude::DateTimeUtc;
 
 use super::routing::column_text;
+use super::unchanged::has_same_value;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::operation::Operation;
-use crate::capture::data::options::Code;
-use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
 use crate::error::Error;
 
-/// Checks the updates among `changes`. Warns if the entity's function computes another key.
-///
-/// # Errors
-/// Returns [`Error::Validation`] if an update changes a fixed column.
-pub(crate) fn check_key_changes(
-    entity: &AnyEntity,
-    changes: &[RowChange<'_>],
-    occurred_at: DateTimeUtc,
-) -> Result<(), Error> {
-    let mut updates = changes
-        .iter()
-        .filter(|change| change.operation == Operation::Update);
-    if entity.has_fixed_columns() {
-        return updates.try_for_each(reject_changed_columns);
+/// Fails with [`Error::Validation`] if `change` is an update that changes a fixed column.
+pub(crate) fn reject_key_change(change: &RowChange<'_>) -> Result<(), Error> {
+    if change.operation != Operation::Update {
+        return Ok(());
     }
-    let has_function = entity.ordering_key_with.is_some() && entity.code != Code::Sink;
-    if has_function && entity.has_images() && !entity.ordering_key_may_change {
-        for update in updates {
-            warn_about_function(update, occurred_at);
+    let entity = change.entity;
+    for column in entity.fixed_columns() {
+        let old = column_text(entity, change.old_row, column)?;
+        if old != column_text(entity, change.after, column)? {
+            return Err(key_change_error(entity, column));
         }
     }
     Ok(())
@@ -57,49 +47,45 @@ pub(crate) fn key_change_error(entity: &AnyEntity, column: &Column) -> Error {
     Error::validation(format!("an update of `{}`", entity.label), reason)
 }
 
-fn reject_changed_columns(update: &RowChange<'_>) -> Result<(), Error> {
-    let entity = update.entity;
-    for column in entity.fixed_columns() {
-        let old = column_text(entity, update.old_row, column)?;
-        if old != column_text(entity, update.after, column)? {
-            return Err(key_change_error(entity, column));
-        }
-    }
-    Ok(())
-}
-
-/// Warns if the entity's function gives the old row another key than the new row, once per entity.
-fn warn_about_function(update: &RowChange<'_>, occurred_at: DateTimeUtc) {
+/// Warns once per entity if `change` is an update for whose old row the entity's function computes
+/// another key than `event_key`. Calls the function at most once.
+pub(crate) fn warn_if_key_changed(
+    change: &RowChange<'_>,
+    event_key: Option<&str>,
+    occurred_at: DateTimeUtc,
+) {
     /// The entities that were reported, or whose function panicked.
     static FINISHED: Mutex<BTreeSet<TypeId>> = Mutex::new(BTreeSet::new());
 
-    let entity = update.entity;
-    let Some((old, new)) = update.old_row.zip(update.after) else {
+    let entity = change.entity;
+    let Some((old, new)) = change.old_row.zip(change.after) else {
         return;
     };
-    // A new primary key is expected to have a new ordering key, as with `{pk}`.
-    if FINISHED.lock().contains(&entity.id) || old.key() != update.key {
+    let is_unchanged = |column: &Column| has_same_value(old, new, column);
+    if entity.ordering_key_with.is_none()
+        || entity.ordering_key_may_change
+        || !entity.has_images()
+        || FINISHED.lock().contains(&entity.id)
+        // A new primary key is expected to have a new ordering key, as with `{pk}`.
+        || !entity.key().all(is_unchanged)
+        || entity.model_columns().all(is_unchanged)
+        || old.reject_zero_date().is_err()
+    {
         return;
     }
-    // The two calls differ only in the row, so a function that depends on the operation or on
-    // `changed` returns the same key. An error leaves the answer unknown, and does not fail the
-    // write, whose event has its own call.
-    let key_of = |row: &Row| {
-        row.reject_zero_date().ok()?;
-        let mut change = RowChange::synthetic(row, Operation::Update);
-        change.changed.clone_from(&update.changed);
-        change.set_old_row(Some(row));
-        let captured_change = change.to_captured_change(occurred_at);
-        change.ordering_key(Some(&captured_change)).ok()
-    };
-    let Ok(keys) = catch_unwind(AssertUnwindSafe(|| key_of(old).zip(key_of(new)))) else {
+    // Swap the rows, so that the function sees the other one whether it reads `before` or `after`.
+    // Everything else stays, because the key may depend on the operation or on `changed`.
+    let mut reversed = RowChange::synthetic(old, Operation::Update);
+    reversed.changed.clone_from(&change.changed);
+    reversed.set_old_row(Some(new));
+    let call = || reversed.ordering_key(Some(&reversed.to_captured_change(occurred_at)));
+    let Ok(result) = catch_unwind(AssertUnwindSafe(call)) else {
         // The panic hook has reported the panic, and would do so for every further row.
         FINISHED.lock().insert(entity.id);
         return;
     };
-    if keys.is_some_and(|(old_key, new_key)| old_key != new_key)
-        && FINISHED.lock().insert(entity.id)
-    {
+    // An error leaves the answer unknown. It does not fail the write, which needs only `event_key`.
+    if result.is_ok_and(|key| key.as_deref() != event_key) && FINISHED.lock().insert(entity.id) {
         tracing::warn!(
             name: "hare.ordering_key_changed",
             model = %entity.label,

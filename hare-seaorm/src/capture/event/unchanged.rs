@@ -53,7 +53,7 @@ impl RowChange<'_> {
 }
 
 /// Returns true if `column` has the same value in both rows.
-fn has_same_value(old: &Row, new: &Row, column: &Column) -> bool {
+pub(super) fn has_same_value(old: &Row, new: &Row, column: &Column) -> bool {
     let (old_text, new_text) = (stored_text(old, column), stored_text(new, column));
     if old_text.is_some() || new_text.is_some() {
         return old_text == new_text;
