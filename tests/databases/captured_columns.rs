@@ -127,6 +127,11 @@ staff!(
     outbox = super::noted_outbox::Entity,
     outbox_columns(note = password_hash)
 );
+staff!(
+    ordered,
+    profile = super::Shared,
+    ordering_key = "{password_hash}"
+);
 staff!(stray_column,);
 staff!(stray_entity,);
 staff!(mistaken, profile = Entity);
@@ -140,6 +145,7 @@ profile! {
         &hidden::Column::PasswordHash,
         &listed::Column::PasswordHash,
         &copied::Column::PasswordHash,
+        &ordered::Column::PasswordHash,
         &stray_column::Column::PasswordHash,
     ];
     const UNCAPTURED_COLUMNS: &[(&dyn ProfileEntity, &str)] = &[(&hidden::Entity, "email")];
@@ -189,6 +195,7 @@ async fn mistakes_in_a_profile_are_errors(t: TestDb) {
     for error in [
         row!(mistaken, 1, "x").insert(&t.db).await.unwrap_err(),
         row!(copied, 1, "x").insert(&t.db).await.unwrap_err(),
+        row!(ordered, 1, "x").insert(&t.db).await.unwrap_err(),
     ] {
         assert!(format!("{error:?}").contains("as `sensitive`"), "{error:?}");
     }
@@ -197,6 +204,7 @@ async fn mistakes_in_a_profile_are_errors(t: TestDb) {
     for part in [
         "part of the primary key",
         "`outbox_columns` copies it",
+        "part of the ordering key",
         "no column `emial`",
         "`staff.StrayColumn` does not use the profile",
         "move the entry; the same applies to `staff.StrayEntity`",

@@ -130,10 +130,11 @@ mod member {
 
 use hare_seaorm::Connection;
 use hare_seaorm::capture::{ContextHeaders, with_context};
+use hare_seaorm::history::Change;
 use hare_seaorm::testing;
 use sea_orm::{
-    ActiveModelBehavior, ActiveModelTrait, ConnectionTrait, DatabaseConnection, DbErr, EntityTrait,
-    IntoActiveModel, Schema, Set,
+    ActiveModelBehavior, ActiveModelTrait, ColumnTrait, ConnectionTrait, DatabaseConnection, DbErr,
+    EntityTrait, IntoActiveModel, QueryFilter, QueryOrder, Schema, Set,
 };
 use serde_json::json;
 
@@ -203,14 +204,20 @@ async fn each_write_emits_the_documented_event() -> Result<(), Box<dyn std::erro
         }),
     );
     events.assert_one("shop.order_line.inserted", json!({"after": {"pieces": 2}}));
-    let line = order_line::Entity::find().one(&db).await?.unwrap();
-    let key = <order_line::Entity as hare_seaorm::capture::CapturedEntity>::ordering_key(&line)?;
-    assert_eq!(key.as_deref(), Some("shop.Order:7"));
     events.assert_one(
         "library.member.inserted",
         json!({"after": {"email": "ada@example.com"}}),
     );
     assert!(!format!("{events:?}").contains("secret"));
+
+    let events = outbox::Entity::find()
+        .filter(outbox::Column::OrderingKey.eq("shop.Order:7"))
+        .order_by_asc(outbox::Column::Sequence)
+        .all(&db)
+        .await?;
+    let changes: Vec<Change> = events.iter().filter_map(Change::from_event).collect();
+    let models = Vec::from_iter(changes.iter().map(|change| change.model.as_str()));
+    assert_eq!(models, ["shop.OrderLine"]);
     Ok(())
 }
 

@@ -51,8 +51,8 @@ use crate::store::row_security::Command;
 ///
 /// - [`Error::Unsupported`] if the entity has a `sink`, because no outbox stores its changes.
 /// - [`Error::Unsupported`] if the entity lacks `history`, and uses `unordered`,
-///   `ordering_key_with` or an `ordering_key` with a column outside the primary key. Its events
-///   cannot be looked up by row.
+///   `ordering_key_with` or an `ordering_key` with a column outside the primary key. Only
+///   [`with_key`](super::with_key) finds the events of its rows.
 /// - [`Error::Unsupported`] if several tenants share the outbox, or if the entity seems to have
 ///   been renamed without `renamed_from`.
 /// - [`Error::Database`] or [`Error::Retryable`] if a query fails.
@@ -448,10 +448,10 @@ pub(super) fn ordering_keys(entity: &'static AnyEntity, key: &Key) -> Result<Vec
              ordering keys",
         ));
     }
-    if entity.ordering_key_needs_row() && entity.history.is_none() {
+    if entity.template_needs_row() && entity.history.is_none() {
         return Err(cannot_load(
-            "the entity's `ordering_key` has a column outside the primary key, so the events of \
-             one row can have different ordering keys",
+            "the entity's `ordering_key` has a column outside the primary key, so only \
+             `history::with_key` finds a row's events, by a scan",
         ));
     }
     let ordering_key = |label| {

@@ -289,15 +289,13 @@ impl RowTracker {
             }
             return Err(change.gap_error(entity));
         }
-        // A row's later events are looked up by ordering key. If this event has none, or the row
-        // may have had another since, a later write can be detected only by comparing `after` with
-        // the row in the table. So require `after` to have every column.
+        // A row's later events are looked up by ordering key. If this event has none, a later write
+        // can be detected only by comparing `after` with the row in the table. So require `after`
+        // to have every column. The same applies if the current key depends on the row's values: it
+        // differs from this event's if the row has moved, or if the template is newer.
         let mut history = entity.history.iter();
         let is_copy = history.any(|history| history.table == change.location.outbox);
-        let may_have_moved = !is_copy
-            && entity.ordering_key_may_change
-            && entity.ordering_columns().any(|column| !column.is_key);
-        if (change.location.ordering_key.is_none() || may_have_moved)
+        if (change.location.ordering_key.is_none() || (entity.template_needs_row() && !is_copy))
             && let Some(after) = after
             && let Some(omitted) = entity
                 .model_columns()

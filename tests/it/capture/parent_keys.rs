@@ -1,5 +1,6 @@
 //! Ordering keys with columns: a row shares its parent's key, and no update changes that key.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use hare_seaorm::capture::{CapturedChange, CapturedEntity, backfill};
@@ -12,7 +13,7 @@ use sea_orm::{ActiveModelTrait, ConnectionTrait, DbErr, Set, TransactionTrait, U
 use crate::relay::logs;
 
 macro_rules! child {
-    ($module:ident, $table:literal, $($capture:tt)*) => {
+    ($(#[$($on_booking:tt)*])? $module:ident, $table:literal, $($capture:tt)*) => {
         mod $module {
             use hare_seaorm::ChangeCapture;
             use sea_orm::entity::prelude::*;
@@ -24,6 +25,7 @@ macro_rules! child {
                 #[sea_orm(primary_key, auto_increment = false)]
                 pub id: i32,
                 #[sea_orm(column_name = "booking")]
+                $(#[$($on_booking)*])?
                 pub booking_id: Option<i32>,
                 pub seats: i32,
             }
@@ -66,12 +68,27 @@ child!(
     payload = "before_and_after"
 );
 
+child!(
+    #[hare(json_with = super::is_booked)]
+    stop,
+    "trip_stop",
+    ordering_key = "trips.Booking:{booking_id}",
+    exclude(seats)
+);
+
+fn is_booked(booking: &Option<i32>) -> bool {
+    booking.is_some()
+}
+
 fn key_as_topic(change: &CapturedChange<guest::Entity>) -> Result<String, Error> {
     Ok(change.templated_ordering_key()?.unwrap())
 }
 
+static KEY_OF_NOTE_CALLS: AtomicUsize = AtomicUsize::new(0);
+
 /// Depends on the operation and on `changed`, and fails without a booking.
 fn key_of_note(change: &CapturedChange<note::Entity>) -> Result<Option<String>, Error> {
+    KEY_OF_NOTE_CALLS.fetch_add(1, Ordering::Relaxed);
     let booking = change.row().and_then(|note| note.booking_id);
     let booking = booking.ok_or_else(|| Error::Validation {
         what: "the note".to_owned(),
@@ -133,6 +150,7 @@ impl Trips {
             ("trip_fee", "SET NULL"),
             ("trip_guest", "SET NULL"),
             ("trip_note", "SET NULL"),
+            ("trip_stop", "CASCADE"),
         ] {
             t.execute(&format!(
                 "CREATE TABLE {table} (id INT PRIMARY KEY, booking INT, \
@@ -366,22 +384,22 @@ async fn a_function_whose_key_changes_warns_once_and_fails_no_write(t: Trips) {
     logs::listen();
     let db = Connection::new(t.db.clone());
     t.execute("INSERT INTO trip_note VALUES (1, NULL, 1)").await;
-    db.execute(&update("trip_note", "booking", 675))
-        .await
-        .unwrap();
-    db.execute(&update("trip_note", "seats", 2)).await.unwrap();
-    assert!(logs::about(&"trips.Note").is_empty());
-
-    db.execute(&update("trip_note", "booking", 7))
-        .await
-        .unwrap();
-    db.execute(&update("trip_note", "booking", 675))
-        .await
-        .unwrap();
-    let names = Vec::from_iter(logs::about(&"trips.Note").iter().map(|line| line.name));
-    assert_eq!(names, ["hare.ordering_key_changed"]);
-    let keys = ["675:update:1", "675:update:1", "7:update:1", "675:update:1"];
-    assert_eq!(take_keys(&t).await, keys);
+    for (column, value, booking, calls, warnings) in [
+        ("booking", 675, 675, 2, 0),
+        ("seats", 2, 675, 2, 0),
+        ("seats", 2, 675, 1, 0),
+        ("id", 2, 675, 1, 0),
+        ("booking", 7, 7, 2, 1),
+        ("booking", 675, 675, 1, 1),
+    ] {
+        db.execute(&update("trip_note", column, value))
+            .await
+            .unwrap();
+        assert_eq!(take_keys(&t).await, [format!("{booking}:update:1")]);
+        assert_eq!(KEY_OF_NOTE_CALLS.swap(0, Ordering::Relaxed), calls);
+        let names = Vec::from_iter(logs::about(&"trips.Note").iter().map(|line| line.name));
+        assert_eq!(names, vec!["hare.ordering_key_changed"; warnings]);
+    }
 }
 
 #[on_backends(sqlite)]
@@ -396,12 +414,48 @@ async fn history_separates_the_rows_of_a_key_or_names_the_missing_option(t: Trip
     assert_eq!(found.changes.len(), 1);
     let error = history::of_id::<fee::Entity>(1, &t.db).await.err().unwrap();
     assert!(error.to_string().contains("add `history`"), "{error}");
+    for id in [1, 2] {
+        db.execute(&insert("trip_fee", id, Some(675)))
+            .await
+            .unwrap();
+    }
+    let found = history::with_key::<fee::Entity>(1, &t.db).await.unwrap();
+    assert_eq!(found.len(), 1);
+    let found = history::of_id::<booking::Entity>(675, &t.db).await.unwrap();
+    assert!(found.changes.is_empty());
 
     let report = history::erase_column::<line::Entity>("booking_id", &t.db)
         .await
         .unwrap();
     assert!(report.is_still_captured);
     assert!(report.remaining_columns.contains("ordering_key"));
+}
+
+#[on_backends(sqlite)]
+async fn json_with_neither_changes_the_key_nor_hides_a_move(t: Trips) {
+    let db = Connection::new(t.db.clone());
+    db.execute(&insert("trip_stop", 1, Some(7))).await.unwrap();
+    let event = t.event().await;
+    assert_eq!(event.payload["after"]["booking_id"], true);
+    assert_eq!(event.ordering_key.as_deref(), Some(BOOKING_7));
+    assert_refused(db.execute(&update("trip_stop", "booking", 675)).await);
+}
+
+#[on_backends(sqlite)]
+async fn undo_of_an_event_that_omits_a_column_needs_its_copy(t: Trips) {
+    let db = Connection::new(t.db.clone());
+    for table in ["trip_line", "trip_stop"] {
+        db.execute(&insert(table, 1, Some(7))).await.unwrap();
+    }
+    let line = history::with_key::<line::Entity>(1, &t.db).await.unwrap();
+    history::undo(&line, &db).await.unwrap();
+    assert_eq!(t.count("trip_line").await, 0);
+
+    // An update of `seats` could have another ordering key, and the undo would not find it.
+    let stop = history::with_key::<stop::Entity>(1, &t.db).await.unwrap();
+    let error = history::undo(&stop, &db).await.unwrap_err();
+    let text = Error::report(&error).to_string();
+    assert!(text.contains("no usable value for the column"), "{text}");
 }
 
 #[on_backends(sqlite)]

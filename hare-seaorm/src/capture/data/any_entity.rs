@@ -201,9 +201,14 @@ impl AnyEntity {
             .filter(move |_| self.has_fixed_columns())
     }
 
+    /// Returns true if the ordering key template has a column outside the primary key.
+    pub(crate) fn template_needs_row(&self) -> bool {
+        self.ordering_columns().any(|column| !column.is_key)
+    }
+
     /// Returns true if a row's primary key is not enough to compute its ordering key.
     pub(crate) fn ordering_key_needs_row(&self) -> bool {
-        self.ordering_key_with.is_some() || self.ordering_columns().any(|column| !column.is_key)
+        self.ordering_key_with.is_some() || self.template_needs_row()
     }
 
     /// Returns true if the library must see the rows of `operation`: to emit their events, or to
