@@ -23,9 +23,11 @@ mod order_line {
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "order_line")]
     #[hare(capture(app = "shop", topic = "{app}.{table}.{operation}"))]
+    #[hare(capture(ordering_key = "shop.Order:{order_id}"))]
     pub struct Model {
         #[sea_orm(primary_key)]
         pub id: i32,
+        pub order_id: i32,
         pub pieces: i32,
     }
 }
@@ -128,10 +130,11 @@ mod member {
 
 use hare_seaorm::Connection;
 use hare_seaorm::capture::{ContextHeaders, with_context};
+use hare_seaorm::history::Change;
 use hare_seaorm::testing;
 use sea_orm::{
-    ActiveModelBehavior, ActiveModelTrait, ConnectionTrait, DatabaseConnection, DbErr, EntityTrait,
-    IntoActiveModel, Schema, Set,
+    ActiveModelBehavior, ActiveModelTrait, ColumnTrait, ConnectionTrait, DatabaseConnection, DbErr,
+    EntityTrait, IntoActiveModel, QueryFilter, QueryOrder, Schema, Set,
 };
 use serde_json::json;
 
@@ -175,6 +178,7 @@ async fn each_write_emits_the_documented_event() -> Result<(), Box<dyn std::erro
     returned.status = Set("returned".to_owned());
     returned.update(&db).await?;
     order_line::ActiveModel {
+        order_id: Set(7),
         pieces: Set(2),
         ..Default::default()
     }
@@ -205,6 +209,15 @@ async fn each_write_emits_the_documented_event() -> Result<(), Box<dyn std::erro
         json!({"after": {"email": "ada@example.com"}}),
     );
     assert!(!format!("{events:?}").contains("secret"));
+
+    let events = outbox::Entity::find()
+        .filter(outbox::Column::OrderingKey.eq("shop.Order:7"))
+        .order_by_asc(outbox::Column::Sequence)
+        .all(&db)
+        .await?;
+    let changes: Vec<Change> = events.iter().filter_map(Change::from_event).collect();
+    let models = Vec::from_iter(changes.iter().map(|change| change.model.as_str()));
+    assert_eq!(models, ["shop.OrderLine"]);
     Ok(())
 }
 

@@ -291,8 +291,11 @@ impl RowTracker {
         }
         // A row's later events are looked up by ordering key. If this event has none, a later write
         // can be detected only by comparing `after` with the row in the table. So require `after`
-        // to have every column.
-        if change.location.ordering_key.is_none()
+        // to have every column. The same applies if the current key depends on the row's values: it
+        // differs from this event's if the row has moved, or if the template is newer.
+        let mut history = entity.history.iter();
+        let is_copy = history.any(|history| history.table == change.location.outbox);
+        if (change.location.ordering_key.is_none() || (entity.template_needs_row() && !is_copy))
             && let Some(after) = after
             && let Some(omitted) = entity
                 .model_columns()

@@ -26,6 +26,7 @@ use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::typed_entity::AnyChange;
 use crate::capture::event::draft::Draft;
+use crate::capture::event::key_change::{reject_key_change, warn_if_key_changed};
 use crate::capture::event::unchanged::Recording;
 use crate::connection::{CallbackConn, Conn, Kind, RollbackReason};
 use crate::error::Error;
@@ -139,7 +140,7 @@ impl EventBatch {
 ///
 /// # Errors
 /// Returns an error if an event cannot be built, for example [`Error::Validation`] for a value that
-/// has no JSON form.
+/// has no JSON form, or for an update that must not change the row's ordering key.
 pub(crate) fn build_events(
     entity: &'static AnyEntity,
     changes: &[RowChange<'_>],
@@ -161,6 +162,7 @@ pub(crate) fn build_events(
     batch.headers = context::headers();
     let headers = batch.headers.to_json();
     for change in changes {
+        reject_key_change(change)?;
         match change.recording() {
             Recording::Everywhere => {}
             Recording::HistoryOnly => batch.history_only.push(batch.history_keys.len()),
@@ -175,6 +177,7 @@ pub(crate) fn build_events(
         batch.recipient_id = recipient.map(|recipient| recipient.subscription_id);
         if entity.code != Code::Sink {
             let draft = change.draft(occurred_at, &headers, captured_change.as_ref())?;
+            warn_if_key_changed(change, draft.event.ordering_key.as_deref(), occurred_at);
             if recipient.is_some_and(|recipient| !recipient.topics.includes(&draft.event.topic)) {
                 continue;
             }
@@ -349,7 +352,7 @@ async fn with_rollback_check<T>(
 ///
 /// The headers are always checked. The topic and ordering key are checked only if the entity has
 /// custom functions, such as `topic_with`, which may have set them. Without such functions, their
-/// only variable part is the row's primary key, which came from PostgreSQL and cannot contain NUL.
+/// only variable parts are the row's values, which came from PostgreSQL and cannot contain NUL.
 fn reject_nul_characters(entity: &AnyEntity, events: &[NewEvent]) -> Result<(), Error> {
     let has_functions = entity.has_callbacks();
     for event in events {

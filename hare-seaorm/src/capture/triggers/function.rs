@@ -16,7 +16,7 @@ use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
 use crate::capture::data::options::OnPool;
 use crate::capture::engine::mark::{ANNOUNCED_ROWS, MARK, STATEMENT_ID};
 use crate::capture::engine::postgres::json::{is_encodable, utc_date_time};
-use crate::capture::engine::trigger_event::{CLOUD_EVENT_PAYLOAD, Target, insert_event};
+use crate::capture::engine::trigger_event::{CLOUD_EVENT_PAYLOAD, KeyChecks, Target, insert_event};
 use crate::capture::sql::{is_select, literal, quoted};
 
 /// Declares the variables that [`prepare_row`] and [`insert_event`] use.
@@ -63,9 +63,9 @@ impl Function {
         let columns = stored_columns(entity, table)?;
         let target = target(entity, table)?;
         let schemas = schemas(entity, table, &columns)?;
+        let needs_rust = || format!("only Rust can encode its events: {OPT_OUT}");
         let event = |operation, clauses: &str| {
-            insert_event(entity, &target, operation, clauses)
-                .ok_or_else(|| format!("only Rust can encode its events: {OPT_OUT}"))
+            insert_event(entity, &target, operation, clauses).ok_or_else(needs_rust)
         };
         // PL/pgSQL caches the column types of `old` and `new` in its plans. With this condition,
         // `ALTER TABLE` invalidates a plan, for example if it replaces an enum.
@@ -88,9 +88,10 @@ impl Function {
             })
             .join(", ");
         let key_differs = entity.key().map(differs).join(" OR ");
-        let insert = if_captured(Insert)?;
-        let update = if_captured(Update)?;
-        let delete = if_captured(Delete)?;
+        let checks = KeyChecks::new(entity, &depends_on_table).ok_or_else(needs_rust)?;
+        let insert = format!("{}{}", checks.insert, if_captured(Insert)?);
+        let update = format!("{}{}", checks.update, if_captured(Update)?);
+        let delete = format!("{}{}", checks.delete, if_captured(Delete)?);
         let logic = format!(
             include_str!("function.sql"),
             ANNOUNCED_ROWS = ANNOUNCED_ROWS,
@@ -171,6 +172,7 @@ pub(super) fn check_declaration(entity: &AnyEntity) -> Result<(), String> {
     let rust_only = images
         .chain(entity.key())
         .chain(entity.tracked_columns())
+        .chain(entity.ordering_columns())
         .find(|column| !is_encodable(column))
         .or_else(|| entity.key().chain(copied).find(is_json));
     let reason = if entity.has_callbacks() {

@@ -36,10 +36,12 @@ struct Trigger {
 
 fn triggers(entity: &AnyEntity, table: &Table) -> Vec<Trigger> {
     let (name, operations) = (&table.name, entity.operations);
+    // A move between partitions changes a fixed column through a delete and an insert.
+    let checks_keys = entity.has_fixed_columns();
     let (events, bits): (Vec<&str>, Vec<u8>) = [
-        operations.insert.then_some(("INSERT", INSERT)),
-        operations.update.then_some(("UPDATE", UPDATE)),
-        operations.delete.then_some(("DELETE", DELETE)),
+        (operations.insert || checks_keys).then_some(("INSERT", INSERT)),
+        (operations.update || checks_keys).then_some(("UPDATE", UPDATE)),
+        (operations.delete || checks_keys).then_some(("DELETE", DELETE)),
     ]
     .into_iter()
     .flatten()
