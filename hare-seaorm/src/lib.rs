@@ -73,6 +73,7 @@
 //! | Consume events: verify signatures, parse changes, deduplicate | [`inbox`] |
 //! | Publish JSON Schemas and AsyncAPI documents for consumers | [`contract`] |
 //! | Manage dead letters, retention and the backlog | [`OutboxRelay::dead_letters`], [`OutboxRelay::retention`], [`OutboxRelay::backlog`] |
+//! | Group events by database transaction | [`enable_transaction_ids`] |
 //! | Keep an audit log and undo changes | [`history`] |
 //! | Inspect an outbox, pause topics or build admin tools | [`admin`] |
 //! | Serve a web UI for operators | `dashboard` |
@@ -187,6 +188,7 @@ pub use delivery::{
     CallableDelivery, DeliveryError, MemoryDelivery, OutboxDelivery, Receiver, TopicRouter,
 };
 pub use error::{Cause, ConfigError, Error, is_retryable};
+pub use event::transaction::enable_transaction_ids;
 pub use feed::LiveFeed;
 #[cfg(feature = "macros")]
 pub use hare_seaorm_derive::{ChangeCapture, behavior, outbox_event};

@@ -10,6 +10,7 @@ use sea_orm::{
     ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, ExecResult, QueryResult, Statement,
     StatementBuilder,
 };
+use uuid::Uuid;
 
 use super::downcast::{self, DataStatement, downcast_statement};
 use super::kind::Kind;
@@ -20,6 +21,7 @@ use super::schema_cache::SchemaCache;
 use super::server::{UNKNOWN_VERSION, postgres_version};
 use super::session::SessionGuard;
 use crate::error::Error;
+use crate::event::transaction::new_id;
 
 /// A borrowed connection of any type, together with its [`Kind`].
 ///
@@ -44,6 +46,8 @@ pub(crate) struct Conn<'a> {
     reserve: Reserve,
     /// The pool's schema cache. `None` for connection types that have none, such as SeaORM's.
     schema_cache: Option<&'a SchemaCache>,
+    /// The id of a transaction that the library began for a write.
+    write_transaction_id: Option<Uuid>,
     /// See [`Self::user`].
     #[cfg(feature = "rbac")]
     user: Option<&'a sea_orm::RestrictedConnection>,
@@ -86,6 +90,7 @@ impl<'a> Conn<'a> {
             preferred_entity: None,
             reserve: Reserve::Never,
             schema_cache,
+            write_transaction_id: None,
             #[cfg(feature = "rbac")]
             user: None,
         }
@@ -112,8 +117,26 @@ impl<'a> Conn<'a> {
 
     /// Wraps a transaction that the library began for writing. On SQLite such a transaction is
     /// `IMMEDIATE`, so it is never [deferred](Self::may_be_deferred).
+    ///
+    /// Call it once per transaction, because it generates the [id](Self::transaction_id).
     pub(crate) fn from_write_transaction(transaction: &'a DatabaseTransaction) -> Self {
-        Self::new(transaction).with_write_lock()
+        Self {
+            write_transaction_id: new_id(),
+            ..Self::new(transaction).with_write_lock()
+        }
+    }
+
+    /// Returns the generated id of the transaction in which the next statement runs. On a pool,
+    /// each statement is a transaction, so each call returns a new id.
+    ///
+    /// Returns `None` if transaction ids are not enabled, and for the application's plain
+    /// transactions. These have only an address, which the next transaction can reuse.
+    pub(crate) fn transaction_id(&self) -> Option<Uuid> {
+        match self.kind {
+            Kind::Pool(_) => new_id(),
+            Kind::CapturingTransaction(session) => session.transaction_id,
+            Kind::Transaction(_) | Kind::Unknown(_) => self.write_transaction_id,
+        }
     }
 
     /// Returns a connection whose statements use the session lock that `guard` holds, instead of

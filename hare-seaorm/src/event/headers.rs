@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::transaction::TRANSACTION_ID_HEADER;
 use crate::error::Error;
 use crate::json::{to_text, write_string};
 
@@ -41,7 +42,13 @@ impl Headers {
     }
 
     /// Sets a header to `value`, which must be JSON text, and moves the header to the end.
+    ///
+    /// It discards a transaction id, which a handler may have copied from another event. Only the
+    /// insert knows the event's own.
     pub(crate) fn set_json(&mut self, name: String, value: String) {
+        if name.eq_ignore_ascii_case(TRANSACTION_ID_HEADER) {
+            return;
+        }
         self.0.retain(|(existing, _)| *existing != name);
         self.0.push((name, value));
     }

@@ -17,6 +17,7 @@ pub(crate) mod routes;
 mod status;
 pub(crate) mod subscription;
 pub(crate) mod topics;
+pub(crate) mod transaction;
 
 pub use backlog::Backlog;
 pub(crate) use columns::{library_column_getters, model_with_library_columns, unregistered_entity};

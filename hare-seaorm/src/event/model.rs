@@ -7,6 +7,7 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{EntityTrait, FromQueryResult, ModelTrait};
 use uuid::Uuid;
 
+use super::transaction;
 use crate::json::JsonText;
 use crate::wakeup::OutboxWakeup;
 
@@ -115,6 +116,11 @@ pub trait OutboxEvent: ModelTrait + FromQueryResult + Clone + Send + Sync + 'sta
     fn payload(&self) -> &JsonText;
     /// Returns the metadata as a JSON object.
     fn headers(&self) -> &JsonText;
+    /// Returns the id of the database transaction that wrote the event, if it has one. See
+    /// [`enable_transaction_ids`](crate::enable_transaction_ids).
+    fn transaction_id(&self) -> Option<Uuid> {
+        transaction::read(self.headers())
+    }
     /// Returns the ordering key. Events with the same key are delivered strictly in order.
     fn ordering_key(&self) -> Option<&str>;
     /// Returns the idempotency key. At most one event exists per key.

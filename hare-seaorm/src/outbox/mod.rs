@@ -19,6 +19,7 @@ mod retry;
 mod schedule;
 mod validation;
 
+pub use crate::event::transaction::TRANSACTION_ID_HEADER;
 pub use crate::event::{Backlog, DeadLetter, OutboxEntity, OutboxEvent, Status};
 pub(crate) use crate::event::{Headers, backlog, listed, topics};
 pub use crate::store::schedule::Cancellation;

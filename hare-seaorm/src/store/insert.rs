@@ -9,7 +9,8 @@ use std::time::Duration;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::extension::mysql::{IndexHintScope, MySqlSelectStatementExt};
 use sea_orm::sea_query::{
-    Expr, ExprTrait, InsertStatement, LockType, OnConflict, Query, SimpleExpr, TableRef,
+    Expr, ExprTrait, InsertStatement, LockType, OnConflict, Query, SelectStatement, SimpleExpr,
+    TableRef,
 };
 use sea_orm::{
     ColumnTrait, ConnectionTrait, DbBackend, DbErr, FromQueryResult, IdenStatic, Iterable,
@@ -19,6 +20,7 @@ use uuid::Uuid;
 
 use super::clock::{after_statement_start, time_value};
 use super::returning;
+use super::transaction_id::{self, TransactionId};
 use crate::connection::Conn;
 use crate::error::{Error, is_duplicate, is_unknown_index, is_unmatched_sqlite_conflict_target};
 use crate::event::{OutboxEntity, OutboxEvent};
@@ -30,7 +32,7 @@ pub(crate) struct NewEvent {
     pub(crate) topic: String,
     /// JSON text.
     pub(crate) payload: String,
-    /// JSON text of an object.
+    /// JSON text of an object, without the transaction id.
     pub(crate) headers: String,
     pub(crate) ordering_key: Option<String>,
     pub(crate) idempotency_key: Option<String>,
@@ -122,8 +124,9 @@ pub(crate) async fn insert(
 ) -> Result<(), DbErr> {
     let max_bytes = max_statement_bytes(conn, events).await?;
     for chunk in chunks(events, max_bytes) {
-        conn.execute(&insert_statement(outbox.clone(), conn.backend(), chunk))
-            .await?;
+        let id = TransactionId::next_on(conn);
+        let insert = insert_statement(outbox.clone(), conn.backend(), chunk, id)?;
+        conn.execute(&insert).await?;
     }
     Ok(())
 }
@@ -162,7 +165,8 @@ pub(crate) async fn insert_new<O: OutboxEntity>(
     // earliest events on top, so the events are still inserted in order.
     let mut retries = Vec::new();
     while let Some(batch) = retries.pop().or_else(|| batches.next()) {
-        let mut insert = insert_statement(O::default().table_ref(), conn.backend(), batch);
+        let id = TransactionId::next_on(conn);
+        let mut insert = insert_statement(O::default().table_ref(), conn.backend(), batch, id)?;
         if is_keyed && !is_mysql {
             insert = skipping_conflicts::<O>(insert);
         }
@@ -206,7 +210,9 @@ fn estimated_size(event: &NewEvent) -> usize {
         Value::Json(Some(json)) => json.to_string().len() + 16,
         _ => 32,
     });
-    ROW_OVERHEAD + texts.map(String::len).chain(extra_sizes).sum::<usize>()
+    ROW_OVERHEAD
+        + transaction_id::added_bytes()
+        + texts.map(String::len).chain(extra_sizes).sum::<usize>()
 }
 
 /// Returns the maximum total size of the events in one statement. On MySQL, large inserts are
@@ -311,14 +317,15 @@ pub(super) fn conditional_insert<O: OutboxEntity>(
     condition: &'static str,
 ) -> Result<Statement, DbErr> {
     let backend = DbBackend::Postgres;
-    let (columns, rows) = columns_and_rows(backend, std::slice::from_ref(event));
-    let row = Query::select()
-        .exprs(rows.flatten())
-        .and_where(Expr::cust(condition))
-        .take();
-    let mut insert = Query::insert();
-    insert.into_table(O::default().table_ref()).columns(columns);
-    (insert.select_from(row)).map_err(|error| DbErr::Custom(error.to_string()))?;
+    let id = TransactionId::on_postgres();
+    let (columns, rows) = columns_and_rows(backend, std::slice::from_ref(event), id);
+    let mut row = if id == TransactionId::FromServer {
+        transaction_id::select_with_id(&columns, rows)
+    } else {
+        Query::select().exprs(rows.flatten()).take()
+    };
+    row.and_where(Expr::cust(condition));
+    let mut insert = insert_selected(O::default().table_ref(), columns, row)?;
     return_all_columns::<O>(&mut insert, backend);
     Ok(backend.build(&insert))
 }
@@ -359,14 +366,34 @@ async fn read_inserted<O: OutboxEntity>(
     }
 }
 
-fn insert_statement(outbox: TableRef, backend: DbBackend, events: &[NewEvent]) -> InsertStatement {
-    let (columns, rows) = columns_and_rows(backend, events);
+fn insert_statement(
+    outbox: TableRef,
+    backend: DbBackend,
+    events: &[NewEvent],
+    id: TransactionId,
+) -> Result<InsertStatement, DbErr> {
+    let (columns, rows) = columns_and_rows(backend, events, id);
+    if id == TransactionId::FromServer {
+        let rows = transaction_id::select_with_id(&columns, rows);
+        return insert_selected(outbox, columns, rows);
+    }
     let mut insert = Query::insert();
     insert.into_table(outbox).columns(columns);
     for row in rows {
         insert.values_panic(row);
     }
-    insert
+    Ok(insert)
+}
+
+fn insert_selected(
+    outbox: TableRef,
+    columns: Vec<&'static str>,
+    rows: SelectStatement,
+) -> Result<InsertStatement, DbErr> {
+    let mut insert = Query::insert();
+    insert.into_table(outbox).columns(columns);
+    (insert.select_from(rows)).map_err(|error| DbErr::Custom(error.to_string()))?;
+    Ok(insert)
 }
 
 /// Returns the columns and values to insert. An optional column is included only if at least one
@@ -374,6 +401,7 @@ fn insert_statement(outbox: TableRef, backend: DbBackend, events: &[NewEvent]) -
 fn columns_and_rows(
     backend: DbBackend,
     events: &[NewEvent],
+    id: TransactionId,
 ) -> (Vec<&'static str>, impl Iterator<Item = Vec<SimpleExpr>>) {
     let is_keyed = events.iter().any(|event| event.idempotency_key.is_some());
     let is_delayed = events.iter().any(|event| event.not_before.is_some());
@@ -391,11 +419,18 @@ fn columns_and_rows(
     columns.extend(events.first().into_iter().flat_map(NewEvent::extra_columns));
 
     let rows = events.iter().map(move |event| {
+        let headers = match id {
+            TransactionId::Omitted => json(backend, &event.headers),
+            TransactionId::Generated(id) => {
+                Expr::val(transaction_id::headers_with(&event.headers, id))
+            }
+            TransactionId::FromServer => Expr::val(transaction_id::headers_start(&event.headers)),
+        };
         let mut values = vec![
             Expr::val(event.id),
             Expr::val(event.topic.as_str()),
             json(backend, &event.payload),
-            json(backend, &event.headers),
+            headers,
             Expr::val(event.ordering_key.as_deref()),
         ];
         if is_keyed {
@@ -463,12 +498,12 @@ mod tests {
             }],
             ..NewEvent::default()
         };
-        let table = || outbox::Entity.table_ref();
-        let full = insert_statement(table(), backend, &[full]);
-        let mut statements = vec![
-            insert_statement(table(), backend, &[minimal.clone(), minimal]),
-            full.clone(),
-        ];
+        let insert = |events: &[NewEvent]| {
+            let table = outbox::Entity.table_ref();
+            insert_statement(table, backend, events, TransactionId::Omitted).unwrap()
+        };
+        let full = insert(&[full]);
+        let mut statements = vec![insert(&[minimal.clone(), minimal]), full.clone()];
         if backend != DbBackend::MySql {
             statements.push(skipping_conflicts::<outbox::Entity>(full));
         }

@@ -97,6 +97,7 @@ pub(crate) mod survey;
 pub(crate) mod table;
 pub(crate) mod tail;
 pub(crate) mod topics;
+pub(crate) mod transaction_id;
 pub(crate) mod waiting;
 
 pub(crate) use run::Store;

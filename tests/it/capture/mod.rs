@@ -64,6 +64,7 @@ mod sink;
 mod statements;
 mod stored_keys;
 mod tenants;
+mod transaction_ids;
 mod types;
 mod unchanged;
 mod with;

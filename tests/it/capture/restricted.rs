@@ -1,8 +1,10 @@
 //! Writes by users who are restricted by SeaORM's role-based access control.
 
 use hare_seaorm::Connection;
+use hare_seaorm::outbox::OutboxEvent;
+use hare_seaorm_tests::shop::widget::portable;
 use hare_seaorm_tests::shop::{plain, widget};
-use hare_seaorm_tests::{Shop, on_every_backend};
+use hare_seaorm_tests::{Shop, on_backends, on_every_backend};
 use sea_orm::rbac::{RbacContext, RbacUserId};
 use sea_orm::sea_query::Expr;
 use sea_orm::{
@@ -46,6 +48,21 @@ fn assert_denied<T: std::fmt::Debug>(outcome: Result<T, DbErr>) {
         matches!(outcome, Err(DbErr::AccessDenied { .. })),
         "{outcome:?}"
     );
+}
+
+#[on_backends(postgres, sqlite)]
+async fn a_restricted_transaction_has_one_transaction_id(t: Shop) {
+    hare_seaorm::enable_transaction_ids();
+    restrict(&t.db).await.unwrap();
+    let db = Connection::new(t.db.clone());
+    let clerk = db.restricted_for(CLERK).unwrap();
+    let txn = clerk.begin().await.unwrap();
+    new().insert(&txn).await.unwrap();
+    new_widget!(portable).insert(&txn).await.unwrap();
+    txn.commit().await.unwrap();
+    let events = t.outbox().await;
+    let ids: Vec<_> = events.iter().map(OutboxEvent::transaction_id).collect();
+    assert_eq!(ids, [Some(ids[0].unwrap()); 2]);
 }
 
 #[on_every_backend]

@@ -21,12 +21,14 @@ use sea_orm::{
     ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, ExecResult, QueryResult, Statement,
 };
 use tokio::sync::OwnedMutexGuard;
+use uuid::Uuid;
 
 use super::cancellation::run_to_completion;
 use super::rollback::RollbackDetector;
 use super::schema_cache::SchemaCache;
 use super::transaction_state::{RollbackReason, SuspendedWrite, TransactionState};
 use crate::error::{Error, ErrorClass};
+use crate::event::transaction::new_id;
 use crate::wakeup::SignalBatch;
 
 /// A SeaORM transaction, with the lock and the state that keep captured writes in it atomic.
@@ -46,6 +48,8 @@ pub(crate) struct Session {
     detector: Arc<RollbackDetector>,
     /// The number of enclosing transactions.
     depth: usize,
+    /// See [`Conn::transaction_id`](super::Conn::transaction_id). Shared with nested transactions.
+    pub(super) transaction_id: Option<Uuid>,
 }
 
 /// Holds a session's lock until the last clone is dropped.
@@ -91,6 +95,7 @@ impl Session {
                 .map(|parent| Arc::clone(&parent.detector))
                 .unwrap_or_default(),
             depth: parent.map_or(0, |parent| parent.depth + 1),
+            transaction_id: parent.map_or_else(new_id, |parent| parent.transaction_id),
         });
         session.detector.record_depth(session.depth);
         registry::insert(&session);

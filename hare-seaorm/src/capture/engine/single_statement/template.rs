@@ -6,7 +6,9 @@ use uuid::Uuid;
 
 use crate::capture::sql::{PARAMETER_MARKER, SqlFragment, literal};
 use crate::error::Error;
+use crate::event::transaction;
 use crate::json::write_value;
+use crate::store::transaction_id::{HEADERS_END_SQL, headers_start};
 
 /// The highest random bit in the low half of a UUID. Each event ID is a base UUID plus a row
 /// number. This bit is cleared in the base, so that the addition cannot carry into the variant bits
@@ -147,7 +149,28 @@ impl Template {
                 .cast_signed()
                 .into(),
         };
-        SqlFragment::from_parts(self.text.clone(), self.slots.iter().map(value).collect())
+        let text = if metadata.has_transaction_id {
+            self.text_with_transaction_id()
+        } else {
+            self.text.clone()
+        };
+        SqlFragment::from_parts(text, self.slots.iter().map(value).collect())
+    }
+
+    /// Returns the text with SQL that completes the headers. It is not part of the template, which
+    /// may have been cached before transaction ids were enabled.
+    fn text_with_transaction_id(&self) -> String {
+        let mut parts = self.text.split_inclusive(PARAMETER_MARKER);
+        let mut sql = String::with_capacity(self.text.len() + 2 * HEADERS_END_SQL.len());
+        for (slot, part) in self.slots.iter().zip(&mut parts) {
+            sql.push_str(part);
+            if matches!(slot, Slot::Headers) {
+                // As a subquery, it is evaluated once instead of once per row.
+                sql.extend([" || (SELECT ", HEADERS_END_SQL, ")"]);
+            }
+        }
+        sql.extend(parts);
+        sql
     }
 }
 
@@ -155,8 +178,9 @@ impl Template {
 pub(super) struct EventMetadata {
     /// The time of the write, as JSON text.
     occurred_at: String,
-    /// The headers, as the text of a JSON object.
+    /// The headers, as the text of a JSON object. With a transaction id, only their start.
     headers: String,
+    has_transaction_id: bool,
 }
 
 impl EventMetadata {
@@ -166,9 +190,15 @@ impl EventMetadata {
         let mut occurred_at = String::new();
         write_value(&mut occurred_at, &Value::from(now))
             .map_err(|error| error.into_validation("`occurred_at`"))?;
+        let has_transaction_id = transaction::is_enabled();
         Ok(Self {
             occurred_at,
-            headers,
+            headers: if has_transaction_id {
+                headers_start(&headers)
+            } else {
+                headers
+            },
+            has_transaction_id,
         })
     }
 }
@@ -195,6 +225,7 @@ mod tests {
         let metadata = EventMetadata {
             occurred_at: "1".to_owned(),
             headers: "{}".to_owned(),
+            has_transaction_id: false,
         };
         let statement = template
             .bind(&[5.into(), 6.into()], &metadata)
