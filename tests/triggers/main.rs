@@ -38,5 +38,6 @@ mod rollout;
 mod session;
 mod setup;
 mod tenants;
+mod transaction_ids;
 mod updated_at;
 mod without_capture;

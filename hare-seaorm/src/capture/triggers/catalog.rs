@@ -16,6 +16,7 @@ use crate::capture::engine::trigger_event::Target;
 use crate::capture::schema::registry;
 use crate::capture::sql::{MAX_IDENTIFIER_LEN, literal, quoted, quoted_table};
 use crate::connection::{Conn, Extension};
+use crate::event::transaction::TRANSACTION_ID_HEADER;
 
 /// A captured table.
 #[derive(Deserialize)]
@@ -140,6 +141,8 @@ pub(super) struct InstalledTrigger {
     pub(super) is_on_root: bool,
     pub(super) is_enabled: bool,
     function: (String, String),
+    /// Whether its function writes transaction ids. False for a trigger on a partition.
+    has_transaction_ids: bool,
 }
 
 impl InstalledTrigger {
@@ -155,6 +158,17 @@ impl Table {
             .all(|name| self.column(name).is_some())
     }
 
+    /// Returns true if the installed function writes transaction ids. After a change of the table's
+    /// name or owner, only the triggers lead to that function.
+    pub(super) fn has_transaction_ids(&self) -> bool {
+        let function = self.function.as_ref();
+        function.is_some_and(|function| function.body.contains(TRANSACTION_ID_HEADER))
+            || self
+                .triggers
+                .iter()
+                .any(|trigger| trigger.has_transaction_ids)
+    }
+
     /// Returns `None` if the entity's table does not exist.
     pub(super) async fn read(conn: Conn<'_>, entity: &AnyEntity) -> Result<Option<Self>, DbErr> {
         let target = Target::declared(entity);
@@ -163,6 +177,7 @@ impl Table {
             target.outbox.into(),
             target.history.into(),
             function_name(&entity.table.table).into(),
+            TRANSACTION_ID_HEADER.into(),
         ];
         let sql = include_str!("catalog.sql");
         let query = Statement::from_sql_and_values(DbBackend::Postgres, sql, values);

@@ -1,4 +1,5 @@
 -- $1 is the captured table, $2 the outbox, $3 the history table or NULL, and $4 the function.
+-- $5 is the name of the header for transaction ids.
 -- The result is the JSON form of `Table` in `catalog.rs`.
 WITH RECURSIVE relation AS (
   SELECT wanted.role, c.oid, c.relname, c.relkind, c.relowner, c.relnamespace, c.relispartition,
@@ -59,7 +60,8 @@ SELECT CAST(json_build_object(
       AND f.pronamespace = r.relnamespace AND f.proowner = r.relowner),
   'triggers', ARRAY(
     SELECT json_build_object('name', t.tgname, 'kind', t.tgtype, 'is_on_root', m.is_root,
-      'is_enabled', t.tgenabled IN ('O', 'A'), 'function', ARRAY[fn.nspname, f.proname])
+      'is_enabled', t.tgenabled IN ('O', 'A'), 'function', ARRAY[fn.nspname, f.proname],
+      'has_transaction_ids', m.is_root AND strpos(f.prosrc, $5) > 0)
     FROM member m
     JOIN pg_catalog.pg_trigger t ON t.tgrelid = m.oid
     JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid

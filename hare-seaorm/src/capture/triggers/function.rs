@@ -18,6 +18,8 @@ use crate::capture::engine::mark::{ANNOUNCED_ROWS, MARK, STATEMENT_ID};
 use crate::capture::engine::postgres::json::{is_encodable, utc_date_time};
 use crate::capture::engine::trigger_event::{CLOUD_EVENT_PAYLOAD, Target, insert_event};
 use crate::capture::sql::{is_select, literal, quoted};
+use crate::event::transaction;
+use crate::store::transaction_id::{HEADERS_END_SQL, headers_start};
 
 /// Declares the variables that [`prepare_row`] and [`insert_event`] use.
 pub(super) const VARIABLES: &str = "hare_headers text; hare_changed json; hare_now timestamptz; \
@@ -38,8 +40,11 @@ const END: &str = "  RETURN NULL;\nEND\n";
 
 /// The trigger function that an entity needs for the current state of its table.
 pub(super) struct Function {
-    /// The start of the body. An installed function that starts differently needs a refresh.
+    /// The start of the body, [without transaction ids](without_transaction_ids). An installed
+    /// function that starts differently needs a refresh.
     pub(super) logic: String,
+    /// Whether the body adds the transaction id to each event.
+    pub(super) has_transaction_ids: bool,
     /// The parts of `logic` that depend on the entity and its table.
     entity_parts: [String; 6],
     /// The statement that wakes the relays, or an empty string.
@@ -124,6 +129,8 @@ impl Function {
         let installed = table.function.as_ref().map(|old| split_body(&old.body).1);
         Ok(Self {
             logic,
+            // A process that only migrates must not remove the application's ids either.
+            has_transaction_ids: transaction::is_enabled() || table.has_transaction_ids(),
             entity_parts,
             notification: notification(entity)
                 .unwrap_or_else(|| installed.unwrap_or_default().to_owned()),
@@ -133,7 +140,13 @@ impl Function {
     }
 
     pub(super) fn body(&self) -> String {
-        [&self.logic, WAKEUP_COMMENT, &self.notification, END].concat()
+        let mut logic = self.logic.clone();
+        if self.has_transaction_ids {
+            for (plain, with_id) in transaction_id_edits() {
+                logic = logic.replacen(&plain, &with_id, 1);
+            }
+        }
+        [&logic, WAKEUP_COMMENT, &self.notification, END].concat()
     }
 
     /// Returns true if another version of the library generated `logic` for the same entity and
@@ -143,6 +156,32 @@ impl Function {
         (!logic.contains(REVISION) || updated != logic)
             && self.entity_parts.iter().all(|part| updated.contains(part))
     }
+}
+
+/// Returns the parts of `function.sql` that differ with transaction ids, each with its replacement.
+///
+/// The revision differs so that versions without transaction ids only warn about the function.
+/// They would otherwise report it as stale.
+fn transaction_id_edits() -> [(String, String); 2] {
+    let revision = format!("{}, with transaction ids.", REVISION.trim_end_matches('.'));
+    let headers = format!(r#"{{"{ORIGIN_HEADER}":"trigger"}}"#);
+    let start = headers_start(&headers);
+    [
+        (REVISION.to_owned(), revision),
+        (
+            format!("hare_headers := '{headers}';"),
+            format!("hare_headers := '{start}' || {HEADERS_END_SQL};"),
+        ),
+    ]
+}
+
+/// Returns the `logic` of an installed function as it would be without transaction ids.
+pub(super) fn without_transaction_ids(logic: &str) -> String {
+    let mut logic = logic.to_owned();
+    for (plain, with_id) in transaction_id_edits() {
+        logic = logic.replacen(&with_id, &plain, 1);
+    }
+    logic
 }
 
 /// Returns true if the function with `body` accepts the marks of a [view](super::view).

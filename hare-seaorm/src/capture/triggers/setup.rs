@@ -52,7 +52,9 @@ enum Action {
 /// A change to the capture triggers, from [`install`], [`refresh`] or [`remove`].
 ///
 /// If you call [`outbox::set_wakeup`](crate::outbox::set_wakeup), do so first. The triggers then
-/// notify a `ListenNotifyWakeup` too.
+/// notify a `ListenNotifyWakeup` too. The same applies to
+/// [`enable_transaction_ids`](crate::enable_transaction_ids). Triggers that write transaction ids
+/// keep doing so until you [`remove`] them, even if a process without that call refreshes them.
 #[derive(Debug, Clone)]
 #[must_use = "nothing happens until you call `run` or `sql`"]
 pub struct Setup {

@@ -5,7 +5,9 @@ use std::any::TypeId;
 use sea_orm::{DbBackend, DbErr};
 
 use super::catalog::{Table, ViewedTable};
-use super::function::{Function, check_declaration, recognises_views, split_body};
+use super::function::{
+    Function, check_declaration, recognises_views, split_body, without_transaction_ids,
+};
 use super::script::{covers_operations, is_complete};
 use super::session::SWITCH;
 use crate::capture::data::any_entity::AnyEntity;
@@ -104,13 +106,21 @@ impl Status {
             return Self::Broken(message("are missing, so raw SQL can lack events"));
         }
         let (logic, notification) = split_body(&installed.body);
-        let is_other_revision = needed.is_other_revision(logic);
+        let logic = without_transaction_ids(logic);
+        let is_other_revision = needed.is_other_revision(&logic);
         if (logic != needed.logic && !is_other_revision) || !installed.is_secured {
             return Self::Stale(stale);
         }
         let mut warnings = Vec::new();
         if is_other_revision {
             warnings.push(message("were installed by another version of the library"));
+        }
+        if needed.has_transaction_ids && !table.has_transaction_ids() {
+            warnings.push(format!(
+                "{} after `hare_seaorm::enable_transaction_ids()`, also if a separate program runs \
+                 your migrations",
+                message("write no transaction ids")
+            ));
         }
         if entity.operations.delete && !table.new_partitions.is_empty() {
             let names = table.new_partitions.join("`, `");
