@@ -21,6 +21,7 @@ mod read;
 mod renames;
 mod table_triggers;
 mod tenants;
+mod transactions;
 mod unchanged;
 mod undo;
 mod values;

@@ -18,6 +18,7 @@ use super::recorded::RecordedRow;
 use crate::capture::triggers::ORIGIN_HEADER;
 use crate::capture::{self, AnyEntity, EXACT, Operation, TableName};
 use crate::error::Error;
+use crate::event::transaction;
 use crate::inbox::ReceivedChange;
 use crate::json::JsonText;
 use crate::outbox::OutboxEvent;
@@ -166,6 +167,12 @@ impl Change {
             );
             Error::validation(format!("the header `{name}`"), reason)
         })
+    }
+
+    /// Returns the id of the database transaction that made the change, if its event has one. See
+    /// [`with_transaction_id`](super::with_transaction_id).
+    pub fn transaction_id(&self) -> Option<Uuid> {
+        transaction::read(&self.headers)
     }
 
     /// Returns true if a capture trigger wrote the event.

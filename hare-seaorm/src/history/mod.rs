@@ -147,7 +147,7 @@ pub use key_search::with_key;
 pub use paging::{
     ChangePage, Cursor, HistoryPage, PageOptions, of_id_paged, of_paged, with_header_paged,
 };
-pub use read::{of, of_id, with_header};
+pub use read::{of, of_id, with_header, with_transaction_id};
 pub use retention::cleanup;
 pub use timeline::History;
 pub use undo::undo;

@@ -14,6 +14,7 @@ use sea_orm::sea_query::IntoValueTuple;
 use sea_orm::{ConnectionTrait, DbErr, ModelTrait, PrimaryKeyTrait, QueryResult};
 use serde::Serialize;
 use serde_json::value::RawValue;
+use uuid::Uuid;
 
 use super::change::Change;
 use super::change_order::sort_changes;
@@ -35,6 +36,7 @@ use crate::capture::{
 };
 use crate::connection::{Conn, Kind};
 use crate::error::Error;
+use crate::event::transaction::TRANSACTION_ID_HEADER;
 use crate::json::JsonText;
 use crate::store::history::{self as store, EventKey, ReadMode};
 use crate::store::horizon::{self, Horizon};
@@ -118,6 +120,26 @@ pub async fn with_header<T: Serialize + ?Sized>(
 ) -> Result<Vec<Change>, Error> {
     let value = JsonText::of(value)?;
     load_with_header(Conn::new(db), name, value).boxed().await
+}
+
+/// Returns the stored changes of one database transaction, oldest first. Pass them to
+/// [`undo`](super::undo()) to revert the transaction.
+///
+/// It calls [`with_header`] for [`TRANSACTION_ID_HEADER`], and has the same cost. The writer must
+/// have called [`enable_transaction_ids`](crate::enable_transaction_ids).
+///
+/// # Errors
+///
+/// Returns the same errors as [`with_header`].
+///
+/// # Cancel safety
+///
+/// This function is cancel safe. It only reads.
+pub async fn with_transaction_id(
+    id: Uuid,
+    db: &impl ConnectionTrait,
+) -> Result<Vec<Change>, Error> {
+    with_header(TRANSACTION_ID_HEADER, &id, db).await
 }
 
 /// Implements [`with_header`].
