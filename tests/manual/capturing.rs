@@ -230,6 +230,29 @@ async fn context_headers_record_the_user() -> Result<(), Box<dyn std::error::Err
 }
 
 #[tokio::test]
+async fn a_transactions_events_share_an_id() -> Result<(), Box<dyn std::error::Error>> {
+    use hare_seaorm::outbox::OutboxEvent;
+
+    let db = database().await;
+    let reader = reader::ActiveModel {
+        name: Set("Ada".to_owned()),
+        ..Default::default()
+    };
+    let welcome = hare_seaorm::OutboxMessage::new("library.welcome", "Ada")?;
+    hare_seaorm::enable_transaction_ids();
+
+    let txn = hare_seaorm::begin(&db).await?;
+    reader.insert(&txn).await?;
+    outbox::enqueue(&txn, welcome).await?;
+    txn.commit().await?;
+
+    let events = outbox::Entity::find().all(&db).await?;
+    let ids: Vec<_> = events.iter().map(OutboxEvent::transaction_id).collect();
+    assert_eq!(ids, [Some(ids[0].unwrap()); 2]);
+    Ok(())
+}
+
+#[tokio::test]
 async fn an_import_writes_only_its_backfill() -> Result<(), Box<dyn std::error::Error>> {
     let db = database().await;
     let readers = [reader::ActiveModel {
