@@ -27,7 +27,9 @@ impl CustomColumns {
     pub(crate) fn set<E: OutboxEntity>(&mut self, column: E::Column, value: Value) {
         let converted = to_field_type::<E>(column, &value);
         let has_valid_type = converted.is_some() || value == value.as_null();
-        let value = converted.unwrap_or(value);
+        let value = converted
+            .or_else(|| has_valid_type.then(|| null_of::<E>(column))?)
+            .unwrap_or(value);
         let entry = ExtraValue {
             column: column.as_str(),
             expr: column.save_as(Expr::val(value.clone())),
@@ -100,6 +102,16 @@ fn to_field_type<E: OutboxEntity>(column: E::Column, value: &Value) -> Option<Va
             row.try_set(column, candidate).ok()?;
             row.get(column).into_value()
         })
+}
+
+/// Returns the null that has the type of the column's field.
+///
+/// With transaction ids, PostgreSQL also converts the values of a column in one statement to a
+/// [common type](https://www.postgresql.org/docs/current/typeconv-union-case.html). A null of the
+/// type `f32` would then round the integers of other events.
+fn null_of<E: OutboxEntity>(column: E::Column) -> Option<Value> {
+    let row = <E::ActiveModel as ActiveModelTrait>::default_values();
+    Some(row.get(column).into_value()?.as_null())
 }
 
 /// Converts an integer `value` to each integer type that can represent it, and returns the results.
