@@ -1,12 +1,16 @@
 //! History shows and undoes one database transaction.
 
-use hare_seaorm::{enable_transaction_ids, history};
+use std::time::Duration;
+
+use hare_seaorm::{MemoryDelivery, OutboxRelay, enable_transaction_ids, history};
 use hare_seaorm_tests::shop::{customer, line, order};
 use hare_seaorm_tests::{Shop, on_backends, on_every_backend};
 use sea_orm::prelude::Decimal;
 use sea_orm::{DatabaseConnection, EntityTrait, Set};
 
-use crate::library::{Library, add_book, add_shelf, book, rows, shelf};
+use crate::entities::warnings;
+use crate::library::{Library, add_book, add_shelf, book, loan, rows, shelf};
+use crate::logs;
 
 /// Inserts an order and its two lines in one transaction.
 async fn place_order(db: &DatabaseConnection, customer_id: i32) -> order::Model {
@@ -77,4 +81,32 @@ async fn a_delete_on_a_pool_is_undone_with_its_cascade(t: Library) {
     assert_eq!(changes.len(), 2);
     history::undo(&changes, &t.db).await.unwrap();
     assert_eq!(rows(&t).await.unwrap(), before);
+}
+
+#[on_backends(sqlite)]
+async fn a_partly_deleted_transaction_is_reported(t: Library) {
+    enable_transaction_ids();
+    logs::listen();
+    let txn = hare_seaorm::begin(&t.db).await.unwrap();
+    let loan = loan::ActiveModel {
+        status: Set("open".to_owned()),
+        ..Default::default()
+    };
+    loan.insert(&txn).await.unwrap();
+    let cellar = add_shelf(&txn, "cellar").await;
+    txn.commit().await.unwrap();
+    let of_shelf = history::of(&cellar, &t.db).await.unwrap();
+    let id = of_shelf.changes[0].transaction_id().unwrap();
+    let load = async || {
+        let changes = history::with_transaction_id(id, &t.db).await.unwrap();
+        (changes.len(), warnings(id, "cleanup"))
+    };
+    assert_eq!(load().await, (2, 0));
+
+    t.execute("UPDATE hare_outbox SET published_at = '2020-01-01 00:00:00.000000'")
+        .await;
+    let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
+    let retention = Duration::from_secs(3600);
+    relay.cleanup_published(retention).await.unwrap();
+    assert_eq!(load().await, (1, 1));
 }

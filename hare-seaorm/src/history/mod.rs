@@ -132,6 +132,7 @@ mod step;
 mod step_order;
 mod subscriptions;
 mod timeline;
+mod transaction_search;
 mod undo;
 mod undo_errors;
 mod unwritable;
@@ -147,7 +148,8 @@ pub use key_search::with_key;
 pub use paging::{
     ChangePage, Cursor, HistoryPage, PageOptions, of_id_paged, of_paged, with_header_paged,
 };
-pub use read::{of, of_id, with_header, with_transaction_id};
+pub use read::{of, of_id, with_header};
 pub use retention::cleanup;
 pub use timeline::History;
+pub use transaction_search::with_transaction_id;
 pub use undo::undo;

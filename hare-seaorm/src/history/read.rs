@@ -14,7 +14,6 @@ use sea_orm::sea_query::IntoValueTuple;
 use sea_orm::{ConnectionTrait, DbErr, ModelTrait, PrimaryKeyTrait, QueryResult};
 use serde::Serialize;
 use serde_json::value::RawValue;
-use uuid::Uuid;
 
 use super::change::Change;
 use super::change_order::sort_changes;
@@ -36,7 +35,6 @@ use crate::capture::{
 };
 use crate::connection::{Conn, Kind};
 use crate::error::Error;
-use crate::event::transaction::TRANSACTION_ID_HEADER;
 use crate::json::JsonText;
 use crate::store::history::{self as store, EventKey, ReadMode};
 use crate::store::horizon::{self, Horizon};
@@ -122,36 +120,27 @@ pub async fn with_header<T: Serialize + ?Sized>(
     load_with_header(Conn::new(db), name, value).boxed().await
 }
 
-/// Returns the stored changes of one database transaction, oldest first. Pass them to
-/// [`undo`](super::undo()) to revert the transaction.
-///
-/// It calls [`with_header`] for [`TRANSACTION_ID_HEADER`], and has the same cost. The writer must
-/// have called [`enable_transaction_ids`](crate::enable_transaction_ids).
-///
-/// # Errors
-///
-/// Returns the same errors as [`with_header`].
-///
-/// # Cancel safety
-///
-/// This function is cancel safe. It only reads.
-pub async fn with_transaction_id(
-    id: Uuid,
-    db: &impl ConnectionTrait,
-) -> Result<Vec<Change>, Error> {
-    with_header(TRANSACTION_ID_HEADER, &id, db).await
-}
-
 /// Implements [`with_header`].
 async fn load_with_header(
     conn: Conn<'_>,
     name: &str,
     value: JsonText,
 ) -> Result<Vec<Change>, Error> {
+    let tables = event_tables(conn).await?;
+    search_header(conn, &tables, name, &value).await
+}
+
+/// Returns the changes in `tables` that have the header `name` with this value, oldest first.
+pub(super) async fn search_header(
+    conn: Conn<'_>,
+    tables: &[&TableName],
+    name: &str,
+    value: &JsonText,
+) -> Result<Vec<Change>, Error> {
     let mut changes = Vec::new();
-    for outbox in event_tables(conn).await? {
+    for &outbox in tables {
         let names = table_names(conn, outbox);
-        let events = store::events_with_header(conn, &names, name, &value)
+        let events = store::events_with_header(conn, &names, name, value)
             .await
             .map_err(read_error)?;
         // Check the header again, because the query only compares text and can return false
@@ -159,7 +148,7 @@ async fn load_with_header(
         let matching = events
             .into_iter()
             .filter_map(|event| Change::from_stored(outbox, event))
-            .filter(|change| has_header(change, name, &value));
+            .filter(|change| has_header(change, name, value));
         changes.extend(matching);
     }
     check_sources(conn, &changes).await?;
