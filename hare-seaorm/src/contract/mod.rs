@@ -50,6 +50,7 @@ use serde_json::{Map, Value as Json, json};
 use crate::capture::triggers::ORIGIN_HEADER;
 use crate::capture::{AnyEntity, CapturedEntity, all_captured};
 use crate::delivery::HeaderNames;
+use crate::event::transaction::{self, TRANSACTION_ID_HEADER};
 use crate::outbox::CustomEvent;
 use crate::relay::PREVIOUS_HEADER;
 use message::{Channel, JSON_CONTENT_TYPE, Message};
@@ -347,6 +348,11 @@ impl Contract {
             let description = "`trigger` if a database trigger wrote the event.";
             schema["properties"][ORIGIN_HEADER] =
                 json!({"type": "string", "description": description});
+        }
+        if transaction::is_enabled() {
+            let description = "The id of the database transaction that wrote the event, if known.";
+            schema["properties"][TRANSACTION_ID_HEADER] =
+                json!({"type": "string", "format": "uuid", "description": description});
         }
         schema
     }

@@ -23,7 +23,8 @@ static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 ///
 /// Call it at the start of `main`, in every program that writes events or installs
 /// [capture triggers](crate::capture::triggers). It applies to the whole process, and cannot be
-/// undone.
+/// undone. A [`Contract`](crate::contract::Contract) then lists the header, so call it in your
+/// contract test too.
 ///
 /// Captured writes, their cascades, custom events and the events of triggers get the id. A nested
 /// transaction has the id of the outermost one, and each write on a pool has its own. Read the id

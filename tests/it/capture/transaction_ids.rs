@@ -1,11 +1,12 @@
-//! The events of one database transaction share an id. The switch applies to the whole process, so
-//! each test needs its own.
+//! The events of one database transaction share an id. The switch cannot be undone, so each test
+//! needs its own process.
 
 use std::time::Duration;
 
 use hare_seaorm::capture::{
     CapturedChange, ContextHeaders, Extension, backfill, update_each, with_context,
 };
+use hare_seaorm::contract::Contract;
 use hare_seaorm::outbox::{OutboxEvent, TRANSACTION_ID_HEADER, enqueue, enqueue_many};
 use hare_seaorm::{OutboxMessage, enable_transaction_ids, history};
 use hare_seaorm_tests::shop::outbox::billing;
@@ -15,6 +16,7 @@ use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::Uuid;
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DbErr, EntityTrait, IntoActiveModel, Set, TransactionTrait,
+    Value,
 };
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -120,6 +122,20 @@ async fn ids_follow_the_database_transaction(t: Shop) {
     assert_eq!(take_groups(&t).await, "ab");
 }
 
+#[test]
+fn the_contract_lists_the_header_only_if_ids_are_enabled() {
+    let contract = Contract::new("shop", "1.0.0").entity::<both::Entity>();
+    let format = || {
+        let document = contract.async_api();
+        let headers = &document["components"]["schemas"]["hare-headers"]["properties"];
+        let header = headers.get(TRANSACTION_ID_HEADER)?;
+        header["format"].as_str().map(str::to_owned)
+    };
+    assert_eq!(format(), None);
+    enable_transaction_ids();
+    assert_eq!(format().as_deref(), Some("uuid"));
+}
+
 #[on_backends(postgres, mariadb, matrix(mysql))]
 async fn concurrent_transactions_keep_their_own_ids(t: Shop) {
     enable_transaction_ids();
@@ -194,8 +210,10 @@ async fn a_copied_id_is_discarded_and_other_headers_keep_their_order(t: Shop) {
 async fn a_bulk_insert_keeps_its_order_and_custom_columns(t: Shop) {
     enable_transaction_ids();
     t.create_outboxes().await;
-    let customers = [None, Some(2), Some(1)];
+    // An `f32` cannot represent this id, so the type of the null must not apply to it.
+    let customers = [None, Some(16_777_217), Some(1)];
     let messages = customers.map(|customer: Option<i32>| {
+        let customer = customer.map_or(Value::Float(None), Value::from);
         OutboxMessage::for_outbox::<billing::Entity>("shop.billed", &1)
             .unwrap()
             .set(billing::Column::CustomerId, customer)

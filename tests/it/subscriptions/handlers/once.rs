@@ -3,6 +3,7 @@
 use std::error::Error;
 
 use hare_seaorm::inbox::Inbox;
+use hare_seaorm::outbox::OutboxEvent;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{
     DeliveryError, OutboxRelay, Retention, Start, Subscription, Transaction, outbox,
@@ -96,6 +97,33 @@ async fn the_handlers_statements_are_captured_and_wake_the_relay(t: Club) {
     join(&t, 1, Plan::Free).await;
     within(deletes.wait_for(1)).await;
     within(running.stop()).await;
+}
+
+#[on_backends(postgres, sqlite)]
+async fn each_call_has_its_own_transaction_id(t: Club) {
+    async fn invite(txn: &Transaction, change: Change) -> Result<(), DbErr> {
+        for offset in [10, 20] {
+            let guest = new_member(change.key() + offset, Plan::Free);
+            guest.insert(txn).await?;
+        }
+        Ok(())
+    }
+    hare_seaorm::enable_transaction_ids();
+    let subscription = Subscription::once("invite", t.db.clone(), invite)
+        .when_becomes(member::Column::Plan, Plan::Paid);
+    let relay = relay(&t, subscription);
+    for id in [1, 2] {
+        join(&t, id, Plan::Free).await;
+        set_plan(&t, id, Plan::Paid).await;
+        flush(&relay).await;
+    }
+    let events = t.outbox().await;
+    let ids = Vec::from_iter(events.iter().map(|event| event.transaction_id().unwrap()));
+    let first_uses = ids.iter().map(|id| ids.iter().position(|it| it == id));
+    assert_eq!(
+        Vec::from_iter(first_uses.flatten()),
+        [0, 1, 2, 2, 4, 5, 6, 6]
+    );
 }
 
 #[on_backends(sqlite)]
