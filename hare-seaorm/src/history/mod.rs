@@ -133,6 +133,7 @@ mod step;
 mod step_order;
 mod subscriptions;
 mod timeline;
+mod transaction_search;
 mod undo;
 mod undo_errors;
 mod unwritable;
@@ -151,4 +152,5 @@ pub use paging::{
 pub use read::{of, of_id, with_header};
 pub use retention::cleanup;
 pub use timeline::History;
+pub use transaction_search::with_transaction_id;
 pub use undo::undo;

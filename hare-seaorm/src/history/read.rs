@@ -127,10 +127,21 @@ async fn load_with_header(
     name: &str,
     value: JsonText,
 ) -> Result<Vec<Change>, Error> {
+    let tables = event_tables(conn).await?;
+    search_header(conn, &tables, name, &value).await
+}
+
+/// Returns the changes in `tables` that have the header `name` with this value, oldest first.
+pub(super) async fn search_header(
+    conn: Conn<'_>,
+    tables: &[&TableName],
+    name: &str,
+    value: &JsonText,
+) -> Result<Vec<Change>, Error> {
     let mut changes = Vec::new();
-    for outbox in event_tables(conn).await? {
+    for &outbox in tables {
         let names = table_names(conn, outbox);
-        let events = store::events_with_header(conn, &names, name, &value)
+        let events = store::events_with_header(conn, &names, name, value)
             .await
             .map_err(read_error)?;
         // Check the header again, because the query only compares text and can return false
@@ -138,7 +149,7 @@ async fn load_with_header(
         let matching = events
             .into_iter()
             .filter_map(|event| Change::from_stored(outbox, event))
-            .filter(|change| has_header(change, name, &value));
+            .filter(|change| has_header(change, name, value));
         changes.extend(matching);
     }
     check_sources(conn, &changes).await?;
