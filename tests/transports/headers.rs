@@ -1,8 +1,10 @@
-//! The event and the assertions with which each transport's `forward_headers` is tested.
+//! The events and the assertions with which each transport's headers are tested.
 
 use hare_seaorm::json::JsonText;
-use hare_seaorm::testing::deliveries::Arrived;
+use hare_seaorm::testing::deliveries::{Arrived, TestedDelivery};
+use hare_seaorm::testing::event;
 use hare_seaorm::{OutboxDelivery, outbox};
+use hare_seaorm_tests::within;
 use serde_json::json;
 
 /// The list under test. Its case differs from that of the event's header.
@@ -31,6 +33,23 @@ pub(crate) fn assert_filtered(arrived: &Arrived) {
     assert_eq!(arrived.header("hare-outbox-replay"), Some("true"));
     assert_eq!(arrived.header("absent"), None);
     assert!(!format!("{arrived:?}").contains(PRIVATE), "{arrived:?}");
+}
+
+/// Asserts that the ordering key arrives in its header, even if no header could hold it verbatim.
+pub(crate) async fn assert_ordering_key_arrives(tested: impl TestedDelivery) {
+    let (longest, longest_header) = ("😀".repeat(255), "%f0%9f%98%80".repeat(255));
+    for (key, header) in [
+        (Some("shop.Order:7"), Some("shop.Order:7")),
+        (Some(" Zoë\r\n\0%20 "), Some("%20Zo%c3%ab%0d%0a%00%2520%20")),
+        (Some(&*longest), Some(&*longest_header)),
+        (None, None),
+    ] {
+        let mut sent = event("contract.with.key", &1);
+        sent.ordering_key = key.map(str::to_owned);
+        within(tested.delivery().deliver(&sent)).await.unwrap();
+        let arrived = within(tested.next()).await;
+        assert_eq!(arrived.header("hare-outbox-ordering-key"), header);
+    }
 }
 
 /// Asserts that `check` reports the list `["trace*"]` of `delivery`, and nothing else.

@@ -231,6 +231,11 @@ async fn an_event_arrives_in_its_topic_with_its_key_and_headers() {
         let names = HeaderNames::with_prefix("my-");
         assert_eq!(arrived.header(&names.topic()), Some(&*topic));
         ids.insert(arrived.header(&names.event_id()).unwrap().to_owned());
+        let encoded_key = arrived.key.as_ref().map(|key| key.replace('é', "%c3%a9"));
+        assert_eq!(
+            arrived.header(&names.ordering_key()),
+            encoded_key.as_deref()
+        );
         if let Some(key) = arrived.key {
             let key_messages = partitions.entry(key).or_default();
             key_messages.push((message.partition(), arrived.body));

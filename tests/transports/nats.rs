@@ -24,7 +24,10 @@ use tokio::sync::Mutex;
 use crate::deduplication::{
     each_subscription_stores_its_copies, replays_arrive_and_retries_do_not,
 };
-use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
+use crate::headers::{
+    FORWARDED, assert_filtered, assert_ordering_key_arrives, assert_rejects_pattern,
+    with_mixed_headers,
+};
 use crate::ordering::{
     assert_abandoned_send_is_reported, assert_no_warning, assert_one_warning, events_of,
 };
@@ -230,6 +233,11 @@ async fn tested() -> impl TestedDelivery {
 }
 
 delivery_contract!(delivery, tested);
+
+#[tokio::test]
+async fn the_ordering_key_is_in_a_header() {
+    assert_ordering_key_arrives(tested().await).await;
+}
 
 #[tokio::test]
 async fn a_message_has_the_event_headers_and_is_deduplicated() {

@@ -35,7 +35,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 
-use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
+use crate::headers::{
+    FORWARDED, assert_filtered, assert_ordering_key_arrives, assert_rejects_pattern,
+    with_mixed_headers,
+};
 use crate::node::{Forwarder, Node};
 use crate::ordering::{
     assert_abandoned_send_is_reported, assert_no_warning, assert_one_warning, events_of,
@@ -247,6 +250,11 @@ async fn wakeups() -> TestedWakeup {
 
 delivery_contract!(delivery, tested);
 wakeup_contract!(wakeup, wakeups);
+
+#[tokio::test]
+async fn the_ordering_key_is_in_a_header() {
+    assert_ordering_key_arrives(tested().await).await;
+}
 
 #[tokio::test]
 async fn a_message_has_the_properties_and_routing_key_of_its_event() {

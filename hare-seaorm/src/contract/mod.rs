@@ -340,6 +340,7 @@ impl Contract {
                 self.headers.event_id(): {"type": "string", "format": "uuid", "description": "The event id. Duplicates have the same id."},
                 self.headers.topic(): {"type": "string"},
                 self.headers.idempotency_key(): {"type": "string"},
+                self.headers.ordering_key(): {"type": "string", "description": "The percent-encoded ordering key, if the event has one."},
                 PREVIOUS_HEADER: {"type": "string", "format": "uuid", "description": "The id of the previous event with the same topic and ordering key."},
             },
         });
@@ -654,7 +655,7 @@ mod tests {
         let breaks = contract
             .headers(HeaderNames::with_prefix("x-"))
             .breaks(&document);
-        let removed = ["event-id", "idempotency-key", "topic"]
+        let removed = ["event-id", "idempotency-key", "ordering-key", "topic"]
             .map(|name| format!("`books`: `headers.hare-outbox-{name}` was removed"));
         assert_eq!(breaks, removed);
     }

@@ -116,7 +116,7 @@ pub(super) fn parse_headers(
         .map_err(|_| DeliveryError::failed("the event's stored headers are not a JSON object"))
 }
 
-fn has_library_prefix(name: &str) -> bool {
+pub(super) fn has_library_prefix(name: &str) -> bool {
     name.get(..LIBRARY_PREFIX.len())
         .is_some_and(|prefix| prefix.eq_ignore_ascii_case(LIBRARY_PREFIX))
 }

@@ -3,15 +3,19 @@
 use std::fmt::Write;
 
 use super::DeliveryError;
-use super::header_filter::{HeaderFilter, LIBRARY_PREFIX, parse_headers};
+use super::header_filter::{HeaderFilter, LIBRARY_PREFIX, has_library_prefix, parse_headers};
 use crate::json::{Token, tokens};
 use crate::outbox::OutboxEvent;
+
+/// The name and the value of a message header.
+pub(crate) type Header = (String, String);
 
 /// Builds the message headers that a delivery sends with an event.
 ///
 /// A message carries the event's own headers, plus the library's headers for the event id, the
-/// topic and the idempotency key, if there is one. The names of the library's headers start with a
-/// prefix, `hare-outbox-` by default.
+/// topic, the idempotency key and the [ordering key](Self::ordering_key). A key's header is absent
+/// if the event has no such key. The names of the library's headers start with a prefix,
+/// `hare-outbox-` by default.
 ///
 /// To change the prefix of a built-in delivery, call its `header_prefix` method. A custom delivery
 /// can use this type to send the same headers:
@@ -86,11 +90,22 @@ impl HeaderNames {
         self.name("idempotency-key")
     }
 
+    /// Returns the name of the header for the ordering key.
+    ///
+    /// Its value is percent-encoded, so that every transport carries it unchanged. The encoding
+    /// affects `%` and each byte that is not visible ASCII: `shop.Order:7` stays as it is, and
+    /// `Zoë 7` becomes `Zo%c3%ab%207`. Two values are equal exactly if their keys are, so a consumer
+    /// need not decode them.
+    pub fn ordering_key(&self) -> String {
+        self.name("ordering-key")
+    }
+
     /// Returns the headers to send with `event`, as pairs of name and value.
     ///
     /// The event's own headers come first, followed by the library's. String values are unchanged.
     /// Other values are encoded as ASCII JSON, such as `2`, `true`, `null` or `[1, 2]`. An event's
-    /// own header is omitted if it has the name of a library header, ignoring case.
+    /// own header is omitted if it has the name of a library header, ignoring case. The exception
+    /// is the ordering key's name with a custom prefix, where the event's own header is sent instead.
     ///
     /// # Errors
     ///
@@ -100,6 +115,25 @@ impl HeaderNames {
         &self,
         event: &M,
     ) -> Result<Vec<(String, String)>, DeliveryError> {
+        let (mut headers, ordering_key) = self.headers_and_ordering_key(event)?;
+        headers.extend(ordering_key);
+        Ok(headers)
+    }
+
+    /// Returns the header for the ordering key of `event`, unless that is missing or empty.
+    pub(crate) fn ordering_key_header<M: OutboxEvent>(&self, event: &M) -> Option<Header> {
+        let key = event.ordering_key().filter(|key| !key.is_empty())?;
+        // HTTP drops the whitespace around a value, and a server need not accept other bytes than
+        // ASCII (<https://www.rfc-editor.org/rfc/rfc9110.html#name-field-values>).
+        let value = percent_encode(key, |byte| byte.is_ascii_graphic() && byte != b'%');
+        Some((self.ordering_key(), value))
+    }
+
+    /// Like [`headers_of`](Self::headers_of), but returns the ordering key's header separately.
+    pub(super) fn headers_and_ordering_key<M: OutboxEvent>(
+        &self,
+        event: &M,
+    ) -> Result<(Vec<Header>, Option<Header>), DeliveryError> {
         let mut stored = parse_headers(event.headers())?;
         stored.retain(|name, _| self.filter.allows(name));
         let library_headers = [
@@ -117,13 +151,23 @@ impl HeaderNames {
                 .iter()
                 .any(|(reserved, _)| reserved.eq_ignore_ascii_case(name))
         });
+        // Applications share a custom prefix with the library, so one may already send a header
+        // such as `x-ordering-key`. Its consumers must keep getting that value.
+        let key_name = self.ordering_key();
+        if has_library_prefix(&key_name) {
+            stored.retain(|name, _| !name.eq_ignore_ascii_case(&key_name));
+        }
+        let is_name_taken = stored
+            .keys()
+            .any(|name| name.eq_ignore_ascii_case(&key_name));
+        let ordering_key = self.ordering_key_header(event).filter(|_| !is_name_taken);
         let event_headers = stored
             .into_iter()
             .map(|(name, json)| (name, header_value(json.get())));
         let library_headers = library_headers
             .into_iter()
             .filter_map(|(name, value)| Some((name, value?)));
-        Ok(event_headers.chain(library_headers).collect())
+        Ok((event_headers.chain(library_headers).collect(), ordering_key))
     }
 }
 
@@ -164,19 +208,27 @@ fn push_ascii(output: &mut String, character: char) {
     }
 }
 
+/// Percent-encodes each byte of `text` that `is_allowed` rejects.
+fn percent_encode(text: &str, is_allowed: impl Fn(u8) -> bool) -> String {
+    let mut encoded = String::with_capacity(text.len());
+    for byte in text.bytes() {
+        if is_allowed(byte) {
+            encoded.push(char::from(byte));
+        } else {
+            // Writing to a string cannot fail.
+            let _ = write!(encoded, "%{byte:02x}");
+        }
+    }
+    encoded
+}
+
 /// Percent-encodes each byte of `name` that is [not
 /// allowed](https://www.rfc-editor.org/rfc/rfc9110.html#name-tokens) in an HTTP header name.
 #[cfg(any(feature = "nats", feature = "webhook"))]
 pub(super) fn encoded_name(name: &str) -> String {
-    let mut encoded = String::with_capacity(name.len());
-    for byte in name.bytes() {
-        if byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte) {
-            encoded.push(char::from(byte));
-        } else {
-            encoded.push_str(&format!("%{byte:02x}"));
-        }
-    }
-    encoded
+    percent_encode(name, |byte| {
+        byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte)
+    })
 }
 
 /// Returns `value` in a form that is valid in an HTTP header.
@@ -215,6 +267,26 @@ mod tests {
         ] {
             assert_eq!(header_value(value), text);
         }
+    }
+
+    #[cfg(feature = "testing")]
+    #[test]
+    fn only_a_custom_prefix_lets_an_event_replace_the_ordering_key() {
+        let sent = |names: HeaderNames, key: Option<&str>| {
+            let mut event = crate::testing::event("a", &1);
+            event.ordering_key = key.map(str::to_owned);
+            let own = r#"{"Hare-Outbox-Ordering-Key": "own", "X-Ordering-Key": "own"}"#;
+            event.headers = crate::json::JsonText::from_text(own).unwrap();
+            let mut headers = names.headers_of(&event).unwrap();
+            headers.retain(|(name, _)| name.eq_ignore_ascii_case(&names.ordering_key()));
+            Vec::from_iter(headers.into_iter().map(|(_, value)| value))
+        };
+        let key = Some("shop.Order:7");
+        assert_eq!(sent(HeaderNames::default(), key), ["shop.Order:7"]);
+        assert_eq!(sent(HeaderNames::default(), None), [""; 0]);
+        assert_eq!(sent(HeaderNames::default(), Some("")), [""; 0]);
+        assert_eq!(sent(HeaderNames::with_prefix("x-"), key), ["own"]);
+        assert_eq!(sent(HeaderNames::with_prefix("y-"), key), ["shop.Order:7"]);
     }
 
     #[cfg(any(feature = "nats", feature = "webhook"))]

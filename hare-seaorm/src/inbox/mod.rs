@@ -77,6 +77,10 @@
 //! a time. A duplicate can arrive after later events of its key. `process_once` still recognises
 //! it.
 //!
+//! To process different keys concurrently, group the messages by the header
+//! [`hare-outbox-ordering-key`](crate::delivery::HeaderNames::ordering_key). A webhook's signature
+//! does not cover that header.
+//!
 //! # The inbox table
 //!
 //! `hare_seaorm_migration::recommended_migrations()` creates the table. It grows by one row per

@@ -73,7 +73,7 @@ pub struct TaskiqDelivery {
     exchange: Option<String>,
     delay_queue: Option<String>,
     routes_by_label: bool,
-    /// Selects the headers that become labels. `None` sends no headers.
+    /// Selects the headers that become labels. `None` sends only the ordering key.
     headers: Option<HeaderNames>,
     order: OrderMonitor,
 }
@@ -222,8 +222,8 @@ impl TaskiqDelivery {
 
     /// Sends the listed headers of each event, and the library's headers, as `str` labels.
     ///
-    /// Unlike other deliveries, this one sends no headers by default, because labels control how
-    /// taskiq runs a task. A listed header such as `priority` has the
+    /// Unlike other deliveries, this one sends only the ordering key by default, because labels
+    /// control how taskiq runs a task. A listed header such as `priority` has the
     /// [effect of that label](Self#routing-priority-and-delay-labels). If the task has its own
     /// label of the same name, that label takes precedence.
     ///
@@ -249,10 +249,12 @@ impl TaskiqDelivery {
     /// Returns the task in `event`, with the forwarded headers as additional labels.
     fn build_task<M: OutboxEvent>(&self, event: &M) -> Result<TaskMessage, DeliveryError> {
         let mut task = TaskMessage::from_event(event)?;
-        if let Some(headers) = &self.headers {
-            for (name, value) in headers.headers_of(event)? {
-                task.add_default_label(name, value);
-            }
+        let headers = match &self.headers {
+            Some(names) => names.headers_of(event)?,
+            None => Vec::from_iter(HeaderNames::default().ordering_key_header(event)),
+        };
+        for (name, value) in headers {
+            task.add_default_label(name, value);
         }
         Ok(task)
     }

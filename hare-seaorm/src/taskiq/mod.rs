@@ -49,8 +49,9 @@
 //! | `{"base64": "AP8="}`, from [`Task::label_bytes`] | `bytes` |
 //! | Any other object, an array or `null` | `str` that contains the JSON |
 //!
-//! By default, the event's headers are not sent. To send some of them as labels, use
-//! [`TaskiqDelivery::forward_headers`].
+//! A task's [ordering key](crate::delivery::HeaderNames::ordering_key) is sent as the label
+//! `hare-outbox-ordering-key`. By default, the event's headers are not sent. To send some of them
+//! as labels, use [`TaskiqDelivery::forward_headers`].
 //!
 //! # Guarantees
 //!

@@ -46,7 +46,8 @@ pub trait TestedDelivery: Send + Sync {
     /// The type of the delivery.
     type Delivery: OutboxDelivery;
 
-    /// Whether the transport passes ordering keys to the receiver.
+    /// Whether the transport passes ordering keys to the receiver in [`Arrived::key`]. The
+    /// [header](HeaderNames::ordering_key) does not count.
     const HAS_KEYS: bool = true;
 
     /// Returns the delivery.

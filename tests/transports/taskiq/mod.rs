@@ -182,7 +182,10 @@ async fn tasks_wait_for_an_unavailable_broker_and_keep_their_order(broker: Broke
         );
         forwarder.open().await;
         for number in numbers {
-            assert_eq!(worker.next_call().await["args"], json!([number]));
+            let call = worker.next_call().await;
+            assert_eq!(call["args"], json!([number]));
+            let labels = json!({"hare-outbox-ordering-key": ["str", "one"]});
+            assert_eq!(call["labels"], labels);
         }
         // Wait for the last acknowledgement. If it were lost, the task would be sent again.
         until((events[9].event.sequence, true)).await;

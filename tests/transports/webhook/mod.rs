@@ -19,7 +19,10 @@ use serde_json::json;
 use sha2::{Digest, Sha256};
 
 use crate::cloud_events::{assert_node_reads, assert_python_reads, written};
-use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
+use crate::headers::{
+    FORWARDED, assert_filtered, assert_ordering_key_arrives, assert_rejects_pattern,
+    with_mixed_headers,
+};
 use receiver::Receiver;
 
 struct Tested {
@@ -62,6 +65,11 @@ pub(crate) async fn tested() -> impl TestedDelivery {
 }
 
 delivery_contract!(webhook, tested);
+
+#[tokio::test]
+async fn the_ordering_key_is_in_a_header() {
+    assert_ordering_key_arrives(tested().await).await;
+}
 
 fn with_headers(headers: serde_json::Value) -> outbox::Model {
     let mut event = event("shop.order.placed", &json!({"id": 7}));

@@ -7,8 +7,10 @@ use std::collections::BTreeMap;
 
 use sha2::{Digest, Sha256};
 
+use crate::delivery::headers::Header;
 use crate::delivery::{DeliveryError, HeaderNames, REPLAY_ID_HEADER, deduplication_id};
 use crate::event::cause::is_cause_header;
+use crate::event::transaction::TRANSACTION_ID_HEADER;
 use crate::outbox::OutboxEvent;
 use crate::store::not_before;
 
@@ -22,10 +24,11 @@ const MAX_GROUP_ID_LEN: usize = 128;
 /// A message in a form that is independent of the SDK.
 pub(super) struct Message {
     pub(super) body: String,
-    /// The name and value of each attribute.
-    pub(super) attributes: Vec<(String, String)>,
+    pub(super) attributes: Vec<Header>,
     /// `None` if the queue or topic is not FIFO.
     pub(super) fifo: Option<FifoIds>,
+    /// Whether the event has an ordering key that is in neither the attributes nor the group id.
+    pub(super) lacks_ordering_key: bool,
 }
 
 /// The ids that a FIFO queue or topic requires for each message.
@@ -43,15 +46,26 @@ impl Message {
         names: &HeaderNames,
         is_fifo: bool,
     ) -> Result<Self, DeliveryError> {
-        let mut headers = names.headers_of(event)?;
+        let (mut headers, ordering_key) = names.headers_and_ordering_key(event)?;
         // Omit the header that identifies a replay. Headers become message attributes, of which
         // only ten fit. So this header could displace an attribute on which an SNS subscription
         // filters.
         headers.retain(|(name, _)| name != REPLAY_ID_HEADER);
+        let mut optional = Vec::from_iter(ordering_key.clone());
+        optional.extend(headers.extract_if(.., |(name, _)| *name == TRANSACTION_ID_HEADER));
+        let json_name = names.name("headers");
+        let attributes = to_attributes(headers, optional, &json_name);
+        let fifo = is_fifo.then(|| FifoIds::from_event(event));
+        let group_id = fifo.as_ref().map(|ids| ids.group_id.as_str());
+        let lacks_ordering_key = ordering_key.is_some_and(|(key_name, _)| {
+            let has_key = |(name, _): &Header| *name == key_name || *name == json_name;
+            group_id != event.ordering_key() && !attributes.iter().any(has_key)
+        });
         Ok(Self {
             body: escape_json(event.payload().as_str()),
-            attributes: to_attributes(headers, &names.name("headers")),
-            fifo: is_fifo.then(|| FifoIds::from_event(event)),
+            attributes,
+            fifo,
+            lacks_ordering_key,
         })
     }
 }
@@ -88,27 +102,32 @@ fn group_id(key: &str) -> String {
 ///
 /// The cause headers and the due time are omitted if there are too many headers. The application
 /// has not set them, so they must not displace an attribute on which an SNS subscription filters.
-fn to_attributes(mut headers: Vec<(String, String)>, json_name: &str) -> Vec<(String, String)> {
+///
+/// For the same reason, the `optional` headers only fill the attributes that remain free, in their
+/// order. If there is a JSON attribute, it has all of them.
+fn to_attributes(mut headers: Vec<Header>, optional: Vec<Header>, json_name: &str) -> Vec<Header> {
     if headers.len() > MAX_ATTRIBUTES {
         headers.retain(|(name, _)| !is_cause_header(name) && name != not_before::HEADER);
     }
-    let is_valid = |(name, value): &(String, String)| {
+    let is_valid = |(name, value): &Header| {
         is_valid_attribute_name(name) && !value.is_empty() && value.chars().all(is_allowed_char)
     };
-    if headers.len() <= MAX_ATTRIBUTES && headers.iter().all(is_valid) {
-        return headers;
+    if headers.len() > MAX_ATTRIBUTES || !headers.iter().all(is_valid) {
+        let by_name: BTreeMap<_, _> = headers.iter().chain(&optional).cloned().collect();
+        let json = escape_json(&serde_json::json!(by_name).to_string());
+        // Take from the end of `headers`. The library's own headers, such as the event id, come
+        // last there, and must remain separate attributes.
+        headers = headers
+            .into_iter()
+            .rev()
+            .filter(is_valid)
+            .take(MAX_ATTRIBUTES - 1)
+            .chain([(json_name.to_owned(), json)])
+            .collect();
     }
-    let by_name: BTreeMap<_, _> = headers.iter().cloned().collect();
-    let json = escape_json(&serde_json::json!(by_name).to_string());
-    // Take from the end of `headers`. The library's own headers, such as the event id, come last
-    // there, and must remain separate attributes.
+    headers.extend(optional.into_iter().filter(is_valid));
+    headers.truncate(MAX_ATTRIBUTES);
     headers
-        .into_iter()
-        .rev()
-        .filter(is_valid)
-        .take(MAX_ATTRIBUTES - 1)
-        .chain([(json_name.to_owned(), json)])
-        .collect()
 }
 
 /// Returns `true` if `name` follows the [rules for attribute
@@ -153,7 +172,7 @@ mod tests {
             ("x.y_z", "Zoë\t\r\n"),
             ("hare-outbox-topic", "a"),
         ]);
-        assert_eq!(to_attributes(all.clone(), "all"), all);
+        assert_eq!(to_attributes(all.clone(), Vec::new(), "all"), all);
     }
 
     #[test]
@@ -169,7 +188,7 @@ mod tests {
             ("x", "\u{ffff}"),
         ] {
             let original = headers(&[invalid, ("hare-outbox-topic", "a")]);
-            let sent = to_attributes(original.clone(), "all");
+            let sent = to_attributes(original.clone(), Vec::new(), "all");
             assert_eq!(sent.len(), 2, "{invalid:?}");
             assert_eq!(sent[0], original[1]);
             assert!(sent[1].1.chars().all(is_allowed_char), "{invalid:?}");
@@ -183,8 +202,11 @@ mod tests {
         let many: Vec<_> = (0..12)
             .map(|number| (format!("x-{number:02}"), "1".to_owned()))
             .collect();
-        assert_eq!(to_attributes(many[..10].to_vec(), "all"), many[..10]);
-        let sent = to_attributes(many.clone(), "all");
+        assert_eq!(
+            to_attributes(many[..10].to_vec(), Vec::new(), "all"),
+            many[..10]
+        );
+        let sent = to_attributes(many.clone(), Vec::new(), "all");
         assert_eq!(sent.len(), 10);
         assert_eq!(sent[0], many[11]);
         assert_eq!(sent[9].0, "all");
@@ -195,8 +217,46 @@ mod tests {
         let cause = headers(&[("hare-cause-depth", "1"), ("hare-cause-id", "7")]);
         let own: Vec<_> = (0..9).map(|n| (format!("a{n}"), "1".to_owned())).collect();
         let fitting = [&own[..8], &cause].concat();
-        assert_eq!(to_attributes(fitting.clone(), "all"), fitting);
-        assert_eq!(to_attributes([&own[..], &cause].concat(), "all"), own);
+        assert_eq!(to_attributes(fitting.clone(), Vec::new(), "all"), fitting);
+        assert_eq!(
+            to_attributes([&own[..], &cause].concat(), Vec::new(), "all"),
+            own
+        );
+    }
+
+    /// Builds the message of an event with an ordering key, a transaction id and `count` headers.
+    #[cfg(feature = "testing")]
+    fn message(count: usize, key: &str, is_fifo: bool) -> Message {
+        let names = (0..count).map(|number| format!("x-{number}"));
+        let names = names.chain([TRANSACTION_ID_HEADER.to_owned()]);
+        let headers: BTreeMap<_, _> = names.map(|name| (name, "1")).collect();
+        let mut event = crate::testing::event("a", &1);
+        event.headers = crate::json::JsonText::of(&headers).unwrap();
+        event.ordering_key = Some(key.to_owned());
+        Message::from_event(&event, &HeaderNames::default(), is_fifo).unwrap()
+    }
+
+    #[cfg(feature = "testing")]
+    #[test]
+    fn the_ordering_key_and_the_transaction_id_displace_no_other_attribute() {
+        const KEY: &str = "hare-outbox-ordering-key";
+        // The event id and the topic take two attributes.
+        for (count, has_key, has_id) in [(6, true, true), (7, true, false), (8, false, false)] {
+            let sent = message(count, "order:7", false);
+            let has = |wanted: &str| sent.attributes.iter().any(|(name, _)| name == wanted);
+            assert_eq!(sent.attributes.len(), MAX_ATTRIBUTES);
+            assert!((0..count).all(|number| has(&format!("x-{number}"))));
+            assert_eq!((has(KEY), has(TRANSACTION_ID_HEADER)), (has_key, has_id));
+            assert_eq!(sent.lacks_ordering_key, !has_key);
+        }
+        assert!(!message(8, "order:7", true).lacks_ordering_key);
+        // The group id is only a hash of this key.
+        assert!(message(8, "order 7", true).lacks_ordering_key);
+
+        let packed = message(9, "order:7", false);
+        let all: BTreeMap<String, String> = serde_json::from_str(&packed.attributes[9].1).unwrap();
+        assert_eq!((&*all[KEY], &*all[TRANSACTION_ID_HEADER]), ("order:7", "1"));
+        assert!(!packed.lacks_ordering_key);
     }
 
     #[test]

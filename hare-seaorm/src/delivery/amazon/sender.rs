@@ -3,6 +3,7 @@
 use std::fmt;
 use std::ops::Range;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
@@ -30,6 +31,7 @@ pub(super) struct BatchSender<S> {
     pub(super) destination: String,
     pub(super) names: HeaderNames,
     order: OrderMonitor,
+    has_warned_of_key: AtomicBool,
 }
 
 impl<S: Service> BatchSender<S> {
@@ -39,6 +41,7 @@ impl<S: Service> BatchSender<S> {
             destination,
             names: HeaderNames::default(),
             order: OrderMonitor::for_unordered_destination("use a FIFO queue or topic"),
+            has_warned_of_key: AtomicBool::new(false),
         }
     }
 
@@ -83,6 +86,19 @@ impl<S: Service> BatchSender<S> {
         self.destination.ends_with(".fifo")
     }
 
+    /// Warns once that the message of `event` has no room for its ordering key.
+    fn warn_of_omitted_key<M: OutboxEvent>(&self, event: &M) {
+        if !self.has_warned_of_key.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                name: "hare.ordering_key_omitted",
+                event_id = %event.id(),
+                destination = self.destination.as_str(),
+                "a message lacks its ordering key, because other headers fill its ten attributes: \
+                 send fewer of them with `forward_headers`"
+            );
+        }
+    }
+
     /// Converts `error` into the error for the relay. If the queue URL or topic ARN is at fault,
     /// the message includes a hint on what to check.
     fn delivery_error(&self, error: SendError) -> DeliveryError {
@@ -115,8 +131,10 @@ fn split_into_requests<M: OutboxEvent>(events: &[M]) -> Vec<Range<usize>> {
     for (index, event) in events.iter().enumerate() {
         // Count the headers twice. A message can carry each header as an attribute, and all headers
         // again in one JSON attribute. The 1024 bytes are a margin for the library's headers and
-        // other overhead.
-        let size = event.payload().as_str().len() + 2 * event.headers().as_str().len() + 1024;
+        // other overhead. Percent-encoding can triple the length of the ordering key.
+        let header_bytes =
+            event.headers().as_str().len() + 3 * event.ordering_key().map_or(0, str::len);
+        let size = event.payload().as_str().len() + 2 * header_bytes + 1024;
         match requests.last_mut() {
             Some(last)
                 if last.len() < MAX_REQUEST_MESSAGES && bytes + size <= MAX_REQUEST_BYTES =>
@@ -178,7 +196,11 @@ impl<S: Service> Batch<'_, S> {
         if !self.sender.is_fifo() {
             self.sender.order.record(event, &self.sender.destination);
         }
-        Message::from_event(event, &self.sender.names, self.sender.is_fifo())
+        let message = Message::from_event(event, &self.sender.names, self.sender.is_fifo())?;
+        if message.lacks_ordering_key {
+            self.sender.warn_of_omitted_key(event);
+        }
+        Ok(message)
     }
 
     /// Sends `messages` in one request and returns one result per message, in order.

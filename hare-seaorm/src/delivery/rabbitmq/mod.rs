@@ -35,7 +35,8 @@ const MAX_HEADER_PREFIX_LEN: usize = 200;
 /// ```
 ///
 /// The message body is the payload, and the message id is the event id. The timestamp is the time
-/// when the event was created. By default, the routing key is the event's topic.
+/// when the event was created. By default, the routing key is the event's topic. The
+/// [headers](HeaderNames) include the ordering key.
 ///
 /// The delivery does not declare exchanges or queues. Create and bind them beforehand.
 ///

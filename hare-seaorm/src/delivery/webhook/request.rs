@@ -45,7 +45,7 @@ impl RequestOptions {
     ///
     /// 1. The delivery's headers
     /// 2. The target's headers
-    /// 3. The event's headers, followed by its id, topic and idempotency key
+    /// 3. The event's headers, followed by its id, topic, idempotency key and ordering key
     /// 4. The CloudEvent attributes
     /// 5. The signatures
     /// 6. The content type
