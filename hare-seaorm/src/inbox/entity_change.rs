@@ -8,8 +8,8 @@ use sea_orm::{ActiveModelTrait, EntityTrait, TryIntoModel};
 
 use super::change::ReceivedChange;
 use super::decode::{
-    DEPLOY_WRITER, EventOf, Field, Image, PrimaryKeyOf, erased, is_optional, misfit, no_row,
-    omission, read_change, set, typed_column,
+    DEPLOY_WRITER, EventOf, Field, Image, PreviousKey, PrimaryKeyOf, erased, is_optional, misfit,
+    no_previous_key, no_row, omission, read_change, set, typed_column,
 };
 use super::upcast::Upcasts;
 use crate::capture::{AnyEntity, CapturedEntity, Column, value_from_json};
@@ -46,6 +46,7 @@ use crate::outbox::OutboxEvent;
 pub struct EntityChange<E: CapturedEntity> {
     change: ReceivedChange<E::Model>,
     key: PrimaryKeyOf<E>,
+    previous_key: PreviousKey<E>,
     missing_fields: Vec<&'static str>,
     event: EventOf<E>,
 }
@@ -72,7 +73,7 @@ impl<E: CapturedEntity> EntityChange<E> {
     {
         let entity = E::captured();
         let mut missing_fields = Vec::new();
-        let (key, change) = read_change(entity, &event, upcasts, |mut envelope| {
+        let (key, previous_key, change) = read_change(entity, &event, upcasts, |mut envelope| {
             if let Some(problem) = model_problem(entity) {
                 return Err(problem);
             }
@@ -91,11 +92,13 @@ impl<E: CapturedEntity> EntityChange<E> {
                      {USE_PARTIAL}"
                 ));
             }
-            Ok((key, envelope.with_rows(rows.0, rows.1)))
+            let previous_key = envelope.previous_key::<E>(&key, before.as_ref(), after.as_ref());
+            Ok((key, previous_key, envelope.with_rows(rows.0, rows.1)))
         })?;
         Ok(Self {
             change,
             key,
+            previous_key,
             missing_fields,
             event,
         })
@@ -127,6 +130,30 @@ impl<E: CapturedEntity> EntityChange<E> {
     #[doc(alias = "primary_key")]
     pub fn key(&self) -> &PrimaryKeyOf<E> {
         &self.key
+    }
+
+    /// Returns the row's old primary key if an update has changed it, and `None` otherwise.
+    ///
+    /// A handler that stores rows by their key must remove the old one. By default, such an update
+    /// has the ordering key of the new primary key, so it is not ordered with the events of the old
+    /// one.
+    ///
+    /// Only `payload = "before_and_after"` shows a change that the update did not assign, such as
+    /// one by a `BEFORE UPDATE` trigger.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Unsupported`] if the update has set a key field and the event lacks its old
+    /// value, which takes `payload = "before_and_after"`. An `update_many` or an upsert can set a key
+    /// field, even to the value that it has. The update of an active model never does.
+    ///
+    /// Also fails if the old key does not fit the model.
+    #[doc(alias = "old key", alias = "primary key change")]
+    pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
+        match &self.previous_key {
+            Ok(key) => Ok(key.as_ref()),
+            Err(reason) => Err(no_previous_key(E::captured(), &self.event, reason)),
+        }
     }
 
     /// Returns the outbox row, with the event's id, topic and headers.

@@ -8,7 +8,8 @@ use sea_orm::{ActiveModelTrait, ActiveValue, Value};
 
 use super::change::ReceivedChange;
 use super::decode::{
-    EventOf, Field, Image, PrimaryKeyOf, no_row, omission, read_change, set, typed_column,
+    EventOf, Field, Image, PreviousKey, PrimaryKeyOf, no_previous_key, no_row, omission,
+    read_change, set, typed_column,
 };
 use super::upcast::Upcasts;
 use crate::capture::{CapturedEntity, Operation};
@@ -60,6 +61,7 @@ use crate::outbox::OutboxEvent;
 pub struct PartialChange<E: CapturedEntity> {
     change: ReceivedChange<E::ActiveModel>,
     key: PrimaryKeyOf<E>,
+    previous_key: PreviousKey<E>,
     missing_fields: Vec<&'static str>,
     event: EventOf<E>,
 }
@@ -77,24 +79,28 @@ impl<E: CapturedEntity> PartialChange<E> {
 
     pub(super) fn with_upcasts(event: EventOf<E>, upcasts: &Upcasts) -> Result<Self, Error> {
         let mut missing_fields = Vec::new();
-        let (key, change) = read_change(E::captured(), &event, upcasts, |mut envelope| {
-            // A handler may take an absent `after` for a delete, so it gets an empty row instead.
-            let lacks_row = envelope.lacks_row();
-            let is_delete = envelope.change.operation == Operation::Delete;
-            let (before, after) = (envelope.take_before()?, envelope.take_after()?);
-            let key = envelope.key::<E>(after.as_ref().or(before.as_ref()))?;
-            let mut decode = |image: Option<Image<'_>>, is_required: bool| {
-                (image.is_some() || is_required)
-                    .then(|| decode_row::<E>(image.as_ref(), &mut missing_fields))
-                    .transpose()
-            };
-            let before = decode(before, lacks_row && is_delete)?;
-            let after = decode(after, lacks_row && !is_delete)?;
-            Ok((key, envelope.with_rows(before, after)))
-        })?;
+        let (key, previous_key, change) =
+            read_change(E::captured(), &event, upcasts, |mut envelope| {
+                // A handler may take an absent `after` for a delete, so it gets an empty row instead.
+                let lacks_row = envelope.lacks_row();
+                let is_delete = envelope.change.operation == Operation::Delete;
+                let (before, after) = (envelope.take_before()?, envelope.take_after()?);
+                let key = envelope.key::<E>(after.as_ref().or(before.as_ref()))?;
+                let previous_key =
+                    envelope.previous_key::<E>(&key, before.as_ref(), after.as_ref());
+                let mut decode = |image: Option<Image<'_>>, is_required: bool| {
+                    (image.is_some() || is_required)
+                        .then(|| decode_row::<E>(image.as_ref(), &mut missing_fields))
+                        .transpose()
+                };
+                let before = decode(before, lacks_row && is_delete)?;
+                let after = decode(after, lacks_row && !is_delete)?;
+                Ok((key, previous_key, envelope.with_rows(before, after)))
+            })?;
         Ok(Self {
             change,
             key,
+            previous_key,
             missing_fields,
             event,
         })
@@ -161,6 +167,20 @@ impl<E: CapturedEntity> PartialChange<E> {
     #[doc(alias = "primary_key")]
     pub fn key(&self) -> &PrimaryKeyOf<E> {
         &self.key
+    }
+
+    /// Returns the row's old primary key if an update has changed it, and `None` otherwise.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`EntityChange::previous_key`](super::EntityChange::previous_key), and also if the
+    /// update has set a key field that the entity omits from its rows.
+    #[doc(alias = "old key", alias = "primary key change")]
+    pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
+        match &self.previous_key {
+            Ok(key) => Ok(key.as_ref()),
+            Err(reason) => Err(no_previous_key(E::captured(), &self.event, reason)),
+        }
     }
 
     /// Returns the outbox row, with the event's id, topic and headers. Its payload is as it was

@@ -6,5 +6,6 @@ mod fixtures;
 mod once;
 mod once_pool;
 mod partial;
+mod previous_key;
 mod rolling_deploys;
 mod stored_forms;
