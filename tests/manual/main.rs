@@ -18,6 +18,7 @@ mod errors;
 mod existing_application;
 mod feed;
 mod generated;
+mod guarantees;
 mod handlers;
 mod history;
 mod migrations;

@@ -133,7 +133,7 @@ impl OutboxMessage {
 }
 
 impl<E: OutboxEntity> OutboxMessage<E> {
-    /// Sets the ordering key. Events with the same key are delivered strictly in sequence order.
+    /// Sets the ordering key. The committed events of a key are delivered in sequence order.
     ///
     /// The key must have 1 to 255 characters.
     ///

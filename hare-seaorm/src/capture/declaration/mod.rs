@@ -50,7 +50,8 @@ pub trait CapturedEntity: EntityTrait {
 
     /// Returns the ordering key of the events of `row`, or `None` if they are unordered.
     ///
-    /// Give a custom event this key to have it delivered in order with the row's captured events:
+    /// Give a custom event this key to have it delivered in order with the row's captured events.
+    /// For commit order, write or lock the row earlier in the same transaction.
     ///
     /// ```
     /// # mod order {
