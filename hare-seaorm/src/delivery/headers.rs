@@ -94,8 +94,8 @@ impl HeaderNames {
     ///
     /// Its value is percent-encoded, so that every transport carries it unchanged. The encoding
     /// affects `%` and each byte that is not visible ASCII: `shop.Order:7` stays as it is, and
-    /// `Zoë 7` becomes `Zo%c3%ab%207`. Two values are equal exactly if their keys are, so a consumer
-    /// need not decode them.
+    /// `Zoë 7` becomes `Zo%c3%ab%207`. Two values are equal exactly if their keys are, so a
+    /// consumer need not decode them.
     pub fn ordering_key(&self) -> String {
         self.name("ordering-key")
     }
@@ -105,7 +105,7 @@ impl HeaderNames {
     /// The event's own headers come first, followed by the library's. String values are unchanged.
     /// Other values are encoded as ASCII JSON, such as `2`, `true`, `null` or `[1, 2]`. An event's
     /// own header is omitted if it has the name of a library header, ignoring case. The exception
-    /// is the ordering key's name with a custom prefix, where the event's own header is sent instead.
+    /// is the ordering key's name with a custom prefix, where the event's own header is sent.
     ///
     /// # Errors
     ///

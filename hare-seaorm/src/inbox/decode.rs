@@ -26,7 +26,7 @@ pub(super) type EventOf<E> = <<E as CapturedEntity>::Outbox as EntityTrait>::Mod
 /// The type of an entity's primary key.
 pub(super) type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::ValueType;
 
-/// The key that a row had before an update changed it, or the reason why the event does not show it.
+/// A row's key before an update changed it, or the reason why the event does not show that.
 pub(super) type PreviousKey<E> = Result<Option<PrimaryKeyOf<E>>, String>;
 
 /// [`as_field`] for one entity.

@@ -144,8 +144,8 @@ impl<E: CapturedEntity> EntityChange<E> {
     /// # Errors
     ///
     /// Returns [`Error::Unsupported`] if the update has set a key field and the event lacks its old
-    /// value, which takes `payload = "before_and_after"`. An `update_many` or an upsert can set a key
-    /// field, even to the value that it has. The update of an active model never does.
+    /// value. To include it, use `payload = "before_and_after"`. An `update_many` or an upsert can
+    /// set a key field, even to the value that it has. The update of an active model never does.
     ///
     /// Also fails if the old key does not fit the model.
     #[doc(alias = "old key", alias = "primary key change")]

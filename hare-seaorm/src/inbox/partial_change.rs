@@ -79,24 +79,23 @@ impl<E: CapturedEntity> PartialChange<E> {
 
     pub(super) fn with_upcasts(event: EventOf<E>, upcasts: &Upcasts) -> Result<Self, Error> {
         let mut missing_fields = Vec::new();
-        let (key, previous_key, change) =
-            read_change(E::captured(), &event, upcasts, |mut envelope| {
-                // A handler may take an absent `after` for a delete, so it gets an empty row instead.
-                let lacks_row = envelope.lacks_row();
-                let is_delete = envelope.change.operation == Operation::Delete;
-                let (before, after) = (envelope.take_before()?, envelope.take_after()?);
-                let key = envelope.key::<E>(after.as_ref().or(before.as_ref()))?;
-                let previous_key =
-                    envelope.previous_key::<E>(&key, before.as_ref(), after.as_ref());
-                let mut decode = |image: Option<Image<'_>>, is_required: bool| {
-                    (image.is_some() || is_required)
-                        .then(|| decode_row::<E>(image.as_ref(), &mut missing_fields))
-                        .transpose()
-                };
-                let before = decode(before, lacks_row && is_delete)?;
-                let after = decode(after, lacks_row && !is_delete)?;
-                Ok((key, previous_key, envelope.with_rows(before, after)))
-            })?;
+        let entity = E::captured();
+        let (key, previous_key, change) = read_change(entity, &event, upcasts, |mut envelope| {
+            // A handler may take an absent `after` for a delete, so it gets an empty row instead.
+            let lacks_row = envelope.lacks_row();
+            let is_delete = envelope.change.operation == Operation::Delete;
+            let (before, after) = (envelope.take_before()?, envelope.take_after()?);
+            let key = envelope.key::<E>(after.as_ref().or(before.as_ref()))?;
+            let previous_key = envelope.previous_key::<E>(&key, before.as_ref(), after.as_ref());
+            let mut decode = |image: Option<Image<'_>>, is_required: bool| {
+                (image.is_some() || is_required)
+                    .then(|| decode_row::<E>(image.as_ref(), &mut missing_fields))
+                    .transpose()
+            };
+            let before = decode(before, lacks_row && is_delete)?;
+            let after = decode(after, lacks_row && !is_delete)?;
+            Ok((key, previous_key, envelope.with_rows(before, after)))
+        })?;
         Ok(Self {
             change,
             key,
@@ -173,8 +172,8 @@ impl<E: CapturedEntity> PartialChange<E> {
     ///
     /// # Errors
     ///
-    /// Fails like [`EntityChange::previous_key`](super::EntityChange::previous_key), and also if the
-    /// update has set a key field that the entity omits from its rows.
+    /// Fails like [`EntityChange::previous_key`](super::EntityChange::previous_key), and also if
+    /// the update has set a key field that the entity omits from its rows.
     #[doc(alias = "old key", alias = "primary key change")]
     pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
         match &self.previous_key {

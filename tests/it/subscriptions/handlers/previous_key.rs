@@ -42,7 +42,7 @@ async fn only_an_update_that_changes_the_key_has_a_previous_key(t: Shop) {
     // The second update sets the key to the value that it has.
     for _ in 0..2 {
         let renumber = line::Entity::update_many()
-            .col_expr(line::Column::Number, Expr::value(2))
+            .col_expr(line::Column::Number, Expr::val(2))
             .filter(line::Column::OrderId.eq(7));
         renumber.exec(&t.db).await.unwrap();
     }
@@ -86,7 +86,7 @@ async fn without_the_old_row_only_an_update_that_sets_the_key_is_an_error(t: Sho
         assert_eq!(change.previous_key().unwrap(), None);
     }
 
-    let renumber = Entity::update_many().col_expr(Column::Id, Expr::value(2));
+    let renumber = Entity::update_many().col_expr(Column::Id, Expr::val(2));
     renumber.exec(&t.db).await.unwrap();
     let event = t.outbox().await.pop().unwrap();
     let parts = ["key field `id`", "`payload = \"before_and_after\"`"];
