@@ -26,9 +26,6 @@ pub(super) type EventOf<E> = <<E as CapturedEntity>::Outbox as EntityTrait>::Mod
 /// The type of an entity's primary key.
 pub(super) type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::ValueType;
 
-/// A row's key before an update changed it, or the reason why the event does not show that.
-pub(super) type PreviousKey<E> = Result<Option<PrimaryKeyOf<E>>, String>;
-
 /// [`as_field`] for one entity.
 pub(super) type AsField = fn(&str, Value) -> Option<Value>;
 
@@ -141,10 +138,6 @@ impl<'u> Envelope<'u> {
         // upcast gets the old name, and may convert the field.
         let mut implied = self.entity.implied_fields.to_vec();
         implied.retain(|former| fields.contains_key(*former));
-        let lacked_key_field = self
-            .entity
-            .key()
-            .any(|column| !fields.contains_key(column.field));
         let added_nulls = self.upcasts.rewrite(&mut fields, &mut exact)?;
         for former in implied {
             let is_nulled = column_of_field(self.entity, former)
@@ -163,7 +156,6 @@ impl<'u> Envelope<'u> {
             fields,
             exact,
             erased: self.change.erased_fields(),
-            lacked_key_field,
         }))
     }
 
@@ -181,77 +173,18 @@ impl<'u> Envelope<'u> {
         &self,
         row: Option<&Image<'_>>,
     ) -> Result<PrimaryKeyOf<E>, String> {
-        match row.filter(|_| self.is_key_upcast()) {
+        let entity = self.entity;
+        // The functions may have converted the key, and they do not get the envelope's `pk`.
+        let is_upcast = !self.upcasts.functions.is_empty()
+            && entity
+                .key()
+                .all(|column| omission(entity, column).is_none());
+        match row.filter(|_| is_upcast) {
             Some(row) => decode_key::<E>(&row.fields),
-            None if self.entity.has_images() => decode_key::<E>(&self.key_members()?),
+            None if entity.has_images() => decode_key::<E>(&self.key_members()?),
             None => decode_key::<E>(&self.key_members()?)
                 .map_err(|_| format!("its primary key does not fit the model; {USE_OWN_STRUCT}")),
         }
-    }
-
-    /// Returns whether the key is read from a row. The upcasts may have converted it, and they do
-    /// not get the envelope's `pk`.
-    fn is_key_upcast(&self) -> bool {
-        let is_in_rows = |column: &Column| omission(self.entity, column).is_none();
-        !self.upcasts.functions.is_empty() && self.entity.key().all(is_in_rows)
-    }
-
-    /// Decodes the primary key before an update, if it differs from `key`.
-    ///
-    /// Each key field is compared between the rows. Without them, the field is known to be
-    /// unchanged only if the update did not set it.
-    pub(super) fn previous_key<E: CapturedEntity>(
-        &self,
-        key: &PrimaryKeyOf<E>,
-        before: Option<&Image<'_>>,
-        after: Option<&Image<'_>>,
-    ) -> PreviousKey<E> {
-        if self.change.operation != Operation::Update {
-            return Ok(None);
-        }
-        let key_row = after.filter(|_| self.is_key_upcast());
-        // A converted field must not be combined with the unconverted ones of `pk`.
-        let before = before.filter(|_| key_row.is_some() || self.upcasts.functions.is_empty());
-        let mut old_members = Members::new();
-        for column in self.entity.key() {
-            let old = before.and_then(|row| row.json(column));
-            match old.zip(after.and_then(|row| row.json(column))) {
-                Some((old, new)) if old.get() != new.get() => {
-                    old_members.insert(column.field.to_owned(), old.to_owned());
-                }
-                None if self.may_have_set(column, key_row) => {
-                    return Err(format!(
-                        "the update may have changed the key field `{}`, and the event lacks its \
-                         old value; give the entity `payload = \"before_and_after\"` and include \
-                         its key in the rows, or do not set the key in an `update_many` or upsert",
-                        column.field
-                    ));
-                }
-                _ => {}
-            }
-        }
-        if old_members.is_empty() {
-            return Ok(None);
-        }
-        let mut members = match key_row {
-            Some(row) => row.fields.clone(),
-            None => self.key_members()?,
-        };
-        members.append(&mut old_members);
-        let previous = decode_key::<E>(&members)?;
-        Ok((previous != *key).then_some(previous))
-    }
-
-    /// Returns whether an update may have set the key's `column`. `key_row` is the row that the key
-    /// was read from, if any.
-    fn may_have_set(&self, column: &Column, key_row: Option<&Image<'_>>) -> bool {
-        // An upcast that has added a key field may have taken it from any unknown field.
-        let is_key_added = key_row.is_some_and(|row| row.lacked_key_field);
-        let is_column = |name: &String| {
-            column_of_field(self.entity, name).map_or(is_key_added, |own| own.name == column.name)
-        };
-        let changed = self.change.changed.as_ref();
-        changed.is_none_or(|names| names.iter().any(is_column))
     }
 
     /// Returns the fields of the envelope's `pk`, which is an object if the key is composite.
@@ -295,11 +228,9 @@ pub(super) struct Image<'u> {
     entity: &'static AnyEntity,
     sequence: i64,
     upcasts: &'u Upcasts,
-    fields: Members,
+    pub(super) fields: Members,
     exact: Members,
     erased: Vec<String>,
-    /// Whether a field of the primary key was missing before the upcasts ran.
-    lacked_key_field: bool,
 }
 
 /// The content of an [`Image`] for one column.
@@ -329,12 +260,6 @@ impl Image<'_> {
             }
         };
         value.map(Field::Present).ok_or_else(|| misfit(column))
-    }
-
-    /// Returns the JSON of `column`, unless the entity omits it or gives it a custom form.
-    fn json(&self, column: &Column) -> Option<&RawValue> {
-        let json = self.fields.get(column.field)?;
-        omission(self.entity, column).is_none().then_some(&**json)
     }
 
     /// Records that the handler gets a `default_value` or `None` for the missing `column`.
@@ -398,15 +323,6 @@ pub(super) fn no_row(entity: &AnyEntity) -> Error {
     )
 }
 
-/// Returns the error of `previous_key` for an event that does not show it.
-pub(super) fn no_previous_key(entity: &AnyEntity, event: &impl OutboxEvent, reason: &str) -> Error {
-    let (id, label) = (event.id(), &entity.label);
-    Error::cannot(
-        format!("read the previous key of `{label}` in event {id}"),
-        reason,
-    )
-}
-
 /// Returns the column that has the field `name`, or else one that formerly had it.
 fn column_of_field<'e>(entity: &'e AnyEntity, name: &str) -> Option<&'e Column> {
     let was_named = |column: &&Column| column.former_fields.contains(&name);
@@ -438,7 +354,7 @@ fn rename_member(entity: &AnyEntity, former: &str, members: &mut Members) -> boo
     false
 }
 
-fn decode_key<E: CapturedEntity>(members: &Members) -> Result<PrimaryKeyOf<E>, String> {
+pub(super) fn decode_key<E: CapturedEntity>(members: &Members) -> Result<PrimaryKeyOf<E>, String> {
     let mut values = Vec::new();
     for column in E::captured().key() {
         let field = column.field;

@@ -8,9 +8,10 @@ use sea_orm::{ActiveModelTrait, EntityTrait, TryIntoModel};
 
 use super::change::ReceivedChange;
 use super::decode::{
-    DEPLOY_WRITER, EventOf, Field, Image, PreviousKey, PrimaryKeyOf, erased, is_optional, misfit,
-    no_previous_key, no_row, omission, read_change, set, typed_column,
+    DEPLOY_WRITER, EventOf, Field, Image, PrimaryKeyOf, erased, is_optional, misfit, no_row,
+    omission, read_change, set, typed_column,
 };
+use super::previous_key::PreviousKey;
 use super::upcast::Upcasts;
 use crate::capture::{AnyEntity, CapturedEntity, Column, value_from_json};
 use crate::error::Error;
@@ -92,7 +93,9 @@ impl<E: CapturedEntity> EntityChange<E> {
                      {USE_PARTIAL}"
                 ));
             }
-            let previous_key = envelope.previous_key::<E>(&key, before.as_ref(), after.as_ref());
+            let operation = envelope.change.operation;
+            let previous_key =
+                PreviousKey::<E>::new(operation, &key, before.as_ref(), after.as_ref());
             Ok((key, previous_key, envelope.with_rows(rows.0, rows.1)))
         })?;
         Ok(Self {
@@ -138,22 +141,13 @@ impl<E: CapturedEntity> EntityChange<E> {
     /// has the ordering key of the new primary key, so it is not ordered with the events of the old
     /// one.
     ///
-    /// Only `payload = "before_and_after"` shows a change that the update did not assign, such as
-    /// one by a `BEFORE UPDATE` trigger.
-    ///
     /// # Errors
     ///
-    /// Returns [`Error::Unsupported`] if the update has set a key field and the event lacks its old
-    /// value. To include it, use `payload = "before_and_after"`. An `update_many` or an upsert can
-    /// set a key field, even to the value that it has. The update of an active model never does.
-    ///
-    /// Also fails if the old key does not fit the model.
+    /// Returns [`Error::Unsupported`] for every update whose event lacks the old key, even if the
+    /// key has not changed. The entity needs `payload = "before_and_after"`.
     #[doc(alias = "old key", alias = "primary key change")]
     pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
-        match &self.previous_key {
-            Ok(key) => Ok(key.as_ref()),
-            Err(reason) => Err(no_previous_key(E::captured(), &self.event, reason)),
-        }
+        self.previous_key.get(&self.event)
     }
 
     /// Returns the outbox row, with the event's id, topic and headers.

@@ -99,6 +99,7 @@ mod handler;
 mod label;
 mod once;
 mod partial_change;
+mod previous_key;
 mod subscription_inbox;
 mod substitutions;
 mod upcast;

@@ -8,9 +8,9 @@ use sea_orm::{ActiveModelTrait, ActiveValue, Value};
 
 use super::change::ReceivedChange;
 use super::decode::{
-    EventOf, Field, Image, PreviousKey, PrimaryKeyOf, no_previous_key, no_row, omission,
-    read_change, set, typed_column,
+    EventOf, Field, Image, PrimaryKeyOf, no_row, omission, read_change, set, typed_column,
 };
+use super::previous_key::PreviousKey;
 use super::upcast::Upcasts;
 use crate::capture::{CapturedEntity, Operation};
 use crate::error::Error;
@@ -83,10 +83,12 @@ impl<E: CapturedEntity> PartialChange<E> {
         let (key, previous_key, change) = read_change(entity, &event, upcasts, |mut envelope| {
             // A handler may take an absent `after` for a delete, so it gets an empty row instead.
             let lacks_row = envelope.lacks_row();
-            let is_delete = envelope.change.operation == Operation::Delete;
+            let operation = envelope.change.operation;
+            let is_delete = operation == Operation::Delete;
             let (before, after) = (envelope.take_before()?, envelope.take_after()?);
             let key = envelope.key::<E>(after.as_ref().or(before.as_ref()))?;
-            let previous_key = envelope.previous_key::<E>(&key, before.as_ref(), after.as_ref());
+            let previous_key =
+                PreviousKey::<E>::new(operation, &key, before.as_ref(), after.as_ref());
             let mut decode = |image: Option<Image<'_>>, is_required: bool| {
                 (image.is_some() || is_required)
                     .then(|| decode_row::<E>(image.as_ref(), &mut missing_fields))
@@ -172,14 +174,11 @@ impl<E: CapturedEntity> PartialChange<E> {
     ///
     /// # Errors
     ///
-    /// Fails like [`EntityChange::previous_key`](super::EntityChange::previous_key), and also if
-    /// the update has set a key field that the entity omits from its rows.
+    /// Fails like [`EntityChange::previous_key`](super::EntityChange::previous_key), and also for
+    /// every update if the entity omits a key field from its rows.
     #[doc(alias = "old key", alias = "primary key change")]
     pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
-        match &self.previous_key {
-            Ok(key) => Ok(key.as_ref()),
-            Err(reason) => Err(no_previous_key(E::captured(), &self.event, reason)),
-        }
+        self.previous_key.get(&self.event)
     }
 
     /// Returns the outbox row, with the event's id, topic and headers. Its payload is as it was
