@@ -228,7 +228,7 @@ pub(super) struct Image<'u> {
     entity: &'static AnyEntity,
     sequence: i64,
     upcasts: &'u Upcasts,
-    fields: Members,
+    pub(super) fields: Members,
     exact: Members,
     erased: Vec<String>,
 }
@@ -354,7 +354,7 @@ fn rename_member(entity: &AnyEntity, former: &str, members: &mut Members) -> boo
     false
 }
 
-fn decode_key<E: CapturedEntity>(members: &Members) -> Result<PrimaryKeyOf<E>, String> {
+pub(super) fn decode_key<E: CapturedEntity>(members: &Members) -> Result<PrimaryKeyOf<E>, String> {
     let mut values = Vec::new();
     for column in E::captured().key() {
         let field = column.field;

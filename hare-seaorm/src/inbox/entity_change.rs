@@ -11,6 +11,7 @@ use super::decode::{
     DEPLOY_WRITER, EventOf, Field, Image, PrimaryKeyOf, erased, is_optional, misfit, no_row,
     omission, read_change, set, typed_column,
 };
+use super::previous_key::PreviousKey;
 use super::upcast::Upcasts;
 use crate::capture::{AnyEntity, CapturedEntity, Column, value_from_json};
 use crate::error::Error;
@@ -46,6 +47,7 @@ use crate::outbox::OutboxEvent;
 pub struct EntityChange<E: CapturedEntity> {
     change: ReceivedChange<E::Model>,
     key: PrimaryKeyOf<E>,
+    previous_key: PreviousKey<E>,
     missing_fields: Vec<&'static str>,
     event: EventOf<E>,
 }
@@ -72,7 +74,7 @@ impl<E: CapturedEntity> EntityChange<E> {
     {
         let entity = E::captured();
         let mut missing_fields = Vec::new();
-        let (key, change) = read_change(entity, &event, upcasts, |mut envelope| {
+        let (key, previous_key, change) = read_change(entity, &event, upcasts, |mut envelope| {
             if let Some(problem) = model_problem(entity) {
                 return Err(problem);
             }
@@ -91,11 +93,15 @@ impl<E: CapturedEntity> EntityChange<E> {
                      {USE_PARTIAL}"
                 ));
             }
-            Ok((key, envelope.with_rows(rows.0, rows.1)))
+            let operation = envelope.change.operation;
+            let previous_key =
+                PreviousKey::<E>::new(operation, &key, before.as_ref(), after.as_ref());
+            Ok((key, previous_key, envelope.with_rows(rows.0, rows.1)))
         })?;
         Ok(Self {
             change,
             key,
+            previous_key,
             missing_fields,
             event,
         })
@@ -127,6 +133,21 @@ impl<E: CapturedEntity> EntityChange<E> {
     #[doc(alias = "primary_key")]
     pub fn key(&self) -> &PrimaryKeyOf<E> {
         &self.key
+    }
+
+    /// Returns the row's old primary key if an update has changed it, and `None` otherwise.
+    ///
+    /// A handler that stores rows by their key must remove the old one. By default, such an update
+    /// has the ordering key of the new primary key, so it is not ordered with the events of the old
+    /// one.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Unsupported`] for every update whose event lacks the old key, even if the
+    /// key has not changed. The entity needs `payload = "before_and_after"`.
+    #[doc(alias = "old key", alias = "primary key change")]
+    pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
+        self.previous_key.get(&self.event)
     }
 
     /// Returns the outbox row, with the event's id, topic and headers.
