@@ -49,6 +49,9 @@ pub(crate) struct Cause {
     pub(crate) clock_offset: Duration,
     inherited: Headers,
     has_effects: AtomicBool,
+    /// The events of a batch handler's call, if it has several. `id` and `depth` are then those of
+    /// the deepest.
+    batch: Vec<Arc<Self>>,
 }
 
 impl Cause {
@@ -76,7 +79,33 @@ impl Cause {
             clock_offset,
             inherited,
             has_effects: AtomicBool::new(false),
+            batch: Vec::new(),
         }
+    }
+
+    /// Combines the events of one call of a batch handler. If there are several, it is unknown
+    /// which of them leads to an effect. The effect then gets a depth, but no cause id.
+    pub(crate) fn of_call(mut batch: Vec<Arc<Self>>) -> Option<Arc<Self>> {
+        if batch.len() == 1 {
+            return batch.pop();
+        }
+        let deepest = batch.iter().max_by_key(|cause| cause.depth)?;
+        Some(Arc::new(Self {
+            id: deepest.id,
+            depth: deepest.depth,
+            clock_offset: deepest.clock_offset,
+            inherited: Headers::default(),
+            has_effects: AtomicBool::new(false),
+            batch,
+        }))
+    }
+
+    /// Returns the ids of the events that are being handled.
+    pub(crate) fn event_ids(&self) -> Vec<Uuid> {
+        if self.batch.is_empty() {
+            return vec![self.id];
+        }
+        self.batch.iter().map(|cause| cause.id).collect()
     }
 
     /// Returns whether the handler has started a write that continues the chain.
@@ -86,7 +115,11 @@ impl Cause {
 
     /// Counts an effect, and returns its depth.
     fn next_depth(&self) -> u32 {
-        self.has_effects.store(true, Ordering::Relaxed);
+        if !self.has_effects.swap(true, Ordering::Relaxed) {
+            for cause in &self.batch {
+                cause.has_effects.store(true, Ordering::Relaxed);
+            }
+        }
         self.depth.saturating_add(1)
     }
 
@@ -94,7 +127,9 @@ impl Cause {
     /// event that it received, which would keep the depth of a loop constant.
     fn stamp(&self, headers: &mut Headers, depth: u32) {
         headers.retain(|name| !is_cause_header(name));
-        headers.set_string(CAUSE_ID_HEADER, &self.id.to_string());
+        if self.batch.is_empty() {
+            headers.set_string(CAUSE_ID_HEADER, &self.id.to_string());
+        }
         headers.set_json(CAUSE_DEPTH_HEADER.to_owned(), depth.to_string());
     }
 }

@@ -103,6 +103,12 @@ async fn welcome(mailer: Mailer, change: PartialChange<user::Entity>) -> Result<
         .await
 }
 
+async fn index_all(changes: Vec<EntityChange<order::Entity>>) -> Result<(), BoxError> {
+    let ids: Vec<&i32> = changes.iter().map(|change| change.key()).collect();
+    println!("one bulk request for {ids:?}");
+    Ok(())
+}
+
 #[derive(Serialize, Deserialize)]
 struct Reminder {
     email: String,
@@ -171,6 +177,16 @@ async fn each_handler_gets_its_events() -> Result<(), BoxError> {
     sent.sort();
     assert_eq!(sent, ["ada: Welcome", "bob: Your cart is waiting"]);
     assert_eq!(invoice::Entity::find().all(&db).await?.len(), 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_batch_handler_gets_its_events() -> Result<(), BoxError> {
+    let search = Subscription::typed("search", index_all)
+        .batch_size(500)
+        .batch_wait(Duration::from_secs(1));
+    let relay = OutboxRelay::with_subscriptions(database().await?).subscribe(search);
+    assert_eq!(relay.flush(10).await?.delivered, 1);
     Ok(())
 }
 

@@ -39,6 +39,8 @@ pub struct DeliveryError {
     is_untried: bool,
     is_permanent: bool,
     is_aborted: bool,
+    /// Whether it is the result of a batch handler's call that had several events.
+    is_shared: bool,
     retry_after: Option<Duration>,
     /// The text of the receiver's response. It can quote the payload, so it must not be logged.
     answer: Option<String>,
@@ -149,6 +151,27 @@ impl DeliveryError {
         self.is_aborted
     }
 
+    /// Marks the error as the result of one call that had this many events.
+    pub(super) fn shared_by(mut self, events: usize) -> Self {
+        self.is_shared = events > 1;
+        self
+    }
+
+    /// Returns `true` if another event of the same call may have caused the error.
+    pub(crate) fn is_inconclusive(&self) -> bool {
+        self.is_shared && !self.stops_sends() && !self.is_throttled()
+    }
+
+    /// Returns a copy that has only the message of the source, and no report.
+    pub(super) fn without_causes(&self) -> Self {
+        Self {
+            source: self.text().into(),
+            answer: self.answer.clone(),
+            report: None,
+            ..*self
+        }
+    }
+
     /// Returns `error` unchanged if it is a `DeliveryError`, and wraps it as
     /// [`failed`](Self::failed) otherwise.
     pub(super) fn from_any<E: Into<Box<dyn StdError + Send + Sync>>>(error: E) -> Self {
@@ -171,6 +194,7 @@ impl DeliveryError {
             is_untried: false,
             is_permanent: false,
             is_aborted: false,
+            is_shared: false,
             retry_after: None,
             answer: None,
             report: None,

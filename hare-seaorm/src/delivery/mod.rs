@@ -28,6 +28,7 @@ mod memory;
 #[cfg(feature = "nats")]
 mod nats;
 mod one_by_one;
+mod one_call;
 #[cfg(any(
     feature = "kafka",
     feature = "nats",
@@ -88,6 +89,7 @@ pub use memory::MemoryDelivery;
 #[cfg(feature = "nats")]
 pub use nats::NatsDelivery;
 use one_by_one::deliver_one_by_one;
+pub(crate) use one_call::{BatchCall, deliver_in_one_call};
 #[cfg(feature = "rabbitmq")]
 pub use rabbitmq::RabbitMqDelivery;
 pub use receipt::Receipt;

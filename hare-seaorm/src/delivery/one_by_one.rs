@@ -80,7 +80,9 @@ async fn send_event<'a, M: OutboxEvent>(
 ) -> DeliveryResult {
     limits.check_may_start(event)?;
     let event_span = span::for_event(event);
-    let sending = send_within(deliver, event, limits.timeout, pool_permit);
+    // Call `deliver` inside the `async` block, so that a panic is also caught if it occurs before
+    // `deliver` returns its future.
+    let sending = send_within(async { deliver(event).await }, limits.timeout, pool_permit);
     let result = with_cause(limits.cause(event), sending)
         .instrument(event_span.clone())
         .await;
@@ -95,16 +97,13 @@ async fn send_event<'a, M: OutboxEvent>(
     result
 }
 
-/// Calls `deliver`, and converts a timeout or a panic into a failure.
-async fn send_within<'a, M: OutboxEvent>(
-    deliver: &DeliverFn<'a, M>,
-    event: &'a M,
+/// Awaits `sending`, and converts a timeout or a panic into a failure.
+pub(super) async fn send_within(
+    sending: impl Future<Output = DeliveryResult>,
     timeout: Duration,
     pool_permit: Option<&PoolPermit>,
 ) -> DeliveryResult {
-    // Call `deliver` inside the `async` block, so that `catch_unwind` also catches a panic that
-    // occurs before `deliver` returns its future.
-    let sending = AssertUnwindSafe(async { deliver(event).await }).catch_unwind();
+    let sending = AssertUnwindSafe(sending).catch_unwind();
     // Pinning keeps a call that has timed out, and its connection, until the error is built.
     let sending = pin!(PoolPermit::scope(pool_permit.cloned(), sending));
     tokio::time::timeout(timeout, sending)

@@ -39,7 +39,7 @@ pub(super) enum Rows {
 }
 
 /// How a delivery treats an event that it does not fail.
-enum Action {
+pub(super) enum Action {
     Call,
     Skip,
 }
@@ -137,7 +137,7 @@ pub struct ChangeDelivery<M = outbox::Model> {
     /// The name of the subscription that it was created for.
     subscription: Option<String>,
     #[derive_where(skip(Debug))]
-    upcasts: Arc<Upcasts>,
+    pub(super) upcasts: Arc<Upcasts>,
     #[derive_where(skip(Debug))]
     conditions: Conditions,
     #[derive_where(skip(Debug))]
@@ -260,7 +260,7 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
         self.subject.entity
     }
 
-    fn action(&self, event: &M) -> Result<Action, DeliveryError> {
+    pub(super) fn action(&self, event: &M) -> Result<Action, DeliveryError> {
         let label = label_of(event.payload().as_str());
         if !label
             .as_ref()

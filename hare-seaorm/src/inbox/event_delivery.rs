@@ -18,7 +18,7 @@ pub struct EventDelivery<M> {
     pub(crate) topic: Option<&'static str>,
     /// Whether the application has listed the topics, for example to include a former one.
     pub(crate) has_listed_topics: bool,
-    upcasts: Arc<Upcasts>,
+    pub(super) upcasts: Arc<Upcasts>,
     #[derive_where(skip(Debug))]
     call: Arc<Call<M>>,
 }
@@ -41,21 +41,27 @@ impl<M> EventDelivery<M> {
         functions.push(Arc::new(rewrite));
         self
     }
-}
 
-#[async_trait::async_trait]
-impl<M: OutboxEvent> OutboxDelivery<M> for EventDelivery<M> {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        // A subscription that was created at run time can have any topics.
+    /// Fails if the handler does not take `topic`. A subscription that was created at run time can
+    /// have any topics.
+    pub(super) fn check_topic(&self, topic: &str) -> Result<(), DeliveryError> {
         if let Some(own) = self
             .topic
-            .filter(|own| *own != event.topic() && !self.has_listed_topics)
+            .filter(|own| *own != topic && !self.has_listed_topics)
         {
             return Err(DeliveryError::failed(format!(
                 "the handler takes only events of the topic `{own}`: remove the other topics with \
                  `hare-outbox subscriptions set-topics`"
             )));
         }
+        Ok(())
+    }
+}
+
+#[async_trait::async_trait]
+impl<M: OutboxEvent> OutboxDelivery<M> for EventDelivery<M> {
+    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+        self.check_topic(event.topic())?;
         (self.call)(event.clone(), Arc::clone(&self.upcasts)).await
     }
 

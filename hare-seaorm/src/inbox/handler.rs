@@ -9,8 +9,8 @@ use futures_util::future::BoxFuture;
 use sea_orm::TryIntoModel;
 use serde::de::DeserializeOwned;
 
-use self::sealed::{Decode, IntoReceipt, Invoke};
-use super::change_delivery::{Call, ChangeDelivery, Rows};
+use self::sealed::{Decode, IntoReceipt, Invoke, OneEvent};
+use super::change_delivery::{Action, Call, ChangeDelivery, Rows};
 use super::custom_event::ReceivedEvent;
 use super::decode::EventOf;
 use super::entity_change::EntityChange;
@@ -18,7 +18,7 @@ use super::event_delivery::EventDelivery;
 use super::partial_change::PartialChange;
 use super::upcast::Upcasts;
 use crate::capture::CapturedEntity;
-use crate::delivery::{DeliveryError, Receipt, call_result};
+use crate::delivery::{DeliveryError, OutboxDelivery, Receipt, call_result};
 use crate::error::Error;
 use crate::outbox::{CustomEvent, OutboxEvent};
 
@@ -92,12 +92,14 @@ impl<T: Any, X: Into<Box<dyn StdError + Send + Sync>> + 'static> IntoReceipt for
 /// | [`EntityChange<E>`], [`PartialChange<E>`] | Those of the entity `E` |
 /// | [`ReceivedEvent<T>`] | [`T::TOPIC`](CustomEvent::TOPIC) |
 /// | The outbox's model `M` | All |
+/// | A `Vec` of one of these, for [batches](crate::Subscription::batch_size) | The same |
 ///
 /// This trait is sealed.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the last argument of a handler",
     note = "take `EntityChange<my::Entity>`, `PartialChange<my::Entity>`, `outbox::Model`, or \
             `ReceivedEvent<T>` with `T: CustomEvent + Deserialize`",
+    note = "for batches, take a `Vec` of one of these types",
     note = "for a custom outbox, take its model or `ReceivedEvent<T, my_outbox::Model>`"
 )]
 pub trait HandlerInput<M>: Decode<M> + Send + 'static {}
@@ -166,6 +168,26 @@ impl<M: OutboxEvent> Decode<M> for M {
     }
 }
 
+#[diagnostic::do_not_recommend]
+impl<M, I: HandlerInput<M> + OneEvent> HandlerInput<M> for Vec<I> {}
+
+impl<M, I: Decode<M>> Decode<M> for Vec<I> {
+    const JOIN: Option<fn(Vec<Self>) -> Self> = Some(|parts| parts.into_iter().flatten().collect());
+
+    fn decode(event: M, upcasts: &Upcasts) -> Result<Self, Error> {
+        Ok(vec![I::decode(event, upcasts)?])
+    }
+
+    fn delivery(call: Arc<Call<M>>) -> HandlerDelivery<M> {
+        I::delivery(call)
+    }
+}
+
+impl<E: CapturedEntity> OneEvent for EntityChange<E> {}
+impl<E: CapturedEntity> OneEvent for PartialChange<E> {}
+impl<T, M> OneEvent for ReceivedEvent<T, M> {}
+impl<M: OutboxEvent> OneEvent for M {}
+
 /// The delivery of a typed subscription. It is public only because a sealed trait names it.
 #[derive_where::derive_where(Debug, Clone)]
 pub enum HandlerDelivery<M> {
@@ -185,6 +207,29 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
                 Err(error) => std::future::ready(Err(DeliveryError::failed(error))).boxed(),
             }
         }))
+    }
+
+    pub(super) fn as_delivery(&self) -> &dyn OutboxDelivery<M> {
+        match self {
+            Self::Changes(changes) => changes,
+            Self::Events(events) => events,
+        }
+    }
+
+    /// Decodes `event` without calling the handler. Returns `None` if the handler skips it.
+    pub(super) fn decode<I: HandlerInput<M>>(&self, event: &M) -> Result<Option<I>, DeliveryError> {
+        let upcasts = match self {
+            Self::Changes(changes) => match changes.action(event)? {
+                Action::Call => &changes.upcasts,
+                Action::Skip => return Ok(None),
+            },
+            Self::Events(events) => {
+                events.check_topic(event.topic())?;
+                &events.upcasts
+            }
+        };
+        let input = I::decode(event.clone(), upcasts);
+        input.map(Some).map_err(DeliveryError::failed)
     }
 }
 
@@ -215,7 +260,13 @@ mod sealed {
         fn into_receipt(self) -> Result<Receipt, DeliveryError>;
     }
 
+    /// An input that can be the element of a batch.
+    pub trait OneEvent {}
+
     pub trait Decode<M>: Sized {
+        /// Joins the inputs of several events. `None` unless the input is a batch.
+        const JOIN: Option<fn(Vec<Self>) -> Self> = None;
+
         fn decode(event: M, upcasts: &Upcasts) -> Result<Self, Error>;
 
         /// Returns the delivery that selects the events for `call`.

@@ -82,6 +82,7 @@
 //! `hare_seaorm_migration::recommended_migrations()` creates the table. It grows by one row per
 //! event. Use [`Inbox::cleanup`] to delete old rows.
 
+mod batch_delivery;
 mod change;
 mod change_delivery;
 mod compare;
@@ -100,6 +101,7 @@ mod substitutions;
 mod upcast;
 mod webhook;
 
+pub(crate) use batch_delivery::{BatchDelivery, BatchHandler, Handle, batch_handler};
 pub use change::ReceivedChange;
 pub use change_delivery::{ChangeDelivery, ChangeHandler};
 pub use connection::InboxConnection;

@@ -80,13 +80,14 @@ async fn cancel_on<E: OutboxEntity>(conn: Conn<'_>, key: &str) -> Result<Cancell
     check_connection(conn)?;
     let backend = conn.backend();
     check_key("the schedule key", key, backend == DbBackend::Postgres)?;
-    let cause = handled_event();
+    let handled = handled_events();
     let run = |attempt| {
+        let handled = handled.clone();
         let (names, key, wakeup) = (TableNames::of::<E>(backend), key.to_owned(), E::wakeup());
         atomic(conn, move |conn| {
             Box::pin(async move {
                 let mut schedule = Schedule::new(conn, &names, attempt);
-                let outcome = schedule.cancel(&key, cause).await?;
+                let outcome = schedule.cancel(&key, &handled).await?;
                 let signals = wake_all(wakeup.filter(|_| outcome.has_freed_key));
                 Ok(Written {
                     value: outcome.cancellation,
@@ -120,7 +121,7 @@ pub(super) async fn write<E: OutboxEntity>(
     let mut schedule = Schedule::new(conn, &names, attempt);
     let prepared = match schedule.start::<E>(events, keys).await? {
         Started::Written(event) => return Ok(vec![Enqueued::new(event, true)]),
-        Started::Locked(locked) => schedule.prepare(locked, keys, handled_event()).await?,
+        Started::Locked(locked) => schedule.prepare(locked, keys, &handled_events()).await?,
     };
     let mut events = Cow::Borrowed(events);
     for (index, key) in keys.iter().enumerate() {
@@ -145,7 +146,7 @@ pub(super) async fn write<E: OutboxEntity>(
     Ok(written)
 }
 
-/// Returns the id of the event that the current task handles, if there is one.
-fn handled_event() -> Option<Uuid> {
-    context::current_cause().map(|cause| cause.id)
+/// Returns the ids of the events that the current task handles. Only a batch handler has several.
+fn handled_events() -> Vec<Uuid> {
+    context::current_cause().map_or_else(Vec::new, |cause| cause.event_ids())
 }

@@ -312,7 +312,13 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         self.check_for_delivery(self.run_problem())?;
         telemetry::describe();
         let batch_size = self.outbox.options.batch_size;
-        with_capture((self.loops.poll)(&self.context(), &self.mode, batch_size)).await
+        with_capture((self.loops.poll)(
+            &self.context(),
+            &self.mode,
+            batch_size,
+            0,
+        ))
+        .await
     }
 
     /// Delivers the events that are due, up to `limit`, and then returns.
@@ -341,7 +347,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         let mut total = PollOutcome::default();
         while total.claimed < limit {
             let batch_size = self.outbox.options.batch_size.min(limit - total.claimed);
-            let outcome = with_capture((self.loops.poll)(&context, &self.mode, batch_size)).await?;
+            let spare = limit - total.claimed - batch_size;
+            let polling = (self.loops.poll)(&context, &self.mode, batch_size, spare);
+            let outcome = with_capture(polling).await?;
             total += outcome;
             if outcome.claimed == 0 {
                 break;

@@ -48,7 +48,7 @@ const MAX_FILL_TIME_US: i64 = 1_000 * 365 * 24 * 60 * 60 * 1_000_000;
 pub(crate) enum Grant {
     /// This many tokens were taken: at least one, and no more than were wanted.
     Granted(usize),
-    /// No token was taken. Try again after this time, when the bucket has gained one.
+    /// No token was taken. Try again after this time, when the bucket has enough.
     Wait(Duration),
 }
 
@@ -71,7 +71,8 @@ impl Store {
         }
     }
 
-    /// Takes up to `wanted` tokens from the bucket of `receiver`. `wanted` must be at least 1.
+    /// Takes up to `wanted` tokens from the bucket of `receiver`, or none if it has fewer than
+    /// `needed`. Both must be at least 1, and count as at most the burst.
     ///
     /// A new bucket starts full. A call that finds the bucket empty writes nothing, unless the
     /// database's clock has stepped back. The bucket is then reset to empty, once.
@@ -86,13 +87,15 @@ impl Store {
         &self,
         receiver: &str,
         limit: RateLimit,
+        needed: usize,
         wanted: usize,
     ) -> Result<Grant, Error> {
         let bucket = Bucket::new(receiver, limit);
         let wanted = i64::try_from(wanted).unwrap_or(i64::MAX);
         let wanted = wanted.clamp(1, bucket.burst);
+        let needed = i64::try_from(needed).unwrap_or(i64::MAX).clamp(1, wanted);
         for round in 1..=MAX_ROUNDS {
-            match self.try_take_tokens(bucket, wanted).await {
+            match self.try_take_tokens(bucket, needed, wanted).await {
                 Ok(Some(grant)) => return Ok(grant),
                 Ok(None) => {}
                 Err(error) if round < MAX_ROUNDS && self.is_write_conflict(&error) => {
@@ -120,14 +123,17 @@ impl Store {
     async fn try_take_tokens(
         &self,
         bucket: Bucket<'_>,
+        needed: i64,
         wanted: i64,
     ) -> Result<Option<Grant>, Error> {
         let names = &self.names;
         let is_postgres = self.backend() == DbBackend::Postgres;
+        // The combined statement takes whatever the bucket has.
+        let is_combined = is_postgres && needed == 1;
         // MySQL has no `UPDATE ... RETURNING`. On SQLite, any `UPDATE` takes the database's write
         // lock, even if the bucket is empty. Both therefore read first.
         let read = if is_postgres {
-            read_and_take_statement(names, bucket, wanted)
+            read_and_take_statement(names, bucket, if is_combined { wanted } else { 0 })
         } else {
             read_statement(names, bucket)
         };
@@ -143,13 +149,14 @@ impl Store {
             self.execute(DURING, reset).await?;
             return Ok(None);
         }
-        if elapsed_us < bucket.interval_us {
-            let wait_us = bucket.interval_us.abs_diff(elapsed_us);
+        let needed_us = needed * bucket.interval_us;
+        if elapsed_us < needed_us {
+            let wait_us = needed_us.abs_diff(elapsed_us);
             return Ok(Some(Grant::Wait(Duration::from_micros(wait_us))));
         }
 
         let tokens = wanted.min(elapsed_us / bucket.interval_us);
-        let is_taken = if is_postgres {
+        let is_taken = if is_combined {
             state.taken > 0
         } else {
             let take = take_statement(names, bucket, tokens);
@@ -369,7 +376,7 @@ mod tests {
     #[tokio::test]
     async fn a_grant_is_bounded_by_the_request_and_by_the_tokens_left() {
         let store = store().await;
-        let take = |wanted| store.take_tokens("mail", limit(1, HOUR, 5), wanted);
+        let take = |wanted| store.take_tokens("mail", limit(1, HOUR, 5), 1, wanted);
         assert_eq!(take(2).await.unwrap(), Grant::Granted(2));
         assert_eq!(take(usize::MAX).await.unwrap(), Grant::Granted(3));
         let Grant::Wait(wait) = take(1).await.unwrap() else {
@@ -379,15 +386,28 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_bucket_with_fewer_tokens_than_needed_keeps_them() {
+        let store = store().await;
+        let take = |needed| store.take_tokens("mail", limit(1, HOUR, 5), needed, 4);
+        assert_eq!(take(3).await.unwrap(), Grant::Granted(4));
+        let grant = take(3).await.unwrap();
+        assert!(
+            matches!(grant, Grant::Wait(wait) if wait > HOUR),
+            "{grant:?}"
+        );
+        assert_eq!(take(1).await.unwrap(), Grant::Granted(1));
+    }
+
+    #[tokio::test]
     async fn extreme_limits_do_not_overflow() {
         let store = store().await;
         let slowest = limit(1, Duration::MAX, u32::MAX);
-        let take = || store.take_tokens("slow", slowest, usize::MAX);
+        let take = || store.take_tokens("slow", slowest, 1, usize::MAX);
         assert_eq!(take().await.unwrap(), Grant::Granted(1));
         assert!(matches!(take().await.unwrap(), Grant::Wait(_)));
 
         let fastest = limit(u32::MAX, Duration::from_nanos(1), u32::MAX);
-        let grant = store.take_tokens("fast", fastest, 1_000).await.unwrap();
+        let grant = store.take_tokens("fast", fastest, 1, 1_000).await.unwrap();
         assert_eq!(grant, Grant::Granted(1_000));
     }
 
@@ -396,7 +416,7 @@ mod tests {
         let store = store().await;
         let insert = format!("INSERT INTO hare_rate_limit VALUES ('mail', {})", i64::MAX);
         store.db().execute_unprepared(&insert).await.unwrap();
-        let grant = store.take_tokens("mail", limit(1, HOUR, 5), 1).await;
+        let grant = store.take_tokens("mail", limit(1, HOUR, 5), 1, 1).await;
         assert!(
             matches!(grant, Ok(Grant::Wait(wait)) if wait <= HOUR),
             "{grant:?}"

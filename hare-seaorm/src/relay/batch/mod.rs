@@ -8,5 +8,6 @@ pub(super) mod lease;
 pub(super) mod marks;
 pub(super) mod outcomes;
 pub(super) mod skipped;
+pub(super) mod splitter;
 pub(super) mod suspects;
 pub(super) mod task;

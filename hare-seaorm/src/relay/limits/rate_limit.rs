@@ -7,6 +7,8 @@ use crate::event::rate_limit::RateLimit;
 use crate::store::Store;
 use crate::store::rate_limit::Grant;
 
+const SECOND: Duration = Duration::from_secs(1);
+
 /// How long a sender lets tokens accumulate, so that a high rate does not cost a statement for each
 /// event.
 const ACCUMULATION_TIME: Duration = Duration::from_millis(20);
@@ -17,19 +19,36 @@ const ACCUMULATION_TIME: Duration = Duration::from_millis(20);
 /// Skipped events need no token. If the last batch had `skipped` of them, the next can be twice as
 /// large. That size is a power of two, because it is part of the SQL text.
 pub(in crate::relay) fn max_batch_size(limit: RateLimit, skipped: usize) -> usize {
-    let per_second = Duration::from_secs(1).as_nanos() / limit.interval().as_nanos().max(1);
-    let sendable = usize::try_from(per_second.max(limit.burst.into())).unwrap_or(usize::MAX);
+    let burst = usize::try_from(limit.burst).unwrap_or(usize::MAX);
+    let sendable = events_per_second(limit).max(burst);
     sendable.max((2 * skipped).next_power_of_two())
 }
 
+fn events_per_second(limit: RateLimit) -> usize {
+    let events = SECOND.as_nanos() / limit.interval().as_nanos().max(1);
+    usize::try_from(events).unwrap_or(usize::MAX)
+}
+
 /// Takes up to `wanted` tokens, or returns how long to wait before trying again.
+///
+/// A batch handler waits for the tokens of one second, unless it wants fewer. Otherwise a backlog
+/// would reach it in calls of one or two events.
 pub(in crate::relay) async fn take_tokens(
     store: &Store,
     receiver: &str,
     limit: RateLimit,
     wanted: usize,
+    is_batch_handler: bool,
 ) -> Result<Grant, Error> {
-    Ok(match store.take_tokens(receiver, limit, wanted).await? {
+    let needed = if is_batch_handler {
+        events_per_second(limit).max(1)
+    } else {
+        1
+    };
+    let grant = store.take_tokens(receiver, limit, needed, wanted).await?;
+    Ok(match grant {
+        // The bucket rounds its interval up, and a longer wait would end a `flush`.
+        Grant::Wait(delay) if needed > 1 => Grant::Wait(delay.min(SECOND)),
         Grant::Wait(delay) => Grant::Wait(delay.max(accumulation_time(limit))),
         granted @ Grant::Granted(_) => granted,
     })

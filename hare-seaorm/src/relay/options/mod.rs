@@ -55,6 +55,10 @@ pub(super) struct RelayOptions {
     pub(super) inherited_headers: Vec<String>,
     /// The depth beyond which an event becomes a dead letter. Only a subscription can set it.
     pub(super) max_depth: Option<u32>,
+    /// Whether the events go to a handler that takes a `Vec`. Only a subscription can have one.
+    pub(super) has_batch_handler: bool,
+    /// How long an event may wait for the batch of such a handler to fill.
+    pub(super) batch_wait: Duration,
 }
 
 /// Returns a relay name made of the host name, the process id and a random suffix.
@@ -69,7 +73,13 @@ fn default_name() -> String {
 }
 
 impl RelayOptions {
+    pub(super) const DEFAULT_BATCH_SIZE: usize = 100;
+
     pub(super) fn lane_length(&self) -> usize {
+        if self.has_batch_handler {
+            // A single key must be able to fill a call.
+            return self.batch_size.max(1);
+        }
         self.lane_length
             .unwrap_or_else(|| (self.batch_size / 4).max(1))
     }
@@ -77,7 +87,7 @@ impl RelayOptions {
     /// Returns whether a lane may exceed [`lane_length`](Self::lane_length) when a few keys have
     /// all the events.
     pub(super) fn lanes_may_grow(&self) -> bool {
-        self.lane_length.is_none()
+        self.lane_length.is_none() && !self.has_batch_handler
     }
 
     /// Returns how long a write waits for a SQLite pool. A claim and its first renewal can both
@@ -112,6 +122,12 @@ impl RelayOptions {
                 1..=self.batch_size.max(1),
             )
             .map(|problem| format!("{problem} (`batch_size`)")),
+            check("`batch_wait`", self.batch_wait, Duration::ZERO..=DAY),
+            (self.has_batch_handler && !self.inherited_headers.is_empty()).then(|| {
+                "`inherit_headers` does not apply to a handler of a `Vec`, whose events can have \
+                 different headers: remove it, and set them with `with_context`"
+                    .to_owned()
+            }),
             check("`concurrency`", self.concurrency, 1..=1_000),
             (self.memory_budget == 0)
                 .then(|| "`memory_budget` is 0: it must be at least 1 byte".to_owned()),
@@ -171,7 +187,7 @@ pub(super) fn check<T: PartialOrd + Debug>(
 impl Default for RelayOptions {
     fn default() -> Self {
         Self {
-            batch_size: 100,
+            batch_size: Self::DEFAULT_BATCH_SIZE,
             lane_length: None,
             concurrency: 10,
             has_explicit_concurrency: false,
@@ -194,6 +210,8 @@ impl Default for RelayOptions {
             abandons_topics: false,
             inherited_headers: Vec::new(),
             max_depth: None,
+            has_batch_handler: false,
+            batch_wait: Duration::ZERO,
         }
     }
 }

@@ -24,6 +24,10 @@ use crate::store::claim::{
 /// The delays before a claim is retried.
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(100)];
 
+/// The fewest heads, and events of each, that the claim of a batch handler reads. The planner's
+/// smaller estimates give a short batch whenever the number of keys changes.
+const MIN_BATCH_HANDLER_SCAN: usize = 128;
+
 /// The result of one claim step.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::relay) struct ClaimStep {
@@ -109,6 +113,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             }
             let last = if self.isolates_events() || self.state.suspects.are_waiting() {
                 self.claim_isolated(batches, topics, capacity).await?
+            } else if let Some(next) = self.postpone_claim(batches, &topics, capacity).await? {
+                ClaimStep { events: 0, next }
             } else {
                 self.claim_batch(batches, topics, capacity).await?
             };
@@ -126,9 +132,14 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         capacity: Capacity,
     ) -> Result<ClaimStep, Error> {
         let was_busy = batches.load().batches > 0;
-        let scan = self
+        let mut scan = self
             .planner()
             .plan(&capacity.limits, capacity.events, self.now());
+        if self.queue.options.has_batch_handler {
+            let min_size = scan.limit.min(MIN_BATCH_HANDLER_SCAN);
+            scan.heads = scan.heads.max(min_size);
+            scan.lane_length = scan.lane_length.max(min_size);
+        }
         let request = self.request(self.available_events(topics), scan, capacity);
         let claim = self.execute(batches, request).await?;
 
@@ -275,7 +286,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
     }
 
     /// Selects the events of `topics` whose circuits are not known to be open.
-    fn available_events(&self, topics: TopicFilter) -> ClaimFilter {
+    pub(super) fn available_events(&self, topics: TopicFilter) -> ClaimFilter {
         ClaimFilter {
             topics,
             narrowing: Narrowing::Without(self.state.breaker.lock().excluded_topics()),
@@ -283,7 +294,12 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         }
     }
 
-    fn request(&self, filter: ClaimFilter, scan: Scan, capacity: Capacity) -> ClaimRequest {
+    pub(super) fn request(
+        &self,
+        filter: ClaimFilter,
+        scan: Scan,
+        capacity: Capacity,
+    ) -> ClaimRequest {
         ClaimRequest {
             filter,
             scan,

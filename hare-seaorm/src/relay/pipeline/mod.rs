@@ -8,6 +8,7 @@
 //! batch is sent in `rounds`, or as individual `calls` whose outcomes are settled as they arrive.
 
 mod batch;
+mod batch_wait;
 mod calls;
 mod claim;
 mod control;
@@ -29,10 +30,11 @@ use std::sync::atomic::Ordering;
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use parking_lot::MutexGuard;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 use tracing::{Instrument, debug_span};
 
+use super::batch::splitter::Splitter;
 use super::limits::memory::MemoryAccount;
 use super::limits::rate_limit;
 use super::observer::{PollFailed, Report};
@@ -80,6 +82,10 @@ pub(super) struct Pipeline<'r, E: OutboxEntity> {
     limits: Limits,
     gate: BatchGate,
     slots: CallSlots,
+    /// Has the size of a batch handler's next call, if a batch has ended while it was being split.
+    splitter: Mutex<Splitter>,
+    /// A pipeline that waits for a batch to fill does not count its events again before this time.
+    next_preview_at: Mutex<Option<Instant>>,
     memory: MemoryAccount<'r>,
     stop: &'r StopSignal,
     driver: Driver,
@@ -97,6 +103,8 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
                 topics: queue.demand.topics_of(index),
                 gate: BatchGate::new(limits.concurrency),
                 slots: CallSlots::new(limits.concurrency),
+                splitter: Mutex::default(),
+                next_preview_at: Mutex::default(),
                 memory: queue.context.memory.account(),
                 limits,
                 stop,
@@ -260,7 +268,14 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
             ..self.limits
         };
         let mut load = batches.load();
-        if self.state.receiver.sends_individually && self.driver == Driver::Run {
+        if self.queue.options.has_batch_handler {
+            // Each batch makes one call at a time. One that was claimed ahead would be smaller.
+            let max_calls = self.state.receiver.concurrency.unwrap_or(1);
+            if load.batches >= max_calls {
+                return None;
+            }
+            load.draining_batches = max_calls;
+        } else if self.state.receiver.sends_individually && self.driver == Driver::Run {
             limits = self.slots.narrow(limits)?;
             load.draining_batches = self.slots.draining_calls();
         } else {

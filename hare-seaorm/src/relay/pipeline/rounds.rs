@@ -25,7 +25,11 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         &mut self,
         mut lanes: Vec<LockedLane<E::Model>>,
     ) -> Result<(), Error> {
-        let result = self.send_rounds(&mut lanes).await;
+        let result = if self.pipeline.queue.options.has_batch_handler {
+            self.send_to_batch_handler(&mut lanes).await
+        } else {
+            self.send_rounds(&mut lanes).await
+        };
         for lane in lanes {
             self.outcomes.release(lane.events);
         }
@@ -69,7 +73,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
 
     /// Returns the lane index of each event that can be sent next, in the order of the events'
     /// sequences. A lane ends before an event that may not be sent.
-    fn sendable_events(
+    pub(super) fn sendable_events(
         &mut self,
         lanes: &mut [LockedLane<E::Model>],
         lane_depth: usize,

@@ -50,7 +50,9 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             .unwrap_or(&state.receiver.name);
         while !stop.is_requested() {
             let mut clearance = self.wait_for_pool(wanted).await;
-            let delay = match take_tokens(&queue.store, bucket, limit, clearance.sends).await {
+            let is_batch = queue.options.has_batch_handler;
+            let taking = take_tokens(&queue.store, bucket, limit, clearance.sends, is_batch);
+            let delay = match taking.await {
                 Ok(Grant::Granted(tokens)) => {
                     clearance.sends = tokens;
                     clearance.pool_permits.truncate(tokens);

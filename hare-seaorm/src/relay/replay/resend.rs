@@ -18,6 +18,7 @@ use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::batch::causes::Causes;
 use crate::relay::batch::skipped::is_skipped;
+use crate::relay::batch::splitter::Splitter;
 use crate::relay::limits::breaker::{Destination, OutageMasking};
 use crate::relay::limits::rate_limit::take_tokens;
 use crate::relay::operations::outbox_handle::OutboxHandle;
@@ -40,6 +41,7 @@ pub(in crate::relay) struct Resender<'r, E: OutboxEntity> {
     attempts: HashMap<i64, i32>,
     /// The failure that ends the replay, once the events before it are delivered.
     error: Option<Error>,
+    splitter: Splitter,
     /// Shared by all batches of the replay.
     masking: &'r OutageMasking,
 }
@@ -58,6 +60,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             remaining: Vec::new(),
             attempts: HashMap::new(),
             error: None,
+            splitter: Splitter::default(),
             masking,
         }
     }
@@ -102,6 +105,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
         let mut events = std::mem::take(&mut self.remaining);
         events.sort_unstable_by_key(OutboxEvent::sequence);
         if self.consumer.delivery.keeps_key_order() {
+            self.remaining = events.split_off(events.len().min(self.splitter.size()));
             return events;
         }
         let mut keys = HashSet::new();
@@ -132,11 +136,17 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
                 .filter(|event| receiver.receives(event.topic()))
                 .count();
             // Take tokens only for sends that start at once.
-            let wanted = events.min(self.concurrency(round));
+            let is_batch = self.options.has_batch_handler;
+            let wanted = if is_batch {
+                events
+            } else {
+                events.min(self.concurrency(round))
+            };
             if wanted == 0 {
                 continue;
             }
-            let tokens = match take_tokens(&self.store, &receiver.name, limit, wanted).await? {
+            let taking = take_tokens(&self.store, &receiver.name, limit, wanted, is_batch);
+            let tokens = match taking.await? {
                 Grant::Granted(tokens) => tokens,
                 Grant::Wait(delay) => {
                     shortest_wait = Some(delay.min(shortest_wait.unwrap_or(delay)));
@@ -189,6 +199,10 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             .with_pool_permits(pool_permits)
             .with_send_control(Arc::clone(&control) as Arc<dyn SendControl>);
         let results = deliver_traced_batch(delivery, &round, limits).await;
+        if self.options.has_batch_handler && self.splitter.must_split(&results, &self.store) {
+            self.remaining.extend(round);
+            return Vec::new();
+        }
 
         let mut failures = Vec::new();
         let mut blocked_keys = HashSet::new();

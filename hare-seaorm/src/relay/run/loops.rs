@@ -30,14 +30,16 @@ pub(in crate::relay) static BUILT_IN: Loops<outbox::Entity> = Loops::new();
 type Wakeups = Vec<Arc<dyn OutboxWakeup>>;
 type Running = BoxFuture<'static, ()>;
 type Poll<'r> = BoxFuture<'r, Result<PollOutcome, Error>>;
+type PollFn<M> = for<'r> fn(&'r RunContext, &'r Mode<M>, usize, usize) -> Poll<'r>;
 
 /// The loops of a relay for the outbox `E`.
 #[derive_where(Clone, Copy)]
 pub(in crate::relay) struct Loops<E: OutboxEntity> {
     /// Runs the relay until the signal stops it.
     pub(in crate::relay) run: fn(RunContext, Mode<E::Model>, Wakeups, StopSignal) -> Running,
-    /// Claims, delivers and settles up to this many events.
-    pub(in crate::relay) poll: for<'r> fn(&'r RunContext, &'r Mode<E::Model>, usize) -> Poll<'r>,
+    /// Claims, delivers and settles up to this many events. To fill the batches of batch handlers,
+    /// it may exceed the first number by the second.
+    pub(in crate::relay) poll: PollFn<E::Model>,
 }
 
 impl<E: OutboxEntity> Loops<E> {
@@ -64,6 +66,7 @@ fn poll<'r, E: OutboxEntity>(
     context: &'r RunContext,
     mode: &'r Mode<E::Model>,
     limit: usize,
+    spare: usize,
 ) -> Poll<'r> {
     check_rules::<E>(context, mode);
     match mode {
@@ -71,7 +74,7 @@ fn poll<'r, E: OutboxEntity>(
             let queue = Queue::<E>::of_outbox(context, consumer.clone());
             async move { poll::poll(&queue, limit).await }.boxed()
         }
-        Mode::Subscriptions(all) => subscriptions::poll::<E>(context, all, limit).boxed(),
+        Mode::Subscriptions(all) => subscriptions::poll::<E>(context, all, limit, spare).boxed(),
     }
 }
 

@@ -23,7 +23,8 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// Names are matched and validated as in an
     /// [allow-list](crate::delivery::HeaderNames#allow-list), and must not be those of the
-    /// library's headers. A second call replaces the list.
+    /// library's headers. A second call replaces the list. The relay does not start if the
+    /// subscription has a [batch handler](Self::batch_size).
     #[doc(alias = "propagate", alias = "correlation id", alias = "actor")]
     pub fn inherit_headers(self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
         let names: Vec<String> = names.into_iter().map(Into::into).collect();

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::subscription::Subscription;
 use crate::connection::{Connection, Transaction};
 use crate::inbox::{
-    Handled, HandlerDelivery, HandlerInput, SubscriptionInbox, TypedHandler, call_handler,
+    Handle, Handled, HandlerDelivery, HandlerInput, SubscriptionInbox, TypedHandler, batch_handler,
+    call_handler,
 };
 use crate::outbox::OutboxEvent;
 
@@ -14,7 +15,8 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// The function's [argument](HandlerInput) selects the topics and the decoding:
     /// [`EntityChange<E>`](crate::EntityChange), [`PartialChange<E>`](crate::PartialChange),
-    /// [`ReceivedEvent<T>`](crate::ReceivedEvent) or the outbox's model.
+    /// [`ReceivedEvent<T>`](crate::ReceivedEvent) or the outbox's model. With a `Vec` of one of
+    /// these, the function gets [batches](Self::batch_size).
     ///
     /// ```
     /// # mod ticket {
@@ -53,8 +55,8 @@ impl<M: OutboxEvent> Subscription<M> {
         name: impl Into<String>,
         handler: impl TypedHandler<(I,)>,
     ) -> Self {
-        let delivery = HandlerDelivery::new(move |input, _| call_handler(&handler, (input,)));
-        Self::with_handler(name.into(), delivery).strict()
+        let handle = move |input: I| call_handler(&handler, (input,));
+        Self::calling::<I>(name.into(), Arc::new(handle))
     }
 
     /// Like [`typed`](Self::typed), but the function first takes a clone of `state`.
@@ -80,9 +82,18 @@ impl<M: OutboxEvent> Subscription<M> {
         S: Clone + Send + Sync + 'static,
         I: HandlerInput<M>,
     {
-        let delivery =
-            HandlerDelivery::new(move |input, _| call_handler(&handler, (state.clone(), input)));
-        Self::with_handler(name.into(), delivery).strict()
+        let handle = move |input: I| call_handler(&handler, (state.clone(), input));
+        Self::calling::<I>(name.into(), Arc::new(handle))
+    }
+
+    fn calling<I: HandlerInput<M>>(name: String, handle: Handle<I>) -> Self {
+        let batches = batch_handler::<M, I>(Arc::clone(&handle));
+        let delivery = HandlerDelivery::new(move |input: I, _| handle(input));
+        let subscription = Self::with_handler(name, delivery).strict();
+        match batches {
+            Some(batches) => subscription.with_batch_handler(batches),
+            None => subscription,
+        }
     }
 
     /// Like [`typed`](Self::typed), but runs the function in a transaction on `db`, at most once
@@ -116,6 +127,7 @@ impl<M: OutboxEvent> Subscription<M> {
     /// that times out is rolled back, and its running statement is ended on the server.
     ///
     /// A closure must be an async closure: `async |txn: &Transaction, event: outbox::Model| ...`.
+    /// The relay does not start if the function takes a `Vec`.
     #[doc(alias = "inbox", alias = "exactly once", alias = "idempotent")]
     pub fn once<I: HandlerInput<M>>(
         name: impl Into<String>,
@@ -156,6 +168,9 @@ impl<M: OutboxEvent> Subscription<M> {
         });
         let mut subscription = Self::with_handler(name, delivery).strict();
         subscription.inbox = Some(inbox);
+        if I::JOIN.is_some() {
+            subscription.misplaced_option = Some("once");
+        }
         subscription
     }
 }

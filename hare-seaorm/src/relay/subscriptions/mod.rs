@@ -10,6 +10,7 @@
 //! | `handlers` | Its constructors for typed handlers |
 //! | `changes` | `Subscription::for_changes`, and the options for decoding |
 //! | `conditions` | The options that select changes |
+//! | `batches` | The options for a handler that takes a `Vec` |
 //! | `causes` | The options for the events that a handler writes |
 //! | `declarations` | The subscriptions that a relay serves |
 //! | `registration` | Stores them in the database, at first and after a restore |
@@ -21,6 +22,7 @@
 //! | `monitor` | Measures lag, and reports unserved subscriptions and bypassed events |
 //! | `inboxes` | Cleans the inboxes of `once` handlers |
 
+mod batches;
 mod causes;
 mod changes;
 mod conditions;

@@ -19,10 +19,12 @@ use crate::relay::shared::context::RunContext;
 /// Starts new subscriptions, dispatches the outbox's events and delivers up to `limit` in total.
 ///
 /// The subscriptions that have events share the limit equally, and take turns if it is too low.
+/// Batch handlers can take up to `spare` more events to fill their batches.
 pub(in crate::relay) async fn poll<E: OutboxEntity>(
     context: &RunContext,
     subscriptions: &Subscriptions<E::Model>,
     limit: usize,
+    mut spare: usize,
 ) -> Result<PollOutcome, Error> {
     let served = Served::<E>::new(context, subscriptions);
     let states = served.states;
@@ -47,7 +49,12 @@ pub(in crate::relay) async fn poll<E: OutboxEntity>(
     for group in queues.chunks(limit) {
         let mut polls = Vec::new();
         for (index, queue) in group.iter().enumerate() {
-            let share = limit / group.len() + usize::from(index < limit % group.len());
+            let mut share = limit / group.len() + usize::from(index < limit % group.len());
+            if queue.options.has_batch_handler {
+                let extra = queue.options.batch_size.saturating_sub(share).min(spare);
+                spare -= extra;
+                share += extra;
+            }
             polls.push(poll_queue(queue, share).boxed());
         }
         for outcome in join_all(polls).await {

@@ -11,7 +11,9 @@ use crate::delivery::{OutboxDelivery, Receiver};
 use crate::event::subscription::{
     NewSubscription, Start, StoredSubscription, about_subscription, definition_problems,
 };
-use crate::inbox::{ChangeDelivery, HandlerDelivery, SubscriptionInbox};
+use crate::inbox::{
+    BatchDelivery, BatchHandler, ChangeDelivery, HandlerDelivery, SubscriptionInbox,
+};
 use crate::outbox::{self, OutboxEvent};
 use crate::relay::options::RelayOptions;
 use crate::relay::options::policy::DeadLetterPolicy;
@@ -65,9 +67,11 @@ pub struct Subscription<M = outbox::Model> {
     overrides: Vec<Override>,
     /// A copy of the receiver's delivery, if it calls a typed handler.
     pub(super) handler: Option<HandlerDelivery<M>>,
+    #[derive_where(skip)]
+    batch_handler: Option<BatchHandler<M>>,
     pub(super) inbox: Option<Arc<SubscriptionInbox>>,
-    /// An option for changes that was set on another kind of subscription.
-    misplaced_option: Option<&'static str>,
+    /// An option that does not apply to this kind of subscription.
+    pub(super) misplaced_option: Option<&'static str>,
 }
 
 impl<M: OutboxEvent> Subscription<M> {
@@ -84,6 +88,7 @@ impl<M: OutboxEvent> Subscription<M> {
             start: None,
             overrides: Vec::new(),
             handler: None,
+            batch_handler: None,
             inbox: None,
             misplaced_option: None,
         }
@@ -121,7 +126,8 @@ impl<M: OutboxEvent> Subscription<M> {
     /// Sets the maximum number of sends in flight, like [`Receiver::concurrency`].
     ///
     /// For a [`once`](Self::once) handler, it applies to the whole process, and replaces the
-    /// default limit of half the pool.
+    /// default limit of half the pool. For a [batch handler](Self::batch_size), it counts calls,
+    /// and the default is 1.
     pub fn concurrency(mut self, sends: usize) -> Self {
         self.receiver = self.receiver.concurrency(sends);
         self
@@ -136,6 +142,8 @@ impl<M: OutboxEvent> Subscription<M> {
     /// Limits the subscription to `events` sends per `period` across all relays, like
     /// [`Receiver::rate_limit`]. `hare_seaorm_migration::recommended_migrations()` creates its
     /// table.
+    ///
+    /// For a [batch handler](Self::batch_size), it counts events and not calls.
     #[doc(alias = "throttle")]
     pub fn rate_limit(mut self, events: u32, period: Duration) -> Self {
         self.receiver = self.receiver.rate_limit(events, period);
@@ -209,11 +217,34 @@ impl<M: OutboxEvent> Subscription<M> {
     }
 
     pub(super) fn set_handler(mut self, handler: HandlerDelivery<M>) -> Self {
-        match handler.clone() {
-            HandlerDelivery::Changes(changes) => self.receiver.set_delivery(changes),
-            HandlerDelivery::Events(events) => self.receiver.set_delivery(events),
+        match (handler.clone(), self.batch_handler.clone()) {
+            (single, Some(batches)) => self
+                .receiver
+                .set_delivery(BatchDelivery::new(single, batches)),
+            (HandlerDelivery::Changes(changes), None) => self.receiver.set_delivery(changes),
+            (HandlerDelivery::Events(events), None) => self.receiver.set_delivery(events),
         }
         self.handler = Some(handler);
+        self
+    }
+
+    /// Makes the subscription pass its events to its typed handler in batches.
+    pub(super) fn with_batch_handler(mut self, batches: BatchHandler<M>) -> Self {
+        self.batch_handler = Some(batches);
+        if let Some(handler) = self.handler.take() {
+            self = self.set_handler(handler);
+        }
+        self.with(|options| {
+            options.has_batch_handler = true;
+            options.batch_size = RelayOptions::DEFAULT_BATCH_SIZE;
+        })
+    }
+
+    /// Records that `option` was set, which is an error unless the handler takes batches.
+    pub(super) fn for_batches(mut self, option: &'static str) -> Self {
+        if self.batch_handler.is_none() {
+            self.misplaced_option = Some(option);
+        }
         self
     }
 
@@ -355,6 +386,12 @@ impl<M: OutboxEvent> Definition<M> {
         own.extend(self.misplaced_option.map(|option| {
             let types = match option {
                 "upcast" => "`EntityChange`, `PartialChange` or `ReceivedEvent`",
+                "batch_size" | "batch_wait" => "a `Vec`",
+                "once" => {
+                    return "a `once` handler cannot take a `Vec`: take one event, or use \
+                            `Subscription::with_state` and make the handler idempotent"
+                        .to_owned();
+                }
                 _ => "`EntityChange` or `PartialChange`",
             };
             format!(

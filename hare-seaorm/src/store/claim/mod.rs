@@ -51,6 +51,7 @@
 mod claimed;
 mod parts;
 mod postgres;
+mod preview;
 mod request;
 mod steps;
 

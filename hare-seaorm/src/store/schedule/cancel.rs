@@ -33,14 +33,10 @@ impl From<Cancellation> for Outcome {
 }
 
 impl Schedule<'_> {
-    /// Cancels the key `name`. `cause` is the event that the caller handles, if there is one.
-    pub(crate) async fn cancel(
-        &mut self,
-        name: &str,
-        cause: Option<Uuid>,
-    ) -> Result<Outcome, DbErr> {
+    /// Cancels the key `name`. `handled` has the events that the caller handles.
+    pub(crate) async fn cancel(&mut self, name: &str, handled: &[Uuid]) -> Result<Outcome, DbErr> {
         let key = self.lock_one(name).await?;
-        let caller = key.caller(cause);
+        let caller = key.caller(handled);
         self.cancel_locked(name, key, caller).await
     }
 

@@ -61,14 +61,12 @@ impl Key {
         self.late.iter().copied().chain(self.current())
     }
 
-    /// Classifies the code that handles the event `cause`, or no event.
-    pub(super) fn caller(&self, cause: Option<Uuid>) -> Caller {
-        let Some(cause) = cause else {
-            return Caller::Application;
-        };
-        if self.cause == Some(cause) || self.current().is_some_and(|event| event.id == cause) {
+    /// Classifies the code that handles the events `handled`, which can be none.
+    pub(super) fn caller(&self, handled: &[Uuid]) -> Caller {
+        let own = [self.current().map(|event| event.id), self.cause];
+        if let Some(cause) = own.into_iter().flatten().find(|id| handled.contains(id)) {
             Caller::Handler(cause)
-        } else if self.late.iter().any(|event| event.id == cause) {
+        } else if self.late.iter().any(|event| handled.contains(&event.id)) {
             Caller::Superseded
         } else {
             Caller::Application
@@ -128,5 +126,29 @@ impl Key {
             self.late.len().saturating_sub(MAX_LATE_EVENTS),
         );
         self.late.drain(middle..middle + excess).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_batch_handler_is_classified_by_the_event_of_the_key() {
+        let [late, current, other] = [1, 2, 3].map(Uuid::from_u128);
+        let key = Key {
+            latest: Some(EventRef {
+                sequence: 2,
+                id: current,
+            }),
+            late: vec![EventRef {
+                sequence: 1,
+                id: late,
+            }],
+            ..Key::default()
+        };
+        assert_eq!(key.caller(&[other]), Caller::Application);
+        assert_eq!(key.caller(&[other, late]), Caller::Superseded);
+        assert_eq!(key.caller(&[late, current]), Caller::Handler(current));
     }
 }

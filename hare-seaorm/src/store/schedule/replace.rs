@@ -121,16 +121,16 @@ impl Schedule<'_> {
         Ok(Started::Locked(keys))
     }
 
-    /// Inspects the events that `requests` replace. `cause` is the event that the caller handles.
+    /// Inspects the events that `requests` replace. The caller handles the events `handled`.
     pub(crate) async fn prepare(
         &mut self,
         keys: Keys,
         requests: &[Option<KeyRequest>],
-        cause: Option<Uuid>,
+        handled: &[Uuid],
     ) -> Result<Prepared, DbErr> {
         let mut callers = HashMap::new();
-        if cause.is_some() {
-            let caller = |(name, key): (&String, &Key)| (name.clone(), key.caller(cause));
+        if !handled.is_empty() {
+            let caller = |(name, key): (&String, &Key)| (name.clone(), key.caller(handled));
             callers.extend(keys.by_name.iter().map(caller));
         }
         let mut unwanted = HashSet::new();

@@ -1,5 +1,6 @@
 //! Typed handlers, with state, conditions and the inbox.
 
+mod batches;
 mod conditions;
 mod custom_events;
 mod fixtures;

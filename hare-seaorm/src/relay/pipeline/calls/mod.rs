@@ -3,12 +3,13 @@
 //! A *worker* holds one of the pipeline's slots, and passes one event to the outermost delivery.
 //! The batch starts workers as slots become free, has each lane settled when it ends, and
 //! releases the lanes that have waited too long. A lane of slow calls ends early, and the pipeline
-//! claims its rest again.
+//! claims its rest again. `batch_handler` uses the same workers for calls with several events.
 //!
 //! Invariant: neither the outcome of a call nor the next event of its key waits for the calls of
 //! other keys, unless those occupy every slot or decide on a `busy` error. Tested in
 //! `tests/it/relay/handlers.rs`.
 
+mod batch_handler;
 mod blocking;
 mod busy;
 mod queue;

@@ -1,0 +1,56 @@
+//! The options of a subscription whose handler takes a `Vec`.
+
+use std::time::Duration;
+
+use super::subscription::Subscription;
+use crate::outbox::OutboxEvent;
+
+/// A *batch handler* takes a `Vec` of events, for example to send one bulk request.
+///
+/// ```
+/// use hare_seaorm::{DeliveryError, Subscription, outbox};
+/// use std::time::Duration;
+///
+/// async fn archive(events: Vec<outbox::Model>) -> Result<(), DeliveryError> {
+///     println!("uploading {} events", events.len());
+///     Ok(())
+/// }
+///
+/// let subscription = Subscription::typed("archive", archive)
+///     .batch_size(500)
+///     .batch_wait(Duration::from_secs(5));
+/// ```
+///
+/// The `Vec` is never empty, and has the events of each ordering key in order. A relay makes one
+/// call at a time, unless the subscription has a [`concurrency`](Self::concurrency).
+///
+/// If a call fails, panics or times out, the relay calls the handler again with fewer events, until
+/// the failing ones are alone. Only those count an attempt. The handler must therefore tolerate
+/// events that it has partly processed. An [`unavailable`](crate::DeliveryError::unavailable) or
+/// [`throttled`](crate::DeliveryError::throttled) error applies to all events of the call.
+impl<M: OutboxEvent> Subscription<M> {
+    /// Sets the maximum number of events in one call of a batch handler.
+    ///
+    /// The default is 100, whatever the relay's `batch_size` is. The range is 1 to 10,000. Events
+    /// that a condition skips count towards it.
+    #[doc(alias = "bulk", alias = "batch handler")]
+    pub fn batch_size(self, events: usize) -> Self {
+        self.for_batches("batch_size")
+            .with(move |options| options.batch_size = events)
+    }
+
+    /// Sets how long an event may wait for the batch of a batch handler to fill.
+    ///
+    /// The handler is called as soon as the batch is full, or its oldest event was written this
+    /// long ago. The default is zero, so a call has the events that are pending at that moment. The
+    /// maximum is one day. The wait counts as lag.
+    ///
+    /// Retries, scheduled events, replays, [`flush`](crate::OutboxRelay::flush) and
+    /// [`poll_once`](crate::OutboxRelay::poll_once) do not wait. A shutdown leaves the waiting
+    /// events pending.
+    #[doc(alias = "linger", alias = "batch timeout", alias = "max wait")]
+    pub fn batch_wait(self, wait: Duration) -> Self {
+        self.for_batches("batch_wait")
+            .with(move |options| options.batch_wait = wait)
+    }
+}
