@@ -36,6 +36,7 @@ async fn vacuum(t: &TestDb, seed: u64) {
 struct Run {
     on: String,
     seeds: Range<u64>,
+    passed: u64,
     events: usize,
 }
 
@@ -49,15 +50,17 @@ impl Run {
         Self {
             on: database.into(),
             seeds: first..first + number("HARE_TEST_PROGRAMS", default_count),
+            passed: 0,
             events: 0,
         }
     }
 
-    /// Records that the program with this seed passed.
-    fn passed(&mut self, seed: u64, events: usize) {
+    /// Records that a program passed.
+    fn passed(&mut self, events: usize) {
         self.events += events;
-        let passed = seed + 1 - self.seeds.start;
-        if passed.is_multiple_of(1000) || seed + 1 == self.seeds.end {
+        self.passed += 1;
+        let passed = self.passed;
+        if passed.is_multiple_of(1000) || self.seeds.start + passed == self.seeds.end {
             println!(
                 "{}: {passed} programs from seed {} passed, {} events compared",
                 self.on, self.seeds.start, self.events

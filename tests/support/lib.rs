@@ -26,6 +26,7 @@ pub mod shop;
 pub mod silence;
 pub mod statements;
 mod template;
+pub mod transaction_ids;
 pub mod waiting;
 pub mod wakeup;
 

@@ -33,8 +33,8 @@ async fn distribute(t: &TestDb) {
            ADD FOREIGN KEY (book_id) REFERENCES press_book ON DELETE CASCADE"#,
         "SELECT create_reference_table('press_author')",
         "SELECT create_reference_table('press_note')",
-        "SELECT create_reference_table('press_label')",
         "SELECT create_reference_table('press_folder')",
+        "SELECT create_reference_table('press_label')",
         "SELECT create_distributed_table('press_book', 'id')",
         "SELECT create_distributed_table('press_page', 'book_id')",
         // On the coordinator, `shadow_log` becomes a view of the logs of all nodes.

@@ -129,7 +129,18 @@ async fn emitted(t: &TestDb) -> Result<Vec<(Table, Change)>, Failure> {
                 event.text
             ));
         }
+        // `compare` checks the image against the log and the stored rows.
+        let ordering_key = table.ordering_key(image);
+        if event.ordering_key.as_ref() != Some(&ordering_key) {
+            return Err(format!(
+                "an event has the ordering key {:?} instead of {ordering_key}: {}",
+                event.ordering_key, event.text
+            ));
+        }
         if let (Some(before), Some(after)) = (change.before.as_object(), change.after.as_object()) {
+            if table == Table::Label && before["folder_id"] != after["folder_id"] {
+                return Err(format!("a label moved to another folder: {}", event.text));
+            }
             let changed = part("changed");
             let is_named = |column: &String| {
                 changed

@@ -1,8 +1,10 @@
 //! Compares each program's events with a log that triggers write. Both must have the same changes
-//! to the same rows, in the same order per row.
+//! to the same rows, in the same order per row. The logged rows determine the ordering keys, and
+//! the program's steps determine which events share a transaction id.
 
 mod citus;
 mod compare;
+mod origins;
 mod program;
 mod run;
 mod schema;
@@ -12,7 +14,7 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_every_backend, transaction_ids};
 
 use crate::{Run, vacuum};
 use program::Program;
@@ -27,6 +29,7 @@ async fn check(t: &TestDb, runner: &Runner<'_>, program: &Program) -> Result<usi
         Ok(Err(_)) => return Err("the program panicked".to_owned()),
         Ok(Ok(ran)) => ran?,
     }
+    runner.origins.compare(program, &t.outbox().await)?;
     compare::compare(t, program).await
 }
 
@@ -61,11 +64,12 @@ async fn events_match_the_trigger_log(t: TestDb) {
 async fn run_programs(t: &TestDb, database: &str) {
     let runner = Runner::new(t).await;
     let mut run = Run::on(database, 30);
-    for seed in run.seeds.clone() {
+    for seed in transaction_ids::ordered(run.seeds.clone()) {
+        transaction_ids::enable_for(seed);
         vacuum(t, seed).await;
         let program = Program::from_seed(seed);
         match check(t, &runner, &program).await {
-            Ok(events) => run.passed(seed, events),
+            Ok(events) => run.passed(events),
             Err(failure) => {
                 let (program, failure) = shrink(t, &runner, program, failure).await;
                 panic!("HARE_TEST_SEED={seed} on {database}\n{program}\n{failure}");

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use hare_seaorm_tests::transaction_ids;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -15,6 +16,7 @@ use super::write::{Call, Conflict, Filter, Method, Row, Write};
 pub struct Program {
     /// Whether writes on the pool go through a capturing `Connection`.
     pub is_capturing: bool,
+    pub has_transaction_ids: bool,
     pub sessions: Vec<Vec<Step>>,
 }
 
@@ -67,6 +69,7 @@ impl Program {
         }
         Self {
             is_capturing,
+            has_transaction_ids: transaction_ids::are_used_by(seed),
             sessions,
         }
     }
@@ -154,6 +157,9 @@ impl fmt::Display for Program {
             }
             Ok(())
         }
+        if self.has_transaction_ids {
+            write!(f, "with transaction ids, ")?;
+        }
         writeln!(
             f,
             "on a {} pool:",
@@ -204,6 +210,7 @@ impl Generator {
                             "id" | "number" => *value = json!(id),
                             "code" => *value = json!(["a", "b", "c", "d"][id - 1]),
                             "author_id" | "book_id" => *value = json!(1),
+                            "folder_id" => *value = json!((id == 3).then_some(1)),
                             "parent_id" => {
                                 *value = if id == 1 { Json::Null } else { json!(id - 1) }
                             }
@@ -370,7 +377,11 @@ impl Generator {
             Table::Book => vec![("author_id", id)],
             Table::Note => vec![("author_id", id_or_null)],
             Table::Folder => vec![("parent_id", id_or_null)],
-            Table::Label => vec![("code", json!(self.pick(&["a", "b", "c", "d", "e"])))],
+            // Most labels have no folder, so that few writes are refused.
+            Table::Label => vec![
+                ("code", json!(self.pick(&["a", "b", "c", "d", "e"]))),
+                ("folder_id", json!(self.chance(0.3).then_some(1))),
+            ],
         }
     }
 
@@ -417,8 +428,8 @@ impl Generator {
         let mut columns = self.references(table);
         columns.extend(self.values());
         columns.retain(|(column, _)| {
-            self.random
-                .random_bool(if column.ends_with("_id") { 0.2 } else { 0.5 })
+            let is_rare = matches!(*column, "author_id" | "parent_id");
+            self.random.random_bool(if is_rare { 0.2 } else { 0.5 })
         });
         Row(columns)
     }

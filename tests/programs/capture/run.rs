@@ -2,6 +2,7 @@
 //! expected.
 
 use futures_util::future::{BoxFuture, try_join_all};
+use hare_seaorm::capture::with_context;
 use hare_seaorm::{Connection, Error, Transaction};
 use hare_seaorm_tests::gate::{Gate, drop_after};
 use hare_seaorm_tests::statements::Statements;
@@ -12,6 +13,7 @@ use sea_orm::{
 };
 use tokio::sync::watch;
 
+use super::origins::Origins;
 use super::program::{End, Program, Step};
 use super::write::Write;
 
@@ -27,6 +29,7 @@ pub struct Runner<'t> {
     /// The number of statements that have completed on the pool `one`.
     ended: watch::Receiver<usize>,
     many: DatabaseConnection,
+    pub origins: Origins,
 }
 
 /// The connection or transaction that a write runs on.
@@ -57,6 +60,11 @@ impl Target<'_> {
 /// The known state of a transaction.
 #[derive(Debug, Clone, Copy, Default)]
 struct TransactionState {
+    /// Writes record their [origin](Origins) in their events.
+    records_origins: bool,
+    /// The number of the outermost transaction, or of the write on a pool. It is `None` if the
+    /// transaction cannot have an id.
+    number: Option<i64>,
     /// Other sessions write at the same time.
     is_shared: bool,
     /// A statement failed outside a savepoint, so PostgreSQL rejects all further statements.
@@ -98,6 +106,8 @@ const CITUS_LIMITS: [&str; 2] = [
 enum Cause {
     /// The database or the library rejected the write.
     Refused,
+    /// The write would have changed an ordering key.
+    KeyChange,
     Retryable,
     Unexpected,
 }
@@ -107,6 +117,11 @@ impl Cause {
         match Error::find(error) {
             Some(found) if found.is_retryable() => return Self::Retryable,
             Some(Error::Unsupported { .. }) => return Self::Refused,
+            Some(Error::Validation { reason, .. })
+                if reason.contains("ordering_key_may_change") =>
+            {
+                return Self::KeyChange;
+            }
             Some(_) => return Self::Unexpected,
             None => {}
         }
@@ -156,6 +171,7 @@ impl<'t> Runner<'t> {
             gate,
             ended,
             many,
+            origins: Origins::default(),
         }
     }
 
@@ -170,12 +186,16 @@ impl<'t> Runner<'t> {
             ],
             false => [Target::PlainPool(&self.one), Target::PlainPool(&self.many)],
         };
-        self.steps(one, first, &mut TransactionState::default())
-            .await?;
+        let initial = TransactionState {
+            records_origins: program.has_transaction_ids,
+            ..TransactionState::default()
+        };
+        let mut state = initial;
+        self.steps(one, first, &mut state).await?;
         let concurrent = others.iter().map(|steps| async move {
             let mut state = TransactionState {
                 is_shared: true,
-                ..TransactionState::default()
+                ..initial
             };
             self.steps(many, steps, &mut state).await
         });
@@ -194,6 +214,12 @@ impl<'t> Runner<'t> {
     ) -> BoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
             for step in steps {
+                if target.is_pool() {
+                    let is_plain =
+                        matches!(step, Step::Transaction { is_capturing, .. } if !is_capturing);
+                    let has_id = !is_plain || self.t.backend == Backend::Postgres;
+                    state.number = has_id.then(|| self.origins.next_number());
+                }
                 match step {
                     Step::Write {
                         write,
@@ -330,11 +356,18 @@ impl<'t> Runner<'t> {
         };
         let is_inner_transaction = matches!(target, Target::PlainTxn(_)) && !is_plain;
         let cancel_after = cancel_after.filter(|_| !(is_mysql_family && is_plain));
-        let outcome = match target {
-            Target::PlainPool(db) => self.run_on_pool(write.run(db), cancel_after).await,
-            Target::CapturingPool(db) => self.run_on_pool(write.run(db), cancel_after).await,
-            Target::PlainTxn(db) => self.run_inside(write.run(db), cancel_after).await,
-            Target::CapturingTxn(db) => self.run_inside(write.run(db), cancel_after).await,
+        let running = Box::pin(async move {
+            match target {
+                Target::PlainPool(db) => self.run_on_pool(write.run(db), cancel_after).await,
+                Target::CapturingPool(db) => self.run_on_pool(write.run(db), cancel_after).await,
+                Target::PlainTxn(db) => self.run_inside(write.run(db), cancel_after).await,
+                Target::CapturingTxn(db) => self.run_inside(write.run(db), cancel_after).await,
+            }
+        });
+        let number = self.origins.next_number();
+        let outcome = match state.records_origins {
+            true => with_context(Origins::headers(state.number, number), running).await,
+            false => running.await,
         };
         let is_pool = target.is_pool();
         let is_plain_connection = matches!(target, Target::PlainPool(_) | Target::PlainTxn(_));
@@ -356,7 +389,14 @@ impl<'t> Runner<'t> {
         if state.has_cancelled_write || state.may_fail() {
             return Ok(());
         }
-        match Cause::of(&error) {
+        let cause = Cause::of(&error);
+        let is_refused_move = matches!(cause, Cause::KeyChange) && write.may_move_a_label();
+        if is_refused_move {
+            self.origins.record_refusal(number);
+        }
+        let is_refused_by_database =
+            matches!(cause, Cause::Refused) && Error::find(&error).is_none();
+        match cause {
             _ if state.has_failed_on_citus(&error) => state.may_have_stale_error |= !is_pool,
             Cause::Retryable if state.is_shared => {
                 state.is_rolled_back |= is_mysql_family && !is_pool;
@@ -372,7 +412,7 @@ impl<'t> Runner<'t> {
                 if is_mysql_family
                     && write.may_conflict_with_several_rows()
                     && Error::find(&error).is_some() => {}
-            Cause::Refused if Error::find(&error).is_none() => match target.ping().await {
+            _ if is_refused_move || is_refused_by_database => match target.ping().await {
                 Ok(()) => {}
                 // A single-statement write aborts the transaction, as SeaORM's own writes do.
                 Err(_) if self.t.backend == Backend::Postgres && !is_pool => {

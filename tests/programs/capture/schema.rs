@@ -3,6 +3,7 @@
 use hare_seaorm::capture::{CaptureProfile, Strategy};
 use hare_seaorm_tests::{Backend, TestDb, citus};
 use sea_orm::DbErr;
+use serde_json::Value as Json;
 
 use crate::set;
 
@@ -15,10 +16,13 @@ impl CaptureProfile for Profile {
     const STRATEGY: Strategy = citus::strategy(option_env!("HARE_TEST_CITUS"));
 }
 
-/// Declares a captured entity with the given key and relations, and the columns common to all
-/// tables.
+/// Declares a captured entity with the given options, key and relations, and the columns common to
+/// all tables.
 macro_rules! table {
-    ($module:ident, $table:literal, { $($fields:tt)* }, { $($relations:tt)* }) => {
+    (
+        $module:ident, $table:literal, [$($capture:tt)*],
+        { $($fields:tt)* }, { $($relations:tt)* }
+    ) => {
         pub mod $module {
             use hare_seaorm::ChangeCapture;
             use sea_orm::entity::prelude::*;
@@ -26,7 +30,7 @@ macro_rules! table {
             #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
             #[sea_orm(table_name = $table)]
             #[hare(capture(app = "press", topic = "{table}", payload = "before_and_after"))]
-            #[hare(capture(profile = super::Profile))]
+            #[hare(capture(profile = super::Profile, $($capture)*))]
             pub struct Model {
                 $($fields)*
                 pub title: String,
@@ -40,12 +44,14 @@ macro_rules! table {
     };
 }
 
-table!(author, "press_author", {
+table!(author, "press_author", [], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: i32,
 }, {});
 
-table!(book, "press_book", {
+table!(book, "press_book", [
+    ordering_key = "press.Author:{author_id}", ordering_key_may_change
+], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: i32,
     pub author_id: i32,
@@ -57,7 +63,7 @@ table!(book, "press_book", {
     Author,
 });
 
-table!(page, "press_page", {
+table!(page, "press_page", [], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub book_id: i32,
     #[sea_orm(primary_key, auto_increment = false)]
@@ -70,7 +76,9 @@ table!(page, "press_page", {
     Book,
 });
 
-table!(note, "press_note", {
+table!(note, "press_note", [
+    ordering_key = "press.Author:{author_id}", ordering_key_may_change
+], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: i32,
     pub author_id: Option<i32>,
@@ -82,14 +90,24 @@ table!(note, "press_note", {
     Author,
 });
 
-table!(label, "press_label", {
+// A label cannot move to another folder, not even through a foreign key action.
+table!(label, "press_label", [ordering_key = "press.Folder:{folder_id}"], {
     #[sea_orm(primary_key)]
     pub id: i32,
     #[sea_orm(unique)]
     pub code: String,
-}, {});
+    pub folder_id: Option<i32>,
+}, {
+    #[sea_orm(
+        belongs_to = "super::folder::Entity", from = "Column::FolderId",
+        to = "super::folder::Column::Id", on_delete = "SetNull", on_update = "Cascade"
+    )]
+    Folder,
+});
 
-table!(folder, "press_folder", {
+table!(folder, "press_folder", [
+    ordering_key = "{label}/{parent_id}/{size}", ordering_key_may_change
+], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: i32,
     pub parent_id: Option<i32>,
@@ -137,8 +155,8 @@ impl Table {
         Self::Book,
         Self::Page,
         Self::Note,
-        Self::Label,
         Self::Folder,
+        Self::Label,
     ];
 
     pub fn name(self) -> &'static str {
@@ -150,6 +168,23 @@ impl Table {
             Self::Page => &["book_id", "number"],
             _ => &["id"],
         }
+    }
+
+    /// Returns the ordering key that the event of this row must have.
+    pub fn ordering_key(self, row: &Json) -> String {
+        let get = |column: &str| row[column].as_i64();
+        let templated = match self {
+            Self::Author | Self::Page => None,
+            Self::Book | Self::Note => get("author_id").map(|id| format!("press.Author:{id}")),
+            Self::Label => get("folder_id").map(|id| format!("press.Folder:{id}")),
+            Self::Folder => get("parent_id")
+                .zip(get("size"))
+                .map(|(parent, size)| format!("press.Folder/{parent}/{size}")),
+        };
+        templated.unwrap_or_else(|| {
+            let key = Vec::from_iter(self.key().iter().map(|column| row[*column].to_string()));
+            format!("press.{self:?}:{}", key.join(":"))
+        })
     }
 
     pub fn has_generated_keys(self) -> bool {

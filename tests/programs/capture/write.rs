@@ -285,6 +285,30 @@ impl Write {
             )
     }
 
+    /// Returns whether the write may change a label's folder, which the library refuses.
+    pub fn may_move_a_label(&self) -> bool {
+        let moves = |row: &Row| row.get("folder_id").is_some();
+        match (self.table, &self.call) {
+            (Table::Label, Call::Model { method, row, .. }) => {
+                *method != Method::Insert && moves(row)
+            }
+            (
+                Table::Label,
+                Call::One(row)
+                | Call::UpdateMany { set: row, .. }
+                | Call::Statement { set: Some(row), .. },
+            ) => moves(row),
+            (Table::Label, Call::UpdateEach(rows)) => rows.iter().any(moves),
+            (Table::Label, Call::InsertMany { conflict, .. }) => *conflict == Conflict::Replaces,
+            // Deleting a folder or changing its key cascades to its labels.
+            (Table::Folder, Call::Model { method, .. }) => *method == Method::Delete,
+            (Table::Folder, Call::One(key)) => key.0.len() == 1,
+            (Table::Folder, Call::UpdateMany { set, .. }) => set.get("id").is_some(),
+            (Table::Folder, Call::DeleteMany { .. } | Call::Statement { set: None, .. }) => true,
+            _ => false,
+        }
+    }
+
     pub fn skips(&self) -> bool {
         matches!(
             self.call,
@@ -411,7 +435,8 @@ impl Write {
                 .conflicts_on()
                 .iter()
                 .map(|name| column::<entity::Entity>(name));
-            let replaced = [entity::Column::Title, entity::Column::Size];
+            let mut replaced = Vec::from_iter(entity::Column::iter());
+            replaced.retain(|column| ["title", "size", "folder_id"].contains(&column.as_str()));
             match (conflict, returns) {
                 (Conflict::Skips, false) => insert
                     .on_conflict_do_nothing_on(key)

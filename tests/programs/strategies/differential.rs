@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use futures_util::future::{BoxFuture, join_all};
-use hare_seaorm_tests::{TestDb, on_backends};
+use hare_seaorm::outbox::{self, TRANSACTION_ID_HEADER};
+use hare_seaorm_tests::{TestDb, on_backends, transaction_ids};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -16,18 +17,10 @@ use sea_orm::{
 use serde_json::{Value as Json, json};
 
 use super::entities::{self, COLUMNS, Colour, Level};
+use super::oracle::{self, Mode};
 use crate::{Run, set, vacuum};
 
 type Row = Vec<(&'static str, Value)>;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Mode {
-    Keys,
-    After,
-    Both,
-    /// With `skip_unchanged`.
-    CloudEvents,
-}
 
 #[derive(Debug, Clone)]
 enum Write {
@@ -236,6 +229,7 @@ impl Runner {
 /// of them update one shared row.
 #[derive(Debug)]
 struct Program {
+    seed: u64,
     mode: Mode,
     first: Vec<Step>,
     concurrent: Vec<Vec<Step>>,
@@ -265,6 +259,7 @@ impl Program {
             first.push(Step::Write(Write::Insert(random.row(SHARED, true))));
         }
         Self {
+            seed,
             mode,
             first,
             concurrent,
@@ -277,7 +272,7 @@ const SHARED: i64 = 1_000;
 
 impl fmt::Display for Program {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{:?}", self.mode)?;
+        writeln!(f, "HARE_TEST_SEED={}\n{:?}", self.seed, self.mode)?;
         self.first
             .iter()
             .try_for_each(|step| writeln!(f, "{step:?}"))?;
@@ -559,7 +554,7 @@ impl Random {
 struct Outcome {
     results: Vec<String>,
     rows: Vec<String>,
-    /// The events of each key, in order. Those of the shared row are sorted by topic and by its
+    /// The events of each row, in order. Those of the shared row are sorted by topic and by its
     /// counter.
     events: BTreeMap<String, Vec<Json>>,
 }
@@ -574,6 +569,7 @@ struct Side {
 impl Side {
     async fn new(t: TestDb, settings: &[&str]) -> Self {
         entities::create(&t).await;
+        oracle::create(&t).await;
         set(&t, "synchronous_commit = off").await;
         let (one, many) = (t.another_pool(1).await, t.another_pool(4).await);
         for setting in settings {
@@ -583,8 +579,9 @@ impl Side {
     }
 
     async fn run(&self, program: &Program, is_portable: bool) -> Outcome {
+        let has_ids = transaction_ids::enable_for(program.seed);
         self.t
-            .execute("DELETE FROM every; DELETE FROM hare_outbox")
+            .execute("DELETE FROM every; DELETE FROM hare_outbox; DELETE FROM change_log")
             .await;
         let runner = Runner {
             mode: program.mode,
@@ -613,19 +610,23 @@ impl Side {
             .t
             .rows("SELECT CAST(every AS text) FROM every ORDER BY id, region")
             .await;
+        let events = self.t.outbox().await;
+        if let Err(failure) = oracle::compare(&self.t, program.mode, has_ids, &events).await {
+            panic!("{program}\n{runner:?}: {failure}");
+        }
         Outcome {
             results,
             rows: rows
                 .iter()
                 .map(|row| row.try_get_by_index(0).unwrap())
                 .collect(),
-            events: self.events().await,
+            events: Self::summarize(events),
         }
     }
 
-    async fn events(&self) -> BTreeMap<String, Vec<Json>> {
+    fn summarize(stored: Vec<outbox::Model>) -> BTreeMap<String, Vec<Json>> {
         let mut events: BTreeMap<String, Vec<Json>> = BTreeMap::new();
-        for event in self.t.outbox().await {
+        for event in stored {
             assert_eq!(event.id.get_version_num(), 7);
             let mut payload: Json = event.payload.parse().expect("the payload is JSON");
             let mut cloud_event = Json::Null;
@@ -653,14 +654,23 @@ impl Side {
                     *single = json!(number as f32);
                 }
             }
-            let summary = json!([event.topic, payload, event.headers.as_str(), cloud_event]);
-            events
-                .entry(event.ordering_key.unwrap())
-                .or_default()
-                .push(summary);
+            let mut headers: Json = event.headers.parse().expect("the headers are JSON");
+            headers
+                .as_object_mut()
+                .unwrap()
+                .remove(TRANSACTION_ID_HEADER);
+            let row = format!("{}:{}", payload["pk"]["id"], payload["pk"]["region"]);
+            let summary = json!([
+                event.topic,
+                payload,
+                event.ordering_key,
+                headers,
+                cloud_event
+            ]);
+            events.entry(row).or_default().push(summary);
         }
-        for (key, summaries) in &mut events {
-            if key.starts_with(&format!("types.Every:{SHARED}")) {
+        for (row, summaries) in &mut events {
+            if row.starts_with(&format!("{SHARED}:")) {
                 summaries.sort_by_key(|summary| {
                     (
                         summary[0].to_string(),
@@ -687,7 +697,7 @@ async fn both_strategies_produce_the_same_results_rows_and_events(t: TestDb) {
     ];
     let side = Side::new(t, &settings).await;
     let mut run = Run::on(version, 30);
-    for seed in run.seeds.clone() {
+    for seed in transaction_ids::ordered(run.seeds.clone()) {
         vacuum(&side.t, seed).await;
         vacuum(&twin.t, seed).await;
         let program = Program::from_seed(seed);
@@ -695,10 +705,10 @@ async fn both_strategies_produce_the_same_results_rows_and_events(t: TestDb) {
         let expected = twin.run(&program, true).await;
         assert!(
             outcome == expected,
-            "HARE_TEST_SEED={seed}\n{program}\n{}",
+            "{program}\n{}",
             difference(&outcome, &expected)
         );
-        run.passed(seed, outcome.events.values().map(Vec::len).sum());
+        run.passed(outcome.events.values().map(Vec::len).sum());
     }
 }
 

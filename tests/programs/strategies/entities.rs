@@ -85,29 +85,40 @@ macro_rules! every {
     };
 }
 
-every!(keys, payload = "keys");
-every!(after, payload = "after");
-every!(both, payload = "before_and_after");
-every!(
-    cloud,
-    payload = "before_and_after",
-    envelope = "cloudevents",
-    skip_unchanged(ignore(number))
+/// Declares an entity for each strategy, with the same options.
+macro_rules! pair {
+    ($single:ident, $portable:ident, $($capture:tt)*) => {
+        every!($single, $($capture)*);
+        every!($portable, strategy = "portable", $($capture)*);
+    };
+}
+
+pair!(
+    keys,
+    portable_keys,
+    payload = "keys",
+    ordering_key = "number:{number}",
+    ordering_key_may_change
 );
-every!(portable_keys, payload = "keys", strategy = "portable");
-every!(portable_after, payload = "after", strategy = "portable");
-every!(
+pair!(
+    after,
+    portable_after,
+    payload = "after",
+    ordering_key = "flag:{flag}"
+);
+pair!(
+    both,
     portable_both,
     payload = "before_and_after",
-    strategy = "portable"
+    ordering_key = "{uuid}/{colour}/{text}/{region}",
+    ordering_key_may_change
 );
-
-every!(
+pair!(
+    cloud,
     portable_cloud,
     payload = "before_and_after",
     envelope = "cloudevents",
-    skip_unchanged(ignore(number)),
-    strategy = "portable"
+    skip_unchanged(ignore(number))
 );
 
 /// The non-key columns.

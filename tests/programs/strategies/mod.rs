@@ -3,6 +3,7 @@
 
 mod differential;
 mod entities;
+mod oracle;
 
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::Set;

@@ -111,7 +111,7 @@ async fn compare_programs(t: TestDb, kind: Kind) {
             Ok(passed) => {
                 uncaptured += passed.uncaptured;
                 captured += passed.captured;
-                run.passed(seed, passed.events);
+                run.passed(passed.events);
             }
             Err(failure) => {
                 let (program, failure) = shrink(&t, &db, kind, program, failure).await;

@@ -1,6 +1,7 @@
 //! Random programs in which concurrent sessions mix library writes, SeaORM's builders and raw SQL.
 //! An independent trigger logs every change. Each logged change must have exactly one event, in
-//! order per row, and applying the events must reproduce the tables.
+//! order per row, and applying the events must reproduce the tables. The log also determines the
+//! ordering key of each event, and which events share a transaction id.
 //!
 //! `HARE_TEST_PROGRAMS` sets the number of programs per server, and `HARE_TEST_SEED` the seed of
 //! the first one. A seed determines the steps of the sessions, but not their interleaving.
@@ -13,16 +14,19 @@ mod write;
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use hare_seaorm_tests::{TestDb, on_backends, within};
+use hare_seaorm::capture::triggers;
+use hare_seaorm_tests::{TestDb, on_backends, transaction_ids, within};
 use sea_orm::{DatabaseConnection, Iterable};
 
-use crate::fixture::install;
+use crate::fixture::{install, named};
 use program::{Kind, Raw, Session, Table};
 use run::HANDLES;
 
 /// A run of this many programs must cover every required case. By default, the test stops as soon
 /// as it has covered them.
 const FULL_COVERAGE_PROGRAMS: u64 = 400;
+
+const ORIGINS: [&str; 2] = ["library", "trigger"];
 
 /// Empties all tables, and then inserts the rows with even keys.
 const RESET: &str = "
@@ -58,9 +62,17 @@ fn required_cases(kinds: &[Kind]) -> Vec<String> {
         "ON DELETE CASCADE",
         "ON DELETE SET NULL",
         "ON UPDATE CASCADE",
+        "default key",
+        "parent's key",
+        "changed key",
+        "key with NULL",
     ] {
-        cases.extend(["library", "trigger"].map(|origin| format!("{cause} from {origin}")));
+        cases.extend(ORIGINS.map(|origin| format!("{cause} from {origin}")));
     }
+    for table in [Table::Crate, Table::ExpressParcel, Table::Tally] {
+        cases.extend(ORIGINS.map(|origin| format!("write to {table:?} refused by {origin}")));
+    }
+    cases.push("transaction id from library and trigger".to_owned());
     cases
 }
 
@@ -69,18 +81,32 @@ async fn check(
     t: &TestDb,
     pool: &DatabaseConnection,
     program: &[Session],
+    has_ids: bool,
 ) -> Result<Vec<String>, String> {
     t.execute(RESET).await;
     let sessions = program.iter().map(|session| run::run(pool, session));
     let outcomes = within(join_all(sessions)).await;
-    let mut cases = oracle::compare(t).await?;
+    let mut cases = oracle::compare(t, has_ids).await?;
     for outcome in outcomes {
         if !outcome.unexpected_errors.is_empty() {
             return Err(outcome.unexpected_errors.join("\n"));
         }
         cases.extend(outcome.cases);
+        cases.extend(outcome.refusals);
     }
     Ok(cases)
+}
+
+/// Returns the seeds of a run. By default it stops early, so only its first few programs run
+/// without transaction ids.
+fn seeds(first: u64, requested: Option<u64>) -> Vec<u64> {
+    let end = first + requested.unwrap_or(15);
+    let mut seeds = transaction_ids::ordered(first..end);
+    if requested.is_none() {
+        let further = (end..).filter(|seed| transaction_ids::are_used_by(*seed));
+        seeds.extend(further.take(FULL_COVERAGE_PROGRAMS as usize));
+    }
+    seeds
 }
 
 #[on_backends(postgres, postgres18)]
@@ -96,14 +122,22 @@ async fn each_logged_change_has_exactly_one_event(t: TestDb) {
     let mut missing = required_cases(&kinds);
     let mut counts = BTreeMap::<String, u64>::new();
     let mut passed = 0;
-    for seed in first..first + requested.unwrap_or(FULL_COVERAGE_PROGRAMS) {
+    let mut has_ids = false;
+    for seed in seeds(first, requested) {
+        if !has_ids && transaction_ids::enable_for(seed) {
+            has_ids = true;
+            let refresh = triggers::refresh().only(named(&names));
+            refresh.run(&t.db).await.unwrap();
+        }
         if seed.is_multiple_of(50) {
             t.execute("VACUUM").await;
         }
         let program = program::generate(seed, &kinds);
-        let cases = check(&t, &pool, &program).await.unwrap_or_else(|failure| {
-            panic!("{program:?}\nHARE_TEST_SEED={seed}: {failure}");
-        });
+        let cases = check(&t, &pool, &program, has_ids)
+            .await
+            .unwrap_or_else(|failure| {
+                panic!("{program:?}\nHARE_TEST_SEED={seed}: {failure}");
+            });
         for case in cases {
             *counts.entry(case).or_default() += 1;
         }

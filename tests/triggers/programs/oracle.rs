@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use hare_seaorm_tests::TestDb;
+use hare_seaorm::outbox;
+use hare_seaorm_tests::{TestDb, transaction_ids};
 use sea_orm::Iterable;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -38,6 +39,23 @@ impl Change {
         keys
     }
 
+    /// Returns the ordering key that the change's event must have, and a coverage case for it.
+    fn ordering_key(&self) -> (String, &'static str) {
+        let image = self.after.or(self.before).unwrap();
+        let default = format!("{}:{}", self.model, image.id);
+        match image.parent_id {
+            _ if self.model == "library.Depot" => (default, "default key"),
+            None => (default, "key with NULL"),
+            Some(parent) if self.changes_parent() => (format!("parent:{parent}"), "changed key"),
+            Some(parent) => (format!("parent:{parent}"), "parent's key"),
+        }
+    }
+
+    fn changes_parent(&self) -> bool {
+        let images = self.before.zip(self.after);
+        images.is_some_and(|(before, after)| before.parent_id != after.parent_id)
+    }
+
     /// Splits a move between partitions into the delete and the insert that row triggers see.
     fn split_move(self) -> Vec<Self> {
         let is_low = |image: Option<Image>| image.unwrap().id < PARTITION_BOUND;
@@ -60,35 +78,55 @@ struct Logged {
     change: Change,
     cause: String,
     query: String,
+    transaction: i64,
 }
 
 /// The changes of one key, in order.
 #[derive(Default)]
 struct History {
     log: Vec<Logged>,
-    /// Each event and its origin.
-    events: Vec<(Change, &'static str)>,
+    /// Each change, with its event's origin and its index in the outbox.
+    events: Vec<(Change, &'static str, usize)>,
 }
 
 /// Returns the coverage cases of the events, or describes the first difference.
-pub async fn compare(t: &TestDb) -> Result<Vec<String>, String> {
+pub async fn compare(t: &TestDb, has_ids: bool) -> Result<Vec<String>, String> {
     let mut cases = Vec::new();
     let mut histories = BTreeMap::<_, History>::new();
     for mut logged in read::<Logged>(t, "change_log t ORDER BY position").await {
         logged.change.model.insert_str(0, "library.");
+        let refuses = matches!(
+            &*logged.change.model,
+            "library.ExpressParcel" | "library.Tally"
+        );
+        if refuses && logged.change.changes_parent() {
+            return Err(format!(
+                "a change of the ordering key was not refused: {logged:?}"
+            ));
+        }
         for key in logged.change.keys() {
             histories.entry(key).or_default().log.push(logged.clone());
         }
     }
     let mut replica = BTreeMap::new();
-    for event in t.outbox().await {
-        let origin = if is_from_trigger(&event) {
+    let stored_events = t.outbox().await;
+    for (position, event) in stored_events.iter().enumerate() {
+        let origin = if is_from_trigger(event) {
             "trigger"
         } else {
             "library"
         };
         cases.push(format!("event from {origin}"));
-        let change: Change = serde_json::from_value(payload(&event)).unwrap();
+        let change: Change = serde_json::from_value(payload(event)).unwrap();
+        // The change itself is compared with the log below.
+        let (ordering_key, case) = change.ordering_key();
+        if event.ordering_key.as_ref() != Some(&ordering_key) {
+            let found = &event.ordering_key;
+            return Err(format!(
+                "{change:?} from {origin} has the ordering key {found:?}"
+            ));
+        }
+        cases.push(format!("{case} from {origin}"));
         if let Some(before) = change.before {
             replica.remove(&(change.model.clone(), before.id));
         }
@@ -98,16 +136,18 @@ pub async fn compare(t: &TestDb) -> Result<Vec<String>, String> {
         for change in change.split_move() {
             for key in change.keys() {
                 let history = histories.entry(key).or_default();
-                history.events.push((change.clone(), origin));
+                history.events.push((change.clone(), origin, position));
             }
         }
     }
 
+    let mut transactions = Vec::new();
     for (key, History { log, events }) in histories {
         for index in 0..log.len().max(events.len()) {
             match (log.get(index), events.get(index)) {
-                (Some(logged), Some((change, origin))) if logged.change == *change => {
+                (Some(logged), Some((change, origin, position))) if logged.change == *change => {
                     cases.push(format!("{} from {origin}", logged.cause));
+                    transactions.push((&stored_events[*position], Some(logged.transaction)));
                 }
                 (logged, event) => {
                     let queries = Vec::from_iter(log.iter().map(|logged| &logged.query));
@@ -119,6 +159,11 @@ pub async fn compare(t: &TestDb) -> Result<Vec<String>, String> {
             }
         }
     }
+
+    if has_ids && has_mixed_transaction(&transactions) {
+        cases.push("transaction id from library and trigger".to_owned());
+    }
+    transaction_ids::check(has_ids, transactions)?;
 
     let mut stored = BTreeMap::new();
     for table in Table::iter() {
@@ -132,6 +177,15 @@ pub async fn compare(t: &TestDb) -> Result<Vec<String>, String> {
         ));
     }
     Ok(cases)
+}
+
+/// Returns whether a transaction has events from both the library and a trigger.
+fn has_mixed_transaction(events: &[(&outbox::Model, Option<i64>)]) -> bool {
+    let mut origins = BTreeMap::new();
+    events.iter().any(|(event, transaction)| {
+        let origin = is_from_trigger(event);
+        *origins.entry(*transaction).or_insert(origin) != origin
+    })
 }
 
 /// Reads the rows of a `FROM` clause whose table has the alias `t`.

@@ -138,14 +138,20 @@ fn step(random: &mut StdRng, kinds: &[Kind], main_table: Option<Table>, depth: u
         _ => 4,
     };
     let id = random.random_range(0..16);
+    let parent_id = match table {
+        // These tables refuse to change a parent, so most writes keep the initial one.
+        Table::ExpressParcel if random.random_bool(0.6) => Some(id / 4 * 4),
+        Table::Tally if random.random_bool(0.4) => None,
+        _ => random
+            .random_bool(0.6)
+            .then(|| 2 * random.random_range(0..8)),
+    };
     Step::Write(Write {
         kind: *kinds.choose_weighted(random, weight).unwrap(),
         table,
         id,
         other_id: id + random.random_range(1..=5),
-        parent_id: random
-            .random_bool(0.6)
-            .then(|| 2 * random.random_range(0..8)),
+        parent_id,
         amount: random.random_range(-3..100),
     })
 }

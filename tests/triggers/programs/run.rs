@@ -6,7 +6,7 @@ use sea_orm::{
     TransactionTrait,
 };
 
-use super::program::{Kind, Orm, Raw, Session, Step, Write};
+use super::program::{Kind, Orm, Raw, Session, Step, Table, Write};
 
 enum Handle {
     Pool(DatabaseConnection),
@@ -60,6 +60,8 @@ impl Handle {
 pub struct Outcome {
     /// The coverage cases of the session. A write counts only if it changed rows and was committed.
     pub cases: Vec<String>,
+    /// The coverage cases of the refused writes, which count even after a rollback.
+    pub refusals: Vec<String>,
     pub unexpected_errors: Vec<String>,
 }
 
@@ -85,7 +87,9 @@ async fn run_step(
     let Err(error) = Box::pin(try_step(pool, handle, step, outcome)).await else {
         return true;
     };
-    if !is_expected(step, &error) {
+    if let Some(case) = refused_key_change(step, &error) {
+        outcome.refusals.push(case);
+    } else if !is_expected(step, &error) {
         let failure = format!("{step:?} on {}: {error:?}", handle.name());
         outcome.unexpected_errors.push(failure);
     }
@@ -135,6 +139,28 @@ async fn try_step(
         }
     }
     Ok(())
+}
+
+/// Returns a coverage case if `error` refuses to change an ordering key, and `step` can change one.
+fn refused_key_change(step: &Step, error: &DbErr) -> Option<String> {
+    let Step::Write(Write { kind, table, .. }) = step else {
+        return None;
+    };
+    let may_change_key = match kind {
+        // A crate's new key cascades to its express parcels.
+        Kind::Orm(Orm::ChangeKey) | Kind::Raw(Raw::ShiftKeys) => matches!(table, Table::Crate),
+        Kind::Orm(Orm::Update | Orm::GenericUpdate | Orm::Upsert | Orm::BuilderUpsert)
+        | Kind::Raw(Raw::Update | Raw::Script) => {
+            matches!(table, Table::ExpressParcel | Table::Tally)
+        }
+        _ => false,
+    };
+    let origin = match Error::find(error) {
+        Some(_) => "library",
+        None => "trigger",
+    };
+    (may_change_key && format!("{error:?}").contains("ordering_key_may_change"))
+        .then(|| format!("write to {table:?} refused by {origin}"))
 }
 
 /// Returns true if random values, contention or a documented limit can explain `error`.

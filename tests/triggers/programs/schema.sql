@@ -27,7 +27,7 @@ CREATE TRIGGER count_parcel AFTER INSERT OR UPDATE OR DELETE ON parcel
 -- The oracle. A row is locked when its change is logged, so `position` orders each row's changes.
 -- `cause` is a guess that only measures coverage.
 CREATE TABLE change_log (position bigserial, model text, operation text, before jsonb, after jsonb,
-  cause text, query text DEFAULT current_query());
+  cause text, query text DEFAULT current_query(), transaction bigint DEFAULT txid_current());
 
 CREATE FUNCTION log_row() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN

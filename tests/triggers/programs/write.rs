@@ -77,12 +77,36 @@ macro_rules! writer {
     };
 }
 
-// Each strategy has a table that others reference, and a partitioned table.
+// Each strategy has a table that others reference, a partitioned table, a table whose ordering key
+// may change, and one whose key may not.
 writer!(depots, "depot", name = "Depot");
-writer!(crates, "crate", name = "Crate", strategy = "portable");
-writer!(parcels, "parcel", name = "Parcel");
-writer!(express_parcel, "express_parcel", strategy = "portable");
-writer!(tallies, "tally", name = "Tally");
+writer!(
+    crates,
+    "crate",
+    name = "Crate",
+    strategy = "portable",
+    ordering_key = "parent:{parent_id}",
+    ordering_key_may_change
+);
+writer!(
+    parcels,
+    "parcel",
+    name = "Parcel",
+    ordering_key = "parent:{parent_id}",
+    ordering_key_may_change
+);
+writer!(
+    express_parcel,
+    "express_parcel",
+    strategy = "portable",
+    ordering_key = "parent:{parent_id}"
+);
+writer!(
+    tallies,
+    "tally",
+    name = "Tally",
+    ordering_key = "parent:{parent_id}"
+);
 
 impl Write {
     /// Runs the write on `db`, or on `pool` if it is a `COPY`. Returns the number of affected rows.
