@@ -35,7 +35,7 @@ GUIDE_URL = "postgres://postgres@localhost/lending"
 BLOCK = re.compile(r"<!-- guide: ([^\n]+) -->\n```\w+\n(.*?)```", re.DOTALL)
 README_BLOCK = re.compile(r"<!-- ((?:run|file): \S+) -->\n```\w+\n(.*?)```", re.DOTALL)
 IS_VERBATIM = "--verbatim" in sys.argv
-SUBSCRIPTIONS = {"billing", "mail", "remind", "search", "welcome"}
+SUBSCRIPTIONS = {"billing", "catalog", "mail", "orders", "remind", "search", "welcome"}
 TIMEOUT_SECONDS = 60
 
 
