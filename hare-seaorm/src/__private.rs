@@ -66,6 +66,19 @@ pub async fn each_subscription(
     admin.each_subscription().await
 }
 
+/// Like `AllSubscriptions::retry_waiting`, but also returns whether the retry has been recorded, so
+/// that relays probe their unavailable receivers.
+///
+/// # Errors
+/// Returns an error if a topic pattern is invalid or a statement fails.
+#[cfg(feature = "dashboard")]
+pub async fn retry_and_probe(
+    queues: &crate::admin::AllSubscriptions,
+) -> Result<(u64, bool), crate::Error> {
+    let retried = queues.retry_and_probe().await?;
+    Ok((retried.events, retried.is_recorded))
+}
+
 /// Returns whether a relay has dispatched the event to subscriptions, instead of delivering it.
 #[cfg(feature = "dashboard")]
 pub fn is_dispatched(event: &crate::outbox::Model) -> bool {

@@ -143,7 +143,8 @@ async fn status_prints_counts_as_a_table_and_as_json(t: TestDb) {
     let line = |topic: Json| {
         json!({
             "outbox": "hare_outbox", "topic": topic, "pending": 1, "leased": 0, "waiting": 0,
-            "retrying": 0, "held_back": 0, "oldest_pending_age_seconds": null,
+            "retrying": 0, "retry_due": 0, "held_back": 0, "outages": [],
+            "oldest_pending_age_seconds": null,
             "dead_lettered": 1, "audit_log": false,
         })
     };
@@ -171,7 +172,8 @@ async fn the_history_table_is_shown_as_an_audit_log(t: TestDb) {
     let line = |topic: Json, changes: u64, oldest: usize, newest: usize| {
         json!({
             "outbox": "hare_history", "topic": topic, "pending": 0, "leased": 0, "waiting": 0,
-            "retrying": 0, "held_back": 0, "oldest_pending_age_seconds": null,
+            "retrying": 0, "retry_due": 0, "held_back": 0, "outages": [],
+            "oldest_pending_age_seconds": null,
             "dead_lettered": 0, "audit_log": true, "changes": changes,
             "oldest_change_at": events[oldest]["created_at"],
             "newest_change_at": events[newest]["created_at"],
@@ -576,6 +578,10 @@ async fn a_replay_delivers_to_a_broker_by_its_url(t: TestDb) {
         .await
         .unwrap();
     assert_eq!(arrived, 3);
+    let entry = "hare_operation WHERE action = 'replay' AND topic = 'shop.order' AND events = 2 \
+                 AND reason LIKE 'Topic: shop.order, ordering key a, written since 2%' \
+                 AND operator LIKE '% (CLI)'";
+    assert_eq!(t.count(entry).await, 1);
 
     set(
         &t,
@@ -710,6 +716,52 @@ async fn dead_letters_are_listed_shown_retried_and_deleted(t: TestDb) {
                     AND reason = 'All topics'";
     assert_eq!(t.count(deletion).await, 1);
     assert_eq!(sequences(&t.outbox().await), [letters[0], letters[2]]);
+}
+
+#[on_backends(sqlite)]
+async fn the_audit_log_says_who_did_what(t: TestDb) {
+    for topic in ["a", "b", "c"] {
+        dead(&t, topic).await;
+    }
+    let ids = Vec::from_iter(t.outbox().await.iter().map(|event| event.id.to_string()));
+    let retried = format!("the event {} (topic a)", ids[0]);
+    let deleted = format!("Events: {} (topic b), {} (topic c)", ids[1], ids[2]);
+    let assert_recorded = async |arguments: &[&str], action: &str, reason: &str| {
+        let mut program = program(&t.url, arguments);
+        let output = within(program.env_remove("USER").output()).await.unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let entry = format!(
+            "hare_operation WHERE action = '{action}' AND reason = '{reason}' \
+             AND operator LIKE '_%@_% (CLI)'"
+        );
+        assert_eq!(t.count(&entry).await, 1, "{arguments:?}");
+    };
+    assert_recorded(&["dead", "retry", &ids[0]], "retry", &retried).await;
+    assert_recorded(&["dead", "delete", &ids[1], &ids[2]], "delete", &deleted).await;
+    dead(&t, "d").await;
+    let cleanup = ["cleanup", "--dead-lettered", "1h", "--topic", "d", "--yes"];
+    assert_recorded(&cleanup, "delete", "Dead letters older than 1h. Topic: d").await;
+    for (arguments, reason) in [
+        (
+            &["create", "mail"][..],
+            "Created the subscription mail with the topics `*`",
+        ),
+        (
+            &["rename", "mail", "post"],
+            "Renamed the subscription mail to post",
+        ),
+        (
+            &["set-topics", "post", "--topic", "a", "--yes"],
+            "Set the topics of the subscription post to `a`",
+        ),
+        (
+            &["remove", "post", "--yes"],
+            "Removed the subscription post",
+        ),
+    ] {
+        let arguments = [&["subscriptions"][..], arguments].concat();
+        assert_recorded(&arguments, "subscription", reason).await;
+    }
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 
 use super::queues::limit_page;
-use super::{Counts, OutboxAdmin, RetryingEvents, SubscriptionStatus, TopicPause};
+use super::{Counts, Outage, OutboxAdmin, RetryingEvents, SubscriptionStatus, TopicPause};
 use crate::error::Error;
 use crate::outbox::{self, DeadLetter};
-use crate::relay::{DeadLetterFilter, Scope};
+use crate::relay::{DeadLetterFilter, Retried, Scope};
 use crate::store::survey::Survey;
 
 /// Manages an outbox together with all its subscriptions, as `hare-outbox` does. Get it from
@@ -42,6 +42,8 @@ pub struct CombinedStatus {
     /// Such events are delivered to nobody, which may be intended. The map is empty for an outbox
     /// without subscriptions, and for a selected subscription.
     pub unsubscribed_topics: BTreeMap<String, u64>,
+    /// The receivers that are unavailable, ordered by subscription.
+    pub outages: Vec<Outage>,
 }
 
 impl CombinedStatus {
@@ -97,6 +99,7 @@ impl AllSubscriptions {
         } else {
             status.total = undispatched.total;
             status.topics = undispatched.topics;
+            status.outages = undispatched.outages;
             if !subscriptions.is_empty() {
                 let (store, topics) = table.outbox.checked_store()?;
                 let set = store.subscriptions().await?;
@@ -115,10 +118,32 @@ impl AllSubscriptions {
                 let part = queue.status().await?;
                 counts = part.total;
                 status.add_topics(part.topics);
+                status.outages.extend(part.outages);
             }
             status.subscriptions.push((subscription, counts));
         }
         Ok(status)
+    }
+
+    /// Returns the receivers that are unavailable, ordered by subscription.
+    ///
+    /// The method reads every pending event, so its cost grows with the backlog.
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if a topic pattern is invalid.
+    /// Returns [`Error::Database`] if a query fails.
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe. It only reads.
+    #[doc(alias = "circuit breaker", alias = "unavailable")]
+    pub async fn outages(&self) -> Result<Vec<Outage>, Error> {
+        let mut outages = Vec::new();
+        for queue in self.admin.queues().await? {
+            let (store, topics) = queue.outbox.checked_store()?;
+            store.require_queue(&[]).await?;
+            outages.extend(store.find_outages(&topics, None).await?);
+        }
+        Ok(outages)
     }
 
     /// Returns the first `limit` matching dead letters in sequence order.
@@ -217,6 +242,7 @@ impl AllSubscriptions {
     }
 
     /// Skips the backoff of all events that are waiting for a retry, and returns their number.
+    /// Relays also [probe](crate::OutboxRelay::retry_waiting) the receivers that are unavailable.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if a topic pattern is invalid.
@@ -224,13 +250,20 @@ impl AllSubscriptions {
     /// again to process the remaining events.
     ///
     /// # Cancel safety
-    /// If cancelled, some events may already have been processed, without an audit log entry.
+    /// If cancelled, some events may already have been processed.
     pub async fn retry_waiting(&self) -> Result<u64, Error> {
-        let mut retried = 0;
+        Ok(self.retry_and_probe().await?.events)
+    }
+
+    /// Like [`retry_waiting`](Self::retry_waiting), but also returns whether relays will probe.
+    pub(crate) async fn retry_and_probe(&self) -> Result<Retried, Error> {
+        let mut total = Retried::default();
         for queue in self.admin.queues().await? {
-            retried += queue.retry_waiting().await?;
+            let retried = queue.outbox.retry_waiting().await?;
+            total.events += retried.events;
+            total.is_recorded |= retried.is_recorded;
         }
-        Ok(retried)
+        Ok(total)
     }
 
     /// Returns the active pauses of the whole outbox and of each subscription, oldest first.

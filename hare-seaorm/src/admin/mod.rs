@@ -57,6 +57,7 @@ use crate::store::table::table_ref;
 use crate::wakeup::OutboxWakeup;
 
 pub use crate::event::RecordedChanges;
+pub use crate::event::outage::Outage;
 pub use crate::event::retrying::RetryingEvent;
 pub use crate::event::subscription::EventInSubscription;
 pub use crate::outbox::backlog::Counts;
@@ -93,6 +94,8 @@ pub struct OutboxStatus {
     pub total: Counts,
     /// The counts for each topic that has pending events or dead letters.
     pub topics: BTreeMap<String, Counts>,
+    /// The receivers that are unavailable.
+    pub outages: Vec<Outage>,
 }
 
 impl OutboxAdmin {
@@ -107,11 +110,10 @@ impl OutboxAdmin {
         }
     }
 
-    /// Sets the operator name that is recorded with [pauses](Self::pause) and with actions on
-    /// failed events.
+    /// Sets the operator name that is recorded with every change that this handle makes.
     ///
     /// The [dashboard](../dashboard/index.html) shows these records. Without an operator name,
-    /// retries and deletions are not recorded.
+    /// only pauses, retries and dead-lettering are recorded.
     pub fn operator(mut self, name: impl Into<String>) -> Self {
         self.outbox.set_operator(name.into());
         self
@@ -189,6 +191,9 @@ impl OutboxAdmin {
             status.total.add(&backlog.counts);
             status.topics.insert(topic, backlog.counts);
         }
+        if status.total.retrying + status.total.retry_due > 0 {
+            status.outages = store.find_outages(&topics, None).await?;
+        }
         Ok(status)
     }
 
@@ -203,6 +208,7 @@ impl OutboxAdmin {
     }
 
     /// Skips the backoff of all events that are waiting for a retry, and returns their number.
+    /// Relays also [probe](OutboxRelay::retry_waiting) the receivers that are unavailable.
     ///
     /// If the outbox has subscriptions, use [`all_subscriptions`](Self::all_subscriptions) or
     /// [select one](Self::subscription). Otherwise only the undispatched events are covered, and
@@ -214,7 +220,7 @@ impl OutboxAdmin {
     /// # Cancel safety
     /// See [`OutboxRelay::retry_waiting`].
     pub async fn retry_waiting(&self) -> Result<u64, Error> {
-        self.outbox.retry_waiting().await
+        Ok(self.outbox.retry_waiting().await?.events)
     }
 
     /// Returns a cleanup that deletes the events published more than `older_than` ago.

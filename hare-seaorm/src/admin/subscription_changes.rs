@@ -9,7 +9,7 @@ use crate::error::{ConfigError, Error};
 use crate::event::subscription::{
     SubscriptionSet, about_subscription, definition_problems, name_problem,
 };
-use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns, quote};
+use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns, quote, quote_list};
 use crate::relay::{Scope, is_inside_delivery};
 use crate::store::Store;
 use crate::store::operations::Action;
@@ -56,6 +56,11 @@ impl OutboxAdmin {
         store
             .with_scheduled_events(stored, &topics, IDLE_TIMEOUT, change)
             .await?;
+        let list = quote_list(&topics);
+        self.record_change(format!(
+            "Set the topics of the subscription {name} to {list}"
+        ))
+        .await;
         let excluded = parse_patterns("topics", &topics).unwrap_or_default();
         if excluded.iter().any(TopicPattern::is_every_topic) {
             return Ok(0);
@@ -99,6 +104,8 @@ impl OutboxAdmin {
         let (store, set) = self.subscriptions_to_change().await?;
         let stored = set.require(name)?;
         store.remove_subscription(&set, stored).await?;
+        self.record_change(format!("Removed the subscription {name}"))
+            .await;
         self.outbox.wake_relays().await;
         let queue = store.for_subscription(stored.reference());
         let discarded = queue
@@ -145,6 +152,8 @@ impl OutboxAdmin {
             return Err(refusal(to, &problem));
         }
         store.rename_subscription(stored, to).await?;
+        self.record_change(format!("Renamed the subscription {from} to {to}"))
+            .await;
         self.outbox.wake_relays().await;
         Ok(true)
     }
@@ -175,6 +184,10 @@ impl OutboxAdmin {
         store.policies().await?.require_all_rows(Table::Outbox)?;
         check_switch_back(&store, &set).await?;
         let returned = store.switch_back(&set, IDLE_TIMEOUT).await?;
+        self.record_change(
+            "Removed all subscriptions, and switched back to direct relays".to_owned(),
+        )
+        .await;
         self.outbox.wake_relays().await;
         Ok(returned)
     }
@@ -207,6 +220,14 @@ impl OutboxAdmin {
             .record_operation(Action::Delete, description, events)
             .await;
         outbox.wake_relays().await;
+    }
+
+    /// Records a change of the subscriptions in the audit log of the whole outbox.
+    pub(super) async fn record_change(&self, description: String) {
+        let outbox = self.outbox.with_scope(Scope::Outbox);
+        outbox
+            .record(Action::Subscription, None, description, 0)
+            .await;
     }
 }
 

@@ -142,6 +142,15 @@ impl CreateSubscription<'_> {
         admin.outbox.wake_relays().await;
         // Another session may have stored the same names first.
         let set = store.subscriptions().await?;
+        for id in ids.clone() {
+            let Some(stored) = set.get(id) else { continue };
+            let (name, topics) = (&stored.name, quote_list(&stored.topics));
+            admin
+                .record_change(format!(
+                    "Created the subscription {name} with the topics {topics}"
+                ))
+                .await;
+        }
         missing_from(&set, &all)?;
         Ok(ids.contains(&set.require(&all[0].name)?.id))
     }

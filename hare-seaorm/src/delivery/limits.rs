@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+#[cfg(feature = "webhook")]
+use futures_util::future::BoxFuture;
+
 use super::DeliveryError;
 use super::gate::BatchPermit;
 use super::stop::StopSignal;
@@ -50,6 +53,13 @@ pub(crate) trait SendControl: std::fmt::Debug + Send + Sync {
     /// Returns the event as the cause of those that its send writes.
     fn cause(&self, _sequence: i64) -> Option<Arc<Cause>> {
         None
+    }
+
+    /// Returns when an operator last retried the events of `topic`. This queries the database, so
+    /// call it only if an open circuit has rejected an event.
+    #[cfg(feature = "webhook")]
+    fn retried_at<'a>(&'a self, _topic: &'a str) -> BoxFuture<'a, Option<tokio::time::Instant>> {
+        Box::pin(std::future::ready(None))
     }
 
     /// Reports a failed send while the rest of its batch is still being sent.

@@ -34,6 +34,9 @@ pub struct Counts {
     pub waiting: u64,
     /// The number of `waiting` events that have failed or were deferred, and will be retried.
     pub retrying: u64,
+    /// The number of pending events whose retry is due or in flight, as during an outage. Together
+    /// with `retrying`, these are the [retrying events](crate::admin::RetryingEvents).
+    pub retry_due: u64,
     /// The number of pending events that are blocked by a dead letter or a retrying event of their
     /// ordering key.
     pub held_back: u64,
@@ -50,6 +53,7 @@ impl Counts {
         self.leased += other.leased;
         self.waiting += other.waiting;
         self.retrying += other.retrying;
+        self.retry_due += other.retry_due;
         self.held_back += other.held_back;
         self.dead_lettered += other.dead_lettered;
     }

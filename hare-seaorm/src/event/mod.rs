@@ -10,6 +10,7 @@ pub(crate) mod glob;
 mod headers;
 pub(crate) mod listed;
 mod model;
+pub(crate) mod outage;
 pub(crate) mod rate_limit;
 mod recorded;
 pub(crate) mod retrying;

@@ -64,6 +64,7 @@ pub use observer::{
 pub use operations::cleanup::Cleanup;
 pub use operations::dead_letters::{DeadLetterFilter, DeadLetters};
 pub(crate) use operations::outbox_handle::{OutboxHandle, Scope};
+pub(crate) use operations::retry::Retried;
 pub use options::policy::DeadLetterPolicy;
 pub use options::retention::Retention;
 pub(crate) use pipeline::is_inside_delivery;

@@ -260,7 +260,7 @@ pub(super) fn page_statement(
 
 /// Returns the condition that the row `o` matches `filter`. It repeats the predicates of the
 /// partial indexes, so that the planner can use those indexes.
-fn matches_filter(names: &TableNames, filter: &FailedEventFilter) -> Fragment {
+pub(super) fn matches_filter(names: &TableNames, filter: &FailedEventFilter) -> Fragment {
     let ids = match &filter.ids {
         Some(ids) => sql!(" AND o.id IN ({ids})", ids = padded(ids)),
         None => Fragment::default(),

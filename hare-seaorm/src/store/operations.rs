@@ -46,21 +46,23 @@ const LOOKING_FOR_PAUSES: &str = "looking for paused topics";
 pub(crate) enum Action {
     /// Relays stop claiming the events of a topic.
     Pause,
-    /// A topic is paused while its published events are delivered again.
+    /// Published events are delivered again, or a topic is paused meanwhile.
     Replay,
-    /// Failed events are retried.
+    /// Failed events are retried, and relays [probe](super::retry_requests) their receivers.
     Retry,
-    /// Dead letters are deleted.
+    /// Events are deleted.
     Delete,
     /// Retrying events become dead letters. The dashboard of version 0.1.1 shows the stored name.
     DeadLetter,
     /// A scheduled event is cancelled. The dashboard of version 0.1.1 shows the stored name.
     Cancel,
+    /// Subscriptions are created, changed or removed. Earlier dashboards show the stored name.
+    Subscription,
 }
 
 impl Action {
     /// Returns the value for the `action` column.
-    fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             Self::Pause => "pause",
             Self::Replay => "replay",
@@ -68,6 +70,7 @@ impl Action {
             Self::Delete => "delete",
             Self::DeadLetter => "dead_letter",
             Self::Cancel => "cancel",
+            Self::Subscription => "subscription",
         }
     }
 }
@@ -110,10 +113,12 @@ pub(crate) struct NewHold {
     pub(crate) duration: Option<Duration>,
 }
 
-/// A completed action on failed events.
+/// An action that is not a [`Hold`].
 #[derive(Debug, Clone)]
 pub(crate) struct FinishedOperation {
     pub(crate) action: Action,
+    /// The topic or pattern that a retry or a replay is restricted to, if there is exactly one.
+    pub(crate) topic: Option<String>,
     pub(crate) operator: Option<String>,
     /// A human-readable description of the selected events, stored in the `reason` column.
     pub(crate) description: String,
@@ -203,24 +208,33 @@ impl Store {
         Ok(Charset::Unicode.with_fallback(update).await? > 0)
     }
 
-    /// Records a finished operation.
+    /// Records a finished operation, and returns its id.
     pub(crate) async fn record_operation(
         &self,
         outbox: &OutboxName,
         operation: &FinishedOperation,
-    ) -> Result<(), Error> {
+    ) -> Result<Uuid, Error> {
         self.mark_if_external(outbox).await?;
+        let id = Uuid::now_v7();
         let statement = |charset| {
             record_operation_statement(
                 &self.names,
                 &queue_name(&self.names, &outbox.qualified),
-                Uuid::now_v7(),
+                id,
                 operation,
                 charset,
             )
         };
         let insert = |charset| self.execute("recording an operation", statement(charset));
-        Charset::Unicode.with_fallback(insert).await.map(drop)
+        Charset::Unicode.with_fallback(insert).await.map(|_| id)
+    }
+
+    /// Corrects the number of events of a recorded operation.
+    pub(crate) async fn set_operation_events(&self, id: Uuid, events: u64) -> Result<(), Error> {
+        let statement = set_events_statement(&self.names, id, events);
+        self.execute("recording an operation", statement)
+            .await
+            .map(drop)
     }
 
     /// Returns the active holds of this outbox and, if the store has one, of its subscription,
@@ -436,14 +450,24 @@ fn record_operation_statement(
     // `ended_at` is set, so the row is never read as an active hold.
     statement!(
         names,
-        "INSERT INTO hare_operation (id, outbox, action, operator, reason, events, ended_at)\
-         \nVALUES ({id}, {outbox}, {action}, {operator}, {what}, {events}, {now})",
+        "INSERT INTO hare_operation (id, outbox, action, topic, operator, reason, events, ended_at)\
+         \nVALUES ({id}, {outbox}, {action}, {topic}, {operator}, {what}, {events}, {now})",
         id,
         outbox,
         action = operation.action.name(),
+        topic = operation.topic.as_deref().map(|topic| charset.name(topic)),
         operator = operation.operator.as_deref().map(|name| charset.name(name)),
         what = charset.text(&operation.description),
         events = number(operation.events),
+    )
+}
+
+fn set_events_statement(names: &TableNames, id: Uuid, events: u64) -> Statement {
+    statement!(
+        names,
+        "UPDATE hare_operation SET events = {events} WHERE id = {id}",
+        events = number(events),
+        id,
     )
 }
 
@@ -490,6 +514,7 @@ mod tests {
         };
         let operation = FinishedOperation {
             action: Action::Retry,
+            topic: None,
             operator: Some("ada".to_owned()),
             description: "every one".to_owned(),
             events: 7,
@@ -516,6 +541,7 @@ mod tests {
                 &operation,
                 Charset::Unicode,
             ),
+            set_events_statement(names, id, 6),
         ];
         if names.backend != DbBackend::Sqlite {
             statements.extend([

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use sea_orm::{DbErr, QueryResult, Statement};
 
 use super::backlog::oldest_pending_age;
-use super::conventions::last_error::postponed_condition;
+use super::conventions::last_error::{postponed_condition, unsuccessful_condition};
 use super::run::{Store, count};
 use super::sql::{statement, table_sql};
 use super::table::TableNames;
@@ -97,6 +97,7 @@ fn read_backlog(row: &QueryResult) -> Result<TopicBacklog, DbErr> {
             leased: count("leased")?,
             waiting: count("waiting")?,
             retrying: count("retrying")?,
+            retry_due: count("unsuccessful")?.saturating_sub(count("retrying")?),
             held_back: count("held_back")?,
             oldest_pending_age: oldest_pending_age(row)?,
             dead_lettered: count("dead_lettered")?,
@@ -118,32 +119,34 @@ fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
     );
     statement!(
         names,
-        "SELECT s.topic, s.pending, s.leased, s.waiting, s.retrying, s.held_back, s.dead_lettered, s.lowest,\
+        "SELECT s.topic, s.pending, s.leased, s.waiting, s.retrying, s.unsuccessful, s.held_back, s.dead_lettered, s.lowest,\
          \n  (SELECT {since} FROM {table} AS f WHERE {f_scope}f.sequence = s.lowest) AS oldest, {now} AS hare_now\
          \nFROM (\
          \n  SELECT {topic} AS topic, COUNT(*) AS pending,\
          \n    COUNT(CASE WHEN o.lease_until >= {now} THEN 1 END) AS leased,\
          \n    COUNT(CASE WHEN {waits} THEN 1 END) AS waiting,\
          \n    COUNT(CASE WHEN {postponed} AND {waits} THEN 1 END) AS retrying,\
+         \n    COUNT(CASE WHEN {unsuccessful} THEN 1 END) AS unsuccessful,\
          \n    0 AS held_back, 0 AS dead_lettered, MIN(CASE WHEN {is_due} THEN o.sequence END) AS lowest\
          \n  FROM {table} AS o{no_primary} WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
          \n  UNION ALL\
-         \n  SELECT {topic}, 0, 0, 0, 0, COUNT(*), 0, NULL\
+         \n  SELECT {topic}, 0, 0, 0, 0, 0, COUNT(*), 0, NULL\
          \n  FROM (\
          \n    SELECT d.ordering_key, MIN(d.sequence) AS sequence FROM {table} AS d{no_primary}\
          \n    WHERE {d_scope}d.published_at IS NULL AND d.ordering_key IS NOT NULL\
-         \n      AND (d.dead_lettered_at IS NULL AND {blocker_postponed} OR d.dead_lettered_at IS NOT NULL AND NOT d.releases_key)\
+         \n      AND (d.dead_lettered_at IS NULL AND {blocker_unsuccessful} OR d.dead_lettered_at IS NOT NULL AND NOT d.releases_key)\
          \n    GROUP BY d.ordering_key\
          \n  ) AS b JOIN {table} AS o{no_primary} ON o.ordering_key = b.ordering_key AND o.sequence > b.sequence\
          \n  WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
          \n  UNION ALL\
-         \n  SELECT {topic}, 0, 0, 0, 0, 0, COUNT(*), NULL\
+         \n  SELECT {topic}, 0, 0, 0, 0, 0, 0, COUNT(*), NULL\
          \n  FROM {table} AS o{no_primary} WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL{topics} GROUP BY 1\
          \n) AS s",
         since = due_since(names, "f"),
         is_due = has_been_due(names, "o"),
         postponed = postponed_condition("o."),
-        blocker_postponed = postponed_condition("d."),
+        unsuccessful = unsuccessful_condition("o."),
+        blocker_unsuccessful = unsuccessful_condition("d."),
         waits,
         topic = unindexed_topic(names.backend, "o."),
         topics = and_topics(names.backend, "o.", topics),

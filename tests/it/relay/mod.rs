@@ -37,6 +37,7 @@ mod panics;
 mod pauses;
 mod pipelines;
 mod policy;
+mod probes;
 mod rate_limits;
 mod replay;
 mod restored_pauses;

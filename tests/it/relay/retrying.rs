@@ -99,7 +99,7 @@ async fn the_cli_lists_and_clears_an_event_that_can_never_succeed(t: TestDb) {
         assert_eq!(result, [json!({"dead_lettered": 1})]);
         let entry = format!(
             "hare_operation WHERE action = 'dead_letter' AND operator = 'ada' AND events = 1 \
-             AND reason = 'the event {id}'"
+             AND reason LIKE 'the event {id} (topic _%)'"
         );
         assert_eq!(t.count(&entry).await, 1);
         assert!(deliver(&queue).await.is_empty());

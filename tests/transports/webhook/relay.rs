@@ -1,7 +1,7 @@
 //! Webhooks behind a relay: attempts, reports and dead letters.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use hare_seaorm::delivery::webhook::{Target, Url};
@@ -286,6 +286,43 @@ async fn an_open_circuit_does_not_dead_letter_an_unsent_event() {
     };
     within(delivered).await;
     running.stop().await;
+}
+
+#[tokio::test]
+async fn a_retry_sends_the_backlog_of_an_endpoint_whose_circuit_is_open() {
+    const HOUR: Duration = Duration::from_secs(3600);
+    let t = TestDb::new(Backend::Sqlite).await;
+    enqueue(&t, 10, 5).await;
+    let is_back = Arc::new(AtomicBool::new(false));
+    let flag = Arc::clone(&is_back);
+    let requests = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&requests);
+    let receiver = Receiver::responding(move |_| {
+        counter.fetch_add(1, Ordering::SeqCst);
+        if flag.load(Ordering::SeqCst) {
+            204_u16
+        } else {
+            502
+        }
+    })
+    .await;
+    let url = receiver.url("/");
+    let delivery = WebhookDelivery::with_target(move |_: outbox::Model| {
+        let target = Target::new(&url);
+        async move { Ok::<_, std::io::Error>(target) }
+    })
+    .circuit_breaker(1, HOUR);
+    let relay = OutboxRelay::new(t.db.clone(), delivery)
+        .concurrency(1)
+        .retry_base(HOUR)
+        .retry_max(HOUR);
+    for _ in ["outage", "failed probe"] {
+        assert_eq!(relay.poll_once().await.unwrap().failed, 5);
+        assert_eq!(requests.swap(0, Ordering::SeqCst), 1);
+        assert_eq!(relay.retry_waiting().await.unwrap(), 5);
+    }
+    is_back.store(true, Ordering::SeqCst);
+    assert_eq!(relay.flush(10).await.unwrap().delivered, 5);
 }
 
 #[test]

@@ -148,7 +148,10 @@ impl CatchUp<'_> {
                  included, the consumer can end on an older state, which a backfill repairs"
             );
         }
-        let description = "Missed events (catch-up)".to_owned();
+        let description = format!(
+            "Missed events (catch-up). Topic: {}",
+            self.topics.join(", ")
+        );
         queue
             .record_operation(Action::Retry, description, counts.queued + counts.repeated)
             .await;

@@ -74,15 +74,8 @@ pub(crate) struct Arguments {
     /// Print one JSON object per line, with stable field names
     #[arg(long, global = true, help_heading = GLOBAL_HEADING)]
     pub(crate) json: bool,
-    /// Name to record with pauses and with actions on failed events
-    #[arg(
-        long,
-        global = true,
-        help_heading = GLOBAL_HEADING,
-        env = "USER",
-        hide_env_values = true,
-        value_name = "NAME"
-    )]
+    /// Name to record in the audit log, instead of your user and host
+    #[arg(long, global = true, help_heading = GLOBAL_HEADING, value_name = "NAME")]
     pub(crate) operator: Option<String>,
     #[command(subcommand)]
     pub(crate) command: Command,
@@ -90,7 +83,7 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Count pending events and dead letters
+    /// Count pending events and dead letters, and list unavailable receivers
     ///
     /// If the outbox has subscriptions, also count the events of each.
     ///
@@ -129,6 +122,8 @@ pub(crate) enum Command {
         filter: TopicOptions,
     },
     /// Retry failed events now, skipping their backoff
+    ///
+    /// Relays also probe the receivers that are unavailable, at their next poll.
     ///
     /// To retry dead letters, use `hare-outbox dead retry`.
     Retry {

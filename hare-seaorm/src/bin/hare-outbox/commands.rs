@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hare_seaorm::__private::{each_subscription, require_table};
+use hare_seaorm::__private::{each_subscription, require_table, retry_and_probe};
 use hare_seaorm::admin::{AllSubscriptions, OutboxAdmin, TopicPause};
 use hare_seaorm::outbox::{self, Cancellation};
 use hare_seaorm::relay::{Cleanup, DeadLetterFilter};
@@ -22,6 +22,9 @@ use crate::arguments::{
 };
 use crate::errors::{BoxError, error_chain};
 use crate::event_report::EventReport;
+use crate::json::RetryLine;
+use crate::operator::default_operator;
+use crate::outages::{describe_retry, is_selected};
 use crate::outcome::Outcome;
 use crate::output::{CleanupCounts, Output};
 use crate::progress::{spinner, with_progress};
@@ -52,7 +55,7 @@ enum Confirmation {
 /// The connection and the global options, which all commands share.
 struct Session {
     db: DatabaseConnection,
-    /// The name that is recorded with pauses, retries and deletions.
+    /// The name that the audit log records with each action.
     operator: String,
     /// The value of `--subscription`.
     subscription: Option<String>,
@@ -91,7 +94,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Outcome, BoxError> {
         .is_audit_log();
     let session = Session {
         db,
-        operator: arguments.operator.unwrap_or_else(|| "somebody".to_owned()),
+        operator: arguments.operator.unwrap_or_else(default_operator),
         subscription: arguments.subscription,
         output: Output {
             json: arguments.json,
@@ -371,14 +374,26 @@ impl Session {
         }
     }
 
-    /// Skips the backoff of the events that are waiting for a retry.
+    /// Skips the backoff of the events that are waiting for a retry, and has relays probe.
     async fn retry(&self, topics: &[String]) -> Result<Outcome, BoxError> {
-        let retry = async |admin: OutboxAdmin| admin.all_subscriptions().retry_waiting().await;
+        // After the retry, a relay may already have delivered the events that show an outage.
+        let mut outages = self.queues(&[]).await?.outages().await?;
+        let retry = async |admin: OutboxAdmin| retry_and_probe(&admin.all_subscriptions()).await;
         let bar = spinner("Queueing failed events for retry");
-        let retried = with_progress(&bar, self.with_wakeup(topics, retry)).await?;
-        let events = pluralize(retried, "failed event", "failed events");
+        let (retried, is_recorded) = with_progress(&bar, self.with_wakeup(topics, retry)).await?;
+        if !is_recorded {
+            if outages.iter().any(|outage| is_selected(outage, topics)) {
+                write_stderr(
+                    "warning: the retry is not recorded in `hare_operation`, so relays probe the \
+                     unavailable receivers only after their backoff\n\
+                     hint: check that the table exists, and that you may read it and insert rows\n",
+                );
+            }
+            outages.clear();
+        }
+        let message = describe_retry(retried, topics, &outages);
         self.output
-            .print_result("retried", retried, &format!("Queued {events} for retry"))?;
+            .print_either(&RetryLine::new(retried, &outages), &message)?;
         if retried == 0 {
             self.warn_about_unknown_topics(topics).await;
         }

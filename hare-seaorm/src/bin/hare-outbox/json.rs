@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use hare_seaorm::__private::without_logins;
 use hare_seaorm::admin::{
-    CombinedStatus, Counts, EventInSubscription, FailedAttempt, ListedEvent, RecordedChanges,
-    RetryingEvent, SubscriptionStatus, TopicPause, WaitsFor,
+    CombinedStatus, Counts, EventInSubscription, FailedAttempt, ListedEvent, Outage,
+    RecordedChanges, RetryingEvent, SubscriptionStatus, TopicPause, WaitsFor,
 };
 use hare_seaorm::json::JsonText;
 use hare_seaorm::outbox::{self, DeadLetter};
@@ -15,6 +15,7 @@ use serde::Serialize;
 use uuid::Uuid;
 
 use crate::event_report::{EventReport, Stage};
+use crate::outages::of_subscription;
 use crate::text::{format_time, subscription_state};
 
 /// A line of `sql`.
@@ -35,6 +36,7 @@ pub(crate) struct StatusLine<'a> {
     #[serde(flatten)]
     counts: CountFields,
     audit_log: bool,
+    outages: Vec<OutageFields<'a>>,
     /// Only the total of an outbox with subscriptions has these fields.
     #[serde(flatten, skip_serializing_if = "Option::is_none")]
     breakdown: Option<BreakdownFields<'a>>,
@@ -45,14 +47,56 @@ impl<'a> StatusLine<'a> {
         table: &'a str,
         topic: Option<&'a str>,
         counts: &Counts,
+        outages: &'a [Outage],
         breakdown: Option<&'a CombinedStatus>,
     ) -> Self {
+        let has_topic = |outage: &&Outage| {
+            topic.is_none_or(|topic| outage.topics.iter().any(|known| known == topic))
+        };
         Self {
             outbox: table,
             topic,
             counts: CountFields::new(counts),
             audit_log: false,
+            outages: Vec::from_iter(outages.iter().filter(has_topic).map(OutageFields::new)),
             breakdown: breakdown.map(BreakdownFields::new),
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct OutageFields<'a> {
+    subscription: Option<&'a str>,
+    topics: &'a [String],
+    error: String,
+    waiting_since: String,
+}
+
+impl<'a> OutageFields<'a> {
+    fn new(outage: &'a Outage) -> Self {
+        Self {
+            subscription: outage.subscription.as_deref(),
+            topics: &outage.topics,
+            error: without_logins(&outage.error),
+            waiting_since: format_time(outage.waiting_since),
+        }
+    }
+}
+
+/// The line of `retry`.
+#[derive(Serialize)]
+pub(crate) struct RetryLine<'a> {
+    retried: u64,
+    /// The unavailable receivers. Relays probe those that receive the selected topics.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    outages: Vec<OutageFields<'a>>,
+}
+
+impl<'a> RetryLine<'a> {
+    pub(crate) fn new(retried: u64, outages: &'a [Outage]) -> Self {
+        Self {
+            retried,
+            outages: Vec::from_iter(outages.iter().map(OutageFields::new)),
         }
     }
 }
@@ -63,6 +107,7 @@ struct CountFields {
     leased: u64,
     waiting: u64,
     retrying: u64,
+    retry_due: u64,
     held_back: u64,
     oldest_pending_age_seconds: Option<f64>,
     dead_lettered: u64,
@@ -75,6 +120,7 @@ impl CountFields {
             leased: counts.leased,
             waiting: counts.waiting,
             retrying: counts.retrying,
+            retry_due: counts.retry_due,
             held_back: counts.held_back,
             oldest_pending_age_seconds: counts.oldest_pending_age.map(|age| age.as_secs_f64()),
             dead_lettered: counts.dead_lettered,
@@ -128,10 +174,12 @@ pub(crate) struct SubscriptionLine<'a> {
     pending: u64,
     lag_seconds: Option<f64>,
     dead_lettered: u64,
+    outages: Vec<OutageFields<'a>>,
 }
 
 impl<'a> SubscriptionLine<'a> {
-    pub(crate) fn new(subscription: &'a SubscriptionStatus) -> Self {
+    pub(crate) fn new(subscription: &'a SubscriptionStatus, outages: &'a [Outage]) -> Self {
+        let outages = of_subscription(outages, &subscription.name);
         Self {
             name: &subscription.name,
             state: subscription_state(subscription),
@@ -143,6 +191,7 @@ impl<'a> SubscriptionLine<'a> {
             pending: subscription.pending,
             lag_seconds: subscription.lag.map(|lag| lag.as_secs_f64()),
             dead_lettered: subscription.dead_lettered,
+            outages: Vec::from_iter(outages.map(OutageFields::new)),
         }
     }
 }

@@ -5,6 +5,8 @@ mod commands;
 mod errors;
 mod event_report;
 mod json;
+mod operator;
+mod outages;
 mod outcome;
 mod output;
 mod progress;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use hare_seaorm::admin::{
-    AuditLogStatus, CombinedStatus, Counts, EventInSubscription, ListedEvent, RecordedChanges,
-    RetryingEvent, SubscriptionStatus, TopicPause, WaitsFor,
+    AuditLogStatus, CombinedStatus, Counts, EventInSubscription, ListedEvent, Outage,
+    RecordedChanges, RetryingEvent, SubscriptionStatus, TopicPause, WaitsFor,
 };
 use hare_seaorm::capture::Report;
 use hare_seaorm::outbox::{self, DeadLetter, Status};
@@ -18,6 +18,7 @@ use crate::json::{
     AuditLogLine, DeadLetterLine, EventLine, PauseLine, RetryingLine, ShownEventLine, StatusLine,
     SubscriptionLine,
 };
+use crate::outages::{describe_outage, of_subscription};
 use crate::terminal::write_stderr;
 use crate::text::{
     format_duration, format_time, pluralize, sanitize, sanitize_error, sanitize_or_dash,
@@ -110,7 +111,8 @@ impl Output {
         if self.json {
             for (topic, counts) in rows {
                 let breakdown = breakdown.filter(|_| topic.is_none());
-                self.print_json(&StatusLine::new(&self.table, topic, counts, breakdown))?;
+                let line = StatusLine::new(&self.table, topic, counts, &status.outages, breakdown);
+                self.print_json(&line)?;
             }
         } else {
             let mut table = vec![join_cells(["TOPIC"], COUNT_COLUMNS)];
@@ -122,9 +124,20 @@ impl Output {
             if let Some(breakdown) = breakdown {
                 self.print_breakdown(breakdown)?;
             }
+            self.print_outages(&status.outages)?;
         }
         if let Some(breakdown) = breakdown {
             warn_about_unserved(breakdown.subscriptions.iter().map(|(status, _)| status));
+        }
+        Ok(())
+    }
+
+    fn print_outages(&self, outages: &[Outage]) -> io::Result<()> {
+        if !outages.is_empty() {
+            self.print_line("")?;
+        }
+        for outage in outages {
+            self.print_line(&format!("Unavailable: {}", describe_outage(outage)))?;
         }
         Ok(())
     }
@@ -136,7 +149,7 @@ impl Output {
         ];
         for (subscription, counts) in &breakdown.subscriptions {
             let name = sanitize(&subscription.name);
-            let labels = [name.as_str(), subscription_state(subscription)];
+            let labels = [name.as_str(), state_cell(subscription, &breakdown.outages)];
             table.push(join_cells(labels, count_cells(counts)));
         }
         self.print_line("")?;
@@ -162,10 +175,11 @@ impl Output {
     pub(crate) fn print_subscriptions(
         &self,
         subscriptions: &[SubscriptionStatus],
+        outages: &[Outage],
     ) -> io::Result<()> {
         if self.json {
             for subscription in subscriptions {
-                self.print_json(&SubscriptionLine::new(subscription))?;
+                self.print_json(&SubscriptionLine::new(subscription, outages))?;
             }
         } else {
             let header = [
@@ -180,7 +194,7 @@ impl Output {
             let to_cells = |subscription: &SubscriptionStatus| {
                 [
                     sanitize(&subscription.name),
-                    subscription_state(subscription).to_owned(),
+                    state_cell(subscription, outages).to_owned(),
                     subscription.pending.to_string(),
                     subscription
                         .lag
@@ -193,6 +207,7 @@ impl Output {
                 ]
             };
             self.print_table(header, subscriptions.iter().map(to_cells))?;
+            self.print_outages(outages)?;
         }
         warn_about_unserved(subscriptions.iter());
         Ok(())
@@ -697,6 +712,17 @@ fn join_cells(
     cells
 }
 
+/// Returns the cell under `STATE`. An outage replaces `served`, which suggests that all is well.
+fn state_cell(subscription: &SubscriptionStatus, outages: &[Outage]) -> &'static str {
+    let has_outage = of_subscription(outages, &subscription.name)
+        .next()
+        .is_some();
+    match subscription_state(subscription) {
+        "served" if has_outage => "unavailable",
+        state => state,
+    }
+}
+
 /// Returns the cells under [`COUNT_COLUMNS`].
 fn count_cells(counts: &Counts) -> [String; 7] {
     // `waiting` counts both scheduled and retrying events. Subtract the retrying ones, which have a
@@ -709,7 +735,7 @@ fn count_cells(counts: &Counts) -> [String; 7] {
             .map_or_else(|| "-".to_owned(), format_duration),
         counts.leased.to_string(),
         scheduled.to_string(),
-        counts.retrying.to_string(),
+        (counts.retrying + counts.retry_due).to_string(),
         counts.held_back.to_string(),
         counts.dead_lettered.to_string(),
     ]

@@ -79,7 +79,8 @@ async fn list(admin: &OutboxAdmin, output: &Output) -> Result<Outcome, BoxError>
     if subscriptions.is_empty() && !output.json {
         write_stderr("No subscriptions found\n");
     } else {
-        output.print_subscriptions(&subscriptions)?;
+        let outages = admin.all_subscriptions().outages().await?;
+        output.print_subscriptions(&subscriptions, &outages)?;
     }
     Ok(Outcome::Success)
 }

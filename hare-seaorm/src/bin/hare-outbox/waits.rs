@@ -67,10 +67,10 @@ pub(crate) fn explain_wait(
             }
             text
         }
-        WaitsFor::Relay if is_outage(last_error) => {
-            "receiver unavailable; a running relay delivers the event once the receiver recovers"
-                .to_owned()
-        }
+        WaitsFor::Relay if is_outage(last_error) => format!(
+            "receiver unavailable; a running relay delivers the event once the receiver recovers; \
+             to probe it now, run `hare-outbox retry{flag}`"
+        ),
         WaitsFor::Relay if subscription.is_some() => {
             "waiting for a relay; if this lasts, check that a relay serves the subscription, that \
              its `topics` include this topic and that the receiver is available"

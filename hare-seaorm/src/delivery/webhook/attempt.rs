@@ -9,7 +9,7 @@ use reqwest::header::HeaderMap;
 use tokio::time::{Instant, timeout_at};
 
 use super::client::Resolution;
-use super::endpoints::{Admission, Outcome, RequestLimits};
+use super::endpoints::{Admission, Outcome, Rejection, RequestLimits};
 use super::policy::{self, Allowed};
 use super::response::{WebhookResponse, build_report};
 use super::target::{Target, origin};
@@ -109,7 +109,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             wait_until: send_by,
             timeout,
         };
-        let admission = self.admit(url, limits).await?;
+        let admission = self.admit(event, batch, url, limits).await?;
         // The relay may have stopped or lost the lease while the event waited for its endpoint.
         if admission.is_some()
             && let Some(batch) = batch
@@ -198,13 +198,27 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// Fails if the endpoint is paused, its circuit is open, or no slot becomes free in time.
     async fn admit(
         &self,
+        event: &M,
+        batch: Option<&BatchLimits>,
         url: &Url,
         limits: RequestLimits,
     ) -> Result<Option<Admission<'_>>, DeliveryError> {
         if !self.has_target_per_event() {
             return Ok(None);
         }
-        let result = self.state.endpoints.admit(url, limits).await;
+        let endpoints = &self.state.endpoints;
+        let mut result = endpoints.admit(url, limits).await;
+        // An event that has failed before may be due because an operator has retried it.
+        if matches!(result, Err(Rejection::CircuitOpen(_)))
+            && event.last_error().is_some()
+            && let Some(control) = batch.and_then(BatchLimits::send_control)
+        {
+            let lookup = timeout_at(limits.wait_until, control.retried_at(event.topic()));
+            if let Ok(Some(retried_at)) = lookup.await {
+                endpoints.lift_circuit(url, retried_at);
+                result = endpoints.admit(url, limits).await;
+            }
+        }
         result
             .map(Some)
             .map_err(|rejection| rejection.into_error(&origin(url)))

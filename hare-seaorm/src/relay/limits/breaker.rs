@@ -2,7 +2,7 @@
 //!
 //! A receiver has one destination, or several that can fail independently, such as Kafka topics.
 //! An outage opens the circuit of its destination for a backoff delay. After the delay, a single
-//! event probes the destination.
+//! event probes the destination. An operator's [retry](super::retries) ends the delay early.
 //!
 //! Claims leave out the known topics of open circuits. The list of these topics is bounded, because
 //! each is a parameter of every claim. Events of further topics are deferred instead.
@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use itertools::Itertools;
+use sea_orm::prelude::DateTimeUtc;
 use tokio::time::Instant;
 
 use crate::backoff::Backoff;
@@ -39,6 +40,8 @@ pub(in crate::relay) struct Outage<'a> {
     /// The event's sequence, if the event itself may have caused the outage.
     pub(in crate::relay) possible_cause: Option<i64>,
     pub(in crate::relay) is_probe: bool,
+    /// When the event was claimed, by the database's clock.
+    pub(in crate::relay) claimed_at: DateTimeUtc,
 }
 
 /// The claim of a single event that tests whether a destination has recovered.
@@ -99,6 +102,8 @@ struct OpenCircuit {
     is_dormant: bool,
     /// The topic of the event that last found the destination unavailable.
     topic: String,
+    /// When that event was claimed, by the database's clock.
+    claimed_at: DateTimeUtc,
     possible_cause: Option<i64>,
 }
 
@@ -166,6 +171,27 @@ impl CircuitBreaker {
             .min()
     }
 
+    /// Returns whether events of further topics are deferred, because claims cannot leave them out.
+    pub(in crate::relay) fn defers_events(&self) -> bool {
+        self.excluded_topics.len() >= MAX_EXCLUDED_TOPICS
+    }
+
+    /// Makes the probe of each circuit due that an operator has retried since its last failed send.
+    /// `retried_at` returns the time of the latest retry, given one of the circuit's topics.
+    ///
+    /// This also overrides a `Retry-After`, because the operator may know that it is obsolete.
+    pub(in crate::relay) fn end_retried_backoffs(
+        &mut self,
+        now: Instant,
+        retried_at: impl Fn(&str) -> Option<DateTimeUtc>,
+    ) {
+        for circuit in self.circuits.values_mut() {
+            if retried_at(&circuit.topic).is_some_and(|time| time > circuit.claimed_at) {
+                circuit.open_until = circuit.open_until.min(now);
+            }
+        }
+    }
+
     /// Marks a probe as in flight, unless one already is. Returns whether the caller may probe.
     pub(in crate::relay) fn start_probe(&mut self, destination: Destination) -> bool {
         self.circuits
@@ -216,6 +242,7 @@ impl CircuitBreaker {
             is_probing: outage.is_probe,
             is_dormant: false,
             topic: outage.topic.to_owned(),
+            claimed_at: outage.claimed_at,
             possible_cause: outage.possible_cause,
         };
         self.circuits.insert(destination, circuit);
@@ -275,6 +302,7 @@ mod tests {
         retry_after: None,
         possible_cause: None,
         is_probe: false,
+        claimed_at: DateTimeUtc::UNIX_EPOCH,
     };
     const PROBE_REFUSED: Outage<'static> = Outage {
         is_probe: true,
@@ -315,6 +343,27 @@ mod tests {
             assert_eq!(breaker.record_outage(None, outage, now), None);
             assert_eq!(breaker.next_probe_after(now), Some(now + expected * SECOND));
         }
+    }
+
+    #[test]
+    fn a_retry_allows_one_probe_and_the_backoff_then_continues() {
+        let mut breaker = CircuitBreaker::default();
+        let now = Instant::now();
+        let retried_at = REFUSED.claimed_at + SECOND;
+        breaker.record_outage(Some(1), REFUSED, now);
+        breaker.end_retried_backoffs(now, |_| None);
+        assert_eq!(breaker.due_probes(now, 10), []);
+        breaker.end_retried_backoffs(now, |_| Some(retried_at));
+        assert_eq!(breaker.due_probes(now, 10).len(), 1);
+
+        let probe = Outage {
+            claimed_at: retried_at + SECOND,
+            ..PROBE_REFUSED
+        };
+        assert_eq!(breaker.record_outage(Some(1), probe, now), Some(2 * SECOND));
+        breaker.end_probe(Some(1));
+        breaker.end_retried_backoffs(now, |_| Some(retried_at));
+        assert_eq!(breaker.next_probe_after(now), Some(now + 2 * SECOND));
     }
 
     #[test]

@@ -5,4 +5,5 @@ pub(super) mod memory;
 pub(super) mod pace;
 pub(super) mod pauses;
 pub(super) mod rate_limit;
+pub(super) mod retries;
 pub(super) mod turns;

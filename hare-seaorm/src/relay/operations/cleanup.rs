@@ -4,6 +4,7 @@
 use std::pin::Pin;
 use std::time::Duration;
 
+use super::descriptions::{describe_age, describe_topics};
 use super::outbox_handle::OutboxHandle;
 use crate::error::{ConfigError, Error};
 use crate::outbox::OutboxEntity;
@@ -11,6 +12,7 @@ use crate::relay::OutboxRelay;
 use crate::relay::options::check;
 use crate::store::Store;
 use crate::store::cleanup::{BatchStart, CleanupFilter, FinalState};
+use crate::store::operations::Action;
 
 /// The default for the maximum number of events that one statement deletes.
 pub(in crate::relay) const DEFAULT_BATCH_SIZE: u64 = 1000;
@@ -160,13 +162,31 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
 
     async fn run(mut self) -> Result<u64, Error> {
         let filter = self.filter()?;
-        let store = self.outbox.store();
         let mut deleted = 0;
-        self.clean(&store, &filter, &mut deleted).await?;
-        for subscription in store.subscriptions_to_clean(&filter).await? {
-            self.clean(&subscription, &filter, &mut deleted).await?;
+        let result = self.clean_all(&filter, &mut deleted).await;
+        let events = match self.state {
+            FinalState::Published => "Delivered events",
+            FinalState::DeadLettered => "Dead letters",
+        };
+        let outbox = self.outbox;
+        let description = format!(
+            "{events} older than {}. {}",
+            describe_age(self.older_than),
+            describe_topics(&outbox.options.topics.filter())
+        );
+        outbox
+            .record_operation(Action::Delete, description, deleted)
+            .await;
+        result.map(|()| deleted)
+    }
+
+    async fn clean_all(&mut self, filter: &CleanupFilter, deleted: &mut u64) -> Result<(), Error> {
+        let store = self.outbox.store();
+        self.clean(&store, filter, deleted).await?;
+        for subscription in store.subscriptions_to_clean(filter).await? {
+            self.clean(&subscription, filter, deleted).await?;
         }
-        Ok(deleted)
+        Ok(())
     }
 
     /// Cleans up one queue, and adds the number of deleted rows to `deleted`.

@@ -2,13 +2,14 @@
 
 use uuid::Uuid;
 
+use super::descriptions::describe_selection;
 use super::outbox_handle::OutboxHandle;
+use super::retry::Retried;
 use crate::error::{ConfigError, Error};
 use crate::event::retrying::RetryingEvent;
 use crate::outbox::topics::{TopicFilter, parse_patterns};
 use crate::outbox::{DeadLetter, OutboxEntity};
 use crate::relay::OutboxRelay;
-use crate::relay::options::RelayOptions;
 use crate::relay::options::check;
 use crate::store::Store;
 use crate::store::dead_letters::{FailedEvent, FailedEventFilter, FailureState};
@@ -68,17 +69,6 @@ impl DeadLetterFilter {
         self.ids = Some(ids.into_iter().collect());
         self
     }
-
-    /// Returns a description of the filter for `hare_operation`.
-    fn description(&self, options: &RelayOptions) -> String {
-        let topics = self.topics.as_ref().or(options.topics.included.as_ref());
-        match (topics, self.ids.as_deref()) {
-            (_, Some([id])) => format!("the event {id}"),
-            (_, Some(_)) => "Selected by id".to_owned(),
-            (Some(topics), None) => format!("Topic: {}", topics.join(", ")),
-            (None, None) => "All topics".to_owned(),
-        }
-    }
 }
 
 /// Lists, retries and deletes the dead letters of a relay's outbox and topics.
@@ -133,6 +123,10 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// It wakes this relay and all relays that share its wakeup. The relay does not need to be
     /// running.
     ///
+    /// Every relay also probes its unavailable receivers of these topics within a poll, even before
+    /// their `Retry-After` has ended. Relays learn of the retry from `hare_operation`. The events
+    /// of an outage are due already, so the result does not count them.
+    ///
     /// On a relay with subscriptions, first select one with [`subscription`](Self::subscription).
     /// Otherwise the operation fails with [`Error::Config`]. To cover them all, use
     /// [`OutboxAdmin::all_subscriptions`](crate::admin::OutboxAdmin::all_subscriptions).
@@ -159,7 +153,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// If cancelled, some events may already be due. Relays find them at their next poll.
     #[doc(alias = "retry now", alias = "skip backoff")]
     pub async fn retry_waiting(&self) -> Result<u64, Error> {
-        self.outbox.retry_waiting().await
+        Ok(self.outbox.retry_waiting().await?.events)
     }
 }
 
@@ -169,20 +163,15 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     }
 
     /// See [`OutboxRelay::retry_waiting`].
-    pub(crate) async fn retry_waiting(&self) -> Result<u64, Error> {
+    pub(crate) async fn retry_waiting(&self) -> Result<Retried, Error> {
         self.options.check(self.single_queue_problem())?;
         let selection = FailedEventFilter {
             state: FailureState::AwaitingRetry,
             topics: vec![self.options.topics.filter()],
             ids: None,
         };
-        let retried = self.retry_failed(selection).await?;
-        let filter = DeadLetterFilter {
-            topics: self.options.topics.included.clone(),
-            ids: None,
-        };
-        self.record_operation(Action::Retry, filter.description(&self.options), retried)
-            .await;
+        let description = describe_selection(&self.store(), &selection).await?;
+        let retried = self.retry(selection, description).await?;
         self.warn_about_subscriptions().await;
         Ok(retried)
     }
@@ -245,8 +234,8 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         filter: &DeadLetterFilter,
     ) -> Result<u64, Error> {
         let selection = self.selection(FailureState::Retrying, filter, None)?;
-        self.dead_letter_failed(selection, filter.description(&self.options))
-            .await
+        let description = describe_selection(&self.store(), &selection).await?;
+        self.dead_letter_failed(selection, description).await
     }
 
     /// Turns the selected events into dead letters in batches, unless they are leased. Records the
@@ -386,16 +375,10 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
         let selection = self
             .outbox
             .selection(FailureState::DeadLettered, filter, None)?;
-        let retried = self.outbox.retry_failed(selection).await?;
-        self.outbox
-            .record_operation(
-                Action::Retry,
-                filter.description(&self.outbox.options),
-                retried,
-            )
-            .await;
+        let description = describe_selection(&self.outbox.store(), &selection).await?;
+        let retried = self.outbox.retry(selection, description).await?;
         self.outbox.warn_about_subscriptions().await;
-        Ok(retried)
+        Ok(retried.events)
     }
 
     /// Permanently deletes the matching dead letters, and returns their number.
@@ -419,13 +402,10 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
         let selection = self
             .outbox
             .selection(FailureState::DeadLettered, filter, None)?;
+        let description = describe_selection(&self.outbox.store(), &selection).await?;
         let removed = self.outbox.remove_failed(selection).await?;
         self.outbox
-            .record_operation(
-                Action::Delete,
-                filter.description(&self.outbox.options),
-                removed,
-            )
+            .record_operation(Action::Delete, description, removed)
             .await;
         self.outbox.warn_about_subscriptions().await;
         Ok(removed)

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use derive_where::derive_where;
 use sea_orm::DatabaseConnection;
 use sea_orm::sea_query::{TableName, TableRef};
+use uuid::Uuid;
 
 use crate::connection::check_driver;
 use crate::error::{ConfigError, Error};
@@ -66,8 +67,7 @@ pub(crate) struct OutboxHandle<E: OutboxEntity = outbox::Entity> {
     /// Wakes this handle's relay after one of its own methods has made events pending.
     #[derive_where(skip)]
     own_wakeup: Arc<dyn OutboxWakeup>,
-    /// The operator name under which retries and deletions are recorded in `hare_operation`. With
-    /// `None`, they are not recorded.
+    /// The name under which actions are [recorded](Self::record) in `hare_operation`.
     operator: Option<String>,
     /// Whether this handle or a clone has warned that it leaves out subscriptions.
     #[derive_where(skip)]
@@ -122,11 +122,12 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         }
     }
 
-    /// Returns a handle with the same table, scope and options, and the default for all else.
+    /// Returns a handle with the same table, scope, options and operator, and defaults otherwise.
     pub(in crate::relay) fn for_new_relay(&self) -> Self {
         Self {
             table: self.table.clone(),
             options: self.options.clone(),
+            operator: self.operator.clone(),
             ..Self::new(self.db.clone(), self.scope.clone())
         }
     }
@@ -247,35 +248,53 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         unparked.map(drop)
     }
 
-    /// Records an operator's action in `hare_operation`. Does nothing if the action changed no
-    /// events. Retries and deletions are recorded only if the handle has an operator.
+    /// Records an operator's action on events in `hare_operation`, unless it has changed none.
     pub(crate) async fn record_operation(&self, action: Action, description: String, events: u64) {
-        let operator = self.operator.clone();
-        if events == 0 || (operator.is_none() && action != Action::DeadLetter) {
-            return;
+        if events > 0 {
+            self.record(action, None, description, events).await;
+        }
+    }
+
+    /// Records an action in `hare_operation`, and returns the record's id. Without an operator,
+    /// it records only dead-lettering, and retries, which relays read.
+    pub(crate) async fn record(
+        &self,
+        action: Action,
+        topic: Option<String>,
+        description: String,
+        events: u64,
+    ) -> Option<Uuid> {
+        if self.operator.is_none() && !matches!(action, Action::DeadLetter | Action::Retry) {
+            return None;
         }
         let store = self.store();
         let operation = FinishedOperation {
             action,
-            operator,
+            topic,
+            operator: self.operator.clone(),
             description,
             events,
         };
-        // The action has already taken effect, so a failure to record it must not fail the call.
+        // The action takes effect in any case, so a failure to record it must not fail the call.
         let recorded = match store.name_in_operations().await {
             Ok(Some(outbox)) => store.record_operation(&outbox, &operation).await,
             Ok(None) if action == Action::DeadLetter => {
                 Err(ConfigError::new("the table is missing, or this role may not read it").into())
             }
-            other => other.map(drop),
+            Ok(None) => return None,
+            Err(error) => Err(error),
         };
-        if let Err(error) = recorded {
-            tracing::warn!(
-                name: "hare.operation_not_recorded",
-                outbox = self.table_name(),
-                error = %Chain(&error),
-                "the action has taken effect, but could not be recorded in `hare_operation`"
-            );
-        }
+        recorded
+            .inspect_err(|error| self.warn_not_recorded(error))
+            .ok()
+    }
+
+    pub(super) fn warn_not_recorded(&self, error: &Error) {
+        tracing::warn!(
+            name: "hare.operation_not_recorded",
+            outbox = self.table_name(),
+            error = %Chain(error),
+            "the action has taken effect, but could not be recorded in `hare_operation`"
+        );
     }
 }

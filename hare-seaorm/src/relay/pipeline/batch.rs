@@ -36,6 +36,8 @@ use crate::relay::batch::task::share_newest_task;
 use crate::relay::limits::breaker::Destination;
 use crate::relay::limits::memory::BatchMemory;
 use crate::relay::limits::rate_limit::max_batch_size;
+#[cfg(feature = "webhook")]
+use crate::relay::limits::retries::BatchRetries;
 use crate::relay::shared::queue::Queue;
 use crate::relay::shared::state::PipelineState;
 use crate::store::claim::{Claimed, ClaimedRow};
@@ -321,6 +323,9 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             causes: Causes::of(lanes.iter().flatten(), options, store),
             skipped,
             is_probe: probe.is_some(),
+            claimed_at: batch.claimed.claimed_at,
+            #[cfg(feature = "webhook")]
+            retries: BatchRetries::new(store.clone(), batch.claimed.claimed_at),
             sends: Mutex::default(),
         })
     }

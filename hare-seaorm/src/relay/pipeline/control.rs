@@ -4,7 +4,10 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+#[cfg(feature = "webhook")]
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use sea_orm::prelude::DateTimeUtc;
 
 use crate::context::Cause;
 use crate::delivery::{DeliveryError, SendControl, Sender};
@@ -13,6 +16,8 @@ use crate::relay::batch::lease::Leases;
 use crate::relay::batch::outcomes::loggable_text;
 use crate::relay::batch::skipped::Skipped;
 use crate::relay::limits::breaker::{Destination, Outage, Recovery};
+#[cfg(feature = "webhook")]
+use crate::relay::limits::retries::BatchRetries;
 use crate::relay::shared::state::PipelineState;
 use crate::store::clock::Clock;
 
@@ -29,6 +34,10 @@ pub(super) struct BatchControl {
     pub(super) causes: Causes,
     pub(super) skipped: Skipped,
     pub(super) is_probe: bool,
+    /// By the database's clock.
+    pub(super) claimed_at: DateTimeUtc,
+    #[cfg(feature = "webhook")]
+    pub(super) retries: BatchRetries,
     pub(super) sends: Mutex<SendLog>,
 }
 
@@ -62,6 +71,7 @@ impl BatchControl {
             retry_after: error.wait(),
             possible_cause: error.is_busy().then_some(sequence),
             is_probe: self.is_probe,
+            claimed_at: self.claimed_at,
         };
         let destination = self.destination(sequence);
         let now = self.clock.monotonic();
@@ -163,6 +173,11 @@ impl SendControl for BatchControl {
 
     fn cause(&self, sequence: i64) -> Option<Arc<Cause>> {
         self.causes.get(sequence)
+    }
+
+    #[cfg(feature = "webhook")]
+    fn retried_at<'a>(&'a self, topic: &'a str) -> BoxFuture<'a, Option<tokio::time::Instant>> {
+        Box::pin(self.retries.retried_at(topic))
     }
 
     fn call_aborted(&self, sequence: i64) {

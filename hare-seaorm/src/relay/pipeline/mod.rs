@@ -17,6 +17,7 @@ mod keys;
 mod ownership;
 mod parking;
 pub(super) mod poll;
+mod retries;
 mod rounds;
 mod sender;
 pub(super) mod settle;
@@ -125,6 +126,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
             } else {
                 self.wait_for_capacity(&mut batches).await;
             }
+            self.apply_retries(&mut batches).await;
             self.report(&mut batches).await;
         }
         batches.finish().await;
@@ -140,6 +142,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
         limit: usize,
     ) -> Result<usize, Error> {
         self.queue.demand.take(self.index);
+        self.apply_retries(batches).await;
         self.planner().batch_ended();
         while self.capacity(batches).is_some() {
             let step = self.claim(batches, limit).await?;

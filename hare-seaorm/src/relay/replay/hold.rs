@@ -79,12 +79,13 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
         }
         let outbox = require_outbox_name(&store).await?;
         let topics = handle.options.topics.included.clone();
+        let operator = handle.operator().unwrap_or(&handle.options.name);
         let mut ids = Vec::new();
         for topic in topics.unwrap_or_else(|| vec!["*".to_owned()]) {
             let hold = NewHold {
                 action: Action::Replay,
                 topic,
-                operator: Some(handle.options.name.clone()),
+                operator: Some(operator.to_owned()),
                 reason: None,
                 duration: Some(HOLD_DURATION),
             };

@@ -21,12 +21,14 @@ use super::OutboxRelay;
 use super::batch::marks::{PREVIOUS_HEADER, REPLAY_HEADER, set_header, set_previous_headers};
 use super::limits::breaker::OutageMasking;
 use super::mode::Mode;
+use super::operations::descriptions::{describe_topics, only_pattern};
 use super::operations::outbox_handle::NEEDS_ONE_QUEUE;
 use super::shared::queue::Consumer;
 use crate::capture::Operation;
 use crate::delivery::REPLAY_ID_HEADER;
 use crate::error::{ConfigError, Error};
 use crate::inbox::ReceivedChange;
+use crate::outbox::topics::TopicFilter;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::store::Store;
 use crate::store::conventions::backfill::backfill_recipient;
@@ -36,6 +38,7 @@ use crate::store::conventions::last_error::has_been_postponed;
 use crate::store::conventions::parked::is_parked_until;
 use crate::store::events::{DeliveredFilter, ListOptions};
 use crate::store::history::ERASED_FIELDS;
+use crate::store::operations::Action;
 use hold::while_held;
 use resend::Resender;
 
@@ -232,7 +235,16 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
             skipped_changes: 0,
             last: self.filter.after,
         };
+        let outbox = &self.relay.outbox;
+        let topics = outbox.options.topics.filter();
+        let description = describe_replay(&topics, &self.filter);
         let result = self.deliver_batches(consumer, &mut progress).await;
+        if progress.events > 0 {
+            let topic = only_pattern(&topics);
+            outbox
+                .record(Action::Replay, topic, description, progress.events)
+                .await;
+        }
         if progress.skipped > 0 {
             tracing::info!(
                 name: "hare.replay_skipped",
@@ -326,6 +338,20 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
             (self.on_progress)(progress);
         }
     }
+}
+
+/// Describes the events of a replay for the audit log.
+fn describe_replay(topics: &TopicFilter, filter: &DeliveredFilter) -> String {
+    let key = filter.ordering_key.as_ref();
+    let parts = [
+        Some(describe_topics(topics)),
+        key.map(|key| format!("ordering key {key}")),
+        (filter.after > 0).then(|| format!("after sequence {}", filter.after)),
+        (filter.last < i64::MAX).then(|| format!("up to sequence {}", filter.last)),
+        filter.since.map(|time| format!("written since {time}")),
+        filter.before.map(|time| format!("written before {time}")),
+    ];
+    Vec::from_iter(parts.into_iter().flatten()).join(", ")
 }
 
 /// Removes the dispatched events that are not due yet or can still be cancelled, and the later

@@ -17,6 +17,7 @@ use crate::outbox::OutboxEvent;
 use crate::outbox::topics::TopicFilter;
 use crate::relay::limits::memory::MemoryBudget;
 use crate::relay::limits::pace::Pace;
+use crate::relay::limits::retries::RetryCache;
 use crate::relay::limits::turns::Turns;
 use crate::relay::observer::{self, RelayObserver, Report};
 use crate::relay::options::RelayOptions;
@@ -36,6 +37,7 @@ pub(in crate::relay) struct RunContext {
     pub(in crate::relay) memory: MemoryBudget,
     pub(in crate::relay) turns: Turns,
     pub(in crate::relay) pace: Pace,
+    pub(in crate::relay) retries: RetryCache,
     pub(in crate::relay) heartbeat: Heartbeat,
     /// Whether individual calls run in separate tasks. Only `start` sets this, because the other
     /// methods keep their caller's task-local values.
@@ -76,6 +78,7 @@ impl RunContext {
             memory: MemoryBudget::new(options.memory_budget, receivers),
             turns: Turns::new(store.db().get_database_backend()),
             pace: Pace::default(),
+            retries: RetryCache::default(),
             heartbeat: Heartbeat::default(),
             spawns_calls: false,
             deletes_on_delivery: !options.retentions.zero_retention_topics().is_empty(),

@@ -32,7 +32,6 @@ pub(crate) fn outage_text(previous: Option<&str>, error: &str) -> String {
 }
 
 /// Returns the delivery's error if `last_error` is an [`outage_text`].
-#[cfg(feature = "dashboard")]
 pub(crate) fn outage_error(last_error: &str) -> Option<&str> {
     let text = last_error.strip_prefix(DEFERRAL_PREFIX);
     text.unwrap_or(last_error).strip_prefix(OUTAGE_PREFIX)
@@ -83,7 +82,6 @@ pub(crate) fn unsuccessful_condition(prefix: &str) -> Fragment {
 
 /// Returns the condition that the last send of the row `o` found its receiver unavailable and
 /// counted no attempt. The condition can be null, so it must not be negated.
-#[cfg(feature = "dashboard")]
 pub(crate) fn outage_condition() -> Fragment {
     sql!(
         "(o.last_error LIKE '{outage}%' OR o.last_error LIKE '{deferral}{outage}%')",

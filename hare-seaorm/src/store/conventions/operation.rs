@@ -14,7 +14,6 @@ pub(crate) fn subscription_name(outbox: &str, id: i64) -> String {
 }
 
 /// Splits a [`subscription_name`] into the outbox and the id. Returns `None` for any other name.
-#[cfg(feature = "dashboard")]
 pub(crate) fn parse_subscription_name(name: &str) -> Option<(&str, i64)> {
     let (outbox, id) = name.rsplit_once(SEPARATOR)?;
     Some((outbox, id.parse().ok()?))

@@ -9,6 +9,9 @@
 //! one request probes the endpoint. If the probe fails, the next pause is twice as long. A request
 //! that was sent before the pause is not a probe, so its outcome does not change the pause.
 //!
+//! An operator's retry *lifts* the pause. Requests then pass until one fails, which starts the next
+//! pause. With a single probe, the other retried events would fail while it is in flight.
+//!
 //! # Dead letters
 //!
 //! While a circuit is open, its events fail without a request. This alone must not turn them into
@@ -57,6 +60,7 @@ struct Pause {
     started_at: Instant,
     /// Requests are rejected until this time. It is extended while a probe is in flight.
     open_until: Instant,
+    is_lifted: bool,
 }
 
 impl Default for CircuitBreaker {
@@ -74,7 +78,9 @@ impl CircuitBreaker {
     pub(super) fn check(&self, endpoint: EndpointId, now: Instant) -> Result<(), Duration> {
         let mut circuits = self.0.lock();
         match circuits.get(&endpoint).and_then(|circuit| circuit.pause) {
-            Some(pause) if now < pause.open_until => Err(pause.open_until - now),
+            Some(pause) if now < pause.open_until && !pause.is_lifted => {
+                Err(pause.open_until - now)
+            }
             _ => Ok(()),
         }
     }
@@ -97,6 +103,7 @@ impl CircuitBreaker {
         if let Some(pause) = circuits
             .get_mut(&endpoint)
             .and_then(|circuit| circuit.pause.as_mut())
+            .filter(|pause| !pause.is_lifted)
         {
             if now < pause.open_until {
                 return Err(pause.open_until - now);
@@ -107,6 +114,15 @@ impl CircuitBreaker {
             pause.open_until = now + request_timeout;
         }
         Ok(())
+    }
+
+    /// Lifts the pause of `endpoint`, if it started before `retried_at`.
+    pub(super) fn lift(&self, endpoint: EndpointId, retried_at: Instant) {
+        let mut circuits = self.0.lock();
+        let circuit = circuits.get_mut(&endpoint);
+        if let Some(pause) = circuit.and_then(|circuit| circuit.pause.as_mut()) {
+            pause.is_lifted |= pause.started_at < retried_at;
+        }
     }
 
     /// Records the response to a request that was sent at `sent_at`.
@@ -152,6 +168,7 @@ impl CircuitBreaker {
                 number,
                 started_at: now,
                 open_until: now + length,
+                is_lifted: false,
             });
         }
         circuits.insert(endpoint, circuit);
@@ -241,6 +258,25 @@ mod tests {
         assert_eq!(breaker.check(1, now), Err(TIMEOUT));
         breaker.record_response(1, now);
         assert_eq!(breaker.check(1, now), Ok(()));
+    }
+
+    #[test]
+    fn a_retry_lifts_only_the_pause_that_preceded_it() {
+        let breaker = CircuitBreaker::default();
+        let opened_at = Instant::now();
+        for _ in 0..3 {
+            fail(&breaker, 1, opened_at);
+        }
+        let retried_at = opened_at + Duration::from_secs(1);
+        let now = retried_at + Duration::from_secs(1);
+        breaker.lift(1, retried_at);
+        for _ in 0..2 {
+            assert_eq!(breaker.check(1, now), Ok(()));
+            assert_eq!(breaker.admit(1, now, TIMEOUT), Ok(()));
+        }
+        fail(&breaker, 1, now);
+        breaker.lift(1, retried_at);
+        assert_eq!(breaker.admit(1, now, TIMEOUT), Err(2 * INITIAL_PAUSE));
     }
 
     #[test]

@@ -102,8 +102,7 @@ impl Endpoints {
         url: &Url,
         limits: RequestLimits,
     ) -> Result<Admission<'_>, Rejection> {
-        let identity = (url.scheme(), url.host_str(), url.port(), url.path());
-        let endpoint = self.hasher.hash_one(identity);
+        let endpoint = self.id_of(url);
         self.check_pauses(endpoint, Instant::now())?;
         let slot = match limits.concurrency {
             Some(limit) => Some(self.take_slot(endpoint, limit, limits.wait_until).await?),
@@ -119,6 +118,19 @@ impl Endpoints {
             sent_at,
             _slot: slot,
         })
+    }
+
+    /// Lets requests to `url` through its open circuit, if that opened before an operator's retry.
+    ///
+    /// A pause that the endpoint has requested with `Retry-After` stays, because no probe would
+    /// keep its whole backlog from being sent.
+    pub(super) fn lift_circuit(&self, url: &Url, retried_at: Instant) {
+        self.breaker.lift(self.id_of(url), retried_at);
+    }
+
+    fn id_of(&self, url: &Url) -> EndpointId {
+        let identity = (url.scheme(), url.host_str(), url.port(), url.path());
+        self.hasher.hash_one(identity)
     }
 
     /// Fails if `endpoint` has requested a pause or its circuit is open.

@@ -1,0 +1,19 @@
+//! An unavailable receiver, as the pending events show it.
+
+use sea_orm::prelude::DateTimeUtc;
+
+/// A receiver that the last send of some pending events found unavailable.
+///
+/// The database has no names for the receivers of a direct relay, so `topics` identifies those.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Outage {
+    /// The subscription that delivers to the receiver, or `None` for a direct relay.
+    pub subscription: Option<String>,
+    /// The topics of those events, in order. The receiver may have further topics.
+    pub topics: Vec<String>,
+    /// The delivery's error.
+    pub error: String,
+    /// When the oldest of those events became due. The start of the outage is not stored.
+    pub waiting_since: DateTimeUtc,
+}
