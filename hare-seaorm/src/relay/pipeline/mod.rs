@@ -18,6 +18,7 @@ mod keys;
 mod ownership;
 mod parking;
 pub(super) mod poll;
+mod retries;
 mod rounds;
 mod sender;
 pub(super) mod settle;
@@ -133,6 +134,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
             } else {
                 self.wait_for_capacity(&mut batches).await;
             }
+            self.apply_retries(&mut batches).await;
             self.report(&mut batches).await;
         }
         batches.finish().await;
@@ -148,6 +150,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
         limit: usize,
     ) -> Result<usize, Error> {
         self.queue.demand.take(self.index);
+        self.apply_retries(batches).await;
         self.planner().batch_ended();
         while self.capacity(batches).is_some() {
             let step = self.claim(batches, limit).await?;
