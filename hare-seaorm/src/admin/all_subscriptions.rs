@@ -11,12 +11,13 @@ use super::{Counts, OutboxAdmin, RetryingEvents, SubscriptionStatus, TopicPause}
 use crate::error::Error;
 use crate::outbox::{self, DeadLetter};
 use crate::relay::{DeadLetterFilter, Scope};
+use crate::store::dead_letters::FailureState;
 use crate::store::survey::Survey;
 
 /// Manages an outbox together with all its subscriptions, as `hare-outbox` does. Get it from
 /// [`OutboxAdmin::all_subscriptions`].
 ///
-/// Each call looks up the current subscriptions and visits them in turn, so it is not atomic. An
+/// Each call looks up the current subscriptions and changes them in turn, so it is not atomic. An
 /// event counts once for each subscription. See the [module documentation](crate::admin) for an
 /// example.
 #[derive(Debug, Clone)]
@@ -139,13 +140,16 @@ impl AllSubscriptions {
         after: Option<i64>,
     ) -> Result<Vec<DeadLetter>, Error> {
         let mut page: Vec<DeadLetter> = Vec::new();
-        for queue in self.admin.queues().await? {
-            for mut letter in queue.dead_letters().list(filter, limit, after).await? {
-                letter.subscription = queue.subscription_name().map(str::to_owned);
-                page.push(letter);
-            }
-            limit_page(&mut page, limit, |letter| letter.sequence);
+        for reader in self.admin.readers().await? {
+            page.extend(reader.dead_letters().list(filter, limit, after).await?);
         }
+        if let Some(name) = self.admin.subscription_name() {
+            for letter in &mut page {
+                letter.subscription = Some(name.to_owned());
+            }
+        }
+        page.sort_by(|one, other| one.subscription.cmp(&other.subscription));
+        limit_page(&mut page, limit, |letter| letter.sequence);
         Ok(page)
     }
 
@@ -162,8 +166,9 @@ impl AllSubscriptions {
         &self,
         id: Uuid,
     ) -> Result<Vec<(Option<String>, outbox::Model)>, Error> {
+        let filter = DeadLetterFilter::all().ids([id]);
         let mut found = Vec::new();
-        for queue in self.admin.queues().await? {
+        for queue in self.queues_with_dead_letters(&filter).await? {
             if let Some(letter) = queue.dead_letters().show(id).await? {
                 found.push((queue.subscription_name().map(str::to_owned), letter));
             }
@@ -183,7 +188,7 @@ impl AllSubscriptions {
     /// If cancelled, some events may already have been processed, without an audit log entry.
     pub async fn retry_dead_letters(&self, filter: &DeadLetterFilter) -> Result<u64, Error> {
         let mut retried = 0;
-        for queue in self.admin.queues().await? {
+        for queue in self.queues_with_dead_letters(filter).await? {
             retried += queue.dead_letters().retry(filter).await?;
         }
         Ok(retried)
@@ -205,6 +210,7 @@ impl AllSubscriptions {
     #[doc(alias = "delete", alias = "discard")]
     pub async fn remove_dead_letters(&self, filter: &DeadLetterFilter) -> Result<u64, Error> {
         let mut removed = 0;
+        // Visit every queue, because an interrupted deletion may have left events parked.
         for queue in self.admin.queues().await? {
             removed += queue.dead_letters().remove(filter).await?;
         }
@@ -242,14 +248,16 @@ impl AllSubscriptions {
     /// This method is cancel safe. It only reads.
     pub async fn pauses(&self) -> Result<Vec<TopicPause>, Error> {
         self.admin.require_table().await?;
-        let mut pauses: Vec<TopicPause> = Vec::new();
-        for (index, queue) in self.admin.queues().await?.into_iter().enumerate() {
-            let mut listed = queue.stored_pauses().await?;
-            // Every handle also lists the pauses of the whole outbox.
-            listed.retain(|pause| index == 0 || pause.subscription.is_some());
-            pauses.extend(listed);
-        }
-        pauses.sort_by_key(|pause| pause.since);
-        Ok(pauses)
+        // The last reader also lists the pauses of the whole outbox.
+        let reader = self.admin.readers().await?.pop();
+        reader.as_ref().unwrap_or(&self.admin).stored_pauses().await
+    }
+
+    async fn queues_with_dead_letters(
+        &self,
+        filter: &DeadLetterFilter,
+    ) -> Result<Vec<OutboxAdmin>, Error> {
+        let state = FailureState::DeadLettered;
+        self.admin.queues_with(state, filter).await
     }
 }

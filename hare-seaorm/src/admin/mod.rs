@@ -23,6 +23,8 @@
 
 mod all_subscriptions;
 mod audit_log;
+#[cfg(feature = "dashboard")]
+pub(crate) mod bulk_actions;
 mod catch_up;
 #[cfg(feature = "dashboard")]
 pub(crate) mod logins;

@@ -2,7 +2,8 @@
 
 use super::OutboxAdmin;
 use crate::error::Error;
-use crate::relay::Scope;
+use crate::relay::{DeadLetterFilter, Scope};
+use crate::store::dead_letters::FailureState;
 
 impl OutboxAdmin {
     /// Returns a handle for the selected subscription. If none is selected, returns one for the
@@ -14,6 +15,40 @@ impl OutboxAdmin {
         // Events move from the table to the subscriptions. In this order, none is missed.
         let mut queues = vec![self.with_scope(Scope::Undispatched)];
         queues.extend(self.each_subscription().await?);
+        Ok(queues)
+    }
+
+    /// Returns a handle that reads the rows of all subscriptions at once. Their tables must exist.
+    pub(crate) fn across_subscriptions(&self) -> Self {
+        self.with_scope(Scope::AcrossSubscriptions)
+    }
+
+    /// Like [`queues`](Self::queues), but with a single read-only handle for all subscriptions.
+    pub(super) async fn readers(&self) -> Result<Vec<Self>, Error> {
+        if self.subscription_name().is_some() {
+            return Ok(vec![self.clone()]);
+        }
+        let store = self.store()?;
+        let mut readers = vec![self.with_scope(Scope::Undispatched)];
+        if store.has_subscription_tables().await? && store.has_subscriptions().await? {
+            readers.push(self.across_subscriptions());
+        }
+        Ok(readers)
+    }
+
+    /// Like [`queues`](Self::queues), but omits the subscriptions without a matching event in
+    /// `state`.
+    pub(super) async fn queues_with(
+        &self,
+        state: FailureState,
+        filter: &DeadLetterFilter,
+    ) -> Result<Vec<Self>, Error> {
+        let mut queues = self.readers().await?;
+        for reader in queues.split_off(1) {
+            for found in reader.outbox.failed_subscriptions(state, filter).await? {
+                queues.push(self.with_scope(Scope::Subscription(found)));
+            }
+        }
         Ok(queues)
     }
 }

@@ -5,6 +5,7 @@ use super::queues::limit_page;
 use crate::error::Error;
 use crate::event::retrying::RetryingEvent;
 use crate::relay::DeadLetterFilter;
+use crate::store::dead_letters::FailureState;
 
 /// Manages the pending events that have failed, were deferred or found their receiver unavailable.
 /// Get it from [`OutboxAdmin::retrying`].
@@ -60,10 +61,11 @@ impl RetryingEvents<'_> {
         after: Option<i64>,
     ) -> Result<Vec<RetryingEvent>, Error> {
         let mut page: Vec<RetryingEvent> = Vec::new();
-        for queue in self.admin.queues().await? {
-            page.extend(queue.outbox.list_retrying(filter, limit, after).await?);
-            limit_page(&mut page, limit, |event| event.sequence);
+        for reader in self.admin.readers().await? {
+            page.extend(reader.outbox.list_retrying(filter, limit, after).await?);
         }
+        page.sort_by(|one, other| one.subscription.cmp(&other.subscription));
+        limit_page(&mut page, limit, |event| event.sequence);
         Ok(page)
     }
 
@@ -89,7 +91,11 @@ impl RetryingEvents<'_> {
     #[doc(alias = "cancel", alias = "give up", alias = "poison")]
     pub async fn dead_letter(&self, filter: &DeadLetterFilter) -> Result<u64, Error> {
         let mut dead_lettered = 0;
-        for queue in self.admin.queues().await? {
+        for queue in self
+            .admin
+            .queues_with(FailureState::Retrying, filter)
+            .await?
+        {
             dead_lettered += queue.outbox.dead_letter_retrying(filter).await?;
         }
         Ok(dead_lettered)

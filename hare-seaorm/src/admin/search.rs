@@ -1,28 +1,24 @@
-//! Event search, recent activity and bulk actions for the dashboard.
+//! Event search and recent activity for the dashboard.
 //!
 //! Every operation does a bounded amount of work, however large the table is. Results indicate when
 //! they are incomplete, so that the dashboard can show a notice.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use uuid::Uuid;
 
 use super::{ListedEvent, OutboxAdmin};
 use crate::error::Error;
 use crate::store::Store;
 use crate::store::cleanup::FinalState;
-use crate::store::dead_letters::{FailedEventFilter, FailureState};
 use crate::store::events::ListOptions;
-use crate::store::operations::Action;
 use crate::store::search::{
-    CountsByMinute, FinishedCount, MAX_COUNTED_EVENTS, Operation, RetainedRange, SearchFilter,
-    SearchHit, SearchScope, State,
+    CountsByMinute, Cursor, FinishedCount, MAX_COUNTED_EVENTS, Operation, RetainedRange,
+    SearchFilter, SearchHit, SearchScope, State,
 };
-
-/// The maximum number of events that one [`BulkAction`] applies to.
-pub(crate) const MAX_EVENTS_PER_ACTION: usize = 10_000;
 
 /// After this time, a search starts no further query and returns a partial page.
 const SEARCH_TIMEOUT: Duration = Duration::from_millis(250);
@@ -38,7 +34,7 @@ const MAX_WINDOW: i64 = 50_000;
 const MAX_BODY_SEARCH_WINDOW: i64 = 5_000;
 
 /// The maximum number of sequences that are scanned to count the events written per minute, and a
-/// subscription's deliveries per minute.
+/// subscription's deliveries per minute. Across subscriptions, it limits the rows instead.
 pub(crate) const MAX_ACTIVITY_SEQUENCES: u64 = 100_000;
 
 /// The number of recent events whose topics [`OutboxAdmin::known_topics`] reads.
@@ -48,22 +44,35 @@ const RECENT_EVENTS: u64 = 10_000;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct SearchPage {
     pub(crate) events: Vec<SearchHit>,
-    /// The cursor for the next page, which lists the sequences below this one. `None` if there are
-    /// no more results.
-    pub(crate) next: Option<i64>,
+    /// The cursor for the next page, or `None` if there are no more results.
+    pub(crate) next: Option<Cursor>,
     /// Whether the search hit [`SEARCH_TIMEOUT`]. The page may then be short or empty, although
     /// older events match.
     pub(crate) timed_out: bool,
 }
 
 impl SearchPage {
-    /// Keeps the first `limit` events. If there were more, sets `next` to the sequence of the last
+    /// Keeps the first `limit` events. If there were more, sets `next` to the position of the last
     /// event that was kept.
     fn limit_to(&mut self, limit: usize) {
         if self.events.len() > limit {
             self.events.truncate(limit);
-            self.next = self.events.last().map(|last| last.event.sequence);
+            self.next = self.events.last().map(SearchHit::cursor);
+            self.timed_out = false;
         }
+    }
+
+    /// Adds the results of another search from the same position. The page ends where the first
+    /// of the two searches has stopped.
+    fn merge(&mut self, other: Self, limit: usize) {
+        if other.next > self.next {
+            (self.next, self.timed_out) = (other.next, other.timed_out);
+        }
+        let end = self.next;
+        self.events.extend(other.events);
+        self.events.retain(|hit| Some(hit.cursor()) >= end);
+        self.events.sort_by_key(|hit| Reverse(hit.cursor()));
+        self.limit_to(limit);
     }
 }
 
@@ -82,16 +91,8 @@ pub(crate) struct RecentActivity {
     pub(crate) delivered: Vec<FinishedCount>,
     pub(crate) dead: Vec<FinishedCount>,
     /// Whether `delivered` omits the events before the newest [`MAX_ACTIVITY_SEQUENCES`]. That
-    /// happens only for a subscription.
+    /// happens only for subscriptions.
     pub(crate) omits_old_events: bool,
-}
-
-/// An operator's action on a set of failed events.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum BulkAction {
-    Retry,
-    Delete,
-    DeadLetter,
 }
 
 impl OutboxAdmin {
@@ -109,91 +110,31 @@ impl OutboxAdmin {
         Ok(recent.chain(undelivered).collect())
     }
 
-    /// Returns up to `limit` events that match `filter` and have a sequence less than `below`,
-    /// newest first.
+    /// Returns up to `limit` events that match `filter` and follow its cursor, newest first.
+    ///
+    /// If the filter covers subscriptions and has a state, an event is listed once for each
+    /// subscription in which it has that state. Without a state, it is listed once, with its most
+    /// urgent state.
     ///
     /// The page can be short if the search [timed out](SearchPage::timed_out).
     pub(crate) async fn search(
         &self,
         filter: &SearchFilter,
-        below: i64,
         limit: usize,
     ) -> Result<SearchPage, Error> {
         let store = self.store()?;
-        // Dead letters and pending events are indexed by state, so a single query can search all
-        // events in either state. For pending events, which include retrying ones, that query is
-        // fast enough only if the backlog is small. Every other search scans the table by sequence.
-        let use_state_index = match filter.state {
-            Some(State::Dead) => true,
-            Some(State::Pending | State::Retrying) => {
-                store.count_pending().await? <= MAX_COUNTED_EVENTS as u64
-            }
-            Some(State::Delivered) | None => false,
-        };
-        if !use_state_index {
-            return search_by_sequence(&store, filter, below, limit).await;
+        if filter.covers_subscriptions && filter.state.is_some() {
+            let subscriptions = store.across_subscriptions();
+            let mut page = search_queue(&subscriptions, filter, i64::MIN, limit).await?;
+            let end = page.next.map_or(i64::MIN, |cursor| cursor.sequence);
+            page.merge(search_queue(&store, filter, end, limit).await?, limit);
+            return Ok(page);
         }
-        let mut page = SearchPage {
-            // Request one event more than `limit`, to learn whether there is a next page.
-            events: store
-                .search(filter, SearchScope::Undelivered { below }, limit + 1)
-                .await?,
-            ..SearchPage::default()
-        };
-        page.limit_to(limit);
+        let mut page = search_queue(&store, filter, i64::MIN, limit).await?;
+        if filter.covers_subscriptions {
+            summarise_subscriptions(&store, &mut page.events).await?;
+        }
         Ok(page)
-    }
-
-    /// Returns the ids of the events that match `filter`, newest first. The filter's state must be
-    /// [`State::Dead`] or [`State::Retrying`].
-    ///
-    /// Returns at most [`MAX_EVENTS_PER_ACTION`] plus one ids. The extra id shows that more events
-    /// match than one action can handle.
-    pub(crate) async fn failed_event_ids(&self, filter: &SearchFilter) -> Result<Vec<Uuid>, Error> {
-        let scope = SearchScope::Undelivered { below: i64::MAX };
-        self.store()?
-            .search_ids(filter, scope, MAX_EVENTS_PER_ACTION + 1)
-            .await
-    }
-
-    /// Applies `action` to the events with these `ids`, and returns the number of affected events.
-    ///
-    /// A deletion affects only dead letters. A retry affects dead letters if `state` is
-    /// [`State::Dead`]. With any other `state`, a retry affects events that are waiting for their
-    /// backoff to elapse. Only retrying events that are not leased become dead letters.
-    ///
-    /// If an operator name is set and any event was affected, the action is recorded in the table
-    /// `hare_operation`. `description` identifies the events in that record.
-    pub(crate) async fn apply_bulk_action(
-        &self,
-        action: BulkAction,
-        state: State,
-        ids: Vec<Uuid>,
-        description: String,
-    ) -> Result<u64, Error> {
-        let failure_state = match (action, state) {
-            (BulkAction::DeadLetter, _) => FailureState::Retrying,
-            (BulkAction::Delete, _) | (BulkAction::Retry, State::Dead) => {
-                FailureState::DeadLettered
-            }
-            (BulkAction::Retry, _) => FailureState::AwaitingRetry,
-        };
-        let filter = FailedEventFilter {
-            state: failure_state,
-            topics: Vec::new(),
-            ids: Some(ids),
-        };
-        let (recorded_action, affected) = match action {
-            BulkAction::Retry => (Action::Retry, self.outbox.retry_failed(filter).await?),
-            BulkAction::Delete => (Action::Delete, self.outbox.remove_failed(filter).await?),
-            BulkAction::DeadLetter => {
-                return self.outbox.dead_letter_failed(filter, description).await;
-            }
-        };
-        self.outbox
-            .record_operation(recorded_action, description, affected)
-            .await;
-        Ok(affected)
     }
 
     /// Returns the event with this sequence, without its payload, or `None` if there is none.
@@ -212,6 +153,13 @@ impl OutboxAdmin {
     /// hour.
     pub(crate) async fn recent_activity(&self) -> Result<RecentActivity, Error> {
         let store = self.store()?;
+        if store.spans_subscriptions() {
+            let mut activity = subscription_activity(&store).await?;
+            // Undispatched events are part of the backlog, but have no rows in subscriptions yet.
+            let undispatched = store.for_outbox().count_pending_by_minute().await?;
+            activity.written.extend(undispatched);
+            return Ok(activity);
+        }
         if store.subscription().is_some() {
             return subscription_activity(&store).await;
         }
@@ -279,12 +227,17 @@ impl OutboxAdmin {
     }
 }
 
-/// Returns the [`RecentActivity`] of a subscription. No index orders its rows by the time of
-/// delivery, so this scans the newest [`MAX_ACTIVITY_SEQUENCES`] of the outbox.
+/// Returns the [`RecentActivity`] of one or all subscriptions. No index orders their rows by the
+/// time of delivery, so this scans the newest [`MAX_ACTIVITY_SEQUENCES`].
 async fn subscription_activity(store: &Store) -> Result<RecentActivity, Error> {
     let retained = store.retained_range().await?;
     let (lowest, highest) = store.sequence_range().await?;
-    let from = highest.saturating_sub_unsigned(MAX_ACTIVITY_SEQUENCES - 1);
+    let from = if store.spans_subscriptions() {
+        let end = store.delivery_scan_end(i64::MAX, MAX_ACTIVITY_SEQUENCES as i64);
+        end.await?.unwrap_or(lowest)
+    } else {
+        highest.saturating_sub_unsigned(MAX_ACTIVITY_SEQUENCES - 1)
+    };
     let mut activity = RecentActivity {
         retained,
         written: CountsByMinute::new(),
@@ -316,29 +269,88 @@ async fn subscription_activity(store: &Store) -> Result<RecentActivity, Error> {
     Ok(activity)
 }
 
-/// Returns up to `limit` events that match `filter`, newest first. Scans the sequences less than
-/// `below` in growing windows, with one query per window.
+/// Replaces the state of each dispatched event with its most urgent state in any subscription.
+async fn summarise_subscriptions(store: &Store, hits: &mut [SearchHit]) -> Result<(), Error> {
+    let sequences: Vec<i64> = hits.iter().map(|hit| hit.event.sequence).collect();
+    let states = store.shared_states(&sequences).await?;
+    for hit in hits {
+        if let Some(state) = states.iter().find(|state| state.id == hit.event.id) {
+            hit.is_dispatched = false;
+            hit.event.status = state.status;
+            hit.event.attempts = state.attempts;
+            hit.event.last_error.clone_from(&state.last_error);
+            hit.summarised = Some(state.subscriptions.clone());
+        }
+    }
+    Ok(())
+}
+
+/// Searches the rows of `store`. The caller needs no event with a sequence less than `end`.
+async fn search_queue(
+    store: &Store,
+    filter: &SearchFilter,
+    end: i64,
+    limit: usize,
+) -> Result<SearchPage, Error> {
+    let below = match filter.after {
+        Some(cursor) if cursor.subscription_id == 0 => cursor.sequence,
+        Some(cursor) => cursor.sequence.saturating_add(1),
+        None => i64::MAX,
+    };
+    // Dead letters and pending events are indexed by state, so a single query can search all
+    // events in either state. For pending events, which include retrying ones, that query is
+    // fast enough only if the backlog is small. Every other search scans the table by sequence.
+    let use_state_index = match filter.state {
+        Some(State::Dead) => true,
+        Some(State::Pending | State::Retrying) => {
+            store.count_pending().await? <= MAX_COUNTED_EVENTS as u64
+        }
+        Some(State::Delivered) | None => false,
+    };
+    if !use_state_index {
+        return search_by_sequence(store, filter, end..below, limit).await;
+    }
+    let mut page = SearchPage {
+        // Request one event more than `limit`, to learn whether there is a next page.
+        events: store
+            .search(filter, SearchScope::Undelivered { below }, limit + 1)
+            .await?,
+        ..SearchPage::default()
+    };
+    page.limit_to(limit);
+    Ok(page)
+}
+
+/// Returns up to `limit` events that match `filter`, newest first. Scans `sequences` in growing
+/// windows, with one query per window.
 ///
 /// Stops when it has found more than `limit` events, has reached the oldest event, or has run for
 /// longer than [`SEARCH_TIMEOUT`].
 async fn search_by_sequence(
     store: &Store,
     filter: &SearchFilter,
-    below: i64,
+    sequences: Range<i64>,
     limit: usize,
 ) -> Result<SearchPage, Error> {
     let (lowest, highest) = store.sequence_range().await?;
+    let lowest = lowest.max(sequences.start);
     let started_at = Instant::now();
-    let max_window = if filter.body.is_some() {
+    let max_window = if filter.reads_bodies() {
         MAX_BODY_SEARCH_WINDOW
     } else {
         MAX_WINDOW
     };
     let mut page = SearchPage::default();
-    let mut below = below.min(highest.saturating_add(1));
+    let mut below = sequences.end.min(highest.saturating_add(1));
     let mut window = INITIAL_WINDOW;
     while below > lowest {
-        let from = below.saturating_sub(window).max(lowest);
+        let mut from = below.saturating_sub(window).max(lowest);
+        // An event can have a row in every subscription, so limit the window in rows too.
+        if (store.spans_subscriptions() || filter.reads_subscription_errors())
+            && let Some(end) = store.delivery_scan_end(below, window).await?
+        {
+            from = from.max(end);
+        }
         // Request one event more than `limit`, to learn whether there is a next page.
         let remaining = limit + 1 - page.events.len();
         let scope = SearchScope::Sequences { from, below };
@@ -351,7 +363,7 @@ async fn search_by_sequence(
         below = from;
         window = (window * 4).min(max_window);
         if started_at.elapsed() > SEARCH_TIMEOUT && below > lowest {
-            page.next = Some(below);
+            page.next = Some(Cursor::below(below));
             page.timed_out = true;
             break;
         }

@@ -16,6 +16,7 @@ use super::sql::{Fragment, number, padded, sql, statement, table_sql, unindexed}
 use super::table::TableNames;
 use super::topics::and_all_filters;
 use crate::error::Error;
+use crate::event::subscription::SubscriptionRef;
 use crate::event::topics::TopicFilter;
 use crate::event::{DeadLetter, OutboxEvent};
 
@@ -68,9 +69,35 @@ impl Store {
             return Ok(Vec::new());
         }
         let columns = Fragment::text(DEAD_LETTER_COLUMNS);
+        let limit = self.page_limit(limit).await?;
         let statement = page_statement(&self.names, &columns, filter, after, limit);
         self.all("listing dead letters", statement, read_dead_letter)
             .await
+    }
+
+    /// Returns how many rows to list, so that the event of row number `limit` has all its rows.
+    /// Across subscriptions, that is more than `limit`, and the caller must trim the page.
+    pub(super) async fn page_limit(&self, limit: u64) -> Result<u64, Error> {
+        if !self.spans_subscriptions() {
+            return Ok(limit);
+        }
+        Ok(limit + self.subscriptions().await?.list.len() as u64)
+    }
+
+    /// Returns the subscriptions that have a matching event, ordered by name. Takes no locks.
+    pub(crate) async fn failed_subscriptions(
+        &self,
+        filter: &FailedEventFilter,
+    ) -> Result<Vec<SubscriptionRef>, Error> {
+        if filter.matches_nothing() {
+            return Ok(Vec::new());
+        }
+        let statement = subscriptions_statement(&self.names.across_subscriptions(), filter);
+        let mut found = self
+            .all("listing failed events", statement, read_subscription)
+            .await?;
+        found.sort_unstable_by(|one, other| one.name.cmp(&other.name));
+        Ok(found)
     }
 
     /// Returns the full row of the dead letter that matches `filter`, which must contain a single
@@ -145,7 +172,7 @@ const DEAD_LETTER_COLUMNS: &str = "o.sequence, o.id, o.topic, o.ordering_key, o.
 
 fn read_dead_letter(row: &QueryResult) -> Result<DeadLetter, DbErr> {
     Ok(DeadLetter {
-        subscription: None,
+        subscription: row.try_get("", "subscription").ok(),
         sequence: row.try_get("", "sequence")?,
         id: row.try_get("", "id")?,
         topic: row.try_get("", "topic")?,
@@ -156,6 +183,23 @@ fn read_dead_letter(row: &QueryResult) -> Result<DeadLetter, DbErr> {
         last_error: row.try_get("", "last_error")?,
         releases_key: row.try_get("", "releases_key")?,
     })
+}
+
+/// Decodes the [`subscription_columns`](TableNames::subscription_columns).
+pub(super) fn read_subscription(row: &QueryResult) -> Result<SubscriptionRef, DbErr> {
+    Ok(SubscriptionRef {
+        id: row.try_get("", "subscription_id")?,
+        name: row.try_get::<String>("", "subscription")?.into(),
+    })
+}
+
+fn subscriptions_statement(names: &TableNames, filter: &FailedEventFilter) -> Statement {
+    statement!(
+        names,
+        "SELECT DISTINCT s.id AS subscription_id, s.name AS subscription\
+         \nFROM {each_subscription}{table} AS o WHERE {o_scope}{selected}",
+        selected = matches_filter(names, filter),
+    )
 }
 
 fn find_statement(names: &TableNames, filter: &FailedEventFilter) -> Statement {
@@ -248,10 +292,11 @@ pub(super) fn page_statement(
     // all older published events before it reached a failed one.
     statement!(
         names,
-        "SELECT {columns} FROM {table} AS o\
+        "SELECT {columns}{subscription} FROM {each_subscription}{table} AS o\
          \nWHERE {o_scope}{selected} AND o.sequence + 0 > {after}\
          \nORDER BY o.sequence + 0 LIMIT {limit}",
         columns,
+        subscription = names.subscription_columns(),
         selected = matches_filter(names, filter),
         after,
         limit = number(limit),
@@ -315,4 +360,17 @@ mod tests {
     }
 
     reviewed_queue_sql!(every_statement);
+
+    mod across_subscriptions {
+        use super::*;
+
+        reviewed_sql!(|names| {
+            let (names, filter) = (&names.across_subscriptions(), &FailedEventFilter::default());
+            let columns = Fragment::text(DEAD_LETTER_COLUMNS);
+            vec![
+                page_statement(names, &columns, filter, 0, 100),
+                subscriptions_statement(names, filter),
+            ]
+        });
+    }
 }

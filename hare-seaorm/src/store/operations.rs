@@ -32,7 +32,8 @@ use uuid::Uuid;
 
 use super::charset::Charset;
 use super::conventions::operation::{
-    external_marker_condition, external_marker_values, subscription_name,
+    SEPARATOR, external_marker_condition, external_marker_values, name_without_id,
+    parse_subscription_name, subscription_name,
 };
 use super::run::{Store, model};
 use super::sql::{Fragment, if_usable, number, sql, statement};
@@ -223,19 +224,32 @@ impl Store {
         Charset::Unicode.with_fallback(insert).await.map(drop)
     }
 
-    /// Returns the active holds of this outbox and, if the store has one, of its subscription,
-    /// oldest first.
+    /// Returns the active holds of this outbox and of the store's subscriptions, oldest first.
     pub(crate) async fn active_holds(&self, outbox: &OutboxName) -> Result<Vec<Hold>, Error> {
         const DURING: &str = "looking for paused topics";
         let statement = active_holds_statement(&self.names, outbox);
         let mut holds = Vec::new();
         let subscription_suffix = queue_name(&self.names, "");
+        let subscriptions = if self.spans_subscriptions() {
+            Some(self.subscriptions().await?)
+        } else {
+            None
+        };
         for mut hold in self.all(DURING, statement, read_hold).await? {
             if let Some(name) = self.subscription_name()
                 && let Some(outbox) = hold.outbox.strip_suffix(&subscription_suffix)
             {
                 hold.outbox = outbox.to_owned();
                 hold.subscription = Some(name.to_owned());
+            } else if let Some(subscriptions) = &subscriptions
+                && let Some((outbox, id)) = parse_subscription_name(&hold.outbox)
+            {
+                // The holds of a removed subscription have no effect.
+                let Some(stored) = subscriptions.get(id) else {
+                    continue;
+                };
+                hold.outbox = outbox.to_owned();
+                hold.subscription = Some(stored.name.to_string());
             }
             // The query can return holds under another schema, such as `old.hare_outbox` for
             // `public.hare_outbox`. Keep such a hold if it is this outbox's own, from before a
@@ -300,13 +314,18 @@ fn name_statement(names: &TableNames) -> Statement {
 /// schema, such as `old.hare_outbox`, belongs to it too. The exception is a row whose name was
 /// already marked as external when the row was written.
 ///
-/// If `names` has a subscription, the rows of that subscription match too.
+/// The rows of the subscriptions that `names` covers match too.
 pub(super) fn belongs_to_outbox(names: &TableNames, outbox: &OutboxName) -> Fragment {
-    let of_outbox = has_name(names, outbox, "");
-    if names.subscription.is_none() {
+    let column = Fragment::text("o.outbox");
+    let of_outbox = has_name(names, outbox, &column, "");
+    let of_subscription = if names.spans_subscriptions {
+        let stored = name_without_id(names.backend);
+        has_name(names, outbox, &stored, &SEPARATOR.to_string())
+    } else if names.subscription.is_some() {
+        has_name(names, outbox, &column, &queue_name(names, ""))
+    } else {
         return of_outbox;
-    }
-    let of_subscription = has_name(names, outbox, &queue_name(names, ""));
+    };
     sql!(
         "({of_outbox} OR {of_subscription})",
         of_outbox,
@@ -322,15 +341,16 @@ fn queue_name(names: &TableNames, outbox: &str) -> String {
     }
 }
 
-/// Returns the condition that the row `o` has the outbox's name, followed by `suffix`.
-fn has_name(names: &TableNames, outbox: &OutboxName, suffix: &str) -> Fragment {
+/// Returns the condition that `stored`, an expression on the row `o`, is the outbox's name,
+/// followed by `suffix`.
+fn has_name(names: &TableNames, outbox: &OutboxName, stored: &Fragment, suffix: &str) -> Fragment {
     let template = match names.backend {
         // SQLite's table names are case-insensitive.
-        DbBackend::Sqlite => "o.outbox = {name} COLLATE NOCASE",
-        _ if outbox.is_external => "o.outbox = {name}",
+        DbBackend::Sqlite => "{stored} = {name} COLLATE NOCASE",
+        _ if outbox.is_external => "{stored} = {name}",
         _ => {
-            "(o.outbox = {name} OR RIGHT(o.outbox, CHAR_LENGTH({suffix})) = {suffix} AND NOT EXISTS (\
-             \n  SELECT 1 FROM hare_operation AS m WHERE {is_marker} AND {marked_name} = o.outbox AND m.began_at <= o.began_at))"
+            "({stored} = {name} OR RIGHT({stored}, CHAR_LENGTH({suffix})) = {suffix} AND NOT EXISTS (\
+             \n  SELECT 1 FROM hare_operation AS m WHERE {is_marker} AND {marked_name} = {stored} AND m.began_at <= o.began_at))"
         }
     };
     let marked_name = match suffix {
@@ -339,6 +359,7 @@ fn has_name(names: &TableNames, outbox: &OutboxName, suffix: &str) -> Fragment {
     };
     sql!(
         template,
+        stored,
         is_marker = external_marker_condition("m."),
         marked_name,
         name = format!("{}{suffix}", outbox.qualified),

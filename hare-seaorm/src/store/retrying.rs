@@ -37,12 +37,15 @@ impl Store {
         if filter.matches_nothing() {
             return Ok(Vec::new());
         }
+        let limit = self.page_limit(limit).await?;
         let statement = list_statement(&self.names, filter, after, limit);
         let mut page = self
             .all("listing retrying events", statement, read_retrying)
             .await?;
-        for event in &mut page {
-            event.subscription = self.subscription_name().map(str::to_owned);
+        if let Some(name) = self.subscription_name() {
+            for event in &mut page {
+                event.subscription = Some(name.to_owned());
+            }
         }
         Ok(page)
     }
@@ -60,7 +63,7 @@ fn read_retrying(row: &QueryResult) -> Result<RetryingEvent, DbErr> {
     let next_attempt_at: Option<DateTimeUtc> = row.try_get("", "next_attempt_at")?;
     let lease_until: Option<DateTimeUtc> = row.try_get("", "lease_until")?;
     Ok(RetryingEvent {
-        subscription: None,
+        subscription: row.try_get("", "subscription").ok(),
         sequence: row.try_get("", "sequence")?,
         id: row.try_get("", "id")?,
         topic: row.try_get("", "topic")?,

@@ -114,7 +114,7 @@ impl Store {
 
     /// Returns the store for the queue of `subscription`.
     pub(crate) fn for_subscription(&self, subscription: SubscriptionRef) -> Self {
-        let mut store = self.clone();
+        let mut store = self.for_outbox();
         store.names.subscription = Some(subscription);
         store
     }
@@ -123,7 +123,20 @@ impl Store {
     pub(crate) fn for_outbox(&self) -> Self {
         let mut store = self.clone();
         store.names.subscription = None;
+        store.names.spans_subscriptions = false;
         store
+    }
+
+    /// Returns the store that lists and counts the rows of all subscriptions. It cannot write them.
+    pub(crate) fn across_subscriptions(&self) -> Self {
+        let mut store = self.clone();
+        store.names = self.names.across_subscriptions();
+        store
+    }
+
+    /// Returns whether this store reads the rows of [all subscriptions](Self::across_subscriptions).
+    pub(crate) fn spans_subscriptions(&self) -> bool {
+        self.names.spans_subscriptions
     }
 
     /// Returns the subscription whose queue this store uses.

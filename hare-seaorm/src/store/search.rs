@@ -8,30 +8,34 @@
 //! In `hare_delivery`, a range of sequences holds the rows of all subscriptions, and delivered rows
 //! have no other index on PostgreSQL and SQLite. A scan of one subscription therefore follows the
 //! outbox table: see [`rows_by_sequence`].
+//!
+//! On a store [across subscriptions](Store::across_subscriptions), an event has a row for each
+//! subscription, and the results name that subscription.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DbBackend, FromQueryResult, QueryResult, Statement};
+use sea_orm::{DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::cleanup::FinalState;
-use super::conventions::dispatched::is_dispatched;
-use super::conventions::last_error::{outage_condition, postponed_condition};
-use super::conventions::operation::{may_be_of_subscription, parse_subscription_name};
+use super::conventions::dispatched::{self, is_dispatched};
+use super::conventions::last_error::postponed_condition;
+use super::conventions::operation::parse_subscription_name;
+use super::dead_letters::read_subscription;
 use super::events::{LISTED_COLUMNS, read_listed};
 use super::operations::{OutboxName, belongs_to_outbox};
 use super::run::{Store, count, model, or_default};
-use super::sql::{Fragment, inline_number, number, sql, statement, table_sql};
+use super::sql::{Fragment, inline_number, number, padded, sql, statement, table_sql};
 use super::status::read_recorded;
+use super::subscriptions::listing::{SubscriptionGroup, deliveries_by_sequence};
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_indexed};
 use super::waiting::{due_since, has_been_due};
 use crate::error::Error;
 use crate::event::RecordedChanges;
 use crate::event::listed::ListedEvent;
-use crate::event::subscription::SubscriptionSet;
+use crate::event::subscription::SubscriptionRef;
 use crate::event::topics::TopicFilter;
 use crate::json::JsonText;
 
@@ -94,6 +98,45 @@ pub(crate) struct SearchFilter {
     pub(crate) text: Option<String>,
     /// A case-insensitive substring of the payload or the headers.
     pub(crate) body: Option<String>,
+    /// The transaction id in the headers.
+    pub(crate) transaction_id: Option<Uuid>,
+    /// The events' ids. The list must not be empty.
+    pub(crate) ids: Option<Vec<Uuid>>,
+    /// Whether a search of an outbox includes its subscriptions. A dispatched event then does not
+    /// count as delivered, and `text` also matches its errors in subscriptions.
+    pub(crate) covers_subscriptions: bool,
+    /// The end of the previous page, whose last event may have further rows in other subscriptions.
+    pub(crate) after: Option<Cursor>,
+}
+
+impl SearchFilter {
+    /// Returns whether the search reads payloads or headers.
+    pub(crate) fn reads_bodies(&self) -> bool {
+        self.body.is_some() || self.transaction_id.is_some()
+    }
+
+    /// Returns whether a search of the outbox table looks up each event's errors in subscriptions.
+    pub(crate) fn reads_subscription_errors(&self) -> bool {
+        self.covers_subscriptions && self.state.is_none() && self.text.is_some()
+    }
+}
+
+/// A position in search results, which are in descending order of these fields.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Cursor {
+    pub(crate) sequence: i64,
+    /// 0 unless the row is from a search across subscriptions.
+    pub(crate) subscription_id: i64,
+}
+
+impl Cursor {
+    /// Returns the position after all rows whose sequence is at least `sequence`.
+    pub(crate) fn below(sequence: i64) -> Self {
+        Self {
+            sequence,
+            subscription_id: 0,
+        }
+    }
 }
 
 /// The part of the table that is searched.
@@ -114,6 +157,27 @@ pub(crate) struct SearchHit {
     pub(crate) headers: Option<JsonText>,
     /// Whether the row was published by a dispatch instead of a delivery.
     pub(crate) is_dispatched: bool,
+    /// The row's subscription, in a search across subscriptions.
+    pub(crate) subscription: Option<SubscriptionRef>,
+    /// The subscriptions whose state `event` shows, if the hit stands for all rows of an event.
+    pub(crate) summarised: Option<SubscriptionGroup>,
+}
+
+impl SearchHit {
+    pub(crate) fn cursor(&self) -> Cursor {
+        Cursor {
+            sequence: self.event.sequence,
+            subscription_id: self.subscription.as_ref().map_or(0, |found| found.id),
+        }
+    }
+}
+
+/// Identifies an event in one queue.
+#[derive(Debug, Clone)]
+pub(crate) struct QueuedEvent {
+    pub(crate) id: Uuid,
+    /// The row's subscription, in a search across subscriptions.
+    pub(crate) subscription: Option<SubscriptionRef>,
 }
 
 impl Store {
@@ -131,6 +195,8 @@ impl Store {
                 is_dispatched: is_dispatched(leased_by.as_deref()),
                 event: read_listed(row)?,
                 headers: row.try_get("", "headers").ok(),
+                subscription: read_subscription(row).ok(),
+                summarised: None,
             })
         })
         .await
@@ -142,10 +208,15 @@ impl Store {
         filter: &SearchFilter,
         scope: SearchScope,
         limit: usize,
-    ) -> Result<Vec<Uuid>, Error> {
+    ) -> Result<Vec<QueuedEvent>, Error> {
         let statement = ids_statement(&self.names, filter, scope, limit);
-        self.all("searching events", statement, |row| row.try_get("", "id"))
-            .await
+        self.all("searching events", statement, |row| {
+            Ok(QueuedEvent {
+                id: row.try_get("", "id")?,
+                subscription: read_subscription(row).ok(),
+            })
+        })
+        .await
     }
 
     /// Counts the pending events. The count stops at [`MAX_COUNTED_EVENTS`] plus one.
@@ -155,6 +226,13 @@ impl Store {
             count(row, "pending")
         })
         .await
+    }
+
+    /// Counts the pending events by the minute of `created_at`. The count stops at
+    /// [`MAX_COUNTED_EVENTS`] plus one.
+    pub(crate) async fn count_pending_by_minute(&self) -> Result<CountsByMinute, Error> {
+        let statement = pending_by_minute_statement(&self.names);
+        self.all(DURING_LAST_HOUR, statement, read_minute).await
     }
 
     /// Returns the number and time span of all events. The count stops at [`MAX_COUNTED_EVENTS`]
@@ -185,6 +263,7 @@ impl Store {
                 dead: count(row, "dead")?,
                 due_since: row.try_get("", "due_since")?,
                 first: row.try_get("", "first")?,
+                subscription: row.try_get("", "subscription").ok(),
             })
         })
         .await
@@ -203,20 +282,7 @@ impl Store {
                 topics: count(row, "topics")?,
                 retrying_topic: or_default(row, "retrying_topic")?,
                 retrying_topics: count(row, "retrying_topics")?,
-            })
-        })
-        .await
-    }
-
-    /// Returns up to `limit` outages, within a [bounded sample](undelivered_sample) of the
-    /// undelivered events.
-    pub(crate) async fn outages(&self, limit: usize) -> Result<Vec<OutageGroup>, Error> {
-        let statement = outages_statement(&self.names, limit);
-        self.all("counting errors", statement, |row| {
-            Ok(OutageGroup {
-                error: row.try_get("", "error")?,
-                topic: row.try_get("", "topic")?,
-                topics: count(row, "topics")?,
+                subscriptions: SubscriptionGroup::read(row).ok(),
             })
         })
         .await
@@ -228,9 +294,8 @@ impl Store {
         from: i64,
         below: i64,
     ) -> Result<CountsByMinute, Error> {
-        let read = |row: &QueryResult| Ok((row.try_get("", "minute")?, count(row, "events")?));
         let statement = written_statement(&self.names, from, below);
-        self.all(DURING_LAST_HOUR, statement, read).await
+        self.all(DURING_LAST_HOUR, statement, read_minute).await
     }
 
     /// Counts the events that reached `final_state` in the last hour, grouped by minute. Counting
@@ -282,48 +347,14 @@ impl Store {
         self.one(DURING_LAST_HOUR, statement, model).await
     }
 
-    /// Returns the last [`MAX_LISTED_OPERATIONS`] operator actions on this outbox and, if the store
-    /// has one, on its subscription, newest first.
+    /// Returns the last [`MAX_LISTED_OPERATIONS`] operator actions on this outbox and on the
+    /// store's subscriptions, newest first.
     pub(crate) async fn recent_operations(
         &self,
         outbox: &OutboxName,
     ) -> Result<Vec<Operation>, Error> {
         let statement = operations_statement(&self.names, outbox);
         self.all("reading operations", statement, model).await
-    }
-
-    /// Returns the ids of the `subscriptions` that have a pause of their own.
-    pub(crate) async fn paused_subscriptions(
-        &self,
-        subscriptions: &SubscriptionSet,
-    ) -> Result<BTreeSet<i64>, Error> {
-        let mut paused = BTreeSet::new();
-        let Some(outbox) = self.name_in_operations().await? else {
-            return Ok(paused);
-        };
-        let statement = paused_queues_statement(&self.names);
-        let read = |row: &QueryResult| row.try_get("", "outbox");
-        let queues: Vec<String> = self
-            .all("looking for paused topics", statement, read)
-            .await?;
-        for queue in &queues {
-            let Some((name, id)) = parse_subscription_name(queue) else {
-                continue;
-            };
-            let Some(stored) = subscriptions.get(id) else {
-                continue;
-            };
-            // A pause under another name can be this outbox's, from before a restore.
-            let is_paused = name == outbox.qualified || {
-                let store = self.for_subscription(stored.reference());
-                let holds = store.active_holds(&outbox).await?;
-                holds.iter().any(|hold| hold.subscription.is_some())
-            };
-            if is_paused {
-                paused.insert(stored.id);
-            }
-        }
-        Ok(paused)
     }
 }
 
@@ -379,22 +410,27 @@ fn search_statement(
     limit: usize,
 ) -> Statement {
     let backend = names.backend;
-    let of = event_qualifier(names);
+    let of = scanned_qualifier(names);
     // For undelivered events, `{no_primary}` (a MySQL index hint) and `sequence + 0` keep the
     // planner off the primary key. Scanning that key would read the delivered events too.
-    let undelivered_rows = match filter.body {
-        Some(_) => "{table} AS o{no_primary}{event_join}",
-        None => "{table} AS o{no_primary}",
+    let events = if filter.reads_bodies() {
+        table_sql!(names, "{event_join}")
+    } else {
+        Fragment::default()
     };
     let (rows, order, bounds, topics) = match scope {
         SearchScope::Undelivered { below } => (
-            table_sql!(names, undelivered_rows),
+            table_sql!(
+                names,
+                "{each_subscription}{table} AS o{no_primary}{events}",
+                events
+            ),
             "o.sequence + 0".to_owned(),
             table_sql!(names, "{o_scope}o.sequence + 0 < {below}", below),
             and_topics(backend, "o.", &filter.topics),
         ),
         SearchScope::Sequences { from, below } => (
-            rows_by_sequence(names),
+            rows_by_sequence(names, &events),
             format!("{of}sequence"),
             sql!(
                 "{of}sequence >= {from} AND {of}sequence < {below}",
@@ -406,15 +442,24 @@ fn search_statement(
         ),
     };
     // The subquery selects only sequences, so `columns` are read only for the rows in the result.
+    let is_same_queue = if names.spans_subscriptions {
+        Fragment::text("o.subscription_id = p.subscription_id AND ")
+    } else {
+        names.scope("o.")
+    };
     statement!(
         names,
-        "SELECT {columns}\
+        "SELECT {columns}{found_subscription}\
          \nFROM (\
-         \n  SELECT o.sequence FROM {rows}\
+         \n  SELECT o.sequence{subscription} FROM {rows}\
          \n  WHERE {bounds}{more}{topics}\
-         \n  ORDER BY {order} DESC LIMIT {limit}\
-         \n) AS p JOIN {table} AS o ON {o_scope}o.sequence = p.sequence{event_join} ORDER BY p.sequence DESC",
+         \n  ORDER BY {order} DESC{by_subscription} LIMIT {limit}\
+         \n) AS p JOIN {table} AS o ON {is_same_queue}o.sequence = p.sequence{event_join} ORDER BY p.sequence DESC{by_subscription}",
         columns,
+        found_subscription = names.if_spanning(", p.subscription_id, p.subscription"),
+        subscription = names.subscription_columns(),
+        by_subscription = names.if_spanning(", o.subscription_id DESC"),
+        is_same_queue,
         rows,
         bounds,
         more = and_filter(names, filter),
@@ -426,18 +471,34 @@ fn search_statement(
 
 /// Returns the alias of the outbox table, followed by a dot.
 fn event_qualifier(names: &TableNames) -> &'static str {
+    if names.has_delivery_rows() {
+        "x."
+    } else {
+        "o."
+    }
+}
+
+/// Returns the alias of the table that [`rows_by_sequence`] scans, followed by a dot.
+fn scanned_qualifier(names: &TableNames) -> &'static str {
     match names.subscription {
         Some(_) => "x.",
         None => "o.",
     }
 }
 
-/// Returns the `FROM` list for scanning the queue's rows `o` in the order of the
-/// [outbox's](event_qualifier) sequences.
+/// Returns the `FROM` list for scanning the queue's rows `o` in sequence order.
 ///
 /// For a subscription, it reads the outbox first and looks up one row per event. The cost is then
-/// independent of the number of subscriptions.
-fn rows_by_sequence(names: &TableNames) -> Fragment {
+/// independent of the number of subscriptions. A scan across subscriptions does not read the
+/// outbox, unless `events` joins it.
+fn rows_by_sequence(names: &TableNames, events: &Fragment) -> Fragment {
+    if names.spans_subscriptions {
+        return sql!(
+            "{rows}{events}",
+            rows = deliveries_by_sequence(names),
+            events
+        );
+    }
     let template = match names.backend {
         _ if names.subscription.is_none() => "{table} AS o",
         // The limit keeps PostgreSQL from choosing another join order or a hash join.
@@ -470,21 +531,53 @@ fn and_filter(names: &TableNames, filter: &SearchFilter) -> Fragment {
     let key = filter.ordering_key.as_deref();
     let text = filter.text.as_deref();
     let body = filter.body.as_deref();
+    let has_text = |text: &str| {
+        let matches = any_contains(backend, &text_columns, text);
+        if !filter.reads_subscription_errors() {
+            return matches;
+        }
+        // PostgreSQL could run an `EXISTS` as a hash of the whole table.
+        table_sql!(
+            names,
+            "{matches} OR (\
+             \n    SELECT 1 FROM {delivery_table} AS d{by_primary} WHERE d.sequence = o.sequence AND d.id = o.id AND {has_error} LIMIT 1\
+             \n  ) IS NOT NULL",
+            matches,
+            has_error = any_contains(backend, &["d.last_error"], text),
+        )
+    };
+    let omits_dispatched = filter.covers_subscriptions
+        && filter.state == Some(State::Delivered)
+        && !names.has_delivery_rows();
+    let after = filter.after.filter(|_| names.spans_subscriptions);
     let conditions = [
-        state.map(|state| sql!(" AND {state}", state)),
-        key.map(|key| sql!(" AND o.ordering_key = {key}", key)),
-        text.map(|text| and_any_contains(backend, &text_columns, text)),
+        state,
+        omits_dispatched.then(dispatched::negated_condition),
+        after.map(|cursor| {
+            sql!(
+                "(o.sequence + 0 < {sequence} OR o.subscription_id + 0 < {id})",
+                sequence = cursor.sequence,
+                id = cursor.subscription_id
+            )
+        }),
+        (filter.ids.as_deref()).map(|ids| sql!("o.id IN ({ids})", ids = padded(ids))),
+        key.map(|key| sql!("o.ordering_key = {key}", key)),
+        text.map(|text| sql!("({any})", any = has_text(text))),
         // Payloads and headers are large. Test them last, so that they are read only if the other
         // conditions match.
-        body.map(|body| and_any_contains(backend, &body_columns, body)),
+        filter
+            .transaction_id
+            .map(|id| any_contains(backend, &body_columns[1..], &id.to_string())),
+        body.map(|body| sql!("({any})", any = any_contains(backend, &body_columns, body))),
     ];
-    Fragment::joined("", conditions.into_iter().flatten())
+    let and = |condition: Fragment| sql!(" AND {condition}", condition);
+    Fragment::joined("", conditions.into_iter().flatten().map(and))
 }
 
-/// Returns ` AND ...` with the condition that any of `columns` contains `text`, ignoring case.
+/// Returns the condition that any of `columns` contains `text`, ignoring case.
 ///
 /// It avoids `LIKE`, which would treat `_` and `%` in `text` as wildcards.
-fn and_any_contains(backend: DbBackend, columns: &[&str], text: &str) -> Fragment {
+fn any_contains(backend: DbBackend, columns: &[&str], text: &str) -> Fragment {
     let template = match backend {
         DbBackend::Postgres => "strpos(lower({column}), lower({text})) > 0",
         DbBackend::MySql => {
@@ -493,14 +586,25 @@ fn and_any_contains(backend: DbBackend, columns: &[&str], text: &str) -> Fragmen
         _ => "instr(lower({column}), lower({text})) > 0",
     };
     let column_contains = |column: &&str| sql!(template, column = Fragment::text(*column), text);
-    let any = Fragment::joined(" OR ", columns.iter().map(column_contains));
-    sql!(" AND ({any})", any)
+    Fragment::joined(" OR ", columns.iter().map(column_contains))
 }
 
 fn pending_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT COUNT(*) AS pending FROM (SELECT 1 AS one FROM {table} AS o{no_primary} WHERE {o_scope}{pending} LIMIT {limit}) AS p",
+        "SELECT COUNT(*) AS pending FROM (SELECT 1 AS one FROM {each_subscription}{table} AS o{no_primary} WHERE {o_scope}{pending} LIMIT {limit}) AS p",
+        pending = State::Pending.condition(),
+        limit = inline_number(MAX_COUNTED_EVENTS + 1),
+    )
+}
+
+fn pending_by_minute_statement(names: &TableNames) -> Statement {
+    statement!(
+        names,
+        "SELECT {minute} AS minute, COUNT(*) AS events FROM (\
+         \n  SELECT o.created_at FROM {table} AS o{no_primary} WHERE {o_scope}{pending} LIMIT {limit}\
+         \n) AS o GROUP BY 1",
+        minute = epoch_minute(names.backend, "created_at"),
         pending = State::Pending.condition(),
         limit = inline_number(MAX_COUNTED_EVENTS + 1),
     )
@@ -535,6 +639,8 @@ pub(crate) struct UndeliveredCounts {
     pub(crate) due_since: Option<DateTimeUtc>,
     /// The lowest sequence among the pending events, ignoring events that are still delayed.
     pub(crate) first: Option<i64>,
+    /// The events' subscription, in a count across subscriptions.
+    pub(crate) subscription: Option<String>,
 }
 
 fn undelivered_statement(names: &TableNames) -> Statement {
@@ -544,12 +650,13 @@ fn undelivered_statement(names: &TableNames) -> Statement {
     );
     statement!(
         names,
-        "SELECT o.topic, COUNT(CASE WHEN o.dead_lettered_at IS NULL THEN 1 END) AS pending,\
+        "SELECT o.topic{subscription}, COUNT(CASE WHEN o.dead_lettered_at IS NULL THEN 1 END) AS pending,\
          \n  COUNT(CASE WHEN o.dead_lettered_at IS NULL AND {postponed} THEN 1 END) AS retrying,\
          \n  COUNT(o.dead_lettered_at) AS dead,\
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN o.due_since END) AS due_since,\
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN o.sequence END) AS first\
-         \nFROM {events} GROUP BY o.topic ORDER BY o.topic",
+         \nFROM {events} GROUP BY o.topic{subscription} ORDER BY o.topic{subscription}",
+        subscription = names.if_spanning(", o.subscription"),
         postponed = postponed_condition("o."),
         is_due = has_been_due(names, "o"),
         events = undelivered_sample(names, &columns),
@@ -564,9 +671,10 @@ fn undelivered_sample(names: &TableNames, columns: &Fragment) -> Fragment {
         table_sql!(
             names,
             "SELECT p.* FROM (\
-             \n    SELECT {columns} FROM {table} AS o{no_primary} WHERE {o_scope}{state} LIMIT {limit}\
+             \n    SELECT {columns}{subscription} FROM {each_subscription}{table} AS o{no_primary} WHERE {o_scope}{state} LIMIT {limit}\
              \n  ) AS p",
             columns,
+            subscription = names.subscription_columns(),
             state = state.condition(),
             limit = inline_number(MAX_SCANNED_EVENTS + 1),
         )
@@ -592,6 +700,8 @@ pub(crate) struct ErrorGroup {
     pub(crate) retrying_topic: String,
     /// The number of distinct topics among the events that are being retried.
     pub(crate) retrying_topics: u64,
+    /// The events' subscriptions, in a count across subscriptions.
+    pub(crate) subscriptions: Option<SubscriptionGroup>,
 }
 
 /// Builds the query for the `limit` largest [`ErrorGroup`]s.
@@ -603,43 +713,24 @@ fn errors_statement(names: &TableNames, limit: usize) -> Statement {
         "SELECT o.last_error AS error, COUNT(CASE WHEN o.dead_lettered_at IS NULL THEN 1 END) AS retrying,\
          \n  COUNT(o.dead_lettered_at) AS dead, MIN(o.topic) AS topic, COUNT(DISTINCT o.topic) AS topics,\
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL THEN o.topic END) AS retrying_topic,\
-         \n  COUNT(DISTINCT CASE WHEN o.dead_lettered_at IS NULL THEN o.topic END) AS retrying_topics\
+         \n  COUNT(DISTINCT CASE WHEN o.dead_lettered_at IS NULL THEN o.topic END) AS retrying_topics{subscriptions}\
          \nFROM {events} WHERE o.last_error IS NOT NULL AND ({postponed} OR o.dead_lettered_at IS NOT NULL)\
          \nGROUP BY o.last_error ORDER BY COUNT(*) DESC, o.last_error LIMIT {limit}",
+        subscriptions = names.if_spanning(
+            ",\n  MIN(o.subscription) AS subscription, COUNT(DISTINCT o.subscription_id) AS subscriptions"
+        ),
         events = undelivered_sample(names, &Fragment::text(COLUMNS)),
         postponed = postponed_condition("o."),
         limit = number(limit),
     )
 }
 
-/// The pending events whose last send found the receiver unavailable, with the same error.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct OutageGroup {
-    pub(crate) error: String,
-    /// One of the events' topics.
-    pub(crate) topic: String,
-    /// The number of distinct topics.
-    pub(crate) topics: u64,
-}
-
-/// Builds the query for the `limit` largest [`OutageGroup`]s.
-fn outages_statement(names: &TableNames, limit: usize) -> Statement {
-    statement!(
-        names,
-        "SELECT o.last_error AS error, MIN(o.topic) AS topic, COUNT(DISTINCT o.topic) AS topics\
-         \nFROM {events} WHERE o.dead_lettered_at IS NULL AND {outage}\
-         \nGROUP BY o.last_error ORDER BY COUNT(*) DESC, o.last_error LIMIT {limit}",
-        events = undelivered_sample(
-            names,
-            &Fragment::text("o.topic, o.dead_lettered_at, o.last_error")
-        ),
-        outage = outage_condition(),
-        limit = number(limit),
-    )
-}
-
 /// Pairs of a minute since the Unix epoch and the number of events in that minute.
 pub(crate) type CountsByMinute = Vec<(i64, u64)>;
+
+fn read_minute(row: &QueryResult) -> Result<(i64, u64), DbErr> {
+    Ok((row.try_get("", "minute")?, count(row, "events")?))
+}
 
 /// Returns an expression for the timestamp `o.{column}` in whole minutes since the Unix epoch.
 fn epoch_minute(backend: DbBackend, column: &'static str) -> Fragment {
@@ -682,7 +773,7 @@ fn finished_statement(names: &TableNames, final_state: FinalState) -> Statement 
     statement!(
         names,
         "SELECT {minute} AS minute, COUNT(*) AS events, MIN(o.due_since) AS due_since FROM (\
-         \n  SELECT o.{column}, {due_since} AS due_since FROM {table} AS o{no_primary} WHERE {o_scope}{state} AND o.{column} >= {since}\
+         \n  SELECT o.{column}, {due_since} AS due_since FROM {each_subscription}{table} AS o{no_primary} WHERE {o_scope}{state} AND o.{column} >= {since}\
          \n  ORDER BY o.{column} DESC LIMIT {limit}\
          \n) AS o GROUP BY 1",
         minute = epoch_minute(names.backend, column),
@@ -717,8 +808,8 @@ fn activity_statement(names: &TableNames, from: i64) -> Statement {
         written = epoch_minute(names.backend, "created_at"),
         delivered = epoch_minute(names.backend, "published_at"),
         due_since = due_since(names, "o"),
-        rows = rows_by_sequence(names),
-        of = Fragment::text(event_qualifier(names)),
+        rows = rows_by_sequence(names, &Fragment::default()),
+        of = Fragment::text(scanned_qualifier(names)),
         from,
     )
 }
@@ -767,20 +858,10 @@ pub(crate) struct Operation {
 }
 
 impl Operation {
-    /// Returns whether the action applied only to the subscription `id`.
-    pub(crate) fn is_of_subscription(&self, id: i64) -> bool {
-        parse_subscription_name(&self.outbox).is_some_and(|(_, stored_id)| stored_id == id)
+    /// Returns the id of the subscription, if the action applied to only one.
+    pub(crate) fn subscription_id(&self) -> Option<i64> {
+        parse_subscription_name(&self.outbox).map(|(_, id)| id)
     }
-}
-
-/// Builds the query for the names of the subscriptions with an active hold, in all outboxes.
-fn paused_queues_statement(names: &TableNames) -> Statement {
-    statement!(
-        names,
-        "SELECT DISTINCT outbox FROM hare_operation\
-         \nWHERE ended_at IS NULL AND (holds_until IS NULL OR holds_until > {now}) AND topic IS NOT NULL AND {of_subscription}",
-        of_subscription = may_be_of_subscription(),
-    )
 }
 
 fn operations_statement(names: &TableNames, outbox: &OutboxName) -> Statement {
@@ -804,6 +885,7 @@ mod tests {
             ordering_key: Some("k".to_owned()),
             text: Some("refused".to_owned()),
             body: Some("order 7".to_owned()),
+            ..SearchFilter::default()
         };
         let outbox = OutboxName {
             qualified: "public.hare_outbox".to_owned(),
@@ -830,10 +912,47 @@ mod tests {
             hits_statement(names, &narrow, range, 50),
             activity_statement(names, 7),
             first_written_statement(names, 7),
-            paused_queues_statement(names),
-            outages_statement(names, 5),
         ]
     }
 
     reviewed_queue_sql!(every_statement);
+
+    mod across_subscriptions {
+        use super::*;
+
+        reviewed_sql!(|outbox| {
+            let names = &outbox.across_subscriptions();
+            let filter = |state| SearchFilter {
+                state,
+                text: Some("refused".to_owned()),
+                transaction_id: Some(Uuid::nil()),
+                ids: Some(vec![Uuid::nil()]),
+                covers_subscriptions: true,
+                after: Some(Cursor::below(99)),
+                ..SearchFilter::default()
+            };
+            let (dead, delivered) = (filter(Some(State::Dead)), filter(Some(State::Delivered)));
+            let range = SearchScope::Sequences {
+                from: 7,
+                below: 100,
+            };
+            let name = OutboxName {
+                qualified: "public.hare_outbox".to_owned(),
+                is_external: false,
+            };
+            vec![
+                hits_statement(outbox, &filter(None), range, 50),
+                ids_statement(outbox, &delivered, range, 50),
+                pending_by_minute_statement(outbox),
+                hits_statement(names, &delivered, range, 50),
+                ids_statement(names, &dead, SearchScope::Undelivered { below: 100 }, 50),
+                pending_statement(names),
+                undelivered_statement(names),
+                errors_statement(names, 10),
+                finished_statement(names, FinalState::DeadLettered),
+                activity_statement(names, 7),
+                operations_statement(names, &name),
+            ]
+        });
+    }
 }

@@ -54,6 +54,7 @@ pub(super) const COMMON_PARTS: &[&str] = &[
     "delivery_table",
     "e_holds_key",
     "e_scope",
+    "each_subscription",
     "event_join",
     "f_scope",
     "i_scope",

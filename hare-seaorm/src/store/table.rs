@@ -11,6 +11,10 @@
 //!
 //! Invariant: every reference to `{table}` in such a statement has a scope. Tested by
 //! `reviewed_queue_sql!`.
+//!
+//! A query can also *span* all subscriptions of the outbox. `{each_subscription}` then joins each
+//! subscription `s` to `{table}`, and the scope refers to `s`. A statement without that part fails
+//! in the database, so no write can reach several subscriptions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,6 +69,8 @@ pub(crate) struct TableNames {
     table: String,
     /// The subscription whose queue the statements use instead of the outbox table.
     pub(super) subscription: Option<SubscriptionRef>,
+    /// Whether queries read the queues of all subscriptions. `subscription` is then `None`.
+    pub(super) spans_subscriptions: bool,
     /// Where searches among the events without a due time start. `None` is the front.
     pub(super) floor: Option<Floor>,
     /// The outbox table's indexes on MariaDB and MySQL. Clones share them.
@@ -107,6 +113,7 @@ impl TableNames {
             clock: Clock::default(),
             table: quoted(backend, table),
             subscription: None,
+            spans_subscriptions: false,
             floor: None,
             indexes: Arc::default(),
             columns: select_list::<E>,
@@ -132,6 +139,30 @@ impl TableNames {
         }
     }
 
+    /// Returns the names for queries that read the queues of all subscriptions.
+    pub(super) fn across_subscriptions(&self) -> Self {
+        Self {
+            subscription: None,
+            spans_subscriptions: true,
+            ..self.clone()
+        }
+    }
+
+    /// Returns whether `{table}` is `hare_delivery`.
+    pub(super) fn has_delivery_rows(&self) -> bool {
+        self.subscription.is_some() || self.spans_subscriptions
+    }
+
+    /// Returns the SQL `text` if queries span all subscriptions, and otherwise nothing.
+    pub(super) fn if_spanning(&self, text: &'static str) -> Fragment {
+        Fragment::text(if self.spans_subscriptions { text } else { "" })
+    }
+
+    /// Returns the further columns that identify a row's subscription, if queries span them all.
+    pub(super) fn subscription_columns(&self) -> Fragment {
+        self.if_spanning(", s.id AS subscription_id, s.name AS subscription")
+    }
+
     /// Returns the pending events below the floor, which a search from the floor does not find.
     pub(super) fn stragglers(&self) -> &[i64] {
         self.floor.as_ref().map_or(&[], |floor| &floor.stragglers)
@@ -145,7 +176,7 @@ impl TableNames {
     /// listed in [`COMMON_PARTS`].
     pub(super) fn common(&self, name: &str) -> Option<Fragment> {
         Some(match (name, self.backend) {
-            ("table", _) if self.subscription.is_some() => self.sibling(DELIVERY_TABLE),
+            ("table", _) if self.has_delivery_rows() => self.sibling(DELIVERY_TABLE),
             ("table" | "outbox_table", _) => Fragment::text(&self.table),
             ("subscription_table", _) => self.sibling(SUBSCRIPTION_TABLE),
             ("delivery_table", _) => self.sibling(DELIVERY_TABLE),
@@ -159,6 +190,12 @@ impl TableNames {
             (name, _) if name.ends_with("_scope") && COMMON_PARTS.contains(&name) => {
                 self.scope(&name.replace("_scope", "."))
             }
+            // The start of a `FROM` list, to put directly before `{table}`.
+            ("each_subscription", _) if !self.spans_subscriptions => Fragment::default(),
+            ("each_subscription", DbBackend::MySql) => {
+                table_sql!(self, "{subscription_table} AS s STRAIGHT_JOIN ")
+            }
+            ("each_subscription", _) => table_sql!(self, "{subscription_table} AS s CROSS JOIN "),
             ("event_join", _) => self.event_join(),
             ("all_columns", _) => self.columns(Some("o")),
             ("now", backend) => self.clock.now_plus(backend, None),
@@ -313,6 +350,13 @@ impl TableNames {
     /// Returns the condition that a row belongs to the subscription, followed by `AND`. It is empty
     /// for an outbox. `prefix` is a table alias with a dot, or empty.
     pub(super) fn scope(&self, prefix: &str) -> Fragment {
+        if self.spans_subscriptions {
+            return table_sql!(
+                self,
+                "s.outbox = {outbox_key} AND {of}subscription_id = s.id AND ",
+                of = Fragment::text(prefix)
+            );
+        }
         let Some(subscription) = &self.subscription else {
             return Fragment::default();
         };
@@ -329,7 +373,7 @@ impl TableNames {
     /// deleted. It is empty for an outbox.
     fn event_join(&self) -> Fragment {
         let template = match self.backend {
-            _ if self.subscription.is_none() => "",
+            _ if !self.has_delivery_rows() => "",
             // The limit keeps PostgreSQL from reading the whole outbox for a hash join.
             DbBackend::Postgres => {
                 " LEFT JOIN LATERAL (SELECT * FROM {outbox} AS x WHERE x.sequence = o.sequence LIMIT 1) AS x ON x.id = o.id"

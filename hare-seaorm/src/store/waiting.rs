@@ -71,7 +71,7 @@ pub(super) fn has_been_due(names: &TableNames, alias: &str) -> Fragment {
 ///
 /// The time is `created_at`, or the row's [due time](due_time) if that is later.
 pub(super) fn due_since(names: &TableNames, alias: &str) -> Fragment {
-    if names.subscription.is_some() {
+    if names.has_delivery_rows() {
         return due_since_in_subscription(names, alias);
     }
     due_or_created_at(names, alias, &not_before::expression(names.backend, alias))

@@ -5,6 +5,7 @@ use uuid::Uuid;
 use super::outbox_handle::OutboxHandle;
 use crate::error::{ConfigError, Error};
 use crate::event::retrying::RetryingEvent;
+use crate::event::subscription::SubscriptionRef;
 use crate::outbox::topics::{TopicFilter, parse_patterns};
 use crate::outbox::{DeadLetter, OutboxEntity};
 use crate::relay::OutboxRelay;
@@ -239,31 +240,42 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         store.list_retrying(&selection, after, limit).await
     }
 
+    /// Returns the subscriptions that have a matching event in `state`, ordered by name.
+    pub(crate) async fn failed_subscriptions(
+        &self,
+        state: FailureState,
+        filter: &DeadLetterFilter,
+    ) -> Result<Vec<SubscriptionRef>, Error> {
+        let selection = self.selection(state, filter, None)?;
+        let store = self.store();
+        store.require_queue(&[]).await?;
+        store.failed_subscriptions(&selection).await
+    }
+
     /// See [`RetryingEvents::dead_letter`](crate::admin::RetryingEvents::dead_letter).
     pub(crate) async fn dead_letter_retrying(
         &self,
         filter: &DeadLetterFilter,
     ) -> Result<u64, Error> {
         let selection = self.selection(FailureState::Retrying, filter, None)?;
-        self.dead_letter_failed(selection, filter.description(&self.options))
-            .await
+        let mut total = 0;
+        let result = self.dead_letter_failed(selection, &mut total).await;
+        self.record_operation(Action::DeadLetter, filter.description(&self.options), total)
+            .await;
+        result.map(|()| total)
     }
 
-    /// Turns the selected events into dead letters in batches, unless they are leased. Records the
-    /// action with `description`, also if a later batch fails, and returns the number of events.
+    /// Turns the selected events into dead letters in batches, unless they are leased. Adds their
+    /// number to `total`, also if a later batch fails.
     pub(crate) async fn dead_letter_failed(
         &self,
         selection: FailedEventFilter,
-        description: String,
-    ) -> Result<u64, Error> {
+        total: &mut u64,
+    ) -> Result<(), Error> {
         let store = &self.store();
         store.require_queue(&[Command::Update]).await?;
-        let mut total = 0;
         let change = |events: Vec<FailedEvent>| async move { store.dead_letter(&events).await };
-        let result = in_batches(store, &selection, change, |changed, _| total += changed).await;
-        self.record_operation(Action::DeadLetter, description, total)
-            .await;
-        result.map(|()| total)
+        in_batches(store, &selection, change, |changed, _| *total += changed).await
     }
 
     /// Validates the options and `filter`, and restricts the filter to the relay's topics. The

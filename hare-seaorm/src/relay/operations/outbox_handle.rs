@@ -38,6 +38,8 @@ pub(crate) enum Scope {
     Undispatched,
     /// The outbox and all its subscriptions.
     AllSubscriptions,
+    /// The rows of all subscriptions, without the outbox table. They can only be read.
+    AcrossSubscriptions,
     Subscription(SubscriptionRef),
 }
 
@@ -139,7 +141,10 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     pub(crate) fn subscription_name(&self) -> Option<&str> {
         match &self.scope {
             Scope::Subscription(subscription) => Some(&subscription.name),
-            Scope::Outbox | Scope::Undispatched | Scope::AllSubscriptions => None,
+            Scope::Outbox
+            | Scope::Undispatched
+            | Scope::AllSubscriptions
+            | Scope::AcrossSubscriptions => None,
         }
     }
 
@@ -193,6 +198,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             .with_reserve(self.options.reserve());
         match &self.scope {
             Scope::Subscription(subscription) => store.for_subscription(subscription.clone()),
+            Scope::AcrossSubscriptions => store.across_subscriptions(),
             Scope::Outbox | Scope::Undispatched | Scope::AllSubscriptions => store,
         }
     }

@@ -3,10 +3,12 @@
 //! The operations of a subscription are stored under `{outbox}#{id}`. An empty value identifies the
 //! marker row of an [external outbox](crate::store::operations), whose name is in `topic`.
 
+use sea_orm::DbBackend;
+
 use crate::store::sql::{Fragment, sql};
 
-/// Separates an outbox's name from a subscription's id. It needs no escaping in a `LIKE` pattern.
-const SEPARATOR: char = '#';
+/// Separates an outbox's name from a subscription's id.
+pub(crate) const SEPARATOR: char = '#';
 
 /// Returns the `outbox` of the operations on the subscription `id`.
 pub(crate) fn subscription_name(outbox: &str, id: i64) -> String {
@@ -14,19 +16,21 @@ pub(crate) fn subscription_name(outbox: &str, id: i64) -> String {
 }
 
 /// Splits a [`subscription_name`] into the outbox and the id. Returns `None` for any other name.
-#[cfg(feature = "dashboard")]
 pub(crate) fn parse_subscription_name(name: &str) -> Option<(&str, i64)> {
     let (outbox, id) = name.rsplit_once(SEPARATOR)?;
     Some((outbox, id.parse().ok()?))
 }
 
-/// Returns a condition that holds for every row with a [`subscription_name`].
-#[cfg(feature = "dashboard")]
-pub(crate) fn may_be_of_subscription() -> Fragment {
-    sql!(
-        "outbox LIKE '%{separator}%'",
-        separator = Fragment::text(SEPARATOR)
-    )
+/// Returns an expression for the [`subscription_name`] in the row `o` without its id. For any other
+/// name, the result does not end with the [`SEPARATOR`].
+pub(crate) fn name_without_id(backend: DbBackend) -> Fragment {
+    match backend {
+        DbBackend::MySql => sql!(
+            "LEFT(o.outbox, CHAR_LENGTH(o.outbox) - CHAR_LENGTH(SUBSTRING_INDEX(o.outbox, '{separator}', -1)))",
+            separator = Fragment::text(SEPARATOR)
+        ),
+        _ => Fragment::text("rtrim(o.outbox, '0123456789')"),
+    }
 }
 
 /// Returns the `outbox`, `action` and `topic` of the row that marks `outbox` as external.

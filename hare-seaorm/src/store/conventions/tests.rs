@@ -125,7 +125,6 @@ fn the_names_in_operations_are_frozen() {
         text(operation::external_marker_values("app.outbox")),
         "'', 'external', 'app.outbox'"
     );
-    #[cfg(feature = "dashboard")]
     assert_eq!(
         ["a#b#7", "a#b", "a"].map(operation::parse_subscription_name),
         [Some(("a#b", 7)), None, None]

@@ -78,9 +78,10 @@ impl Store {
     }
 
     pub(super) fn queue_needs(&self, writes: &[Command]) -> Vec<Need> {
-        let queue = match self.subscription() {
-            Some(_) => Table::Delivery,
-            None => Table::Outbox,
+        let queue = if self.names.has_delivery_rows() {
+            Table::Delivery
+        } else {
+            Table::Outbox
         };
         let mut needs = vec![(Table::Outbox, Command::Select), (queue, Command::Select)];
         needs.extend(writes.iter().map(|&command| (queue, command)));

@@ -22,6 +22,7 @@
 //! | `start` | Track a new subscription's retained events or backfill |
 //! | `overview` | Read the state of all subscriptions at once |
 //! | `failures` | Find outages, retries and failed starts, for the dashboard |
+//! | `listing` | Summarise and bound the rows of listed events, for the dashboard |
 //! | `erasure` | Check and clear the rows of events that are being erased |
 //! | `retention` | Keep the events that subscriptions need, and delete the rows of the others |
 
@@ -32,6 +33,8 @@ mod dispatch;
 pub(crate) mod erasure;
 #[cfg(feature = "dashboard")]
 pub(crate) mod failures;
+#[cfg(feature = "dashboard")]
+pub(crate) mod listing;
 mod overview;
 mod records;
 mod registry;

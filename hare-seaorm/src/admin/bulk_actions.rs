@@ -1,0 +1,169 @@
+//! Retries, dead-letters and deletes the failed events that an operator selects in the dashboard.
+//!
+//! Invariant: an action affects only the listed events in the listed subscriptions, and is one
+//! entry in the audit log. Tested in `tests/dashboard/selection.rs`.
+
+use std::collections::BTreeMap;
+
+use uuid::Uuid;
+
+use super::OutboxAdmin;
+use crate::error::Error;
+use crate::event::subscription::SubscriptionRef;
+use crate::relay::{Retried, Scope};
+use crate::store::dead_letters::{FailedEventFilter, FailureState};
+use crate::store::operations::Action;
+use crate::store::search::{QueuedEvent, SearchFilter, SearchScope, State};
+
+/// The maximum number of events that one [`BulkAction`] applies to.
+pub(crate) const MAX_EVENTS_PER_ACTION: usize = 10_000;
+
+/// An operator's action on a set of failed events.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BulkAction {
+    Retry,
+    Delete,
+    DeadLetter,
+}
+
+/// The selected events of one queue.
+#[derive(Debug)]
+pub(crate) struct QueueSelection {
+    /// `None` is the handle's own queue.
+    pub(crate) subscription: Option<SubscriptionRef>,
+    pub(crate) ids: Vec<Uuid>,
+}
+
+impl QueueSelection {
+    fn filter(&self, state: FailureState) -> FailedEventFilter {
+        FailedEventFilter {
+            state,
+            topics: Vec::new(),
+            ids: Some(self.ids.clone()),
+        }
+    }
+}
+
+/// Groups `events` by queue, in the order of the subscriptions' names.
+pub(crate) fn by_queue(events: &[QueuedEvent]) -> Vec<QueueSelection> {
+    let mut queues = BTreeMap::new();
+    for event in events {
+        let name = event.subscription.as_ref().map(|found| &found.name);
+        let queue = queues.entry(name).or_insert_with(|| QueueSelection {
+            subscription: event.subscription.clone(),
+            ids: Vec::new(),
+        });
+        queue.ids.push(event.id);
+    }
+    queues.into_values().collect()
+}
+
+impl OutboxAdmin {
+    /// Returns the newest `limit` events that match `filter`, whose state must be [`State::Dead`]
+    /// or [`State::Retrying`]. If the filter covers subscriptions, up to `limit` of their events
+    /// follow.
+    pub(crate) async fn failed_events(
+        &self,
+        filter: &SearchFilter,
+        limit: usize,
+    ) -> Result<Vec<QueuedEvent>, Error> {
+        let scope = SearchScope::Undelivered { below: i64::MAX };
+        let store = self.store()?;
+        let mut events = store.search_ids(filter, scope, limit).await?;
+        if filter.covers_subscriptions {
+            let store = store.across_subscriptions();
+            events.extend(store.search_ids(filter, scope, limit).await?);
+        }
+        Ok(events)
+    }
+
+    /// Returns the handle for `subscription`, or a copy of this one for `None`.
+    pub(crate) fn for_queue(&self, subscription: Option<&SubscriptionRef>) -> Self {
+        match subscription {
+            Some(subscription) => self.with_scope(Scope::Subscription(subscription.clone())),
+            None => self.clone(),
+        }
+    }
+
+    /// Like [`retry_waiting`](Self::retry_waiting), but also returns whether relays can see the
+    /// request to probe their receiver.
+    pub(crate) async fn request_probe(&self) -> Result<Retried, Error> {
+        self.outbox.retry_waiting().await
+    }
+
+    /// Applies `action` to the events of `queues`, and returns the number of affected events.
+    ///
+    /// A deletion affects only dead letters. A retry affects dead letters if `state` is
+    /// [`State::Dead`]. With any other `state`, a retry affects events that are waiting for their
+    /// backoff to elapse. Only retrying events that are not leased become dead letters.
+    ///
+    /// The action is recorded in `hare_operation`, where `description` identifies the events. An
+    /// action on several queues is recorded for the whole outbox.
+    pub(crate) async fn apply_bulk_action(
+        &self,
+        action: BulkAction,
+        state: State,
+        queues: Vec<QueueSelection>,
+        description: String,
+    ) -> Result<u64, Error> {
+        let state = match (action, state) {
+            (BulkAction::DeadLetter, _) => FailureState::Retrying,
+            (BulkAction::Delete, _) | (BulkAction::Retry, State::Dead) => {
+                FailureState::DeadLettered
+            }
+            (BulkAction::Retry, _) => FailureState::AwaitingRetry,
+        };
+        let recorder = match &queues[..] {
+            [] => return Ok(0),
+            [only] if action == BulkAction::Retry => {
+                let outbox = self.for_queue(only.subscription.as_ref()).outbox;
+                return Ok(outbox.retry(only.filter(state), description).await?.events);
+            }
+            [only] => self.for_queue(only.subscription.as_ref()).outbox,
+            _ => self.outbox.clone(),
+        };
+        let selected = queues.iter().map(|queue| queue.ids.len() as u64).sum();
+        let mut affected = 0;
+        let recorded_action = match action {
+            BulkAction::Delete => Action::Delete,
+            BulkAction::DeadLetter => Action::DeadLetter,
+            BulkAction::Retry => {
+                let retry = async {
+                    let result = self
+                        .change_queues(action, state, queues, &mut affected)
+                        .await;
+                    result.map(|()| affected)
+                };
+                let retried = recorder.recording_retry(description, None, selected, retry);
+                return Ok(retried.await?.events);
+            }
+        };
+        let result = self
+            .change_queues(action, state, queues, &mut affected)
+            .await;
+        recorder
+            .record_operation(recorded_action, description, affected)
+            .await;
+        result.map(|()| affected)
+    }
+
+    /// Applies `action` to each queue in turn, and adds the changed events to `affected`.
+    async fn change_queues(
+        &self,
+        action: BulkAction,
+        state: FailureState,
+        queues: Vec<QueueSelection>,
+        affected: &mut u64,
+    ) -> Result<(), Error> {
+        for queue in queues {
+            let outbox = self.for_queue(queue.subscription.as_ref()).outbox;
+            let filter = queue.filter(state);
+            match action {
+                BulkAction::Retry => *affected += outbox.retry_failed(filter).await?,
+                BulkAction::Delete => *affected += outbox.remove_failed(filter).await?,
+                BulkAction::DeadLetter => outbox.dead_letter_failed(filter, affected).await?,
+            }
+        }
+        Ok(())
+    }
+}
