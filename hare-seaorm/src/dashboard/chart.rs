@@ -16,9 +16,7 @@ const HEIGHT: u64 = 100;
 const MINUTE_WIDTH: usize = 10;
 
 /// Renders the events per minute: delivered events as bars, and written events as a line.
-///
-/// `published` is the label of the bars: `delivered` or `dispatched`.
-pub(super) fn throughput(minutes: &[MinuteStats], published: &str) -> Html {
+pub(super) fn throughput(minutes: &[MinuteStats]) -> Html {
     let max = minutes
         .iter()
         .map(|minute| minute.written.max(minute.delivered))
@@ -38,34 +36,26 @@ pub(super) fn throughput(minutes: &[MinuteStats], published: &str) -> Html {
     let tooltip = |minute: &MinuteStats| {
         let written = format_number(minute.written);
         let delivered = format_number(minute.delivered);
-        format!("{delivered} {published}, {written} written")
+        format!("{delivered} delivered, {written} written")
     };
     let title = "Events per minute";
-    let legend = html!(
-        "<i class=\"bars\"></i>{} <i class=\"lines\"></i>written, ",
-        published
-    );
+    let legend = html!("<i class=\"bars\"></i>delivered <i class=\"lines\"></i>written, ");
     figure_element(minutes, title, legend, &format_number(max), plot, tooltip)
 }
 
 /// Renders the number of pending events. Returns `None` if that number is unknown for any minute.
-///
-/// `label` names those events: `Pending` or `Undispatched`.
-pub(super) fn backlog(minutes: &[MinuteStats], label: &str) -> Option<Html> {
+pub(super) fn backlog(minutes: &[MinuteStats]) -> Option<Html> {
     let is_known = minutes.iter().all(|minute| minute.pending.is_some());
     let pending = |minute: &MinuteStats| minute.pending.unwrap_or(0);
-    let suffix = format!(" {}", label.to_lowercase());
-    is_known.then(|| area_chart(minutes, label, pending, format_number, &suffix))
+    is_known.then(|| area_chart(minutes, "Pending", pending, format_number, " pending"))
 }
 
 /// Renders how long the oldest pending event had been due at the end of each minute.
-///
-/// `label` is the same as for [`backlog`].
-pub(super) fn oldest_pending_age(minutes: &[MinuteStats], label: &str) -> Html {
+pub(super) fn oldest_pending_age(minutes: &[MinuteStats]) -> Html {
     let format_age = |seconds| format_duration(Duration::from_secs(seconds));
     area_chart(
         minutes,
-        &format!("Oldest {}", label.to_lowercase()),
+        "Oldest pending",
         |minute| minute.oldest_age_secs,
         format_age,
         "",
@@ -193,8 +183,8 @@ mod tests {
             delivered: 2,
             ..MinuteStats::default()
         };
-        assert!(backlog(&[minute], "Pending").is_none());
-        let shown = throughput(&[minute], "delivered").into_string();
+        assert!(backlog(&[minute]).is_none());
+        let shown = throughput(&[minute]).into_string();
         assert!(
             shown.contains("<title>00:00: 2 delivered, 3 written</title>"),
             "{shown}"

@@ -11,6 +11,10 @@ use crate::admin::logins::without_logins;
 /// The maximum length of a value in a one-line summary, in characters.
 const MAX_PREVIEW_CHARS: usize = 60;
 
+/// The maximum length of an error in a list, in characters. It leaves room for the response body
+/// that follows a webhook's URL and status.
+const MAX_LISTED_ERROR_CHARS: usize = 500;
+
 /// The maximum displayed length of a field, a header or a reason, in characters.
 const MAX_VALUE_CHARS: usize = 2_000;
 
@@ -37,6 +41,14 @@ pub(super) fn format_capped_count(count: u64, limit: usize) -> String {
 pub(super) fn pluralize(count: u64, singular: &str, plural: &str) -> String {
     let noun = if count == 1 { singular } else { plural };
     format!("{} {}", format_number(count), noun)
+}
+
+/// Describes a set of `count` topics or subscriptions by one `name`, as in `orders and 2 more`.
+pub(super) fn describe_set(name: &str, count: u64) -> String {
+    match count {
+        0 | 1 => name.to_owned(),
+        _ => format!("{name} and {} more", format_number(count - 1)),
+    }
 }
 
 /// Formats `duration` in its largest unit, rounded down, as in `59 min`.
@@ -113,9 +125,9 @@ fn time_element(time: DateTimeUtc, text: &str) -> Html {
     )
 }
 
-/// Returns the start of `error` for a one-line summary, with credentials redacted.
+/// Returns the start of `error` for a list or an alert, with credentials redacted.
 pub(super) fn error_preview(error: &str) -> String {
-    preview(&without_logins(error))
+    truncate_to(&without_logins(error), MAX_LISTED_ERROR_CHARS)
 }
 
 /// Returns `text`, truncated to [`MAX_PREVIEW_CHARS`] characters for a one-line summary.

@@ -1,8 +1,8 @@
 //! A web UI for inspecting and managing an outbox.
 //!
 //! The dashboard shows the backlog, failed events and their errors, the status of each event, and
-//! an audit log of operator actions, for the outbox and for each of its
-//! [subscriptions](crate::Subscription). Mount it in an axum application:
+//! an audit log of operator actions, for all [subscriptions](crate::Subscription) together or for
+//! one of them. Mount it in an axum application:
 //!
 //! ```no_run
 //! use axum::Router;
@@ -253,6 +253,7 @@ impl Dashboard {
             outboxes: &self.outboxes,
             outbox,
             scope: Scope::DirectOutbox,
+            subscription_names: Vec::new(),
             admin,
             params,
             operator,

@@ -37,10 +37,16 @@ impl Outbox {
 
     /// Returns the cached statistics of the outbox or subscription that `admin` manages. Loads them
     /// if they are missing or expired.
-    pub(super) async fn stats(&self, admin: &OutboxAdmin) -> Result<Arc<OutboxStats>, Error> {
+    pub(super) async fn stats(
+        &self,
+        admin: &OutboxAdmin,
+        covers_subscriptions: bool,
+    ) -> Result<Arc<OutboxStats>, Error> {
         let id = admin.store()?.subscription().map(|selected| selected.id);
         let cache = self.stats_cache(id);
-        cache.get_or_load(OutboxStats::load(admin)).await
+        cache
+            .get_or_load(OutboxStats::load(admin, covers_subscriptions))
+            .await
     }
 
     fn stats_cache(&self, subscription_id: Option<i64>) -> Arc<Cache<OutboxStats>> {

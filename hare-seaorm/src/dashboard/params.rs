@@ -64,6 +64,12 @@ impl Params {
         (!value.is_empty()).then_some(value)
     }
 
+    /// Returns every value of a repeated parameter.
+    pub(super) fn get_all(&self, name: &str) -> Vec<&str> {
+        let pairs = self.0.iter().filter(|(key, _)| key == name);
+        pairs.map(|(_, value)| value.as_str()).collect()
+    }
+
     /// Returns a parameter parsed as a `T`, or `None` if it is missing or invalid.
     pub(super) fn get_parsed<T: std::str::FromStr>(&self, name: &str) -> Option<T> {
         self.get(name)?.parse().ok()
@@ -71,7 +77,7 @@ impl Params {
 }
 
 /// Returns true if `value` might be altered on its way through a form and [`Params::parse`].
-fn needs_quotes(value: &str) -> bool {
+pub(super) fn needs_quotes(value: &str) -> bool {
     value.trim() != value || value.chars().any(is_control)
 }
 

@@ -1,4 +1,5 @@
-//! The statistics that the overview and topics pages show for an outbox or one subscription.
+//! The statistics that the overview and topics pages show for an outbox with all its
+//! subscriptions, or for one subscription.
 //!
 //! The queries read a bounded number of rows, so on a large table the statistics may be partial.
 
@@ -10,8 +11,11 @@ use sea_orm::prelude::DateTimeUtc;
 use crate::admin::OutboxAdmin;
 use crate::admin::search::RecentActivity;
 use crate::error::Error;
+use crate::event::outage::Outage;
+use crate::event::topics::TopicFilter;
+use crate::store::Store;
 use crate::store::search::{
-    CountsByMinute, ErrorGroup, FinishedCount, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS, OutageGroup,
+    CountsByMinute, ErrorGroup, FinishedCount, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS,
     UndeliveredCounts,
 };
 
@@ -19,7 +23,7 @@ use crate::store::search::{
 pub(super) const OVERDUE_AFTER: Duration = Duration::from_secs(60);
 
 const MAX_TOP_ERRORS: usize = 10;
-const MAX_OUTAGES: usize = 5;
+pub(super) const MAX_OUTAGES: usize = 5;
 
 /// The number of minutes over which the delivery rate is averaged.
 const RATE_WINDOW_MINUTES: usize = 5;
@@ -28,14 +32,15 @@ const RATE_WINDOW_MINUTES: usize = 5;
 pub(super) struct OutboxStats {
     /// The database's time when the statistics were loaded.
     pub(super) now: DateTimeUtc,
-    /// The number of pending events, capped at [`MAX_COUNTED_EVENTS`] plus one.
+    /// The number of pending events, which is exact up to [`MAX_COUNTED_EVENTS`].
     pub(super) pending: u64,
-    /// The counts of undelivered events by topic, with the most urgent topic first. They may be
+    /// The counts of undelivered events by topic and subscription, most urgent first. They may be
     /// [partial](Self::is_partial).
     pub(super) topics: Vec<UndeliveredCounts>,
     /// The most frequent last errors of undelivered events.
     pub(super) top_errors: Vec<ErrorGroup>,
-    pub(super) outages: Vec<OutageGroup>,
+    /// The outages of the selected queue. For an outbox, they exclude those of its subscriptions.
+    pub(super) outages: Vec<Outage>,
     pub(super) last_hour: LastHour,
     /// Whether `last_hour` may lack deliveries: see [`RecentActivity::omits_old_events`].
     pub(super) omits_old_events: bool,
@@ -65,14 +70,30 @@ pub(super) struct MinuteStats {
 
 impl OutboxStats {
     /// Queries the statistics from the database.
-    pub(super) async fn load(admin: &OutboxAdmin) -> Result<Self, Error> {
-        let store = admin.store()?;
-        let mut topics = store.count_undelivered().await?;
+    pub(super) async fn load(
+        admin: &OutboxAdmin,
+        covers_subscriptions: bool,
+    ) -> Result<Self, Error> {
+        let subscriptions = covers_subscriptions.then(|| admin.across_subscriptions());
+        let mut stores = vec![admin.store()?];
+        if let Some(subscriptions) = &subscriptions {
+            stores.push(subscriptions.store()?);
+        }
+        let (mut topics, mut top_errors, mut pending) = (Vec::new(), Vec::new(), 0);
+        for store in &stores {
+            topics.extend(store.count_undelivered().await?);
+            top_errors.extend(store.top_errors(MAX_TOP_ERRORS).await?);
+        }
         topics.sort_by_key(urgency);
-        let top_errors = store.top_errors(MAX_TOP_ERRORS).await?;
-        let outages = store.outages(MAX_OUTAGES).await?;
-        let activity = admin.recent_activity().await?;
-        let pending = store.count_pending().await?;
+        let outages = load_outages(&stores[0]).await?;
+        let activity = subscriptions
+            .as_ref()
+            .unwrap_or(admin)
+            .recent_activity()
+            .await?;
+        for store in &stores {
+            pending += store.count_pending().await?;
+        }
         Ok(Self {
             now: activity.retained.now,
             pending,
@@ -89,9 +110,16 @@ impl OutboxStats {
         self.pending > MAX_SCANNED_EVENTS as u64
     }
 
-    /// Returns the number of dead letters in all topics, capped at [`MAX_SCANNED_EVENTS`] plus one.
+    /// Returns the number of dead letters in the selected queue, capped at
+    /// [`MAX_SCANNED_EVENTS`] plus one.
     pub(super) fn dead_letter_count(&self) -> u64 {
-        self.topics.iter().map(|topic| topic.dead).sum()
+        self.own_topics().map(|topic| topic.dead).sum()
+    }
+
+    /// Returns the counts of the selected queue. For an outbox, those exclude its subscriptions.
+    pub(super) fn own_topics(&self) -> impl Iterator<Item = &UndeliveredCounts> {
+        let topics = self.topics.iter();
+        topics.filter(|topic| topic.subscription.is_none())
     }
 
     /// Returns how long the oldest pending event has been due, or `None` if none has become due.
@@ -112,6 +140,16 @@ impl OutboxStats {
         let delivered: u64 = window.iter().map(|minute| minute.delivered).sum();
         Some(delivered as f64 / window.len() as f64)
     }
+}
+
+/// Returns up to [`MAX_OUTAGES`] outages among the first pending events of one queue.
+pub(super) async fn load_outages(store: &Store) -> Result<Vec<Outage>, Error> {
+    let all = TopicFilter::default();
+    let mut outages = store
+        .find_outages(&all, Some(MAX_SCANNED_EVENTS + 1))
+        .await?;
+    outages.truncate(MAX_OUTAGES);
+    Ok(outages)
 }
 
 /// Returns the sort key of a topic: most dead letters first, then most retrying events, then

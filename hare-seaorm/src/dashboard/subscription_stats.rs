@@ -4,13 +4,14 @@
 //! backlogs, which are counted in full.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::stats::OVERDUE_AFTER;
+use super::stats::{MAX_OUTAGES, OVERDUE_AFTER, load_outages};
 use crate::admin::OutboxAdmin;
 use crate::error::Error;
 use crate::event::Backlog;
+use crate::event::outage::Outage;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicFilter;
 use crate::store::subscriptions::SubscriptionBacklog;
@@ -61,6 +62,8 @@ pub(super) struct SubscriptionState {
     pub(super) backlog: SubscriptionBacklog,
     failures: SubscriptionFailures,
     is_paused: bool,
+    /// Its outages. They are loaded only for the first [`MAX_OUTAGES`] unavailable subscriptions.
+    pub(super) outages: Vec<Outage>,
 }
 
 impl SubscriptionState {
@@ -109,7 +112,8 @@ impl SubscriptionStats {
         let set = store.subscriptions().await?;
         let backlogs = store.subscription_backlogs().await?;
         let failures = store.subscription_failures().await?;
-        let paused = store.paused_subscriptions(&set).await?;
+        let pauses = admin.across_subscriptions().stored_pauses().await?;
+        let paused = BTreeSet::from_iter(pauses.into_iter().filter_map(|pause| pause.subscription));
         let undispatched = store.backlog(&TopicFilter::default()).await?;
         let bypassed = store.bypassed_events(Some(BYPASS_WINDOW)).await?;
         let unsubscribed_topics = Survey::Store(&store).unsubscribed_topics(&set).await?;
@@ -121,11 +125,20 @@ impl SubscriptionStats {
             Some(SubscriptionState {
                 backlog,
                 failures: *failures.get(&stored.id)?,
-                is_paused: paused.contains(&stored.id),
+                is_paused: paused.contains(&*stored.name),
+                outages: Vec::new(),
                 stored,
             })
         }));
         subscriptions.sort_by(|a, b| (a.urgency(), a.name()).cmp(&(b.urgency(), b.name())));
+        let mut inspected = 0;
+        for state in &mut subscriptions {
+            if inspected < MAX_OUTAGES && state.has(Condition::Unavailable) {
+                inspected += 1;
+                let queue = store.for_subscription(state.stored.reference());
+                state.outages = load_outages(&queue).await?;
+            }
+        }
         Ok(Self {
             subscriptions,
             undispatched,

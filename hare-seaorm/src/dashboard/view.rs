@@ -5,8 +5,8 @@ use axum::http::StatusCode;
 use super::format::pluralize;
 use super::html::{Html, html};
 use super::outbox::Outbox;
-use super::params::{Params, outgoing_params, query_link};
-use super::widgets::{hidden_input, link_button, nav_link};
+use super::params::{Params, needs_quotes, outgoing_params, query_link};
+use super::widgets::{hidden_input, link_button, nav_link, text_input};
 use crate::admin::OutboxAdmin;
 use crate::admin::logins::without_logins;
 use crate::error::Error;
@@ -16,6 +16,9 @@ use crate::store::row_security::READ_SUBSCRIPTIONS;
 
 /// The parameter that selects a subscription by name.
 const SUBSCRIPTION: &str = "subscription";
+
+/// With more subscriptions than this, their filter is a text input instead of a list.
+const MAX_SUBSCRIPTION_CHOICES: usize = 100;
 
 /// The result of a page handler, before it is converted to an HTTP response.
 pub(super) enum Reply {
@@ -42,7 +45,8 @@ pub(super) enum Tab {
 pub(super) enum Scope {
     /// An outbox without subscriptions.
     DirectOutbox,
-    /// An outbox whose events are dispatched to subscriptions instead of delivered.
+    /// An outbox and all its subscriptions. An action covers the subscriptions only if its `select`
+    /// parameter says so.
     AllSubscriptions,
     Subscription(SubscriptionRef),
 }
@@ -54,6 +58,8 @@ pub(super) struct View<'r> {
     /// The selected outbox.
     pub(super) outbox: &'r Outbox,
     pub(super) scope: Scope,
+    /// The first names for the subscription filter. Empty if the outbox has no subscriptions.
+    pub(super) subscription_names: Vec<String>,
     /// Operates on `scope`, in the name of `operator`.
     pub(super) admin: OutboxAdmin,
     /// The query string of a GET, or the form of a POST.
@@ -94,7 +100,12 @@ impl View<'_> {
         {
             store.require_rows(&READ_SUBSCRIPTIONS).await?;
             self.scope = Scope::AllSubscriptions;
+        } else {
+            return Ok(());
         }
+        self.subscription_names = store
+            .subscription_names(MAX_SUBSCRIPTION_CHOICES + 1)
+            .await?;
         Ok(())
     }
 
@@ -106,8 +117,8 @@ impl View<'_> {
         }
     }
 
-    /// Returns true if publishing an event of the selected queue means dispatching it.
-    pub(super) fn dispatches(&self) -> bool {
+    /// Returns true if the outbox has subscriptions, and none is selected.
+    pub(super) fn covers_subscriptions(&self) -> bool {
         self.scope == Scope::AllSubscriptions
     }
 
@@ -127,6 +138,18 @@ impl View<'_> {
         pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> String {
         self.outbox_link([(SUBSCRIPTION, name)].into_iter().chain(pairs))
+    }
+
+    /// Like [`link`](Self::link), but for the subscription `name` if there is one.
+    pub(super) fn queue_link<'a>(
+        &'a self,
+        name: Option<&'a str>,
+        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> String {
+        match name {
+            Some(name) => self.subscription_link(name, pairs),
+            None => self.link(pairs),
+        }
     }
 
     /// Like [`link`](Self::link), but for the whole outbox even if a subscription is selected.
@@ -177,13 +200,60 @@ impl View<'_> {
     /// Renders a form's hidden inputs for `fields` and for the selected outbox and subscription.
     /// Omits empty values.
     pub(super) fn hidden_fields(&self, fields: &[(&str, &str)]) -> Html {
+        let selected = self.subscription().map(|selected| &*selected.name);
+        self.hidden_fields_for(selected, fields)
+    }
+
+    /// Like [`hidden_fields`](Self::hidden_fields), but for `subscription` or the whole outbox.
+    pub(super) fn hidden_fields_for(
+        &self,
+        subscription: Option<&str>,
+        fields: &[(&str, &str)],
+    ) -> Html {
         let mut fields = fields.to_vec();
         fields.extend(self.outbox_param(self.outbox));
-        fields.extend(self.subscription_param());
+        fields.extend(subscription.map(|name| (SUBSCRIPTION, name)));
         outgoing_params(fields)
             .into_iter()
             .map(|(name, value)| hidden_input(name, &value))
             .collect()
+    }
+
+    /// Renders the form that filters the page by subscription. `fields` are the page's other
+    /// parameters. Returns `None` if the outbox has no subscriptions.
+    pub(super) fn subscription_filter(&self, fields: &[(&str, &str)]) -> Option<Html> {
+        if self.scope == Scope::DirectOutbox {
+            return None;
+        }
+        let selected = self.subscription().map(|selected| &*selected.name);
+        let names = &self.subscription_names;
+        // An option cannot carry the marker that a quoted value needs.
+        let input = if names.len() > MAX_SUBSCRIPTION_CHOICES
+            || names.iter().any(|name| needs_quotes(name))
+        {
+            let attributes = html!("placeholder=\"all\" size=\"24\" autocapitalize=\"none\"");
+            text_input(SUBSCRIPTION, selected, attributes)
+        } else {
+            let options = names.iter().map(|name| {
+                let is_selected = selected == Some(name.as_str());
+                html!(
+                    "<option value=\"{}\"{}>{}</option>",
+                    name,
+                    is_selected.then(|| html!(" selected")),
+                    name
+                )
+            });
+            html!(
+                "<select name=\"{}\"><option value=\"\">All</option>{}</select>",
+                SUBSCRIPTION,
+                options.collect::<Html>()
+            )
+        };
+        Some(html!(
+            "<form class=\"queue\" method=\"get\">{}<label>Subscription {}</label><button>Filter</button></form>",
+            self.hidden_fields_for(None, fields),
+            input
+        ))
     }
 
     /// Wraps `body` in the shared layout and returns it with `200 OK`.
@@ -206,7 +276,7 @@ impl View<'_> {
              <title>{} \u{b7} {}{}</title><link rel=\"icon\" href=\"?file=hare.svg\">\
              <link rel=\"stylesheet\" href=\"?file=dashboard.css&amp;v={}\"><script src=\"?file=dashboard.js&amp;v={}\" defer></script></head>\n\
              <body><a class=\"skip\" href=\"#main\">Skip to content</a>\
-             <header><div><a class=\"home\" href=\"{}\"><img src=\"?file=hare.svg\" alt=\"\" width=\"26\" height=\"26\">Outbox</a>{}{}\
+             <header><div><a class=\"home\" href=\"{}\"><img src=\"?file=hare.svg\" alt=\"\" width=\"26\" height=\"26\"><span>Outbox</span></a>{}{}\
              <span class=\"state\"><span id=\"live\" role=\"status\"></span>{}</span></div>\
              <nav class=\"tabs\" aria-label=\"Pages\">{}</nav></header>\n<main id=\"main\">{}{}</main></body></html>\n",
             title,
@@ -255,7 +325,7 @@ impl View<'_> {
     /// Renders a link to each outbox, or just the table's name if there is only one.
     fn outbox_switcher(&self) -> Html {
         if let [only] = self.outboxes {
-            return html!("<span class=\"soft\">{}</span>", only.table);
+            return html!("<span class=\"soft table\">{}</span>", only.table);
         }
         let links = self.outboxes.iter().map(|outbox| {
             let aria_current = (outbox.table == self.outbox.table).then_some("true");
@@ -280,7 +350,15 @@ impl View<'_> {
         let count: u64 = count.parse().ok()?;
         let text = match action {
             "retry" if count == 0 => "No events were retried: no failed events matched".to_owned(),
-            "retry" => format!("Queued {} for retry", pluralize(count, "event", "events")),
+            "probe" => format!(
+                "Asked the relays to probe the receiver, and queued {} for retry",
+                pluralize(count, "event", "events")
+            ),
+            "unrecorded_probe" => format!(
+                "Queued {} for retry. No probe was requested: either the outage has ended, or the \
+                 table hare_operation is missing or not writable",
+                pluralize(count, "event", "events")
+            ),
             "dead_letter" if count == 0 => {
                 "No events were dead-lettered: they are in flight or no longer retrying".to_owned()
             }

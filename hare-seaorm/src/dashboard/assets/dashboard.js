@@ -6,7 +6,7 @@ const live = document.getElementById("live");
 // Who reads, writes or has opened something is not disturbed.
 function isInUse(part) {
     const selection = getSelection();
-    return part.contains(document.activeElement) || part.querySelector("details[open]")
+    return part.contains(document.activeElement) || part.querySelector("details[open], :checked")
         || (!selection.isCollapsed && selection.containsNode(part, true));
 }
 
@@ -28,6 +28,17 @@ async function renew() {
         live.title = "Could not refresh the page at " + new Date().toLocaleTimeString();
     }
 }
+
+// A refresh replaces the list, so the listener is on the document.
+document.addEventListener("change", ({ target }) => {
+    if (!target.matches(".selection input")) return;
+    const rows = [...target.form.querySelectorAll("[name=row]")];
+    const all = target.form.querySelector("[data-select-all]");
+    if (target === all) for (const row of rows) row.checked = all.checked;
+    all.checked = rows.every((row) => row.checked);
+    all.indeterminate = !all.checked && rows.some((row) => row.checked);
+});
+document.documentElement.classList.add("scripted");
 
 if (document.querySelector("[data-live]")) {
     live.textContent = "Live";

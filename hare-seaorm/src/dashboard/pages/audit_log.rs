@@ -27,13 +27,13 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let unfiltered = SearchFilter::default();
     let latest = view
         .admin
-        .search(&unfiltered, i64::MAX, MAX_CHANGES_ON_OVERVIEW)
+        .search(&unfiltered, MAX_CHANGES_ON_OVERVIEW)
         .await?;
     let now = Utc::now();
     let rows: Html = latest
         .events
         .iter()
-        .map(|hit| event_row(view, hit, now))
+        .map(|hit| event_row(view, hit, now, None))
         .collect();
     let list = if recorded.count == 0 && rows.is_empty() {
         html!("<p class=\"none\">No changes have been recorded.</p>")

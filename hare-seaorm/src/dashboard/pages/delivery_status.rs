@@ -3,8 +3,10 @@
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
+use super::outages::probe_button;
+use crate::admin::logins::without_logins;
 use crate::admin::{TopicPause, WaitsFor};
-use crate::dashboard::format::{error_preview, pluralize, relative_time, truncated};
+use crate::dashboard::format::{pluralize, relative_time, truncated};
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::view::{Scope, View};
@@ -34,7 +36,7 @@ pub(super) fn explain_status(
 ) -> Html {
     let id = event.id.to_string();
     let attempts = u64::try_from(event.attempts).unwrap_or(0);
-    let render_error = |error: &str| html!("<p>Last error: <q>{}</q></p>", error_preview(error));
+    let render_error = |error: &str| html!("<p>Last error: <q>{}</q></p>", without_logins(error));
     let error = event.last_error.map(render_error);
     let delete_params = [("act", "delete"), ("state", "dead"), ("event", &id)];
     let dead_letter_params = [
@@ -46,9 +48,10 @@ pub(super) fn explain_status(
     // A retry that is already due has no backoff to skip, but can still become a dead letter.
     let is_due_retry = (attempts > 0 || event.is_deferred || event.has_outage)
         && matches!(event.waits_for, WaitsFor::Relay | WaitsFor::Paused(_));
-    let due_actions = dead_letter_button()
-        .filter(|_| is_due_retry)
-        .map(|button| html!("<div class=\"acts\">{}</div>", button));
+    let due_actions = dead_letter_button().filter(|_| is_due_retry).map(|button| {
+        let probe = probe_button(view, None).filter(|_| event.has_outage);
+        html!("<div class=\"acts\">{}{}</div>", probe, button)
+    });
     let explanation = match event.waits_for {
         WaitsFor::Decision => html!(
             "{}<p>This event became a dead letter after {}. Fix the cause and retry it, or delete it to \
@@ -140,18 +143,6 @@ pub(super) fn explain_status(
     html!("{}{}", explanation, due_actions)
 }
 
-/// Renders a note that the outbox's own lists end at the dispatch. Returns `None` for a
-/// subscription, and for an outbox that has none.
-pub(super) fn dispatch_note(view: &View<'_>) -> Option<Html> {
-    view.dispatches().then(|| {
-        html!(
-            "<p class=\"soft note\">This list covers events until they are dispatched. For deliveries, \
-             retries and dead letters, <a href=\"{}\">select a subscription</a>.</p>",
-            view.link([("show", "subscriptions")])
-        )
-    })
-}
-
 /// Returns true if a subscription is selected and `pause` is that of the whole outbox.
 pub(super) fn is_inherited(view: &View<'_>, pause: &TopicPause) -> bool {
     view.subscription().is_some() && pause.subscription.is_none()
@@ -162,7 +153,7 @@ pub(super) fn pause_scope_note(view: &View<'_>, pause: &TopicPause) -> Option<&'
     if is_inherited(view, pause) {
         return Some(" The pause applies to the whole outbox, so it cannot be resumed here.");
     }
-    view.dispatches()
+    (view.covers_subscriptions() && pause.subscription.is_none())
         .then_some(" The pause applies to all subscriptions.")
 }
 
@@ -204,8 +195,8 @@ pub(super) fn resume_button(view: &View<'_>, pause: &TopicPause) -> Option<Html>
         let link = view.outbox_link([("show", "pauses")]);
         return Some(link_button("View outbox pauses", &link));
     }
-    view.action_button(
-        "Resume\u{2026}",
-        &[("act", "resume"), ("topic", &pause.topic)],
-    )
+    let params = [("act", "resume"), ("topic", pause.topic.as_str())];
+    let link = view.queue_link(pause.subscription.as_deref(), params);
+    let button = link_button("Resume\u{2026}", &link);
+    view.operator.is_some().then_some(button)
 }

@@ -1,5 +1,5 @@
-//! The detail page of one event: its delivery status, subscriptions, payload, timeline, cause
-//! and headers, and the other events with its ordering key.
+//! The detail page of one event: its delivery status, subscriptions, payload, timeline, cause,
+//! transaction and headers, and the other events with its ordering key.
 
 use axum::http::StatusCode;
 use chrono::Utc;
@@ -9,6 +9,7 @@ use uuid::Uuid;
 use super::delivery_status::{UndeliveredEvent, explain_status};
 use super::event_cancellation;
 use super::events::{dispatched_chip, event_row, status_chip};
+use super::filters::TRANSACTION;
 use super::{event_cause, event_subscriptions};
 use crate::admin::logins::without_logins;
 use crate::admin::{ShownEvent, WaitsFor};
@@ -20,10 +21,11 @@ use crate::dashboard::json::{JsonObject, pretty_print};
 use crate::dashboard::payload::{CapturedChange, FieldDiff};
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
+use crate::event::transaction;
 use crate::outbox::{self, Status};
 use crate::store::conventions::dispatched::is_dispatched;
 use crate::store::conventions::last_error::{has_been_postponed, is_deferral, is_outage};
-use crate::store::search::SearchFilter;
+use crate::store::search::{Cursor, SearchFilter};
 
 /// The maximum number of events listed for the event's ordering key.
 const MAX_SAME_KEY_EVENTS: usize = 25;
@@ -33,6 +35,10 @@ const MAX_ATTEMPTS_SHOWN: usize = 50;
 
 /// The maximum number of rows in a table of fields or headers.
 const MAX_FIELDS_SHOWN: usize = 200;
+
+/// How many sequences after an event the search for its transaction starts. The first query of a
+/// search then covers as many on either side of the event.
+const TRANSACTION_MARGIN: i64 = 1_000;
 
 /// Renders the event whose id is in the `event` parameter, or a `404 Not Found` page.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
@@ -54,6 +60,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let now = Utc::now();
     let same_key_events = same_key_section(view, event, now).await?;
     let cause = event_cause::section(view, event).await;
+    let transaction = transaction_section(view, event).await?;
     let schedule = event_cancellation::section(view, &shown).await?;
     let chip = if is_dispatched(event.leased_by.as_deref()) {
         dispatched_chip()
@@ -66,7 +73,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
             .iter()
             .any(|state| state.status != Status::Published);
     let body = html!(
-        "<div id=\"event\"{}><div class=\"title\"><h1>{}</h1>{}</div>{}{}{}<div class=\"sides\"><div>{}</div><div>{}{}{}</div></div>{}</div>",
+        "<div id=\"event\"{}><div class=\"title\"><h1>{}</h1>{}</div>{}{}{}<div class=\"sides\"><div>{}</div><div>{}{}{}{}</div></div>{}</div>",
         // `data-live` makes the page refresh itself. Set it only for an undelivered event, whose
         // status can still change.
         is_undelivered.then(|| html!(" data-live")),
@@ -78,6 +85,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         payload_section(event),
         timeline_section(&shown, now),
         cause,
+        transaction,
         metadata_sections(event),
         same_key_events
     );
@@ -94,34 +102,31 @@ async fn same_key_section(
     let Some(key) = &event.ordering_key else {
         return Ok(Html::default());
     };
-    let filter = SearchFilter {
+    let mut filter = SearchFilter {
         ordering_key: Some(key.clone()),
+        covers_subscriptions: view.covers_subscriptions(),
         ..SearchFilter::default()
     };
-    let mut page = view
-        .admin
-        .search(&filter, i64::MAX, MAX_SAME_KEY_EVENTS)
-        .await?;
+    let mut page = view.admin.search(&filter, MAX_SAME_KEY_EVENTS).await?;
     if page.timed_out && page.events.iter().all(|hit| hit.event.id != event.id) {
         // The search ran out of time before it reached `event`. Search again, starting at the
         // event's sequence.
-        let below = event.sequence.saturating_add(1);
-        page = view
-            .admin
-            .search(&filter, below, MAX_SAME_KEY_EVENTS)
-            .await?;
+        filter.after = Some(Cursor::below(event.sequence.saturating_add(1)));
+        page = view.admin.search(&filter, MAX_SAME_KEY_EVENTS).await?;
     }
-    let link = page.next.map(|_| view.events_link([("key", key.as_str())]));
+    let key_link = view.events_link([("key", key.as_str())]);
+    let link = page.next.map(|_| &key_link);
     let rows = page.events.iter().map(|hit| {
         let class = (hit.event.id == event.id).then_some("here");
         html!(
             "<div class=\"{}\">{}</div>",
             class,
-            event_row(view, hit, now)
+            event_row(view, hit, now, None)
         )
     });
     Ok(html!(
-        "<section><h2>Events with ordering key <code>{}</code></h2><div class=\"events of-key\">{}</div>{}</section>",
+        "<section><h2>Events with ordering key <a href=\"{}\"><code>{}</code></a></h2><div class=\"events of-key\">{}</div>{}</section>",
+        key_link,
         key,
         rows.collect::<Html>(),
         link.map(|link| html!(
@@ -129,6 +134,36 @@ async fn same_key_section(
             link
         ))
     ))
+}
+
+/// Renders a link to the events of the same transaction. Returns `None` if the event has no
+/// transaction id.
+///
+/// No index covers headers, so a search from the newest event might not reach an old transaction.
+async fn transaction_section(
+    view: &View<'_>,
+    event: &outbox::Model,
+) -> Result<Option<Html>, Error> {
+    let Some(id) = transaction::read(&event.headers) else {
+        return Ok(None);
+    };
+    let (_, newest) = view.admin.store()?.sequence_range().await?;
+    let start = event.sequence.saturating_add(TRANSACTION_MARGIN);
+    let below = if start <= newest {
+        start.to_string()
+    } else {
+        String::new()
+    };
+    let id = id.to_string();
+    let params = [
+        ("show", "events"),
+        (TRANSACTION, id.as_str()),
+        ("below", below.as_str()),
+    ];
+    Ok(Some(html!(
+        "<section><h2>Transaction</h2><p><a href=\"{}\">View the events of this transaction</a></p></section>",
+        view.outbox_link(params)
+    )))
 }
 
 /// Renders why the event has not been delivered. Returns `None` for a delivered event, and for an

@@ -1,25 +1,27 @@
 //! Retrying, dead-lettering and deleting failed events: the confirmation page and the actions.
 //!
-//! An action applies to the event in the `event` parameter, if there is one. Without that
-//! parameter, the action applies to all events that match the request's filters.
-//!
-//! The matching events can change while the confirmation page is open. The page's form therefore
-//! records their count and a checksum. The POST checks the count before a retry, and the checksum
-//! before the other actions.
+//! [`event_selection`](super::event_selection) finds the events. Those that match a filter can
+//! change while the confirmation page is open, so its form records their count and a checksum.
 
 use axum::http::StatusCode;
-use uuid::Uuid;
+use itertools::Itertools;
 
-use super::filters::{EXACT_TOPIC, filter_params, parse_filter};
-use crate::admin::search::{BulkAction, MAX_EVENTS_PER_ACTION, SearchPage};
+use super::event_selection::{EventSelection, Mode, ROW, SELECT, row_value};
+use super::filters::{EXACT_TOPIC, TRANSACTION, filter_params};
+use crate::admin::OutboxAdmin;
+use crate::admin::bulk_actions::{BulkAction, MAX_EVENTS_PER_ACTION, QueueSelection, by_queue};
+use crate::admin::search::SearchPage;
 use crate::dashboard::format::{error_preview, format_number, pluralize};
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::payload::payload_summary;
 use crate::dashboard::view::{Reply, Tab, View};
-use crate::error::{ConfigError, Error};
+use crate::error::Error;
 use crate::outbox;
 use crate::store::search::{SearchFilter, State};
+
+/// The maximum number of subscriptions or events that an entry of the audit log names.
+const MAX_RECORDED_NAMES: usize = 10;
 
 /// The maximum number of blocked events that are counted for the warning before a deletion.
 const MAX_BLOCKED_EVENTS: usize = 100;
@@ -28,101 +30,24 @@ const MAX_BLOCKED_EVENTS: usize = 100;
 /// log page looks for this prefix to link to the event.
 pub(super) const SINGLE_EVENT_PREFIX: &str = "the event ";
 
-/// The failed events that a request selects, and the action to apply to them.
-struct EventSelection {
-    action: BulkAction,
-    /// Either [`State::Dead`] or [`State::Retrying`].
-    state: State,
-    /// At most [`MAX_EVENTS_PER_ACTION`] ids, newest first.
-    ids: Vec<Uuid>,
-    /// True if more events match than `ids` can hold.
-    is_truncated: bool,
-    /// The event, if exactly one is selected and it exists.
-    single_event: Option<outbox::Model>,
-    /// The events that `single_event` blocks. Only loaded if the action is a deletion.
-    blocked: SearchPage,
-}
-
-impl EventSelection {
-    /// Finds the events that the request selects. Fails with a configuration error if the action
-    /// does not apply to events in the requested state.
-    async fn load(view: &View<'_>) -> Result<Self, Error> {
-        let action = match view.params.get("act") {
-            Some("delete") => BulkAction::Delete,
-            Some("dead_letter") => BulkAction::DeadLetter,
-            _ => BulkAction::Retry,
-        };
-        let filter = parse_filter(view)?;
-        let state = match filter.state {
-            Some(State::Dead) if action != BulkAction::DeadLetter => State::Dead,
-            Some(State::Retrying) if action != BulkAction::Delete => State::Retrying,
-            _ => {
-                let problem = "only failed events can be retried, only retrying events can be \
-                               dead-lettered, and only dead letters can be deleted";
-                return Err(ConfigError::new(problem).into());
-            }
-        };
-        let mut ids = match view.params.get("event") {
-            // An invalid id selects nothing.
-            Some(id) => id.parse().into_iter().collect(),
-            None => view.admin.failed_event_ids(&filter).await?,
-        };
-        let is_truncated = ids.len() > MAX_EVENTS_PER_ACTION;
-        ids.truncate(MAX_EVENTS_PER_ACTION);
-        let single_event = match ids[..] {
-            [id] => view.admin.show(id).await?.map(|shown| shown.event),
-            _ => None,
-        };
-        let blocked = match &single_event {
-            Some(dead_letter) if action == BulkAction::Delete => {
-                blocked_events(view, dead_letter).await?
-            }
-            _ => SearchPage::default(),
-        };
-        Ok(Self {
-            action,
-            state,
-            ids,
-            is_truncated,
-            single_event,
-            blocked,
-        })
-    }
-
-    /// Returns a checksum that identifies the set of events: the wrapping sum of their ids.
-    fn checksum(&self) -> String {
-        self.ids
-            .iter()
-            .map(Uuid::as_u128)
-            .fold(0, u128::wrapping_add)
-            .to_string()
-    }
-
-    /// Returns true if the submitted confirmation form still applies to this selection. The
-    /// matching events may have changed since the confirmation page was rendered.
-    ///
-    /// A form that names one event is always valid. A bulk retry may select at most as many events
-    /// as the operator confirmed (the `number` field). Any other bulk action must select exactly
-    /// the same events (the checksum in the `mark` field).
-    fn is_confirmed(&self, view: &View<'_>) -> bool {
-        if view.params.get("event").is_some() {
-            return true;
-        }
-        match self.action {
-            BulkAction::Retry => view
-                .params
-                .get_parsed::<usize>("number")
-                .is_some_and(|confirmed| self.ids.len() <= confirmed),
-            BulkAction::Delete | BulkAction::DeadLetter => {
-                view.params.get("mark") == Some(self.checksum().as_str())
-            }
-        }
-    }
+/// Returns the selected event, if there is exactly one and it exists.
+async fn single_event(
+    view: &View<'_>,
+    selection: &EventSelection,
+) -> Result<Option<outbox::Model>, Error> {
+    let [event] = &selection.events[..] else {
+        return Ok(None);
+    };
+    let queue = view.admin.for_queue(event.subscription.as_ref());
+    Ok(queue.show(event.id).await?.map(|shown| shown.event))
 }
 
 /// Returns up to [`MAX_BLOCKED_EVENTS`] pending events with the ordering key of `dead_letter`. The
 /// page is empty if the dead letter has no ordering key, or does not block its key.
-async fn blocked_events(view: &View<'_>, dead_letter: &outbox::Model) -> Result<SearchPage, Error> {
+async fn blocked_events(
+    queue: &OutboxAdmin,
+    dead_letter: &outbox::Model,
+) -> Result<SearchPage, Error> {
     if dead_letter.ordering_key.is_none() || dead_letter.releases_key {
         return Ok(SearchPage::default());
     }
@@ -131,15 +56,13 @@ async fn blocked_events(view: &View<'_>, dead_letter: &outbox::Model) -> Result<
         ordering_key: dead_letter.ordering_key.clone(),
         ..SearchFilter::default()
     };
-    view.admin
-        .search(&filter, i64::MAX, MAX_BLOCKED_EVENTS)
-        .await
+    queue.search(&filter, MAX_BLOCKED_EVENTS).await
 }
 
 /// Returns the page that asks the operator to confirm the requested action.
 pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
     let selection = EventSelection::load(view).await?;
-    Ok(confirmation_page(view, &selection, None))
+    confirmation_page(view, &selection, None).await
 }
 
 /// Applies the action to the selected events, and redirects to a page that reports how many were
@@ -151,20 +74,21 @@ pub(super) async fn perform(view: &View<'_>, action_name: &str) -> Result<Reply,
     let selection = EventSelection::load(view).await?;
     if !selection.is_confirmed(view) {
         let note = "The matching events have changed, so no changes were made. Confirm again.";
-        return Ok(confirmation_page(view, &selection, Some(note)));
+        return confirmation_page(view, &selection, Some(note)).await;
     }
-    let description = match &selection.single_event {
-        Some(event) => describe_event(event),
+    let queues = by_queue(&selection.events);
+    let mut description = match single_event(view, &selection).await? {
+        Some(event) => describe_event(&event),
+        None if selection.mode == Mode::Rows => describe_rows(&selection),
         None => describe_filters(view),
     };
+    if queues.len() > 1 {
+        let counts = abbreviated(queues.iter().map(describe_queue).collect());
+        description = format!("{description}. Subscriptions: {counts}");
+    }
     let count = view
         .admin
-        .apply_bulk_action(
-            selection.action,
-            selection.state,
-            selection.ids,
-            description,
-        )
+        .apply_bulk_action(selection.action, selection.state, queues, description)
         .await?;
     let done = format!("{action_name}-{count}");
     Ok(Reply::Redirect(return_link(view, Some(&done))))
@@ -172,15 +96,19 @@ pub(super) async fn perform(view: &View<'_>, action_name: &str) -> Result<Reply,
 
 /// Renders the confirmation page for `selection`, with `note` below the heading. Returns a
 /// `404 Not Found` page if the selection is empty.
-fn confirmation_page(view: &View<'_>, selection: &EventSelection, note: Option<&str>) -> Reply {
-    if selection.ids.is_empty() {
-        return view.error_page(
+async fn confirmation_page(
+    view: &View<'_>,
+    selection: &EventSelection,
+    note: Option<&str>,
+) -> Result<Reply, Error> {
+    if selection.events.is_empty() {
+        return Ok(view.error_page(
             StatusCode::NOT_FOUND,
             "No matching events",
             "No failed events match. They may have been retried, delivered or deleted in the meantime.",
-        );
+        ));
     }
-    let count = selection.ids.len() as u64;
+    let count = selection.events.len() as u64;
     let events = match selection.state {
         State::Dead => pluralize(count, "dead letter", "dead letters"),
         _ => pluralize(count, "failed event", "failed events"),
@@ -217,18 +145,30 @@ fn confirmation_page(view: &View<'_>, selection: &EventSelection, note: Option<&
             format_number(MAX_EVENTS_PER_ACTION as u64)
         )
     });
-    let summary = match &selection.single_event {
+    let event = single_event(view, selection).await?;
+    let summary = match &event {
         Some(event) => event_summary(event),
+        None if selection.mode == Mode::Rows => html!("<p>This applies to the selected rows.</p>"),
         None => filter_summary(view),
+    };
+    let warning = match &event {
+        Some(event) if selection.action == BulkAction::Delete => {
+            blocked_events_warning(view, selection, event).await?
+        }
+        _ => None,
     };
     let count = count.to_string();
     let checksum = selection.checksum();
-    let confirmed = [
-        ("act", action_name),
-        ("number", &count),
-        ("mark", &checksum),
-    ];
-    let fields: Vec<_> = selection_params(view).chain(confirmed).collect();
+    let mut rows: Vec<String> = Vec::new();
+    let mut fields: Vec<_> = selection_params(view).collect();
+    fields.push(("act", action_name));
+    if selection.mode == Mode::Rows {
+        let events = selection.events.iter();
+        rows.extend(events.map(|event| row_value(event.id, event.subscription.as_ref())));
+        fields.extend(rows.iter().map(|row| (ROW, row.as_str())));
+    } else {
+        fields.extend([("number", count.as_str()), ("mark", checksum.as_str())]);
+    }
     let body = html!(
         "<section class=\"message\"><h1>{}?</h1>{}{}{}{}<p>{}</p>{}<form method=\"post\">{}<button class=\"{}\">{}</button>\
          <a class=\"button\" href=\"{}\">Cancel</a></form></section>",
@@ -236,15 +176,52 @@ fn confirmation_page(view: &View<'_>, selection: &EventSelection, note: Option<&
         note.map(|note| html!("<p class=\"done\">{}</p>", note)),
         summary,
         truncation_note,
-        blocked_events_warning(view, selection),
+        warning,
         consequences,
-        view.scope_note(),
+        affected_subscriptions(view, selection),
         view.hidden_fields(&fields),
         button_class,
         title,
         return_link(view, None)
     );
-    view.page(Tab::None, &title, body)
+    Ok(view.page(Tab::None, &title, body))
+}
+
+/// Renders which subscriptions the action affects. Returns `None` if the outbox has none.
+fn affected_subscriptions(view: &View<'_>, selection: &EventSelection) -> Option<Html> {
+    if !view.covers_subscriptions() {
+        return view.scope_note();
+    }
+    let queues = by_queue(&selection.events);
+    let items = queues
+        .iter()
+        .map(|queue| html!("<li>{}</li>", describe_queue(queue)));
+    Some(html!(
+        "<p>Affected subscriptions:</p><ul class=\"affected\">{}</ul>",
+        items.collect::<Html>()
+    ))
+}
+
+/// Names a queue of an outbox with subscriptions, with its number of selected events.
+fn describe_queue(queue: &QueueSelection) -> String {
+    let name = (queue.subscription.as_ref()).map_or("not dispatched", |found| &*found.name);
+    format!("{name} ({})", format_number(queue.ids.len() as u64))
+}
+
+/// Joins the first [`MAX_RECORDED_NAMES`] of `names`, and counts the others.
+fn abbreviated(mut names: Vec<String>) -> String {
+    let omitted = names.len().saturating_sub(MAX_RECORDED_NAMES);
+    names.truncate(MAX_RECORDED_NAMES);
+    match omitted {
+        0 => names.join(", "),
+        _ => format!("{} and {omitted} more", names.join(", ")),
+    }
+}
+
+/// Describes the selected rows for the audit log.
+fn describe_rows(selection: &EventSelection) -> String {
+    let ids = selection.events.iter().map(|event| event.id.to_string());
+    format!("Events: {}", abbreviated(ids.unique().collect()))
 }
 
 /// Renders the one selected event for the confirmation page.
@@ -279,33 +256,46 @@ fn filter_summary(view: &View<'_>) -> Html {
 }
 
 /// Renders a warning that the dead letter to be deleted blocks other events, with a button to retry
-/// it instead. Returns `None` if `selection` has no blocked events.
-fn blocked_events_warning(view: &View<'_>, selection: &EventSelection) -> Option<Html> {
-    let blocked = &selection.blocked;
+/// it instead. Returns `None` if it blocks none. `selection` must consist of `dead_letter`.
+async fn blocked_events_warning(
+    view: &View<'_>,
+    selection: &EventSelection,
+    dead_letter: &outbox::Model,
+) -> Result<Option<Html>, Error> {
+    let subscription = selection.events[0].subscription.as_ref();
+    let blocked = blocked_events(&view.admin.for_queue(subscription), dead_letter).await?;
     if blocked.events.is_empty() {
-        return None;
+        return Ok(None);
     }
-    let dead_letter_id = selection.ids.first()?.to_string();
-    Some(html!(
+    let id = dead_letter.id.to_string();
+    let queue = subscription
+        .or(view.subscription())
+        .map(|found| &*found.name);
+    let retry = [("act", "retry"), ("state", "dead"), ("event", id.as_str())];
+    Ok(Some(html!(
         "<p><b>{}{} by this dead letter.</b> If you delete it, consumers receive the later events \
-         without it. If the cause is fixed, retry it instead.</p><div class=\"acts\">{}</div>",
+         without it. If the cause is fixed, retry it instead.</p><div class=\"acts\">\
+         <form method=\"post\">{}<button>Retry instead</button></form></div>",
         blocked.next.map(|_| "More than "),
         pluralize(
             blocked.events.len() as u64,
             "event is blocked",
             "events are blocked"
         ),
-        view.retry_button("Retry instead", "dead", &dead_letter_id)
-    ))
+        view.hidden_fields_for(queue, &retry)
+    )))
 }
 
-/// Returns the request's parameters that select events: the filters and `event`.
+/// Returns the request's parameters that select events: the filters, `event` and `select`.
 fn selection_params<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a str, &'a str)> {
-    filter_params(view).chain(view.params.get("event").map(|id| ("event", id)))
+    let with_value = |name: &'a str| view.params.get(name).map(|value| (name, value));
+    filter_params(view)
+        .chain(with_value("event"))
+        .chain(with_value(SELECT))
 }
 
-/// Returns the display name of a parameter from [`selection_params`], or `None` for `state`, which
-/// is not listed.
+/// Returns the display name of a parameter from [`selection_params`], or `None` if it is not
+/// listed.
 fn param_label(name: &str) -> Option<&str> {
     Some(match name {
         "q" => "Search",
@@ -313,6 +303,7 @@ fn param_label(name: &str) -> Option<&str> {
         "topic" => "Topic",
         EXACT_TOPIC => "Exact topic",
         "event" => "Event",
+        TRANSACTION => "Transaction",
         "body" => "Payload or headers",
         _ => return None,
     })

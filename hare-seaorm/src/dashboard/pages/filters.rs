@@ -1,9 +1,15 @@
 //! The request parameters that filter events, for the list of events and for bulk actions.
 
+use uuid::Uuid;
+
+use crate::admin::logins::without_logins;
 use crate::dashboard::view::View;
 use crate::error::{ConfigError, Error};
 use crate::outbox::topics::{TopicFilter, TopicPattern};
 use crate::store::search::{SearchFilter, State};
+
+/// The maximum length of the error text in a search link, in characters.
+const MAX_SEARCH_TEXT_CHARS: usize = 200;
 
 /// One choice of the `state` filter.
 pub(super) struct StateChoice {
@@ -46,8 +52,19 @@ pub(super) const STATE_CHOICES: [StateChoice; 5] = [
 /// `topic` parameter a trailing `*` is a wildcard.
 pub(super) const EXACT_TOPIC: &str = "exact_topic";
 
+/// The parameter that selects the events of one transaction by its id.
+pub(super) const TRANSACTION: &str = "transaction";
+
 /// The names of all filter parameters.
-const FILTER_PARAMS: [&str; 6] = ["state", "topic", EXACT_TOPIC, "key", "q", "body"];
+const FILTER_PARAMS: [&str; 7] = [
+    "state",
+    "topic",
+    EXACT_TOPIC,
+    "key",
+    "q",
+    "body",
+    TRANSACTION,
+];
 
 /// Returns the name and value of the parameter that selects `topic` and no other topic.
 pub(super) fn topic_param(topic: &str) -> (&str, &str) {
@@ -57,6 +74,22 @@ pub(super) fn topic_param(topic: &str) -> (&str, &str) {
         "topic"
     };
     (name, topic)
+}
+
+/// Returns the search text that finds the events that failed with `error`.
+///
+/// The text is a prefix of `error` that ends before the first redacted credential. The text goes
+/// into a link, so it must not contain the credential. It cannot contain the `…` that replaces the
+/// credential either, because the search runs on the stored, unredacted error.
+pub(super) fn error_search_text(error: &str) -> String {
+    let prefix: String = without_logins(error)
+        .chars()
+        .zip(error.chars())
+        .take_while(|(redacted, original)| redacted == original)
+        .map(|(character, _)| character)
+        .take(MAX_SEARCH_TEXT_CHARS)
+        .collect();
+    prefix.trim().to_owned()
 }
 
 /// Parses the topic filter of the request. It does not call [`TopicPattern::parse`], which rejects
@@ -84,7 +117,7 @@ fn topic_pattern(view: &View<'_>) -> Result<Option<TopicPattern>, ConfigError> {
     }
 }
 
-/// Builds the search filter from the request's parameters. Fails if the topic filter is invalid.
+/// Builds the search filter from the request's parameters. Fails if one of them is invalid.
 ///
 /// An unknown `state` is ignored. `state` is also ignored for an audit log table, whose events are
 /// never delivered.
@@ -102,12 +135,26 @@ pub(super) fn parse_filter(view: &View<'_>) -> Result<SearchFilter, Error> {
         included: topic_pattern(view)?.map(|pattern| vec![pattern]),
         ..TopicFilter::default()
     };
+    let parse_transaction_id = |text: &str| {
+        text.parse::<Uuid>().map_err(|_| {
+            ConfigError::new(format!(
+                "the transaction id `{text}` is not a UUID: copy it from an event's headers"
+            ))
+        })
+    };
     Ok(SearchFilter {
+        transaction_id: view
+            .params
+            .get(TRANSACTION)
+            .map(parse_transaction_id)
+            .transpose()?,
+        covers_subscriptions: view.covers_subscriptions(),
         state,
         topics,
         ordering_key: view.params.get("key").map(str::to_owned),
         text: view.params.get("q").map(str::to_owned),
         body: view.params.get("body").map(str::to_owned),
+        ..SearchFilter::default()
     })
 }
 

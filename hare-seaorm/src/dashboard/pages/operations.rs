@@ -9,12 +9,21 @@ use crate::dashboard::format::{absolute_time, format_number, pluralize, relative
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::error::Error;
+use crate::event::subscription::SubscriptionSet;
 use crate::store::search::MAX_LISTED_OPERATIONS;
 use crate::store::search::Operation;
 
 /// Renders the latest operator actions, newest first.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
-    let operations = view.admin.recent_operations().await?;
+    let (admin, subscriptions) = match view.scope {
+        Scope::DirectOutbox => (view.admin.clone(), None),
+        Scope::AllSubscriptions => {
+            let set = view.admin.store()?.subscriptions().await?;
+            (view.admin.across_subscriptions(), Some(set))
+        }
+        Scope::Subscription(_) => (view.admin.clone(), Some(SubscriptionSet::default())),
+    };
+    let operations = admin.recent_operations().await?;
     let now = Utc::now();
     let list = match operations.as_deref() {
         None => html!(
@@ -26,10 +35,13 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         Some(operations) => {
             let rows = operations
                 .iter()
-                .map(|operation| operation_row(view, operation, now));
+                .map(|operation| operation_row(view, subscriptions.as_ref(), operation, now));
             html!(
                 "<div class=\"scroll\"><table class=\"counts\"><thead><tr><th>Time</th><th>Operator</th>\
-                 <th>Action</th><th>Details</th></tr></thead><tbody>{}</tbody></table></div>",
+                 {}<th>Action</th><th>Details</th></tr></thead><tbody>{}</tbody></table></div>",
+                subscriptions
+                    .is_some()
+                    .then(|| html!("<th>Subscription</th>")),
                 rows.collect::<Html>()
             )
         }
@@ -43,12 +55,13 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     });
     let subject = match view.scope {
         Scope::DirectOutbox => "this outbox",
-        Scope::AllSubscriptions => "the whole outbox. Each subscription has its own audit log",
-        Scope::Subscription(_) => "this subscription and on the whole outbox",
+        Scope::AllSubscriptions => "this outbox and its subscriptions",
+        Scope::Subscription(_) => "this subscription, on several at once and on the whole outbox",
     };
     let body = html!(
-        "<section><h1>Audit log</h1><p class=\"soft\">Operator actions on {}. To see who \
+        "{}<section><h1>Audit log</h1><p class=\"soft\">Operator actions on {}. To see who \
          changed a row, search its events.</p>{}{}</section>",
+        view.subscription_filter(&[("show", "operations")]),
         subject,
         list,
         limit_note
@@ -56,19 +69,40 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     Ok(view.page(Tab::Operations, "Audit log", body))
 }
 
-/// Renders one operator action as a table row: its time, operator, description and details.
-fn operation_row(view: &View<'_>, operation: &Operation, now: DateTimeUtc) -> Html {
-    let is_inherited = view
-        .subscription()
-        .is_some_and(|selected| !operation.is_of_subscription(selected.id));
+/// Renders one operator action as a table row: its time, operator, subscription, description and
+/// details. `subscriptions` is `None` if the outbox has none.
+fn operation_row(
+    view: &View<'_>,
+    subscriptions: Option<&SubscriptionSet>,
+    operation: &Operation,
+    now: DateTimeUtc,
+) -> Html {
+    let id = operation.subscription_id();
+    let name = id.and_then(|id| match view.subscription() {
+        Some(selected) => Some(&*selected.name),
+        None => subscriptions?.get(id).map(|stored| &*stored.name),
+    });
+    let subscription = match (id, name) {
+        (_, Some(name)) => html!(
+            "<a href=\"{}\">{}</a>",
+            view.subscription_link(name, [("show", "operations")]),
+            name
+        ),
+        (Some(_), None) => html!("<span class=\"soft\">removed</span>"),
+        (None, None) if operation.events.is_none() => {
+            html!("<span class=\"chip\">whole outbox</span>")
+        }
+        // The details name the subscriptions of an action on several.
+        (None, None) => html!("\u{2013}"),
+    };
     html!(
-        "<tr><td>{}</td><td>{}</td><td class=\"wide\">{}{}{}</td><td>{}</td></tr>",
+        "<tr><td>{}</td><td>{}</td>{}<td class=\"action\">{}{}</td><td class=\"wide\">{}</td></tr>",
         relative_time(operation.began_at, now),
-        operation.operator.as_deref().unwrap_or("unknown"),
+        operation.operator.as_deref().unwrap_or("not recorded"),
+        subscriptions.map(|_| html!("<td class=\"in\">{}</td>", subscription)),
         describe_action(operation),
         describe_end(operation, now),
-        is_inherited.then(|| html!(" <span class=\"chip\">whole outbox</span>")),
-        details(view, operation)
+        details(view, name, operation)
     )
 }
 
@@ -79,7 +113,10 @@ fn describe_action(operation: &Operation) -> Html {
     let events = pluralize(events, "event", "events");
     match operation.action.as_str() {
         "pause" => html!("Paused <code>{}</code>", topic),
+        "replay" if operation.events.is_some() => html!("Replayed {}", events),
         "replay" => html!("Replayed <code>{}</code>", topic),
+        "retry" if operation.events == Some(0) => html!("Requested a probe"),
+        "subscription" => html!("Changed subscriptions"),
         "retry" => html!("Retried {}", events),
         "dead_letter" => html!("Dead-lettered {}", events),
         "cancel" => html!("Cancelled {}", events),
@@ -112,7 +149,7 @@ fn describe_end(operation: &Operation, now: DateTimeUtc) -> Html {
 /// Renders the reason for a pause, or the description of the affected events.
 ///
 /// A single event is shown as a link to its page. A deleted event has no page to link to.
-fn details(view: &View<'_>, operation: &Operation) -> Html {
+fn details(view: &View<'_>, subscription: Option<&str>, operation: &Operation) -> Html {
     let reason = truncated(operation.reason.as_deref().unwrap_or_default());
     if matches!(operation.action.as_str(), "retry" | "dead_letter")
         && let Some(description) = reason.strip_prefix(SINGLE_EVENT_PREFIX)
@@ -120,8 +157,9 @@ fn details(view: &View<'_>, operation: &Operation) -> Html {
         let (id, rest) = description.split_once(' ').unwrap_or((description, ""));
         if id.parse::<Uuid>().is_ok() {
             return html!(
-                "<a href=\"{}\">Event</a> {}",
-                view.link([("event", id)]),
+                "Event <a href=\"{}\">{}</a> {}",
+                view.queue_link(subscription, [("event", id)]),
+                id,
                 rest
             );
         }

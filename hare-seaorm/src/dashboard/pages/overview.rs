@@ -1,18 +1,19 @@
 //! The overview page: alerts, summary tiles, charts, top errors and the most urgent topics.
 //!
-//! The same page serves an outbox and each of its subscriptions.
+//! The same page serves an outbox with all its subscriptions, and each of them.
 
 use sea_orm::prelude::DateTimeUtc;
 
-use super::filters::topic_param;
+use super::filters::{error_search_text, topic_param};
 use super::topics::{self, count_cell};
-use super::{subscription_alerts, subscriptions};
+use super::{outages, subscription_alerts, subscriptions};
 use crate::admin::TopicPause;
 use crate::admin::logins::without_logins;
 use crate::admin::search::MAX_ACTIVITY_SEQUENCES;
 use crate::dashboard::chart;
 use crate::dashboard::format::{
-    error_preview, format_capped_count, format_duration, format_number, pluralize, relative_time,
+    describe_set, error_preview, format_capped_count, format_duration, format_number, pluralize,
+    relative_time,
 };
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::stats::{OVERDUE_AFTER, OutboxStats};
@@ -21,21 +22,21 @@ use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
 use crate::outbox::Status;
-use crate::store::conventions::last_error::{is_outage, outage_error};
-use crate::store::search::{ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS, OutageGroup};
+use crate::store::conventions::last_error::is_outage;
+use crate::store::search::{ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS};
 
 /// The maximum number of alerts of one kind. Retrying events and overdue topics each have this
 /// limit.
 const MAX_ALERTS_PER_KIND: usize = 3;
 
-/// The maximum length of the error text in a search link, in characters.
-const MAX_SEARCH_TEXT_CHARS: usize = 200;
-
 /// Renders the overview. The statistics may come from the cache, but the selected queue's pauses
 /// are always current.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
-    let stats = view.outbox.stats(&view.admin).await?;
-    let pauses = view.admin.stored_pauses().await?;
+    let stats = view
+        .outbox
+        .stats(&view.admin, view.covers_subscriptions())
+        .await?;
+    let pauses = topics::load_pauses(view).await?;
     let all = match view.scope {
         Scope::DirectOutbox => None,
         _ => Some(view.outbox.subscriptions(&view.admin).await?),
@@ -57,7 +58,8 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         ),
     };
     let body = html!(
-        "<h1 class=\"hidden\">Overview</h1><div id=\"overview\" data-live>{}{}{}{}{}</div>",
+        "<h1 class=\"hidden\">Overview</h1>{}<div id=\"overview\" data-live>{}{}{}{}{}</div>",
+        view.subscription_filter(&[]),
         alerts,
         summary,
         charts(view, &stats),
@@ -67,57 +69,38 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     Ok(view.page(Tab::Overview, "Overview", body))
 }
 
-/// Describes a set of `count` topics by naming only `topic`, as in `orders and 2 more`.
-fn describe_topics(topic: &str, count: u64) -> String {
-    match count {
-        1 => topic.to_owned(),
-        _ => format!("{topic} and {} more", count.saturating_sub(1)),
-    }
-}
-
-/// Returns the search text that finds the events that failed with `error`.
-///
-/// The text is a prefix of `error` that ends before the first redacted credential. The text goes
-/// into a link, so it must not contain the credential. It cannot contain the `…` that replaces the
-/// credential either, because the search runs on the stored, unredacted error.
-fn error_search_text(error: &str) -> String {
-    let prefix: String = without_logins(error)
-        .chars()
-        .zip(error.chars())
-        .take_while(|(redacted, original)| redacted == original)
-        .map(|(character, _)| character)
-        .take(MAX_SEARCH_TEXT_CHARS)
-        .collect();
-    prefix.trim().to_owned()
-}
-
 /// Renders the alerts for subscriptions, outages, dead letters, retrying events, overdue topics and
-/// pauses, or a note that there are none.
+/// pauses, or a note that there are none. The alerts for subscriptions summarise their events and
+/// pauses, so the others cover only the selected queue.
 async fn alerts_section(
     view: &View<'_>,
     stats: &OutboxStats,
     subscriptions: Option<&SubscriptionStats>,
     pauses: &[TopicPause],
 ) -> Result<Html, Error> {
+    let mut pauses = pauses.to_vec();
+    pauses.retain(|pause| !view.covers_subscriptions() || pause.subscription.is_none());
     let mut alerts = Html::default();
-    alerts.push(subscriptions.map(|all| subscription_alerts::overview_alerts(view, all)));
+    alerts
+        .push(subscriptions.map(|all| subscription_alerts::overview_alerts(view, all, stats.now)));
     for outage in &stats.outages {
-        alerts.push(outage_alert(view, outage));
+        alerts.push(outages::alert(view, None, outage, stats.now));
     }
     alerts.push(dead_letter_alert(view, stats.dead_letter_count()));
     let retrying: Vec<_> = stats
         .top_errors
         .iter()
+        .filter(|group| group.subscriptions.is_none())
         .filter(|group| group.retrying > 0 && !is_outage(Some(&group.error)))
         .take(MAX_ALERTS_PER_KIND)
         .collect();
     for group in &retrying {
         alerts.push(retrying_alert(view, group));
     }
-    for overdue in most_overdue_topics(stats, pauses) {
+    for overdue in most_overdue_topics(stats, &pauses) {
         alerts.push(overdue_alert(view, overdue, &retrying, stats.now).await?);
     }
-    alerts.push(topics::pause_alerts(view, pauses, stats.now));
+    alerts.push(topics::pause_alerts(view, &pauses, stats.now));
     if stats.is_partial() {
         alerts.push(html!(
             "<li><p><b>The backlog is large.</b> Alerts cover only {} of the pending events.</p></li>",
@@ -130,18 +113,6 @@ async fn alerts_section(
         ));
     }
     Ok(html!("<ul class=\"needs\">{}</ul>", alerts))
-}
-
-/// Renders the alert for an unavailable receiver, with a link to the events that were sent to it.
-fn outage_alert(view: &View<'_>, outage: &OutageGroup) -> Html {
-    let text = error_search_text(&outage.error);
-    let link = view.events_link([("state", "pending"), ("q", &text)]);
-    html!(
-        "<li class=\"bad\"><p><b>The receiver is unavailable</b> for {}: <q>{}</q></p>{}</li>",
-        describe_topics(&outage.topic, outage.topics),
-        error_preview(outage_error(&outage.error).unwrap_or(&outage.error)),
-        link_button("View", &link)
-    )
 }
 
 /// Renders the alert for `count` dead letters, or returns `None` if there are none.
@@ -177,7 +148,7 @@ fn retrying_alert(view: &View<'_>, group: &ErrorGroup) -> Html {
     html!(
         "<li><p><b>{}</b> in {}: <q>{}</q></p>{}</li>",
         pluralize(group.retrying, "event is retrying", "events are retrying"),
-        describe_topics(&group.retrying_topic, group.retrying_topics),
+        describe_set(&group.retrying_topic, group.retrying_topics),
         error_preview(&group.error),
         link_button("View", &link)
     )
@@ -196,8 +167,7 @@ struct OverdueTopic<'a> {
 /// Returns up to [`MAX_ALERTS_PER_KIND`] overdue topics that are not paused, longest overdue first.
 fn most_overdue_topics<'a>(stats: &'a OutboxStats, pauses: &[TopicPause]) -> Vec<OverdueTopic<'a>> {
     let mut overdue: Vec<_> = stats
-        .topics
-        .iter()
+        .own_topics()
         .filter(|counts| !pauses.iter().any(|pause| pause.includes(&counts.topic)))
         .filter_map(|counts| {
             Some(OverdueTopic {
@@ -287,7 +257,7 @@ fn tiles(view: &View<'_>, stats: &OutboxStats) -> Html {
             "time since it was due",
             None
         ),
-        rate_tile(view, stats, "Delivered per minute"),
+        rate_tile(view, stats),
         dead_letter_tile(
             dead,
             &format_capped_count(dead, MAX_SCANNED_EVENTS),
@@ -301,7 +271,7 @@ fn tiles(view: &View<'_>, stats: &OutboxStats) -> Html {
 /// backlogs, because a dispatched event is not yet delivered.
 fn total_tiles(view: &View<'_>, stats: &OutboxStats, subscriptions: &SubscriptionStats) -> Html {
     let total = subscriptions.total();
-    let list = |state: &str| Some(view.link([("show", "subscriptions"), ("state", state)]));
+    let list = |state: &str| Some(view.events_link([("state", state)]));
     let undispatched = &subscriptions.undispatched;
     let pending_note = format!(
         "in all subscriptions; {} undispatched",
@@ -318,7 +288,7 @@ fn total_tiles(view: &View<'_>, stats: &OutboxStats, subscriptions: &Subscriptio
             "Pending",
             &format_number(total.pending),
             &pending_note,
-            list("")
+            list("pending")
         ),
         tile(
             "tile",
@@ -327,7 +297,7 @@ fn total_tiles(view: &View<'_>, stats: &OutboxStats, subscriptions: &Subscriptio
             "in any subscription",
             None
         ),
-        rate_tile(view, stats, "Dispatched per minute"),
+        rate_tile(view, stats),
         dead_letter_tile(
             dead,
             &format_number(dead),
@@ -337,7 +307,7 @@ fn total_tiles(view: &View<'_>, stats: &OutboxStats, subscriptions: &Subscriptio
     )
 }
 
-fn rate_tile(view: &View<'_>, stats: &OutboxStats, label: &str) -> Html {
+fn rate_tile(view: &View<'_>, stats: &OutboxStats) -> Html {
     let at_least = if stats.omits_old_events {
         "\u{2265} "
     } else {
@@ -349,7 +319,13 @@ fn rate_tile(view: &View<'_>, stats: &OutboxStats, label: &str) -> Html {
         None => "\u{2013}".to_owned(),
     };
     let link = view.events_link([("state", "delivered")]);
-    tile("tile", label, &rate, "5-minute average", Some(link))
+    tile(
+        "tile",
+        "Delivered per minute",
+        &rate,
+        "5-minute average",
+        Some(link),
+    )
 }
 
 /// Renders the tile for `count` dead letters, shown as `value`.
@@ -374,6 +350,9 @@ fn tile(class: &str, label: &str, value: &str, note: &str, link: Option<String>)
 /// Renders the charts of the last hour, or a note if fewer than two minutes are known.
 fn charts(view: &View<'_>, stats: &OutboxStats) -> Html {
     let minutes = &stats.last_hour.minutes;
+    if minutes.len() < 2 && stats.last_hour.is_truncated {
+        return html!("<p class=\"soft\">No charts, because of the event volume.</p>");
+    }
     if minutes.len() < 2 {
         return html!(
             "<p class=\"soft\">No charts yet. Charts require delivered events to be retained for at least a minute.</p>"
@@ -383,24 +362,22 @@ fn charts(view: &View<'_>, stats: &OutboxStats) -> Html {
         let minutes = minutes.len();
         format!("Limited to the last {minutes} minutes because of the event volume. ")
     });
-    let (published, unpublished, scope_note) = if view.dispatches() {
-        let note = "The charts cover events until they are dispatched. Select a subscription to \
-                    see its pending events and deliveries. ";
-        ("dispatched", "Undispatched", Some(note.to_owned()))
-    } else {
-        let note = stats.omits_old_events.then(|| {
-            let limit = format_number(MAX_ACTIVITY_SEQUENCES);
-            format!("Only deliveries of the outbox's newest {limit} events are counted. ")
-        });
-        ("delivered", "Pending", note)
-    };
+    let limit = format_number(MAX_ACTIVITY_SEQUENCES);
+    let limit_note = stats.omits_old_events.then(|| match view.subscription() {
+        Some(_) => format!("Only deliveries of the outbox's newest {limit} events are counted. "),
+        None => format!("Only the newest {limit} deliveries are counted. "),
+    });
+    let scope_note = view
+        .covers_subscriptions()
+        .then_some("An event counts once for each of its subscriptions. ");
     html!(
         "<section class=\"charts\" aria-label=\"The last hour\">{}{}{}\
-         <p class=\"soft\">{}{}Based on retained events. Times are in UTC.</p></section>",
-        chart::throughput(minutes, published),
-        chart::backlog(minutes, unpublished),
-        chart::oldest_pending_age(minutes, unpublished),
+         <p class=\"soft\">{}{}{}Based on retained events. Times are in UTC.</p></section>",
+        chart::throughput(minutes),
+        chart::backlog(minutes),
+        chart::oldest_pending_age(minutes),
         scope_note,
+        limit_note,
         truncation_note
     )
 }
@@ -412,17 +389,28 @@ fn top_errors_section(view: &View<'_>, errors: &[ErrorGroup]) -> Html {
     }
     let rows = errors.iter().map(|group| {
         let text = error_search_text(&group.error);
+        let subscriptions =
+            (group.subscriptions.as_ref()).map(|all| describe_set(&all.name, all.count));
         html!(
-            "<tr><td class=\"wide error\">{}</td><td class=\"topic\">{}</td>{}{}</tr>",
+            "<tr><td class=\"wide error\">{}</td><td class=\"topic\">{}</td>{}{}{}</tr>",
             without_logins(&group.error),
-            describe_topics(&group.topic, group.topics),
-            count_cell(view, "Retrying", group.retrying, "retrying", ("q", &text)),
-            count_cell(view, "Dead letters", group.dead, "dead", ("q", &text))
+            describe_set(&group.topic, group.topics),
+            topics::subscription_cell(view, subscriptions.map(|text| html!("{}", text))),
+            count_cell(
+                view,
+                None,
+                "Retrying",
+                group.retrying,
+                "retrying",
+                ("q", &text)
+            ),
+            count_cell(view, None, "Dead letters", group.dead, "dead", ("q", &text))
         )
     });
     html!(
-        "<section><h2>Top errors</h2><table class=\"counts\"><thead><tr><th>Last error</th><th>Topic</th>\
+        "<section><h2>Top errors</h2><table class=\"counts\"><thead><tr><th>Last error</th><th>Topic</th>{}\
          <th class=\"number\">Retrying</th><th class=\"number\">Dead letters</th></tr></thead><tbody>{}</tbody></table></section>",
+        topics::subscription_heading(view),
         rows.collect::<Html>()
     )
 }

@@ -1,5 +1,8 @@
 //! The alerts about subscriptions, for the overview of an outbox and that of a subscription.
 
+use sea_orm::prelude::DateTimeUtc;
+
+use super::outages;
 use crate::dashboard::format::{format_duration, format_number, pluralize};
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::stats::OVERDUE_AFTER;
@@ -90,12 +93,20 @@ pub(super) fn wording(condition: Condition) -> Wording {
 }
 
 /// Renders the `<li>` elements for the overview of the outbox or of the selected subscription.
-pub(super) fn overview_alerts(view: &View<'_>, stats: &SubscriptionStats) -> Html {
+pub(super) fn overview_alerts(
+    view: &View<'_>,
+    stats: &SubscriptionStats,
+    now: DateTimeUtc,
+) -> Html {
     let Some(selected) = view.subscription() else {
         // That page has its own alerts for undispatched events.
         let mut alerts = bypass_alert(stats).unwrap_or_default();
         for condition in Condition::ALL {
-            alerts.push(condition_alert(view, stats, condition));
+            if condition == Condition::Unavailable {
+                alerts.push(outage_alerts(view, stats, now));
+            } else {
+                alerts.push(condition_alert(view, stats, condition));
+            }
         }
         return alerts;
     };
@@ -155,6 +166,22 @@ pub(super) fn dispatch_alerts(view: &View<'_>, stats: &SubscriptionStats) -> Htm
     alerts
 }
 
+/// Renders an alert for each loaded outage. If they do not cover every unavailable subscription,
+/// the alert for that condition comes first.
+fn outage_alerts(view: &View<'_>, stats: &SubscriptionStats, now: DateTimeUtc) -> Html {
+    let unavailable = stats.with(Condition::Unavailable);
+    let mut alerts = Html::default();
+    if unavailable.iter().any(|state| state.outages.is_empty()) {
+        alerts.push(condition_alert(view, stats, Condition::Unavailable));
+    }
+    for state in unavailable {
+        for outage in &state.outages {
+            alerts.push(outages::alert(view, Some(state.name()), outage, now));
+        }
+    }
+    alerts
+}
+
 fn bypass_alert(stats: &SubscriptionStats) -> Option<Html> {
     (stats.bypassed > 0).then(|| {
         html!(
@@ -186,7 +213,12 @@ fn condition_alert(
     let omitted = affected.len().saturating_sub(MAX_NAMES_PER_ALERT) as u64;
     let words = wording(condition);
     let [singular, plural] = words.alert;
-    let list = view.link([("show", "subscriptions"), ("state", words.value)]);
+    let list = match condition {
+        Condition::DeadLetters => view.events_link([("state", "dead")]),
+        Condition::Retrying => view.events_link([("state", "retrying")]),
+        Condition::Paused => view.link([("show", "pauses")]),
+        _ => view.link([("show", "subscriptions"), ("state", words.value)]),
+    };
     Some(html!(
         "<li class=\"{}\"><p><b>{}</b>: {}{}</p>{}</li>",
         words.class,

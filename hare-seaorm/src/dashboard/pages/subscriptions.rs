@@ -27,7 +27,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
             view.outbox_link([("show", "subscriptions")]),
         ));
     }
-    let content = if view.dispatches() {
+    let content = if view.covers_subscriptions() {
         let stats = view.outbox.subscriptions(&view.admin).await?;
         let pauses = view.admin.stored_pauses().await?;
         let mut alerts = dispatch_alerts(view, &stats);

@@ -3,7 +3,7 @@
 use chrono::Utc;
 use sea_orm::prelude::DateTimeUtc;
 
-use super::delivery_status::{describe_pause, dispatch_note, pause_scope_note, resume_button};
+use super::delivery_status::{describe_pause, pause_scope_note, resume_button};
 use super::filters::topic_param;
 use super::pagination::paginate;
 use crate::admin::TopicPause;
@@ -19,15 +19,25 @@ use crate::store::search::{MAX_SCANNED_EVENTS, UndeliveredCounts};
 const MAX_TOPICS_ON_OVERVIEW: usize = 25;
 const MAX_PAUSES_ON_OVERVIEW: usize = 5;
 
+/// Returns the active pauses of everything that the page covers, oldest first.
+pub(super) async fn load_pauses(view: &View<'_>) -> Result<Vec<TopicPause>, Error> {
+    if view.covers_subscriptions() {
+        return view.admin.across_subscriptions().stored_pauses().await;
+    }
+    view.admin.stored_pauses().await
+}
+
 /// Renders a page of the topics that have undelivered events, most urgent first.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
-    let stats = view.outbox.stats(&view.admin).await?;
-    let pauses = view.admin.stored_pauses().await?;
+    let stats = view
+        .outbox
+        .stats(&view.admin, view.covers_subscriptions())
+        .await?;
+    let pauses = load_pauses(view).await?;
     let (topics, navigation) = paginate(view, &[("show", "topics")], "topics", &stats.topics);
     let body = html!(
-        "<section><h1>Topics with {} events</h1>{}{}</section>{}",
-        unpublished(view),
-        dispatch_note(view),
+        "{}<section><h1>Topics with undelivered events</h1>{}</section>{}",
+        view.subscription_filter(&[("show", "topics")]),
         topics_table(view, &stats, topics, &pauses),
         navigation
     );
@@ -37,13 +47,10 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
 /// Renders a page of the active pauses, oldest first.
 pub(super) async fn pauses_page(view: &View<'_>) -> Result<Reply, Error> {
     view.admin.require_table().await?;
-    let pauses = view.admin.stored_pauses().await?;
+    let pauses = load_pauses(view).await?;
     let (pauses, navigation) = paginate(view, &[("show", "pauses")], "pauses", &pauses);
     let list = if pauses.is_empty() {
-        html!(
-            "<p class=\"none\">No topics are paused{}.</p>",
-            view.dispatches().then_some(" for the whole outbox")
-        )
+        html!("<p class=\"none\">No topics are paused.</p>")
     } else {
         html!(
             "<ul class=\"needs\">{}</ul>",
@@ -75,8 +82,7 @@ pub(super) fn overview_section(
         )
     });
     html!(
-        "<section><h2>Topics with {} events</h2>{}{}</section>",
-        unpublished(view),
+        "<section><h2>Topics with undelivered events</h2>{}{}</section>",
         topics_table(view, stats, shown, pauses),
         more
     )
@@ -100,8 +106,12 @@ fn pause_items(view: &View<'_>, pauses: &[TopicPause], now: DateTimeUtc) -> Html
     pauses
         .iter()
         .map(|pause| {
+            let subscription = (pause.subscription.as_deref())
+                .filter(|_| view.covers_subscriptions())
+                .map(|name| html!("<b>{}</b>: ", name));
             html!(
-                "<li><p>{}{}</p>{}</li>",
+                "<li><p>{}{}{}</p>{}</li>",
+                subscription,
                 describe_pause(pause, now),
                 pause_scope_note(view, pause),
                 resume_button(view, pause)
@@ -110,19 +120,25 @@ fn pause_items(view: &View<'_>, pauses: &[TopicPause], now: DateTimeUtc) -> Html
         .collect()
 }
 
-/// Returns the adjective for the queue's events that have not been published.
-fn unpublished(view: &View<'_>) -> &'static str {
-    if view.dispatches() {
-        "undispatched"
-    } else {
-        "undelivered"
-    }
+/// Renders the heading of the column of subscriptions, if the page covers them all.
+pub(super) fn subscription_heading(view: &View<'_>) -> Option<Html> {
+    view.covers_subscriptions()
+        .then(|| html!("<th>Subscription</th>"))
+}
+
+/// Renders a cell of that column. `subscription` is `None` for the events in the outbox table.
+pub(super) fn subscription_cell(view: &View<'_>, subscription: Option<Html>) -> Option<Html> {
+    let content =
+        subscription.unwrap_or_else(|| html!("<span class=\"soft\">not dispatched</span>"));
+    view.covers_subscriptions()
+        .then(|| html!("<td class=\"in\">{}</td>", content))
 }
 
 /// Renders a table cell with the count `events`. A nonzero count links to the list of events,
-/// filtered by `state` and by the query parameter `filter`, a name-value pair.
+/// filtered by `subscription`, `state` and the query parameter `filter`, a name-value pair.
 pub(super) fn count_cell(
     view: &View<'_>,
+    subscription: Option<&str>,
     label: &str,
     events: u64,
     state: &str,
@@ -133,7 +149,7 @@ pub(super) fn count_cell(
         _ => html!(
             "<td class=\"number\" data-label=\"{}\"><a href=\"{}\">{}</a></td>",
             label,
-            view.events_link([("state", state), filter]),
+            view.queue_link(subscription, [("show", "events"), ("state", state), filter]),
             format_number(events)
         ),
     }
@@ -147,25 +163,39 @@ fn topics_table(
     pauses: &[TopicPause],
 ) -> Html {
     if topics.is_empty() {
-        return html!("<p class=\"soft\">No {} events.</p>", unpublished(view));
+        return html!("<p class=\"soft\">No undelivered events.</p>");
     }
     let rows = topics.iter().map(|topic| {
         let name = topic.topic.as_str();
         let filter = topic_param(name);
-        let pause_control = if pauses.iter().any(|pause| pause.includes(name)) {
+        let queue = topic.subscription.as_deref();
+        let applies = |pause: &TopicPause| {
+            let is_of_queue = pause.subscription.is_none()
+                || !view.covers_subscriptions()
+                || pause.subscription.as_deref() == queue;
+            is_of_queue && pause.includes(name)
+        };
+        let pause_control = if pauses.iter().any(applies) {
             Some(html!("<span class=\"chip\">paused</span>"))
         } else {
-            view.action_button("Pause\u{2026}", &[("act", "pause"), filter])
+            let link = view.queue_link(queue, [("act", "pause"), filter]);
+            let button = link_button("Pause\u{2026}", &link);
+            view.operator.is_some().then_some(button)
         };
+        let subscription = queue.map(|name| {
+            let link = view.subscription_link(name, [("show", "topics")]);
+            html!("<a href=\"{}\">{}</a>", link, name)
+        });
         html!(
-            "<tr><td class=\"wide topic\"><a href=\"{}\">{}</a></td>{}\
+            "<tr><td class=\"wide topic\"><a href=\"{}\">{}</a></td>{}{}\
              <td class=\"number\" data-label=\"Oldest\">{}</td>{}{}<td class=\"act\">{}</td></tr>",
             view.events_link([filter]),
             quote_if_needed(name),
-            count_cell(view, "Pending", topic.pending, "pending", filter),
+            subscription_cell(view, subscription),
+            count_cell(view, queue, "Pending", topic.pending, "pending", filter),
             topic.due_since.map(|since| relative_time(since, stats.now)),
-            count_cell(view, "Retrying", topic.retrying, "retrying", filter),
-            count_cell(view, "Dead letters", topic.dead, "dead", filter),
+            count_cell(view, queue, "Retrying", topic.retrying, "retrying", filter),
+            count_cell(view, queue, "Dead letters", topic.dead, "dead", filter),
             pause_control
         )
     });
@@ -176,10 +206,11 @@ fn topics_table(
         )
     });
     html!(
-        "{}<table class=\"counts\"><thead><tr><th>Topic</th><th class=\"number\">Pending</th>\
+        "{}<table class=\"counts\"><thead><tr><th>Topic</th>{}<th class=\"number\">Pending</th>\
          <th class=\"number\">Oldest</th><th class=\"number\">Retrying</th>\
          <th class=\"number\">Dead letters</th><th></th></tr></thead><tbody>{}</tbody></table>",
         partial_note,
+        subscription_heading(view),
         rows.collect::<Html>()
     )
 }
