@@ -105,6 +105,7 @@ async fn problems(width: u32, is_dark: bool) -> Vec<String> {
     let subscription_pages = [
         String::new(),
         "?show=subscriptions".to_owned(),
+        "?show=events%26state=dead".to_owned(),
         format!("?event={}", dispatched.id),
         format!("?subscription={long}"),
     ];

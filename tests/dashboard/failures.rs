@@ -79,7 +79,7 @@ async fn search_relay(t: &TestDb, start: Start) -> OutboxRelay {
 
 #[track_caller]
 fn assert_shows_outage(page: &str) {
-    assert_contains(page, &["receiver is unavailable", "&lt;no route&gt;"]);
+    assert_contains(page, &[" is unavailable", "&lt;no route&gt;"]);
     assert!(!page.contains("s3cret"), "{page}");
 }
 
@@ -97,7 +97,8 @@ async fn a_subscription_is_unavailable_until_its_receiver_recovers(t: TestDb) {
     let overview = page(&t, "").await;
     assert_eq!(status(&overview, "partner"), ["unavailable"]);
     assert_eq!(status(&overview, "search"), ["ok"]);
-    assert_contains(&overview, &["1 subscription has an unavailable receiver"]);
+    assert_contains(&overview, &[">partner</a> is unavailable"]);
+    assert_shows_outage(&overview);
     assert_shows_outage(&page(&t, "?subscription=partner").await);
     assert_shows_outage(&page(&t, &format!("?subscription=partner&event={}", event.id)).await);
     assert_contains(&page(&t, "?subscription=search").await, &["No alerts"]);
@@ -197,16 +198,10 @@ async fn no_chart_contradicts_the_pending_tile(t: TestDb) {
         &page(&t, "?subscription=partner").await,
         &[tile, "now 1 pending"],
     );
-    let overview = page(&t, "").await;
-    assert!(!overview.contains("now 0 pending"), "{overview}");
-    assert_contains(
-        &overview,
-        &[
-            tile,
-            "now 0 undispatched",
-            "<figcaption>Oldest undispatched",
-        ],
-    );
+    assert_contains(&page(&t, "").await, &[tile, "now 1 pending"]);
+    write(&t, "order", "", "undispatched").await;
+    let tile = "<span>Pending</span><strong>2</strong>";
+    assert_contains(&page(&t, "").await, &[tile, "now 2 pending"]);
 }
 
 #[on_backends(sqlite)]

@@ -8,7 +8,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{ContextHeaders, with_context};
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::delivery::DeliveryError;
-use hare_seaorm::{MemoryDelivery, OutboxRelay, outbox};
+use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
 use hare_seaorm_tests::shop::widget;
 use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
@@ -329,7 +329,7 @@ async fn a_change_shows_its_differences_user_and_reason(t: Shop) {
         &listed,
         &[
             "name <del>Teapot</del> <ins>Samovar</ins>",
-            "title=\"user\">barbara",
+            "<i>user</i> barbara",
             "winter sale",
             "name <b>Teapot</b>",
         ],
@@ -563,4 +563,66 @@ async fn cached_statistics_do_not_link_to_another_event_with_the_same_sequence(t
     ))
     .await;
     assert!(!site.page("").await.contains(&link(&new)));
+}
+
+#[on_backends(sqlite)]
+async fn a_row_shows_the_response_body_and_the_users_headers_and_links_its_key(t: TestDb) {
+    let mut message = OutboxMessage::new("order", "gone").unwrap();
+    for name in ["hare-a", "hare-b", "traceparent", "trace_id"] {
+        message = message.header(name, "7").unwrap();
+    }
+    let enqueued = outbox::enqueue(&t.db, message.ordering_key("k5")).await;
+    let event = enqueued.unwrap().event;
+    write(&t, "order", "k592", "fine").await;
+    deliver(&t).await;
+    let error = format!(
+        "https://partner.test/{} answered 422: no seat",
+        "a/".repeat(60)
+    );
+    t.execute(&format!("UPDATE hare_outbox SET last_error = '{error}'"))
+        .await;
+    let site = Site::of(Dashboard::new(t.db.clone())).await;
+
+    let list = site.page("?show=events&state=dead").await;
+    assert_contains(&list, &[&error]);
+    assert_eq!(
+        between(&list, "<span class=\"by\">", "</span><span class=\"key\">"),
+        "<span><i>trace_id</i> 7</span>"
+    );
+    let link = between(&list, "<span class=\"key\"><a href=\"", "\"");
+    let of_key = site.page(&link.replace("&amp;", "&")).await;
+    assert_eq!(of_key.matches("<article>").count(), 1, "{of_key}");
+    assert_contains(&of_key, &["Exact key <input name=\"key\" value=\"k5\""]);
+    let page = site.page(&format!("?event={}", event.id)).await;
+    assert_contains(between(&page, "Delivery status", "</section>"), &[&error]);
+}
+
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn an_old_event_links_to_the_events_of_its_transaction(t: TestDb) {
+    let id = uuid::Uuid::now_v7();
+    let headers = format!(r#"'{{"{}":"{id}"}}'"#, outbox::TRANSACTION_ID_HEADER);
+    for (sequence, headers) in [
+        (1, &*headers),
+        (2, "'{}'"),
+        (3, &*headers),
+        (9_000_000, &*headers),
+    ] {
+        let columns = [
+            ("sequence", sequence.to_string()),
+            ("headers", headers.to_owned()),
+        ];
+        t.insert_event("hare_outbox", &columns).await.unwrap();
+    }
+    let events = t.outbox().await;
+    let site = Site::of(Dashboard::new(t.db.clone())).await;
+    let page = site.page(&format!("?event={}", events[1].id)).await;
+    assert!(!page.contains("<h2>Transaction"), "{page}");
+
+    let page = site.page(&format!("?event={}", events[0].id)).await;
+    let link = between(&page, "<h2>Transaction</h2><p><a href=\"", "\"");
+    let list = site.page(&link.replace("&amp;", "&")).await;
+    assert_eq!(list.matches("<article>").count(), 2, "{list}");
+    assert_contains(&list, &["Much newer events are not covered"]);
+    let invalid = site.get("?show=events&transaction=7").await;
+    assert_eq!(invalid.status(), StatusCode::BAD_REQUEST);
 }

@@ -103,7 +103,8 @@ fn encode(value: &str) -> String {
 async fn act_on_the_only_match(site: &Site, list: &str, button: &str) {
     let page = site.page(list).await;
     assert_eq!(page.matches("<article>").count(), 1, "{list}: {page}");
-    let page = site.page(&format!("?{}", submit(&page))).await;
+    let (up_to_search_form, _) = page.split_once("</form>").unwrap();
+    let page = site.page(&format!("?{}", submit(up_to_search_form))).await;
     assert_eq!(
         page.matches("<article>").count(),
         1,

@@ -1,5 +1,6 @@
 //! The pages of an outbox with subscriptions, and of each subscription.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use axum::http::StatusCode;
@@ -103,7 +104,7 @@ async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
         &[
             "No alerts",
             "?show=subscriptions\">Subscriptions</a>",
-            "Dispatched per minute",
+            "Delivered per minute",
         ],
     );
     assert_eq!(names(&page), ["mail", "partner", "search"]);
@@ -145,7 +146,6 @@ async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
     assert_contains(
         &page,
         &[
-            "No undispatched events",
             "<b>1 subscription has no relay</b>",
             "<b>2 subscriptions have dead letters</b>",
             "<b>1 subscription is lagging</b>: <a href=\"?subscription=mail\">mail</a>",
@@ -276,14 +276,27 @@ async fn each_subscription_has_its_own_pages(t: TestDb) {
         &site.page("?subscription=partner&show=events").await,
         &["&quot;gone&quot;", "no such address"],
     );
-    let outbox = site.page("?show=events").await;
-    assert_eq!(
-        outbox
-            .matches("<span class=\"chip\">dispatched</span>")
-            .count(),
-        5,
-        "{outbox}"
-    );
+    // Without a status, an event is listed once, with its most urgent status.
+    for (filter, count, text) in [
+        (
+            "",
+            5,
+            ">mail and 1 more</span><span class=\"chip bad\">dead letter",
+        ),
+        ("q=503", 1, ">mail</span><span class=\"chip warn\">retrying"),
+        ("state=pending", 3, "?subscription=partner&amp;event="),
+        ("state=retrying", 1, "the bank answered 503"),
+        ("state=dead", 2, "no such address"),
+        ("state=dead&body=gone&key=Order:7", 2, ">partner</span>"),
+        ("state=delivered", 7, ">search</span>"),
+        ("state=delivered&topic=user&body=busy", 1, ">search</span>"),
+    ] {
+        let page = site.page(&format!("?show=events&{filter}")).await;
+        assert_eq!(page.matches("<article>").count(), count, "{filter}: {page}");
+        assert_contains(&page, &[text, "<option value=\"partner\">"]);
+    }
+    let topics = site.page("?show=topics").await;
+    assert_eq!(topics.matches("wide topic").count(), 5, "{topics}");
 
     // A new subscription with the same name has none of the old one's statistics.
     let admin = OutboxAdmin::new(t.db.clone());
@@ -300,7 +313,7 @@ async fn each_subscription_has_its_own_pages(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn the_charts_count_only_the_selected_subscription(t: TestDb) {
+async fn the_charts_count_the_selected_subscription_or_all(t: TestDb) {
     let [dead, _] = fill(&t).await;
     // The charts reach back as far as the oldest published event.
     t.execute(&format!(
@@ -309,7 +322,12 @@ async fn the_charts_count_only_the_selected_subscription(t: TestDb) {
     ))
     .await;
     let site = site(&t).await;
-    for (name, expected) in [("mail", (2, 5)), ("partner", (0, 2)), ("search", (5, 5))] {
+    for (name, expected) in [
+        ("mail", (2, 5)),
+        ("partner", (0, 2)),
+        ("search", (5, 5)),
+        ("", (7, 12)),
+    ] {
         let page = site.page(&format!("?subscription={name}")).await;
         let tooltips = page
             .split("<title>")
@@ -470,6 +488,8 @@ async fn retries_and_deletions_affect_only_the_selected_subscription(t: TestDb) 
             .page(&format!("?subscription={name}&show=operations"))
             .await;
         assert!(page.contains(own) && !page.contains(other), "{page}");
+        let row = format!(">{name}</a></td><td class=\"action\">{own}");
+        assert_contains(&site.page("?show=operations").await, &[&row]);
     }
 }
 
@@ -597,6 +617,17 @@ async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
         let queries = statements.take_all();
         assert!(queries.len() < 40, "{link}: {queries:#?}");
     }
+
+    // The event is pending in 997 subscriptions, so its rows span pages.
+    let mut listed = BTreeSet::new();
+    let mut link = "?show=events&state=pending".to_owned();
+    for _ in 0..3 {
+        let page = site.page(&link).await;
+        let cells = page.split("<span class=\"in\"").skip(1);
+        listed.extend(cells.map(|cell| between(cell, ">", "<").to_owned()));
+        link = between(&page, "<a class=\"button\" href=\"", "\"").replace("&amp;", "&");
+    }
+    assert_eq!(listed.len(), 150);
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]

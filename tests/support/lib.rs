@@ -7,6 +7,7 @@
 )]
 
 pub mod admin;
+pub mod browser;
 pub mod chromium;
 pub mod citus;
 pub mod database;

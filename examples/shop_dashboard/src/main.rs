@@ -22,7 +22,6 @@ use axum::middleware::from_fn_with_state;
 use axum::response::Redirect;
 use axum::routing::get;
 use hare_seaorm::dashboard::Dashboard;
-use hare_seaorm::{CallableDelivery, OutboxRelay};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, DbErr, Schema};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use tokio::net::TcpListener;
@@ -67,7 +66,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     create_tables(&db).await?;
     shop::seed(&db).await?;
 
-    let relay = OutboxRelay::new(db.clone(), CallableDelivery::new(receivers::receive)).start()?;
+    let relay = receivers::relay(&db).start()?;
     let address = std::env::args()
         .nth(1)
         .unwrap_or_else(|| "127.0.0.1:3000".to_owned());

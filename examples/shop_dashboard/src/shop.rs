@@ -7,9 +7,9 @@ use std::time::Duration;
 use chrono::{TimeDelta, Utc};
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{ContextHeaders, with_context};
-use hare_seaorm::{CallableDelivery, OutboxMessage, OutboxRelay, outbox};
+use hare_seaorm::{OutboxMessage, OutboxRelay, outbox};
 use sea_orm::sea_query::Expr;
-use sea_orm::{ColumnTrait, DatabaseConnection, EntityTrait, QueryFilter, Set};
+use sea_orm::{ColumnTrait, ConnectionTrait, DatabaseConnection, EntityTrait, QueryFilter, Set};
 use serde_json::json;
 
 use crate::{product, receivers};
@@ -55,7 +55,7 @@ async fn place_order(db: &DatabaseConnection, order: usize) -> Result<(), BoxErr
 
 /// Seeds the outbox with yesterday's price changes, an hour of orders, some failures and a pause.
 pub async fn seed(db: &DatabaseConnection) -> Result<(), BoxError> {
-    let relay = OutboxRelay::new(db.clone(), CallableDelivery::new(receivers::receive));
+    let relay = receivers::relay(db);
     seed_price_changes(db, &relay).await?;
     seed_orders(db, &relay).await?;
     seed_failures(db, &relay).await?;
@@ -101,6 +101,7 @@ async fn seed_orders(db: &DatabaseConnection, relay: &OutboxRelay) -> Result<(),
 /// Enqueues Grace's receipts and three refunds, none of which can be delivered, and makes them 23
 /// minutes old.
 async fn seed_failures(db: &DatabaseConnection, relay: &OutboxRelay) -> Result<(), BoxError> {
+    let last_sequence = max_sequence(db).await?;
     for order in 331..334 {
         let payload = json!({"to": "grace@example.org", "order": order});
         let receipt = OutboxMessage::new("mail.receipt", &payload)?.ordering_key("grace");
@@ -111,15 +112,7 @@ async fn seed_failures(db: &DatabaseConnection, relay: &OutboxRelay) -> Result<(
         outbox::enqueue(db, refund).await?;
     }
     relay.flush(100).await?;
-    outbox::Entity::update_many()
-        .col_expr(
-            outbox::Column::CreatedAt,
-            timestamp_ago(TimeDelta::minutes(23)),
-        )
-        .filter(outbox::Column::PublishedAt.is_null())
-        .exec(db)
-        .await?;
-    Ok(())
+    backdate(db, last_sequence, |_| TimeDelta::minutes(23)).await
 }
 
 /// Pauses the warehouse topics, and enqueues three events that the pause blocks.
@@ -148,7 +141,7 @@ async fn max_sequence(db: &DatabaseConnection) -> Result<i64, BoxError> {
 /// Backdates the events whose sequence is greater than `after`.
 ///
 /// `age_of` returns an event's age, given its index among those events. Each event is marked as
-/// published 40 ms after its creation.
+/// dispatched 40 ms after its creation, and as delivered then if it has been delivered.
 async fn backdate(
     db: &DatabaseConnection,
     after: i64,
@@ -170,6 +163,12 @@ async fn backdate(
             .exec(db)
             .await?;
     }
+    db.execute_unprepared(
+        "UPDATE hare_delivery AS d SET created_at = o.created_at, \
+         published_at = CASE WHEN d.published_at IS NOT NULL THEN o.published_at END \
+         FROM hare_outbox AS o WHERE o.sequence = d.sequence",
+    )
+    .await?;
     Ok(())
 }
 

@@ -9,6 +9,7 @@ mod changes;
 mod cli;
 mod config;
 mod cost;
+mod dashboard_cost;
 mod deduplication;
 mod delivery;
 mod deploys;

@@ -7,15 +7,14 @@
 )]
 
 use hare_seaorm::outbox;
+use hare_seaorm_tests::browser::Browser;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, Empty, TestDb, free_port, on_backends, within};
 use sea_orm::{ColumnTrait, EntityTrait, QueryFilter};
 use serde_json::{Value, json};
 
-mod browser;
 mod program;
 
-use browser::Browser;
 use program::Helpdesk;
 
 /// The example imports twelve tickets and closes one. The test opens and closes another.

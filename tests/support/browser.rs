@@ -5,16 +5,20 @@
 //!
 //! [protocol]: https://chromedevtools.github.io/devtools-protocol/
 
+use std::path::Path;
 use std::process::Stdio;
 
-use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{chromium, within};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdout, Command};
 
+use crate::waiting::eventually;
+use crate::{chromium, within};
+
 /// A browser with one page, killed on drop.
+#[derive(Debug)]
 pub struct Browser {
     process: Child,
     responses: BufReader<ChildStdout>,
@@ -87,9 +91,33 @@ impl Browser {
     }
 
     /// Waits until the first element that matches `selector` has exactly this text.
+    #[expect(clippy::print_stdout, reason = "shows which wait has timed out")]
     pub async fn wait_for_text(&mut self, selector: &str, text: &str) {
         println!("waiting for {text:?} in {selector}");
         let script = format!("document.querySelector({}).textContent", json!(selector));
         eventually(async || self.evaluate(&script).await == text).await;
+    }
+
+    /// Waits for an element that matches `selector`, and clicks it.
+    pub async fn click(&mut self, selector: &str) {
+        let script = format!("document.querySelector({}).click(), true", json!(selector));
+        eventually(async || self.evaluate(&script).await == true).await;
+    }
+
+    /// Sets the size of the screen, in pixels.
+    pub async fn resize(&mut self, width: u32, height: u32) {
+        let screen =
+            json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false});
+        self.call("Emulation.setDeviceMetricsOverride", screen)
+            .await;
+    }
+
+    /// Waits until the page has loaded, and saves the screen as a PNG file.
+    pub async fn screenshot(&mut self, path: &Path) {
+        eventually(async || self.evaluate("document.readyState").await == "complete").await;
+        let response = self.call("Page.captureScreenshot", json!({})).await;
+        let data = response["result"]["data"].as_str();
+        let data = data.unwrap_or_else(|| panic!("no screenshot: {response}"));
+        std::fs::write(path, BASE64_STANDARD.decode(data).unwrap()).unwrap();
     }
 }

@@ -1,0 +1,121 @@
+//! Actions on selected rows, and on the matching events of all subscriptions.
+
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use hare_seaorm::dashboard::Dashboard;
+use hare_seaorm::{OutboxRelay, Subscription};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+
+use crate::site::{
+    Site, assert_contains, between, deliver, picky_receiver, user_from_header, write,
+};
+
+const ADA: (&str, &str) = ("x-user", "ada");
+const DEAD: &str = "hare_delivery WHERE dead_lettered_at IS NOT NULL";
+
+/// Fails two events with `payload` in both `<mail>` and `sms`, and serves a dashboard.
+async fn fail_twice(t: &TestDb, payload: &str) -> Site {
+    for topic in ["a", "b"] {
+        write(t, topic, "", payload).await;
+    }
+    let relay = OutboxRelay::with_subscriptions(t.db.clone())
+        .retry_base(Duration::from_secs(3600))
+        .subscribe(Subscription::new("<mail>", picky_receiver()))
+        .subscribe(Subscription::new("sms", picky_receiver()));
+    relay.flush(10).await.unwrap();
+    Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await
+}
+
+/// Returns the page's `row` fields as parameters.
+fn rows(page: &str) -> Vec<String> {
+    let fields = page.split("name=\"row\"").skip(1);
+    let values = fields.map(|field| between(field, "value=\"", "\""));
+    values.map(|value| format!("&row={value}")).collect()
+}
+
+#[on_every_backend]
+async fn an_action_affects_each_selected_event_only_in_its_own_subscription(t: TestDb) {
+    let site = fail_twice(&t, "busy").await;
+    let listed = rows(&site.page("?show=events&state=retrying").await);
+    // `b` in `sms`, and `a` in `<mail>`.
+    let selected = format!("select=rows{}{}", listed[0], listed[3]);
+    let form = format!("act=dead_letter&state=retrying&{selected}");
+    let confirmation = site.page(&format!("?{form}")).await;
+    assert_contains(
+        &confirmation,
+        &[
+            "Dead-letter 2 failed events?",
+            "<li>&lt;mail&gt; (1)</li><li>sms (1)</li>",
+        ],
+    );
+    assert_eq!(rows(&confirmation), [&*listed[0], &*listed[3]]);
+    for headers in [&[][..], &[ADA, ("sec-fetch-site", "cross-site")]] {
+        let refused = site.post(&form, headers).await;
+        assert_eq!(refused.status(), StatusCode::FORBIDDEN);
+    }
+    site.perform(&form).await;
+    let dead = site.page("?show=events&state=dead").await;
+    assert_eq!(rows(&dead), [&*listed[0], &*listed[3]]);
+    for link in ["?show=operations", "?show=operations&subscription=sms"] {
+        let log = site.page(link).await;
+        assert_eq!(log.matches("Dead-lettered").count(), 1, "{log}");
+        assert_contains(&log, &["2 events", "&lt;mail&gt; (1), sms (1)"]);
+    }
+
+    // A confirmed event that is no longer a dead letter is not deleted.
+    site.perform(&format!("act=retry&state=dead&select=rows{}", listed[0]))
+        .await;
+    let done = site
+        .perform(&format!("act=delete&state=dead&{selected}"))
+        .await;
+    assert_contains(&site.page(&done).await, &["Deleted 1 dead letter"]);
+    assert_eq!(
+        (t.count("hare_delivery").await, t.count(DEAD).await),
+        (3, 0)
+    );
+}
+
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn only_a_confirmed_select_parameter_reaches_all_subscriptions(t: TestDb) {
+    let site = fail_twice(&t, "gone").await;
+    let id = t.outbox().await[0].id;
+    let row = &rows(&site.page("?show=events&state=dead").await)[0];
+    let page = site.page("?act=retry&state=dead&select=all").await;
+    assert_contains(&page, &["Retry 4 dead letters?", "<li>sms (2)</li>"]);
+    let mark = between(&page, "name=\"mark\" value=\"", "\"");
+    for (form, status) in [
+        ("act=retry&number=4".to_owned(), 303),
+        (format!("act=delete&event={id}"), 303),
+        (format!("act=delete&mark={mark}"), 404),
+        ("act=retry&select=all&number=4".to_owned(), 200),
+        (format!("act=delete&select=all&topic=a&mark={mark}"), 200),
+        ("act=retry&select=rows&number=4".to_owned(), 400),
+        ("act=retry&select=rows&row=7".to_owned(), 400),
+        (format!("act=retry&number=4{row}"), 400),
+    ] {
+        let response = site.post(&format!("{form}&state=dead"), &[ADA]).await;
+        assert_eq!(response.status().as_u16(), status, "{form}");
+        assert_eq!(t.count(DEAD).await, 4, "{form}");
+    }
+    site.perform(&format!("act=retry&state=dead&select=all&mark={mark}"))
+        .await;
+    assert_eq!(t.count(DEAD).await, 0);
+    assert_eq!(t.count("hare_operation WHERE action = 'retry'").await, 1);
+}
+
+#[on_backends(sqlite)]
+async fn rows_are_selected_in_an_outbox_without_subscriptions(t: TestDb) {
+    let kept = write(&t, "a", "", "gone").await;
+    write(&t, "a", "", "gone").await;
+    deliver(&t).await;
+    let list = "?show=events&state=dead";
+    let read_only = Site::of(Dashboard::new(t.db.clone())).await;
+    assert!(rows(&read_only.page(list).await).is_empty());
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
+    let newest = &rows(&site.page(list).await)[0];
+    site.perform(&format!("act=delete&state=dead&select=rows{newest}"))
+        .await;
+    let ids = Vec::from_iter(t.outbox().await.iter().map(|event| event.id));
+    assert_eq!(ids, [kept.id]);
+}

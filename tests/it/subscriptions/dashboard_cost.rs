@@ -1,0 +1,102 @@
+//! With 1,000 subscriptions, a dashboard page runs few statements and does not read the history.
+//! `scripts/soak dashboard` runs this with a million events.
+
+use hare_seaorm::dashboard::Dashboard;
+use hare_seaorm_tests::statements::Statements;
+use hare_seaorm_tests::{Backend, TestDb, numbers, on_backends};
+use tokio::net::TcpListener;
+
+use super::fixtures::{admin, write_bulk};
+use crate::relay::bench::at;
+use crate::relay::cost::read_so_far;
+
+const SUBSCRIPTIONS: usize = 1_000;
+
+/// The newest events go to every subscription, and the others to one each.
+const BROADCASTS: usize = 3;
+
+/// Delivers `events` events, except that 1% are pending and 1% are dead letters.
+async fn fill(t: &TestDb, events: usize) {
+    admin(t).create_subscription("customer").await.unwrap();
+    let columns = "outbox, topics, revision, created_at, start_mode, is_started";
+    t.execute(&format!(
+        "INSERT INTO hare_subscription (id, name, {columns}) \
+         SELECT n, CONCAT(name, n), {columns} FROM hare_subscription, {}",
+        numbers(SUBSCRIPTIONS)
+    ))
+    .await;
+    write_bulk(t, events, 100).await;
+    let past = at(t, -7_200.0);
+    t.execute(&format!(
+        "UPDATE hare_outbox SET created_at = {past}, published_at = {past}, \
+         leased_by = 'hare:dispatched'"
+    ))
+    .await;
+    let last_single = t.rows("SELECT MAX(sequence) FROM hare_outbox").await[0]
+        .try_get_by_index::<i64>(0)
+        .unwrap()
+        - BROADCASTS as i64;
+    for recipients in [
+        format!("o.sequence <= {last_single} AND s.id = o.sequence % {SUBSCRIPTIONS} + 1"),
+        format!("o.sequence > {last_single} AND s.id <= {SUBSCRIPTIONS}"),
+    ] {
+        t.execute(&format!(
+            "INSERT INTO hare_delivery \
+             (sequence, subscription_id, id, topic, created_at, published_at, dead_lettered_at) \
+             SELECT o.sequence, s.id, o.id, o.topic, o.created_at, \
+             CASE WHEN o.sequence % 101 > 1 OR o.sequence > {last_single} THEN o.published_at END, \
+             CASE WHEN o.sequence % 101 = 1 AND o.sequence <= {last_single} THEN o.published_at END \
+             FROM hare_outbox AS o JOIN hare_subscription AS s ON {recipients}"
+        ))
+        .await;
+    }
+    let analyze = match t.backend {
+        Backend::Postgres => "VACUUM ANALYZE",
+        _ => "ANALYZE TABLE",
+    };
+    t.execute(&format!(
+        "{analyze} hare_outbox, hare_delivery, hare_subscription"
+    ))
+    .await;
+}
+
+#[on_backends(postgres, mariadb, matrix(mysql))]
+async fn a_page_reads_the_backlog_but_not_the_history(t: TestDb) {
+    let events: usize =
+        std::env::var("HARE_TEST_ROWS").map_or(30_000, |rows| rows.parse().unwrap());
+    fill(&t, events).await;
+    let mut one = t.another_pool(1).await;
+    let statements = Statements::watch(&mut one);
+    let router = Dashboard::new(one.clone()).into_router();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/", listener.local_addr().unwrap());
+    tokio::spawn(async move { axum::serve(listener, router).await });
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+
+    // MariaDB and MySQL also count the rows of `hare_subscription` and of temporary tables.
+    let fixed = 20 * SUBSCRIPTIONS;
+    let backlog = events / 50;
+    let list = fixed + 5 * backlog;
+    let statistics = 5 * fixed + 30 * backlog + 8 * events.min(100_000);
+    for (link, text, bound) in [
+        ("?show=events", "and 999 more", list),
+        ("?show=events&state=pending", ">pending</span>", list),
+        ("?show=events&state=retrying", "No matching events", list),
+        ("?show=events&state=dead", ">dead letter</span>", list),
+        ("?show=events&state=delivered", ">delivered</span>", list),
+        ("?show=operations", "Audit log", fixed),
+        ("", "subscriptions have dead letters", statistics),
+        ("?show=topics", ">bulk</a>", statistics),
+    ] {
+        let before = read_so_far(&one, t.backend).await;
+        statements.take_all();
+        let response = client.get(format!("{url}{link}")).send().await.unwrap();
+        let page = response.text().await.unwrap();
+        let queries = statements.take_all().len();
+        let read = read_so_far(&one, t.backend).await - before;
+        println!("{link}: {queries} statements, {read} rows");
+        assert!(page.contains(text), "{link}: {page}");
+        assert!(queries < 45, "{link}: {queries} statements");
+        assert!(read < bound as i64, "{link}: {read} rows");
+    }
+}
