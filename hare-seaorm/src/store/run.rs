@@ -134,7 +134,7 @@ impl Store {
         store
     }
 
-    /// Returns whether this store reads the rows of [all subscriptions](Self::across_subscriptions).
+    /// Returns whether this store reads [all subscriptions](Self::across_subscriptions).
     pub(crate) fn spans_subscriptions(&self) -> bool {
         self.names.spans_subscriptions
     }
