@@ -42,10 +42,13 @@ impl HeaderFilter {
 
     /// Returns `true` if the header `name` is forwarded. ASCII case is ignored, as in HTTP.
     pub(super) fn allows(&self, name: &str) -> bool {
-        let Some(allowed) = &self.allowed else {
-            return true;
-        };
-        has_library_prefix(name) || allowed.iter().any(|other| other.eq_ignore_ascii_case(name))
+        self.lists(name) || has_library_prefix(name)
+    }
+
+    /// Like [`allows`](Self::allows), but without the exception for the [`LIBRARY_PREFIX`].
+    pub(super) fn lists(&self, name: &str) -> bool {
+        let is_listed = |other: &String| other.eq_ignore_ascii_case(name);
+        (self.allowed.as_ref()).is_none_or(|allowed| allowed.iter().any(is_listed))
     }
 
     /// Returns one message for each invalid name in the list.

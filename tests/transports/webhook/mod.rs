@@ -71,6 +71,18 @@ async fn the_ordering_key_is_in_a_header() {
     assert_ordering_key_arrives(tested().await).await;
 }
 
+#[tokio::test]
+async fn an_allow_list_must_name_the_ordering_key() {
+    const HEADER: &str = "hare-outbox-ordering-key";
+    let Tested { delivery, receiver } = tested().await;
+    let mut sent = event("a", &1);
+    sent.ordering_key = Some("ada".to_owned());
+    for (listed, key) in [("traceparent", None), (HEADER, Some("ada"))] {
+        send(&delivery.clone().forward_headers([listed]), &sent).await;
+        assert_eq!(receiver.next().await.event.header(HEADER), key);
+    }
+}
+
 fn with_headers(headers: serde_json::Value) -> outbox::Model {
     let mut event = event("shop.order.placed", &json!({"id": 7}));
     event.headers = JsonText::of(&headers).unwrap();

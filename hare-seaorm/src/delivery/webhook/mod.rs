@@ -286,7 +286,8 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
 
     /// Sends only the listed headers of each event. By default, all of them are sent.
     ///
-    /// The library's headers are always sent. See [`HeaderNames`](super::HeaderNames#allow-list)
+    /// The ordering key is sent only if you list its header, `hare-outbox-ordering-key`. The
+    /// library's other headers are always sent. See [`HeaderNames`](super::HeaderNames#allow-list)
     /// for how names are matched and validated.
     ///
     /// The list does not affect the content type, the signatures, the attributes of a CloudEvent,

@@ -71,10 +71,13 @@ impl RequestOptions {
                     .iter()
                     .any(|reserved| reserved.eq_ignore_ascii_case(name))
         };
-        let event_headers = self
-            .header_names
-            .headers_of(event)?
+        let (event_headers, ordering_key) = self.header_names.headers_and_ordering_key(event)?;
+        // A list says what a third party may see, and the key can have a value that the payload
+        // omits.
+        let ordering_key = ordering_key.filter(|(name, _)| self.header_names.filter.lists(name));
+        let event_headers = event_headers
             .into_iter()
+            .chain(ordering_key)
             .map(|(name, value)| (encoded_name(&name), encoded_value(value)))
             .filter(|(name, _)| !is_reserved(name));
 
