@@ -50,17 +50,22 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let previewing = self.queue.store.preview_claim(&request);
         let preview = batches.drive_during(previewing).await?;
         let events = preview.claimable + preview.blocked;
-        // If blocked events hide the rest of the queue, the claim parks them.
-        if preview.claimable >= capacity.events || events >= scan.heads {
+        // The queue has a backlog, or blocked events hide its rest. The claim parks those.
+        if events >= scan.heads {
             return Ok(None);
         }
         if preview.claimable == 0 {
             return self.park_instead_of_claiming(batches).await.map(Some);
         }
-        let remaining = preview.age.and_then(|age| max_wait.checked_sub(age));
-        let Some(remaining) = remaining else {
+        let Some(age) = preview.age else {
             return Ok(None);
         };
+        let remaining = max_wait.saturating_sub(age);
+        if remaining.is_zero() || preview.claimable >= capacity.events {
+            // The keys of the last batch say nothing about this one, and the queue is short.
+            self.planner().reset_sizing();
+            return Ok(None);
+        }
         let pause = PAUSE_PER_EVENT * u32::try_from(events).unwrap_or(u32::MAX);
         let due_at = started_at + remaining;
         *self.next_preview_at.lock() = Some(due_at.min(self.now() + pause));

@@ -24,10 +24,6 @@ use crate::store::claim::{
 /// The delays before a claim is retried.
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(100)];
 
-/// The fewest heads, and events of each, that the claim of a batch handler reads. The planner's
-/// smaller estimates give a short batch whenever the number of keys changes.
-const MIN_BATCH_HANDLER_SCAN: usize = 128;
-
 /// The result of one claim step.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::relay) struct ClaimStep {
@@ -132,14 +128,9 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         capacity: Capacity,
     ) -> Result<ClaimStep, Error> {
         let was_busy = batches.load().batches > 0;
-        let mut scan = self
+        let scan = self
             .planner()
             .plan(&capacity.limits, capacity.events, self.now());
-        if self.queue.options.has_batch_handler {
-            let min_size = scan.limit.min(MIN_BATCH_HANDLER_SCAN);
-            scan.heads = scan.heads.max(min_size);
-            scan.lane_length = scan.lane_length.max(min_size);
-        }
         let request = self.request(self.available_events(topics), scan, capacity);
         let claim = self.execute(batches, request).await?;
 

@@ -81,6 +81,11 @@ impl ClaimPlanner {
         self.event_bytes = bytes;
     }
 
+    /// Makes the next claim read enough heads and lanes to fill its batch, whatever its keys are.
+    pub(super) fn reset_sizing(&mut self) {
+        self.window.reset_sizing();
+    }
+
     /// Records that a batch has ended.
     pub(super) fn batch_ended(&mut self) {
         self.window.batch_ended();

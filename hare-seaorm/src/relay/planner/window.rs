@@ -78,6 +78,10 @@ impl Window {
         Some(after_stall.max(self.search_not_before.unwrap_or(after_stall)))
     }
 
+    pub(super) fn reset_sizing(&mut self) {
+        self.needed_heads = None;
+    }
+
     /// Records that a batch has ended, so that its keys can be claimed again.
     pub(super) fn batch_ended(&mut self) {
         self.stalled_at = None;
