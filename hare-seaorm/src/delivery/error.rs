@@ -158,8 +158,8 @@ impl DeliveryError {
     }
 
     /// Returns `true` if another event of the same call may have caused the error.
-    pub(crate) fn is_inconclusive(&self) -> bool {
-        self.is_shared && !self.stops_sends() && !self.is_throttled()
+    pub(crate) fn is_shared(&self) -> bool {
+        self.is_shared
     }
 
     /// Returns a copy that has only the message of the source, and no report.

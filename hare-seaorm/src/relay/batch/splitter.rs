@@ -25,17 +25,22 @@ impl Splitter {
 
     /// Records the results of a batch handler's call. Returns `true` if they do not show which
     /// event has failed. The caller must then discard them, and send all the events again.
+    ///
+    /// An outage splits no call. A `throttled` error splits it only if an event `is_overdue`,
+    /// because the error would then count as an attempt.
     pub(in crate::relay) fn must_split(
         &mut self,
         results: &[Result<Receipt, DeliveryError>],
+        is_overdue: bool,
         store: &Store,
     ) -> bool {
         let errors = results.iter().filter_map(|result| result.as_ref().err());
-        // An abort fails every event of the call too.
-        let is_shared = |error: &&DeliveryError| {
-            error.is_inconclusive() || (error.is_aborted() && results.len() > 1)
+        let is_inconclusive = |error: &&DeliveryError| {
+            // An abort fails every event of the call too.
+            let is_shared = error.is_shared() || (error.is_aborted() && results.len() > 1);
+            is_shared && !error.stops_sends() && (is_overdue || !error.is_throttled())
         };
-        let shared = Vec::from_iter(errors.filter(is_shared));
+        let shared = Vec::from_iter(errors.filter(is_inconclusive));
         let Some(&error) = shared.first() else {
             if results.iter().all(Result::is_ok) {
                 let factor = if self.has_succeeded { 2 } else { 1 };

@@ -166,13 +166,15 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             self.control.record_response(sequence);
         }
 
-        if is_blocked || (error.is_unavailable() && !self.is_overdue(sequence, due_since(&event))) {
+        // The outage of a batch handler counts attempts only in its probes, which have one event.
+        let may_count = !error.is_shared() && self.is_overdue(sequence, due_since(&event));
+        if is_blocked || (error.is_unavailable() && !may_count) {
             if !is_blocked {
                 let text = outage_text(event.last_error(), &error.text_with_answer());
                 self.outcomes.errors.push((sequence, storable_text(&text)));
             }
             self.release_unsent(&event);
-        } else if error.is_throttled() && !self.is_overdue(sequence, throttled_since(&event)) {
+        } else if error.is_throttled() && !self.is_overdue_if_throttled(&event) {
             self.defer(sequence, &error.text_with_answer(), error.throttle_delay());
         } else {
             self.outcomes.failed.push((event, error));
@@ -194,6 +196,11 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             reason: storable_text(&deferral_text(reason)),
             delay,
         });
+    }
+
+    /// Returns whether a `throttled` error counts as an attempt of `event`.
+    pub(super) fn is_overdue_if_throttled(&self, event: &E::Model) -> bool {
+        self.is_overdue(event.sequence(), throttled_since(event))
     }
 
     /// Returns whether an event that has waited since `time` has exceeded `max_unavailable`.

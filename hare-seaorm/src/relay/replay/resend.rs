@@ -199,7 +199,10 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             .with_pool_permits(pool_permits)
             .with_send_control(Arc::clone(&control) as Arc<dyn SendControl>);
         let results = deliver_traced_batch(delivery, &round, limits).await;
-        if self.options.has_batch_handler && self.splitter.must_split(&results, &self.store) {
+        let is_overdue = self.is_overdue();
+        if self.options.has_batch_handler
+            && self.splitter.must_split(&results, is_overdue, &self.store)
+        {
             self.remaining.extend(round);
             return Vec::new();
         }
@@ -250,10 +253,14 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
         failures.into_iter().map(restore).collect()
     }
 
+    fn is_overdue(&self) -> bool {
+        let max_unavailable = self.options.max_unavailable;
+        max_unavailable.is_some_and(|limit| self.started_at.elapsed() > limit)
+    }
+
     /// Counts the failures of a round, and returns the delay before the next round.
     fn record_failures(&mut self, failures: Vec<(E::Model, DeliveryError)>) -> Duration {
-        let max_unavailable = self.options.max_unavailable;
-        let is_overdue = max_unavailable.is_some_and(|limit| self.started_at.elapsed() > limit);
+        let is_overdue = self.is_overdue();
         let mut longest: Option<(Duration, i64, DeliveryError)> = None;
         for (event, error) in failures {
             let sequence = event.sequence();

@@ -138,6 +138,40 @@ async fn an_outage_splits_no_call_unless_an_event_may_have_caused_it(t: TestDb) 
 }
 
 #[on_backends(sqlite)]
+async fn an_overdue_call_makes_no_dead_letters_of_the_other_events(t: TestDb) {
+    for failure in ["unavailable", "throttled"] {
+        t.execute("DELETE FROM hare_delivery").await;
+        write_messages(&t, ["ok", "ok", failure].map(message)).await;
+        let clock = TestClock::new();
+        let relay = relay(&t, search().0.max_delivery_attempts(1))
+            .max_unavailable(HOUR)
+            .clock(clock.clone());
+        assert_eq!(relay.poll_once().await.unwrap().released, 3, "{failure}");
+        clock.advance(2 * HOUR);
+        assert_ne!(flush(&relay).await.delivered, 0, "{failure}");
+        let dead = "hare_delivery WHERE topic = 'ok' AND dead_lettered_at IS NOT NULL";
+        assert_eq!(t.count(dead).await, 0, "{failure}");
+    }
+}
+
+#[on_backends(sqlite)]
+async fn a_lane_that_is_released_after_a_failed_call_gets_a_record(t: TestDb) {
+    // The outage ends the batch after the split, before the second event has a call of its own.
+    async fn fail(events: Vec<Model>) -> Result<(), DeliveryError> {
+        Err(match events.len() {
+            1 => DeliveryError::unavailable("down"),
+            _ => DeliveryError::failed("refused"),
+        })
+    }
+
+    write_messages(&t, ["first", "second"].map(message)).await;
+    let relay = relay(&t, Subscription::typed("search", fail));
+    assert_eq!(relay.poll_once().await.unwrap().released, 2);
+    let recorded = "hare_delivery WHERE attempts = 0 AND last_error LIKE 'a call with several%'";
+    assert_eq!(t.count(recorded).await, 1);
+}
+
+#[on_backends(sqlite)]
 async fn an_event_that_cannot_be_decoded_blocks_only_its_own_key(t: TestDb) {
     #[derive(Deserialize)]
     struct Document {
@@ -212,6 +246,7 @@ async fn a_batch_waits_until_it_is_full_or_its_oldest_event_is_due(t: TestDb) {
         eventually(async || t.count("hare_delivery").await == rows).await;
         within(clock.until_idle()).await;
     }
+    eventually(async || t.count(DELIVERED).await == 3).await;
     assert_eq!(calls.take(), [&written[..3]]);
     let unleased = "hare_delivery WHERE published_at IS NULL AND lease_token IS NULL";
     assert_eq!(

@@ -24,6 +24,9 @@ use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::batch::key_locks::LockedLane;
 use crate::relay::pipeline::sender::{BatchSender, SendResult, call};
 
+/// The `last_error` of an event that is released after its call was split.
+const SPLIT: &str = "a call with several events failed; this event has counted no attempt";
+
 /// An event whose call has ended with a [`busy`](DeliveryError::busy) error. The next call shows
 /// whether the event has caused it.
 type BusyEvent<M> = Option<(M, DeliveryError)>;
@@ -41,17 +44,28 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         lanes: &mut [LockedLane<E::Model>],
     ) -> Result<(), Error> {
         let mut busy = None;
-        let result = self.make_calls(lanes, &mut busy).await;
+        let mut split_heads = HashSet::new();
+        let result = self.make_calls(lanes, &mut busy, &mut split_heads).await;
         if let Some((event, error)) = busy {
             self.record_result(event, Err(error), false);
         }
+        // A failed call may have had effects. Each of its lanes therefore needs a record, which
+        // detects a lost lease. A release alone would not.
+        for sequence in self.outcomes.sent() {
+            split_heads.remove(&sequence);
+        }
+        let error_of = |sequence: i64| (sequence, SPLIT.to_owned());
+        let errors = split_heads.into_iter().map(error_of);
+        self.outcomes.errors.extend(errors);
         result
     }
 
+    /// Adds the first event of each lane in a call that is split to `split_heads`.
     async fn make_calls(
         &mut self,
         lanes: &mut [LockedLane<E::Model>],
         busy: &mut BusyEvent<E::Model>,
+        split_heads: &mut HashSet<i64>,
     ) -> Result<(), Error> {
         let pipeline = self.pipeline;
         let interrupt_at = Instant::now() + pipeline.queue.options.delivery_timeout;
@@ -77,9 +91,15 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
                 return Ok(());
             }
             let (events, results) = self.call_handler(events).await?;
-            if splitter.must_split(&results, &pipeline.queue.store) {
-                for (index, event) in zip(indexes, events).rev() {
+            let is_overdue = events
+                .iter()
+                .any(|event| self.is_overdue_if_throttled(event));
+            if splitter.must_split(&results, is_overdue, &pipeline.queue.store) {
+                for (&index, event) in zip(&indexes, events).rev() {
                     lanes[index].events.push_front(event);
+                }
+                for index in indexes {
+                    split_heads.extend(lanes[index].events.front().map(OutboxEvent::sequence));
                 }
                 continue;
             }
