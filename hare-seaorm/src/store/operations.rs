@@ -41,6 +41,7 @@ use super::table::TableNames;
 use crate::error::{Error, is_denied, is_unknown_table};
 
 const LOOKING_FOR_PAUSES: &str = "looking for paused topics";
+const RECORDING: &str = "recording an operation";
 
 /// The kind of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -127,6 +128,14 @@ pub(crate) struct FinishedOperation {
     pub(crate) events: u64,
 }
 
+/// A recorded retry that a later one can replace.
+#[derive(Debug, FromQueryResult)]
+struct RetryRecord {
+    id: Uuid,
+    topic: Option<String>,
+    operator: Option<String>,
+}
+
 impl Store {
     /// Returns the name under which `hare_operation` refers to this outbox.
     ///
@@ -210,11 +219,23 @@ impl Store {
     }
 
     /// Records a finished operation, and returns its id.
+    ///
+    /// A retry without an operator, or of no events, is recorded mainly for relays. It replaces the
+    /// last such record of its queue, topic and operator, so that a loop cannot fill the table.
     pub(crate) async fn record_operation(
         &self,
         outbox: &OutboxName,
         operation: &FinishedOperation,
     ) -> Result<Uuid, Error> {
+        if let Some(id) = self.find_replaceable(outbox, operation).await? {
+            let statement = |charset| replace_statement(&self.names, id, operation, charset);
+            let update = |charset| self.execute(RECORDING, statement(charset));
+            let result = Charset::Unicode.with_fallback(update).await;
+            // An operator's role may have only the `INSERT` privilege.
+            if operation.operator.is_none() || matches!(result, Ok(1..)) {
+                return result.map(|_| id);
+            }
+        }
         self.mark_if_external(outbox).await?;
         let id = Uuid::now_v7();
         let statement = |charset| {
@@ -226,16 +247,33 @@ impl Store {
                 charset,
             )
         };
-        let insert = |charset| self.execute("recording an operation", statement(charset));
+        let insert = |charset| self.execute(RECORDING, statement(charset));
         Charset::Unicode.with_fallback(insert).await.map(|_| id)
+    }
+
+    /// Returns the id of the record that `operation` [replaces](Self::record_operation).
+    async fn find_replaceable(
+        &self,
+        outbox: &OutboxName,
+        operation: &FinishedOperation,
+    ) -> Result<Option<Uuid>, Error> {
+        let is_audited = operation.operator.is_some() && operation.events > 0;
+        if operation.action != Action::Retry || is_audited {
+            return Ok(None);
+        }
+        let name = queue_name(&self.names, &outbox.qualified);
+        let statement = replaceable_statement(&self.names, &name);
+        let records = self.all(RECORDING, statement, model::<RetryRecord>).await?;
+        Ok(records
+            .into_iter()
+            .find(|record| record.topic == operation.topic && record.operator == operation.operator)
+            .map(|record| record.id))
     }
 
     /// Corrects the number of events of a recorded operation.
     pub(crate) async fn set_operation_events(&self, id: Uuid, events: u64) -> Result<(), Error> {
         let statement = set_events_statement(&self.names, id, events);
-        self.execute("recording an operation", statement)
-            .await
-            .map(drop)
+        self.execute(RECORDING, statement).await.map(drop)
     }
 
     /// Returns the active holds of this outbox and of the store's subscriptions, oldest first.
@@ -483,6 +521,32 @@ fn record_operation_statement(
     )
 }
 
+fn replaceable_statement(names: &TableNames, outbox: &str) -> Statement {
+    statement!(
+        names,
+        "SELECT id, topic, operator FROM hare_operation\
+         \nWHERE outbox = {outbox} AND action = {action} AND (operator IS NULL OR events = 0)",
+        outbox,
+        action = Action::Retry.name(),
+    )
+}
+
+fn replace_statement(
+    names: &TableNames,
+    id: Uuid,
+    operation: &FinishedOperation,
+    charset: Charset,
+) -> Statement {
+    statement!(
+        names,
+        "UPDATE hare_operation SET reason = {what}, events = {events}, began_at = {now}, ended_at = {now}\
+         \nWHERE id = {id}",
+        what = charset.text(&operation.description),
+        events = number(operation.events),
+        id,
+    )
+}
+
 fn set_events_statement(names: &TableNames, id: Uuid, events: u64) -> Statement {
     statement!(
         names,
@@ -562,6 +626,8 @@ mod tests {
                 &operation,
                 Charset::Unicode,
             ),
+            replaceable_statement(names, "public.hare_outbox"),
+            replace_statement(names, id, &operation, Charset::Unicode),
             set_events_statement(names, id, 6),
         ];
         if names.backend != DbBackend::Sqlite {

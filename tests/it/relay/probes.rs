@@ -66,6 +66,11 @@ async fn a_retry_makes_each_relay_probe_once_and_then_deliver_the_backlog(t: Tes
             within(handle.stop()).await;
         }
         assert!(admin.outages().await.unwrap().is_empty());
+        // The second retry of each queue has replaced the record of the first.
+        assert_eq!(
+            t.count("hare_operation WHERE action = 'retry'").await,
+            if has_subscription { 2 } else { 1 }
+        );
     }
 }
 
