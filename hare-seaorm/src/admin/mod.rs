@@ -112,7 +112,8 @@ impl OutboxAdmin {
         }
     }
 
-    /// Sets the operator name that is recorded with every change that this handle makes.
+    /// Sets the operator name that is recorded with this handle's changes, except for cleanups of
+    /// published events.
     ///
     /// The [dashboard](../dashboard/index.html) shows these records. Without an operator name,
     /// only pauses, retries and dead-lettering are recorded.

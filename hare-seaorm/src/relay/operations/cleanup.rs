@@ -164,19 +164,18 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
         let filter = self.filter()?;
         let mut deleted = 0;
         let result = self.clean_all(&filter, &mut deleted).await;
-        let events = match self.state {
-            FinalState::Published => "Delivered events",
-            FinalState::DeadLettered => "Dead letters",
-        };
-        let outbox = self.outbox;
-        let description = format!(
-            "{events} older than {}. {}",
-            describe_age(self.older_than),
-            describe_topics(&outbox.options.topics.filter())
-        );
-        outbox
-            .record_operation(Action::Delete, description, deleted)
-            .await;
+        // Deleting published events is routine, and a cron job would flood the audit log.
+        if matches!(self.state, FinalState::DeadLettered) {
+            let outbox = self.outbox;
+            let description = format!(
+                "Dead letters older than {}. {}",
+                describe_age(self.older_than),
+                describe_topics(&outbox.options.topics.filter())
+            );
+            outbox
+                .record_operation(Action::Delete, description, deleted)
+                .await;
+        }
         result.map(|()| deleted)
     }
 
