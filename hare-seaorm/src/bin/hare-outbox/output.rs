@@ -1,7 +1,7 @@
 //! Prints the results of commands to standard output, as text or, with `--json`, as JSON lines.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::io::{self, Write};
 
 use hare_seaorm::admin::{
@@ -125,6 +125,12 @@ impl Output {
                 self.print_breakdown(breakdown)?;
             }
             self.print_outages(&status.outages)?;
+            if !status.outages.is_empty() {
+                self.print_line(
+                    "An outage delays all pending events of its receiver. RETRYING counts only \
+                     those that were sent, and BLOCKED those behind them.",
+                )?;
+            }
         }
         if let Some(breakdown) = breakdown {
             warn_about_unserved(breakdown.subscriptions.iter().map(|(status, _)| status));
@@ -136,8 +142,12 @@ impl Output {
         if !outages.is_empty() {
             self.print_line("")?;
         }
+        // The errors of one receiver can differ, for example in a request id.
+        let mut receivers = HashSet::new();
         for outage in outages {
-            self.print_line(&format!("Unavailable: {}", describe_outage(outage)))?;
+            if receivers.insert((&outage.subscription, &outage.topics)) {
+                self.print_line(&format!("Unavailable: {}", describe_outage(outage)))?;
+            }
         }
         Ok(())
     }
