@@ -109,6 +109,19 @@ async fn a_subscription_is_unavailable_until_its_receiver_recovers(t: TestDb) {
     assert_contains(&page(&t, "").await, &["No alerts"]);
 }
 
+#[on_backends(sqlite)]
+async fn a_retry_of_an_event_that_is_already_due_reports_the_probe(t: TestDb) {
+    let id = write(&t, "order", "", "busy").await.id;
+    deliver(&t).await;
+    let dashboard = Dashboard::new(t.db.clone()).operator(|_| Some("ada".to_owned()));
+    let site = Site::of(dashboard).await;
+    let form = format!("act=retry&state=retrying&select=rows&row={id}");
+    for notice in ["Queued 1 event for retry", "Asked the relays to probe"] {
+        let done = site.perform(&form).await;
+        assert_contains(&site.page(&done).await, &[notice]);
+    }
+}
+
 #[on_every_backend]
 async fn an_outage_of_a_direct_relay_or_a_route_raises_an_alert(t: TestDb) {
     for is_routed in [false, true] {

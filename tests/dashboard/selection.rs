@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use axum::http::StatusCode;
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::{OutboxRelay, Subscription};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
@@ -60,7 +61,14 @@ async fn an_action_affects_each_selected_event_only_in_its_own_subscription(t: T
     for link in ["?show=operations", "?show=operations&subscription=sms"] {
         let log = site.page(link).await;
         assert_eq!(log.matches("Dead-lettered").count(), 1, "{log}");
-        assert_contains(&log, &["2 events", "&lt;mail&gt; (1), sms (1)"]);
+        assert_contains(
+            &log,
+            &[
+                ">several, see details<",
+                "2 events",
+                "&lt;mail&gt; (1), sms (1)",
+            ],
+        );
     }
 
     // A confirmed event that is no longer a dead letter is not deleted.
@@ -102,6 +110,44 @@ async fn only_a_confirmed_select_parameter_reaches_all_subscriptions(t: TestDb) 
         .await;
     assert_eq!(t.count(DEAD).await, 0);
     assert_eq!(t.count("hare_operation WHERE action = 'retry'").await, 1);
+}
+
+#[on_backends(sqlite)]
+async fn a_form_is_rejected_if_another_subscription_has_taken_over_the_name(t: TestDb) {
+    let site = fail_twice(&t, "gone").await;
+    let id = t.outbox().await[0].id;
+    let form = format!("subscription=sms&act=delete&state=dead&event={id}");
+    let page = site.page(&format!("?{form}")).await;
+    let sms = between(&page, "name=\"subscription_id\" value=\"", "\"");
+    let admin = OutboxAdmin::new(t.db.clone());
+    admin.remove_subscription("sms").await.unwrap();
+    t.execute("UPDATE hare_subscription SET name = 'sms' WHERE name = '<mail>'")
+        .await;
+    let before = t.count(DEAD).await;
+    let response = site
+        .post(&format!("{form}&subscription_id={sms}"), &[ADA])
+        .await;
+    assert_eq!(response.status(), StatusCode::NOT_FOUND);
+    assert_eq!(t.count(DEAD).await, before);
+}
+
+#[on_backends(sqlite)]
+async fn an_action_that_fails_in_one_subscription_records_what_it_has_changed(t: TestDb) {
+    let site = fail_twice(&t, "gone").await;
+    t.execute(
+        "CREATE TRIGGER refuse BEFORE UPDATE ON hare_delivery \
+         WHEN old.subscription_id = (SELECT id FROM hare_subscription WHERE name = 'sms') \
+         BEGIN SELECT RAISE(ABORT, 'refused'); END",
+    )
+    .await;
+    let selected = rows(&site.page("?show=events&state=dead").await).concat();
+    let form = format!("act=retry&state=dead&select=rows{selected}");
+    let response = site.post(&form, &[ADA]).await;
+    assert_eq!(response.status(), StatusCode::INTERNAL_SERVER_ERROR);
+    assert_eq!(t.count(DEAD).await, 2);
+    let log = site.page("?show=operations").await;
+    assert_eq!(log.matches("Retried").count(), 1, "{log}");
+    assert_contains(&log, &["Retried 2 events"]);
 }
 
 #[on_backends(sqlite)]

@@ -26,6 +26,26 @@ pub(crate) enum BulkAction {
     DeadLetter,
 }
 
+/// The result of a [`BulkAction`].
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum BulkOutcome {
+    /// The number of affected events.
+    Changed(u64),
+    /// A retry has changed no event, but relays probe their receivers. The events of an outage are
+    /// due already.
+    ProbeRequested,
+}
+
+impl From<Retried> for BulkOutcome {
+    fn from(retried: Retried) -> Self {
+        if retried.events == 0 && retried.is_recorded {
+            Self::ProbeRequested
+        } else {
+            Self::Changed(retried.events)
+        }
+    }
+}
+
 /// The selected events of one queue.
 #[derive(Debug)]
 pub(crate) struct QueueSelection {
@@ -91,7 +111,7 @@ impl OutboxAdmin {
         self.outbox.retry_waiting().await
     }
 
-    /// Applies `action` to the events of `queues`, and returns the number of affected events.
+    /// Applies `action` to the events of `queues`.
     ///
     /// A deletion affects only dead letters. A retry affects dead letters if `state` is
     /// [`State::Dead`]. With any other `state`, a retry affects events that are waiting for their
@@ -105,7 +125,7 @@ impl OutboxAdmin {
         state: State,
         queues: Vec<QueueSelection>,
         description: String,
-    ) -> Result<u64, Error> {
+    ) -> Result<BulkOutcome, Error> {
         let state = match (action, state) {
             (BulkAction::DeadLetter, _) => FailureState::Retrying,
             (BulkAction::Delete, _) | (BulkAction::Retry, State::Dead) => {
@@ -114,37 +134,55 @@ impl OutboxAdmin {
             (BulkAction::Retry, _) => FailureState::AwaitingRetry,
         };
         let recorder = match &queues[..] {
-            [] => return Ok(0),
+            [] => return Ok(BulkOutcome::Changed(0)),
             [only] if action == BulkAction::Retry => {
                 let outbox = self.for_queue(only.subscription.as_ref()).outbox;
-                return Ok(outbox.retry(only.filter(state), description).await?.events);
+                return Ok(outbox.retry(only.filter(state), description).await?.into());
             }
             [only] => self.for_queue(only.subscription.as_ref()).outbox,
             _ => self.outbox.clone(),
         };
-        let selected = queues.iter().map(|queue| queue.ids.len() as u64).sum();
-        let mut affected = 0;
         let recorded_action = match action {
             BulkAction::Delete => Action::Delete,
             BulkAction::DeadLetter => Action::DeadLetter,
-            BulkAction::Retry => {
-                let retry = async {
-                    let result = self
-                        .change_queues(action, state, queues, &mut affected)
-                        .await;
-                    result.map(|()| affected)
-                };
-                let retried = recorder.recording_retry(description, None, selected, retry);
-                return Ok(retried.await?.events);
-            }
+            BulkAction::Retry => return self.retry_queues(state, queues, description).await,
         };
+        let mut affected = 0;
         let result = self
             .change_queues(action, state, queues, &mut affected)
             .await;
         recorder
             .record_operation(recorded_action, description, affected)
             .await;
-        result.map(|()| affected)
+        result.map(|()| BulkOutcome::Changed(affected))
+    }
+
+    /// Retries the events of several queues, with one record for the whole outbox.
+    async fn retry_queues(
+        &self,
+        state: FailureState,
+        queues: Vec<QueueSelection>,
+        description: String,
+    ) -> Result<BulkOutcome, Error> {
+        let selected = queues.iter().map(|queue| queue.ids.len() as u64).sum();
+        let mut failure = None;
+        // The work reports its count even after a failure, so that the record is corrected.
+        let work = async {
+            let mut affected = 0;
+            let result = self
+                .change_queues(BulkAction::Retry, state, queues, &mut affected)
+                .await;
+            failure = result.err();
+            Ok(affected)
+        };
+        let retried = self
+            .outbox
+            .recording_retry(description, None, selected, work)
+            .await?;
+        match failure {
+            Some(error) => Err(error),
+            None => Ok(retried.into()),
+        }
     }
 
     /// Applies `action` to each queue in turn, and adds the changed events to `affected`.
@@ -160,7 +198,7 @@ impl OutboxAdmin {
             let filter = queue.filter(state);
             match action {
                 BulkAction::Retry => *affected += outbox.retry_failed(filter).await?,
-                BulkAction::Delete => *affected += outbox.remove_failed(filter).await?,
+                BulkAction::Delete => outbox.remove_failed(filter, affected).await?,
                 BulkAction::DeadLetter => outbox.dead_letter_failed(filter, affected).await?,
             }
         }

@@ -9,13 +9,17 @@ use super::params::{Params, needs_quotes, outgoing_params, query_link};
 use super::widgets::{hidden_input, link_button, nav_link, text_input};
 use crate::admin::OutboxAdmin;
 use crate::admin::logins::without_logins;
-use crate::error::Error;
+use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionRef;
 use crate::logs::Chain;
 use crate::store::row_security::READ_SUBSCRIPTIONS;
 
 /// The parameter that selects a subscription by name.
 const SUBSCRIPTION: &str = "subscription";
+
+/// The id that the selected subscription must have. An action's form has it, because another
+/// subscription can take over the name while the page is open.
+const SUBSCRIPTION_ID: &str = "subscription_id";
 
 /// With more subscriptions than this, their filter is a text input instead of a list.
 const MAX_SUBSCRIPTION_CHOICES: usize = 100;
@@ -78,8 +82,8 @@ impl View<'_> {
                 Some(self.error_page(
                     StatusCode::NOT_FOUND,
                     "Subscription not found",
-                    "This outbox has no subscription with the requested name. It may have been \
-                     removed. No changes were made.",
+                    "This outbox does not have the requested subscription. It may have been \
+                     renamed or removed. No changes were made.",
                 ))
             }
             Err(error) => Some(self.failure_page(&error).await),
@@ -93,6 +97,10 @@ impl View<'_> {
         let store = self.admin.store()?;
         store.require_queue(&[]).await?;
         if let Some(subscription) = store.subscription() {
+            let expected_id = self.params.get(SUBSCRIPTION_ID);
+            if expected_id.is_some_and(|id| id.parse() != Ok(subscription.id)) {
+                return Err(ConfigError::new("the name belongs to another subscription").into());
+            }
             self.scope = Scope::Subscription(subscription.clone());
         } else if !self.admin.is_audit_log()
             && store.has_subscription_tables().await?
@@ -200,19 +208,23 @@ impl View<'_> {
     /// Renders a form's hidden inputs for `fields` and for the selected outbox and subscription.
     /// Omits empty values.
     pub(super) fn hidden_fields(&self, fields: &[(&str, &str)]) -> Html {
-        let selected = self.subscription().map(|selected| &*selected.name);
-        self.hidden_fields_for(selected, fields)
+        self.hidden_fields_for(self.subscription(), fields)
     }
 
     /// Like [`hidden_fields`](Self::hidden_fields), but for `subscription` or the whole outbox.
     pub(super) fn hidden_fields_for(
         &self,
-        subscription: Option<&str>,
+        subscription: Option<&SubscriptionRef>,
         fields: &[(&str, &str)],
     ) -> Html {
+        let is_action = fields.iter().any(|(name, _)| *name == "act");
+        let id = subscription
+            .filter(|_| is_action)
+            .map(|found| found.id.to_string());
         let mut fields = fields.to_vec();
         fields.extend(self.outbox_param(self.outbox));
-        fields.extend(subscription.map(|name| (SUBSCRIPTION, name)));
+        fields.extend(subscription.map(|found| (SUBSCRIPTION, &*found.name)));
+        fields.extend(id.as_deref().map(|id| (SUBSCRIPTION_ID, id)));
         outgoing_params(fields)
             .into_iter()
             .map(|(name, value)| hidden_input(name, &value))
@@ -349,7 +361,13 @@ impl View<'_> {
         let (action, count) = self.params.get("done")?.split_once('-')?;
         let count: u64 = count.parse().ok()?;
         let text = match action {
-            "retry" if count == 0 => "No events were retried: no failed events matched".to_owned(),
+            "retry" if count == 0 => {
+                "No events were retried: they are already due or no longer failed".to_owned()
+            }
+            "retry" => format!("Queued {} for retry", pluralize(count, "event", "events")),
+            "probe" if count == 0 => {
+                "Asked the relays to probe the receiver. No events were in backoff".to_owned()
+            }
             "probe" => format!(
                 "Asked the relays to probe the receiver, and queued {} for retry",
                 pluralize(count, "event", "events")

@@ -9,7 +9,9 @@ use itertools::Itertools;
 use super::event_selection::{EventSelection, Mode, ROW, SELECT, row_value};
 use super::filters::{EXACT_TOPIC, TRANSACTION, filter_params};
 use crate::admin::OutboxAdmin;
-use crate::admin::bulk_actions::{BulkAction, MAX_EVENTS_PER_ACTION, QueueSelection, by_queue};
+use crate::admin::bulk_actions::{
+    BulkAction, BulkOutcome, MAX_EVENTS_PER_ACTION, QueueSelection, by_queue,
+};
 use crate::admin::search::SearchPage;
 use crate::dashboard::format::{error_preview, format_number, pluralize};
 use crate::dashboard::html::{Html, html};
@@ -29,6 +31,9 @@ const MAX_BLOCKED_EVENTS: usize = 100;
 /// The text before the event id when the audit log describes an action on a single event. The audit
 /// log page looks for this prefix to link to the event.
 pub(super) const SINGLE_EVENT_PREFIX: &str = "the event ";
+
+/// The start of the audit log's description of an action on several queues.
+pub(super) const SEVERAL_QUEUES_PREFIX: &str = "Subscriptions: ";
 
 /// Returns the selected event, if there is exactly one and it exists.
 async fn single_event(
@@ -84,13 +89,16 @@ pub(super) async fn perform(view: &View<'_>, action_name: &str) -> Result<Reply,
     };
     if queues.len() > 1 {
         let counts = abbreviated(queues.iter().map(describe_queue).collect());
-        description = format!("{description}. Subscriptions: {counts}");
+        description = format!("{SEVERAL_QUEUES_PREFIX}{counts}. {description}");
     }
-    let count = view
+    let outcome = view
         .admin
         .apply_bulk_action(selection.action, selection.state, queues, description)
         .await?;
-    let done = format!("{action_name}-{count}");
+    let done = match outcome {
+        BulkOutcome::Changed(count) => format!("{action_name}-{count}"),
+        BulkOutcome::ProbeRequested => "probe-0".to_owned(),
+    };
     Ok(Reply::Redirect(return_link(view, Some(&done))))
 }
 
@@ -102,11 +110,13 @@ async fn confirmation_page(
     note: Option<&str>,
 ) -> Result<Reply, Error> {
     if selection.events.is_empty() {
-        return Ok(view.error_page(
-            StatusCode::NOT_FOUND,
-            "No matching events",
-            "No failed events match. They may have been retried, delivered or deleted in the meantime.",
-        ));
+        let text = if view.covers_subscriptions() && selection.mode == Mode::MatchingInQueue {
+            "No failed events match among the undispatched ones. To include the subscriptions, use \
+             the buttons on the Events page."
+        } else {
+            "No failed events match. They may have been retried, delivered or deleted in the meantime."
+        };
+        return Ok(view.error_page(StatusCode::NOT_FOUND, "No matching events", text));
     }
     let count = selection.events.len() as u64;
     let events = match selection.state {
@@ -196,9 +206,14 @@ fn affected_subscriptions(view: &View<'_>, selection: &EventSelection) -> Option
     let items = queues
         .iter()
         .map(|queue| html!("<li>{}</li>", describe_queue(queue)));
+    // Relays learn of a retry from its one audit entry, which then applies to the whole outbox.
+    let probe_note = (selection.action == BulkAction::Retry && queues.len() > 1).then(|| {
+        html!("<p class=\"soft\">Relays also probe the unavailable receivers of all subscriptions.</p>")
+    });
     Some(html!(
-        "<p>Affected subscriptions:</p><ul class=\"affected\">{}</ul>",
-        items.collect::<Html>()
+        "<p>Affected subscriptions:</p><ul class=\"affected\">{}</ul>{}",
+        items.collect::<Html>(),
+        probe_note
     ))
 }
 
@@ -268,9 +283,7 @@ async fn blocked_events_warning(
         return Ok(None);
     }
     let id = dead_letter.id.to_string();
-    let queue = subscription
-        .or(view.subscription())
-        .map(|found| &*found.name);
+    let queue = subscription.or(view.subscription());
     let retry = [("act", "retry"), ("state", "dead"), ("event", id.as_str())];
     Ok(Some(html!(
         "<p><b>{}{} by this dead letter.</b> If you delete it, consumers receive the later events \

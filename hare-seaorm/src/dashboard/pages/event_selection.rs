@@ -13,6 +13,8 @@
 //! because such links and forms are in bookmarks and scripts. Tested in
 //! `tests/dashboard/selection.rs`.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
 use uuid::Uuid;
 
 use super::filters::parse_filter;
@@ -130,12 +132,13 @@ impl EventSelection {
     }
 
     /// Returns a checksum that identifies the set of events and their subscriptions. For the events
-    /// of one queue, it is the wrapping sum of their ids.
+    /// of the selected queue, it is the wrapping sum of their ids.
     pub(super) fn checksum(&self) -> String {
-        let term = |event: &QueuedEvent| {
-            let queue = event.subscription.as_ref().map_or(0, |found| found.id);
-            let factor = 2 * u128::from(queue.unsigned_abs()) + 1;
-            event.id.as_u128().wrapping_mul(factor)
+        // A sum without a hash would confuse the subscriptions 1 and 4 with 2 and 3.
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        let term = |event: &QueuedEvent| match &event.subscription {
+            Some(found) => u128::from(hasher.hash_one((event.id, found.id))),
+            None => event.id.as_u128(),
         };
         let sum = self.events.iter().map(term).fold(0, u128::wrapping_add);
         sum.to_string()

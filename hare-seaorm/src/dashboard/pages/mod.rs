@@ -87,11 +87,11 @@ pub(super) async fn submit(mut view: View<'_>) -> Reply {
     if let Some(error_page) = view.select_scope().await {
         return error_page;
     }
-    match perform_action(&view).await {
-        Ok(reply) => {
-            view.outbox.invalidate().await;
-            reply
-        }
+    let result = perform_action(&view).await;
+    // A failed action may have changed some events.
+    view.outbox.invalidate().await;
+    match result {
+        Ok(reply) => reply,
         Err(error) => view.failure_page(&error).await,
     }
 }

@@ -4,7 +4,7 @@ use chrono::Utc;
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
-use super::event_actions::SINGLE_EVENT_PREFIX;
+use super::event_actions::{SEVERAL_QUEUES_PREFIX, SINGLE_EVENT_PREFIX};
 use crate::dashboard::format::{absolute_time, format_number, pluralize, relative_time, truncated};
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::view::{Reply, Scope, Tab, View};
@@ -56,7 +56,10 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let subject = match view.scope {
         Scope::DirectOutbox => "this outbox",
         Scope::AllSubscriptions => "this outbox and its subscriptions",
-        Scope::Subscription(_) => "this subscription, on several at once and on the whole outbox",
+        Scope::Subscription(_) => {
+            "this subscription and on the outbox. An action on several subscriptions is listed \
+             even if this one is not among them"
+        }
     };
     let body = html!(
         "{}<section><h1>Audit log</h1><p class=\"soft\">Operator actions on {}. To see who \
@@ -82,6 +85,7 @@ fn operation_row(
         Some(selected) => Some(&*selected.name),
         None => subscriptions?.get(id).map(|stored| &*stored.name),
     });
+    let reason = operation.reason.as_deref().unwrap_or_default();
     let subscription = match (id, name) {
         (_, Some(name)) => html!(
             "<a href=\"{}\">{}</a>",
@@ -92,8 +96,10 @@ fn operation_row(
         (None, None) if operation.events.is_none() => {
             html!("<span class=\"chip\">whole outbox</span>")
         }
-        // The details name the subscriptions of an action on several.
-        (None, None) => html!("\u{2013}"),
+        (None, None) if reason.starts_with(SEVERAL_QUEUES_PREFIX) => {
+            html!("<span class=\"soft\">several, see details</span>")
+        }
+        (None, None) => html!("<span class=\"soft\">outbox</span>"),
     };
     html!(
         "<tr><td>{}</td><td>{}</td>{}<td class=\"action\">{}{}</td><td class=\"wide\">{}</td></tr>",

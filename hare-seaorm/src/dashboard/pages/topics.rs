@@ -58,7 +58,8 @@ pub(super) async fn pauses_page(view: &View<'_>) -> Result<Reply, Error> {
         )
     };
     let body = html!(
-        "<div class=\"title\"><h1>Paused topics</h1></div>{}{}",
+        "{}<div class=\"title\"><h1>Paused topics</h1></div>{}{}",
+        view.subscription_filter(&[("show", "pauses")]),
         list,
         navigation
     );

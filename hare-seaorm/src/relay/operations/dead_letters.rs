@@ -199,9 +199,13 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         result.map(|()| retried)
     }
 
-    /// Deletes the selected dead letters in batches, and unblocks their ordering keys. Returns the
-    /// number of deleted events.
-    pub(crate) async fn remove_failed(&self, selection: FailedEventFilter) -> Result<u64, Error> {
+    /// Deletes the selected dead letters in batches, and unblocks their ordering keys. Adds their
+    /// number to `total`, also if a later step fails.
+    pub(crate) async fn remove_failed(
+        &self,
+        selection: FailedEventFilter,
+        total: &mut u64,
+    ) -> Result<(), Error> {
         let store = &self.store();
         store
             .require_queue(&[Command::Update, Command::Delete])
@@ -210,8 +214,9 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         let remove =
             |events: Vec<FailedEvent>| async move { store.remove_dead_letters(&events).await };
         let result = in_batches(store, &selection, remove, |changed, _| removed += changed).await;
+        *total += removed;
         let unblocked = self.unblock_keys(store, removed).await;
-        result.and(unblocked).map(|()| removed)
+        result.and(unblocked)
     }
 
     /// See [`RetryingEvents::list`](crate::admin::RetryingEvents::list).
@@ -416,10 +421,12 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
             .outbox
             .selection(FailureState::DeadLettered, filter, None)?;
         let description = describe_selection(&self.outbox.store(), &selection).await?;
-        let removed = self.outbox.remove_failed(selection).await?;
+        let mut removed = 0;
+        let result = self.outbox.remove_failed(selection, &mut removed).await;
         self.outbox
             .record_operation(Action::Delete, description, removed)
             .await;
+        result?;
         self.outbox.warn_about_subscriptions().await;
         Ok(removed)
     }
