@@ -9,6 +9,7 @@ use uuid::Uuid;
 use super::queues::limit_page;
 use super::{Counts, Outage, OutboxAdmin, RetryingEvents, SubscriptionStatus, TopicPause};
 use crate::error::Error;
+use crate::event::subscription::SubscriptionSet;
 use crate::outbox::{self, DeadLetter};
 use crate::relay::{DeadLetterFilter, Retried, Scope};
 use crate::store::dead_letters::FailureState;
@@ -89,9 +90,15 @@ impl AllSubscriptions {
         let table = self.admin.with_scope(Scope::Undispatched);
         let mut undispatched = table.status().await?;
         let mut subscriptions = table.subscriptions().await?;
+        let (store, topics) = table.outbox.checked_store()?;
+        let set = if subscriptions.is_empty() {
+            SubscriptionSet::default()
+        } else {
+            store.subscriptions().await?
+        };
         let mut status = CombinedStatus::default();
         if let Some(name) = self.admin.subscription_name() {
-            let selected = table.store()?.require_subscription(name).await?;
+            let selected = store.require_subscription(name).await?;
             subscriptions.retain(|subscription| *subscription.name == *selected.name);
             undispatched
                 .topics
@@ -102,8 +109,6 @@ impl AllSubscriptions {
             status.topics = undispatched.topics;
             status.outages = undispatched.outages;
             if !subscriptions.is_empty() {
-                let (store, topics) = table.outbox.checked_store()?;
-                let set = store.subscriptions().await?;
                 status.unsubscribed_topics =
                     Survey::Store(&store).unsubscribed_topics(&set).await?;
                 status
@@ -114,8 +119,10 @@ impl AllSubscriptions {
         status.undispatched = status.total;
         for subscription in subscriptions {
             let mut counts = Counts::default();
-            if subscription.pending + subscription.dead_lettered > 0 {
-                let queue = table.subscription(&subscription.name).await?;
+            if subscription.pending + subscription.dead_lettered > 0
+                && let Some(stored) = set.known_as(&subscription.name)
+            {
+                let queue = table.with_scope(Scope::Subscription(stored.reference()));
                 let part = queue.status().await?;
                 counts = part.total;
                 status.add_topics(part.topics);

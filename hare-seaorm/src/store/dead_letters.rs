@@ -10,6 +10,7 @@ use sea_orm::{DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::conventions::last_error::{postponed_condition, unsuccessful_condition};
+use super::row_security::{Command, Table};
 use super::run::{Store, model};
 use super::settle::delete_clause;
 use super::sql::{Fragment, number, padded, sql, statement, table_sql, unindexed};
@@ -95,6 +96,8 @@ impl Store {
         let statement = subscriptions_statement(&self.names.across_subscriptions(), filter);
         let mut found = self
             .all("listing failed events", statement, read_subscription)
+            .await?;
+        self.require_rows(&[(Table::Subscription, Command::Select)])
             .await?;
         found.sort_unstable_by(|one, other| one.name.cmp(&other.name));
         Ok(found)

@@ -47,7 +47,7 @@ pub(super) async fn find_indexes(
 }
 
 fn needs_lookup(names: &TableNames) -> bool {
-    names.backend == DbBackend::MySql && names.subscription.is_none() && {
+    names.backend == DbBackend::MySql && !names.has_delivery_rows() && {
         let known = names.indexes.lock();
         known.pending.is_none() || known.lane.is_none()
     }
