@@ -589,12 +589,32 @@ fn any_contains(backend: DbBackend, columns: &[&str], text: &str) -> Fragment {
     Fragment::joined(" OR ", columns.iter().map(column_contains))
 }
 
+/// Returns the clauses after `FROM` that select any `limit` rows `o` in `state`.
+fn limited_rows(names: &TableNames, state: State, limit: usize) -> Fragment {
+    let template = match (names.backend, state) {
+        // With a large backlog, PostgreSQL would expect a table scan to reach the limit early. That
+        // scan reads all delivered rows first. The order selects the index of pending rows.
+        (DbBackend::Postgres, State::Pending) if names.spans_subscriptions => {
+            "{subscription_table} AS s CROSS JOIN LATERAL (\
+             \n      SELECT o.* FROM {table} AS o{in_queue_order} WHERE o.subscription_id = s.id AND {state}\
+             \n      ORDER BY o.next_attempt_at, o.sequence LIMIT {limit}\
+             \n    ) AS o WHERE s.outbox = {outbox_key} LIMIT {limit}"
+        }
+        _ => "{each_subscription}{table} AS o{no_primary} WHERE {o_scope}{state} LIMIT {limit}",
+    };
+    table_sql!(
+        names,
+        template,
+        state = state.condition(),
+        limit = inline_number(limit),
+    )
+}
+
 fn pending_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT COUNT(*) AS pending FROM (SELECT 1 AS one FROM {each_subscription}{table} AS o{no_primary} WHERE {o_scope}{pending} LIMIT {limit}) AS p",
-        pending = State::Pending.condition(),
-        limit = inline_number(MAX_COUNTED_EVENTS + 1),
+        "SELECT COUNT(*) AS pending FROM (SELECT 1 AS one FROM {rows}) AS p",
+        rows = limited_rows(names, State::Pending, MAX_COUNTED_EVENTS + 1),
     )
 }
 
@@ -602,11 +622,10 @@ fn pending_by_minute_statement(names: &TableNames) -> Statement {
     statement!(
         names,
         "SELECT {minute} AS minute, COUNT(*) AS events FROM (\
-         \n  SELECT o.created_at FROM {table} AS o{no_primary} WHERE {o_scope}{pending} LIMIT {limit}\
+         \n  SELECT o.created_at FROM {rows}\
          \n) AS o GROUP BY 1",
         minute = epoch_minute(names.backend, "created_at"),
-        pending = State::Pending.condition(),
-        limit = inline_number(MAX_COUNTED_EVENTS + 1),
+        rows = limited_rows(names, State::Pending, MAX_COUNTED_EVENTS + 1),
     )
 }
 
@@ -671,12 +690,11 @@ fn undelivered_sample(names: &TableNames, columns: &Fragment) -> Fragment {
         table_sql!(
             names,
             "SELECT p.* FROM (\
-             \n    SELECT {columns}{subscription} FROM {each_subscription}{table} AS o{no_primary} WHERE {o_scope}{state} LIMIT {limit}\
+             \n    SELECT {columns}{subscription} FROM {rows}\
              \n  ) AS p",
             columns,
             subscription = names.subscription_columns(),
-            state = state.condition(),
-            limit = inline_number(MAX_SCANNED_EVENTS + 1),
+            rows = limited_rows(names, state, MAX_SCANNED_EVENTS + 1),
         )
     };
     sql!(
@@ -792,7 +810,7 @@ pub(crate) struct ActivityCount {
     pub(crate) written_minute: Option<i64>,
     pub(crate) delivered_minute: Option<i64>,
     pub(crate) events: u64,
-    /// The earliest time at which one of these events became due.
+    /// The earliest time at which one of these events became due, if `delivered_minute` is set.
     pub(crate) due_since: Option<DateTimeUtc>,
 }
 
@@ -801,7 +819,7 @@ fn activity_statement(names: &TableNames, from: i64) -> Statement {
         names,
         "SELECT CASE WHEN o.created_at >= {since} THEN {written} END AS written_minute,\
          \n  CASE WHEN o.published_at >= {since} THEN {delivered} END AS delivered_minute,\
-         \n  COUNT(*) AS events, MIN({due_since}) AS due_since\
+         \n  COUNT(*) AS events, MIN(CASE WHEN o.published_at >= {since} THEN {due_since} END) AS due_since\
          \nFROM {rows}\
          \nWHERE {of}sequence >= {from} AND (o.created_at >= {since} OR o.published_at >= {since}) GROUP BY 1, 2",
         since = names.before(HOUR),

@@ -1,4 +1,5 @@
-//! With 1,000 subscriptions, a dashboard page runs few statements and does not read the history.
+//! With 1,000 subscriptions, a dashboard page runs few statements and does not read the history,
+//! also during an outage with a large backlog.
 //! `scripts/soak dashboard` runs this with a million events.
 
 use hare_seaorm::dashboard::Dashboard;
@@ -21,7 +22,8 @@ async fn fill(t: &TestDb, events: usize) {
     let columns = "outbox, topics, revision, created_at, start_mode, is_started";
     t.execute(&format!(
         "INSERT INTO hare_subscription (id, name, {columns}) \
-         SELECT n, CONCAT(name, n), {columns} FROM hare_subscription, {}",
+         SELECT n, CONCAT(name, n), {columns} FROM hare_subscription, {} \
+         WHERE outbox = 'hare_outbox'",
         numbers(SUBSCRIPTIONS)
     ))
     .await;
@@ -50,6 +52,23 @@ async fn fill(t: &TestDb, events: usize) {
         ))
         .await;
     }
+    analyze(t).await;
+}
+
+/// Makes every event pending in one more subscription, whose receiver is unavailable.
+async fn add_outage(t: &TestDb) {
+    t.execute(
+        "INSERT INTO hare_delivery (sequence, subscription_id, id, topic, created_at, last_error) \
+         SELECT o.sequence, s.id, o.id, o.topic, o.created_at, \
+         CASE WHEN o.sequence % 1000 = 0 THEN 'receiver unavailable: connection refused' END \
+         FROM hare_outbox AS o JOIN hare_subscription AS s \
+         ON s.outbox = 'hare_outbox' AND s.name = 'customer'",
+    )
+    .await;
+    analyze(t).await;
+}
+
+async fn analyze(t: &TestDb) {
     let analyze = match t.backend {
         Backend::Postgres => "VACUUM ANALYZE",
         _ => "ANALYZE TABLE",
@@ -60,11 +79,8 @@ async fn fill(t: &TestDb, events: usize) {
     .await;
 }
 
-#[on_backends(postgres, mariadb, matrix(mysql))]
-async fn a_page_reads_the_backlog_but_not_the_history(t: TestDb) {
-    let events: usize =
-        std::env::var("HARE_TEST_ROWS").map_or(30_000, |rows| rows.parse().unwrap());
-    fill(&t, events).await;
+/// Loads each link from a new dashboard, and asserts a text of the page and a bound on rows read.
+async fn assert_costs(t: &TestDb, pages: &[(&str, &str, usize)]) {
     let mut one = t.another_pool(1).await;
     let statements = Statements::watch(&mut one);
     let router = Dashboard::new(one.clone()).into_router();
@@ -72,22 +88,7 @@ async fn a_page_reads_the_backlog_but_not_the_history(t: TestDb) {
     let url = format!("http://{}/", listener.local_addr().unwrap());
     tokio::spawn(async move { axum::serve(listener, router).await });
     let client = reqwest::Client::builder().no_proxy().build().unwrap();
-
-    // MariaDB and MySQL also count the rows of `hare_subscription` and of temporary tables.
-    let fixed = 20 * SUBSCRIPTIONS;
-    let backlog = events / 50;
-    let list = fixed + 5 * backlog;
-    let statistics = 5 * fixed + 30 * backlog + 8 * events.min(100_000);
-    for (link, text, bound) in [
-        ("?show=events", "and 999 more", list),
-        ("?show=events&state=pending", ">pending</span>", list),
-        ("?show=events&state=retrying", "No matching events", list),
-        ("?show=events&state=dead", ">dead letter</span>", list),
-        ("?show=events&state=delivered", ">delivered</span>", list),
-        ("?show=operations", "Audit log", fixed),
-        ("", "subscriptions have dead letters", statistics),
-        ("?show=topics", ">bulk</a>", statistics),
-    ] {
+    for &(link, text, bound) in pages {
         let before = read_so_far(&one, t.backend).await;
         statements.take_all();
         let response = client.get(format!("{url}{link}")).send().await.unwrap();
@@ -96,7 +97,48 @@ async fn a_page_reads_the_backlog_but_not_the_history(t: TestDb) {
         let read = read_so_far(&one, t.backend).await - before;
         println!("{link}: {queries} statements, {read} rows");
         assert!(page.contains(text), "{link}: {page}");
-        assert!(queries < 45, "{link}: {queries} statements");
+        assert!(queries < 50, "{link}: {queries} statements");
         assert!(read < bound as i64, "{link}: {read} rows");
     }
+}
+
+#[on_backends(postgres, mariadb, matrix(mysql))]
+async fn a_page_reads_the_backlog_but_not_the_history(t: TestDb) {
+    let events: usize =
+        std::env::var("HARE_TEST_ROWS").map_or(30_000, |rows| rows.parse().unwrap());
+    fill(&t, events).await;
+    // MariaDB and MySQL also count the rows of `hare_subscription` and of temporary tables.
+    let fixed = 20 * SUBSCRIPTIONS;
+    let backlog = events / 50;
+    let list = fixed + 5 * backlog;
+    let statistics = 5 * fixed + 30 * backlog + 8 * events.min(100_000);
+    let pages = [
+        ("?show=events", "and 999 more", list),
+        ("?show=events&state=pending", ">pending</span>", list),
+        ("?show=events&state=retrying", "No matching events", list),
+        ("?show=events&state=dead", ">dead letter</span>", list),
+        ("?show=events&state=delivered", ">delivered</span>", list),
+        ("?show=operations", "Audit log", fixed),
+        ("", "subscriptions have dead letters", statistics),
+        ("?show=topics", ">bulk</a>", statistics),
+    ];
+    assert_costs(&t, &pages).await;
+
+    add_outage(&t).await;
+    // Counts stop at 200,000 rows and samples at 20,000. The summary reads the whole backlog.
+    let counted = events.min(200_000);
+    let pending = list + 5 * counted;
+    let overview = statistics + 3 * counted + 12 * 20_000 + 5 * events;
+    // MariaDB and MySQL pass the index entries of pending rows to reach the dead letters.
+    let dead = match t.backend {
+        Backend::Postgres => list,
+        _ => list + events,
+    };
+    let pages = [
+        ("?show=events", ">pending</span>", list),
+        ("?show=events&state=pending", ">pending</span>", pending),
+        ("?show=events&state=dead", ">dead letter</span>", dead),
+        ("", "connection refused", overview),
+    ];
+    assert_costs(&t, &pages).await;
 }

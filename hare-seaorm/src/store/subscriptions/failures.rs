@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::store::conventions::last_error::{outage_condition, postponed_condition};
 use crate::store::conventions::subscription::has_start_failed;
 use crate::store::run::{Store, count};
-use crate::store::sql::{statement, table_sql};
+use crate::store::sql::statement;
 use crate::store::table::TableNames;
 
 /// The failures of one subscription that relays are still retrying.
@@ -24,8 +24,8 @@ pub(crate) struct SubscriptionFailures {
 }
 
 impl Store {
-    /// Returns the failures of every subscription, by id. It reads their whole backlogs in one
-    /// statement, and takes no locks.
+    /// Returns the failures of every subscription, by id. It reads their whole backlogs once,
+    /// because a sample could miss an outage. Takes no locks.
     pub(crate) async fn subscription_failures(
         &self,
     ) -> Result<HashMap<i64, SubscriptionFailures>, Error> {
@@ -44,18 +44,14 @@ impl Store {
 }
 
 fn failures_statement(names: &TableNames) -> Statement {
-    let pending = table_sql!(
-        names,
-        "FROM {delivery_table} AS o{no_primary}\
-         \n    WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at IS NULL",
-    );
     statement!(
         names,
-        "SELECT s.id, s.lease_token,\
-         \n  (SELECT COUNT(*) {pending} AND {outage}) AS unavailable,\
-         \n  (SELECT COUNT(*) {pending} AND {postponed}) AS retrying\
-         \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}",
-        pending,
+        "SELECT s.id, s.lease_token, COUNT(CASE WHEN {outage} THEN 1 END) AS unavailable,\
+         \n  COUNT(CASE WHEN {postponed} THEN 1 END) AS retrying\
+         \nFROM {subscription_table} AS s LEFT JOIN {delivery_table} AS o{no_primary}\
+         \n  ON o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at IS NULL\
+         \n  AND ({outage} OR {postponed})\
+         \nWHERE s.outbox = {outbox_key} GROUP BY s.id, s.lease_token",
         outage = outage_condition(),
         postponed = postponed_condition("o."),
     )
