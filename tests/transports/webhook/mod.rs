@@ -74,7 +74,8 @@ async fn the_ordering_key_is_in_a_header() {
 #[tokio::test]
 async fn an_allow_list_must_name_the_ordering_key() {
     const HEADER: &str = "hare-outbox-ordering-key";
-    let Tested { delivery, receiver } = tested().await;
+    let receiver = Receiver::new().await;
+    let delivery = WebhookDelivery::new(receiver.url("/"));
     let mut sent = event("a", &1);
     sent.ordering_key = Some("ada".to_owned());
     for (listed, key) in [("traceparent", None), (HEADER, Some("ada"))] {
