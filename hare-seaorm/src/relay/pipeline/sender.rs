@@ -167,8 +167,8 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         }
 
         // The outage of a batch handler counts attempts only in its probes, which have one event.
-        let may_count = !error.is_shared() && self.is_overdue(sequence, due_since(&event));
-        if is_blocked || (error.is_unavailable() && !may_count) {
+        let may_count = || !error.is_shared() && self.is_overdue(sequence, due_since(&event));
+        if is_blocked || (error.is_unavailable() && !may_count()) {
             if !is_blocked {
                 let text = outage_text(event.last_error(), &error.text_with_answer());
                 self.outcomes.errors.push((sequence, storable_text(&text)));

@@ -91,9 +91,11 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
                 return Ok(());
             }
             let (events, results) = self.call_handler(events).await?;
-            let is_overdue = events
-                .iter()
-                .any(|event| self.is_overdue_if_throttled(event));
+            let has_failure = results.iter().any(Result::is_err);
+            let is_overdue = has_failure
+                && events
+                    .iter()
+                    .any(|event| self.is_overdue_if_throttled(event));
             if splitter.must_split(&results, is_overdue, &pipeline.queue.store) {
                 for (&index, event) in zip(&indexes, events).rev() {
                     lanes[index].events.push_front(event);
@@ -104,7 +106,6 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
                 continue;
             }
             tokens -= self.sends(&events);
-            let has_failure = results.iter().any(Result::is_err);
             if let Some((event, error)) = busy.take() {
                 let error = if has_failure {
                     error
