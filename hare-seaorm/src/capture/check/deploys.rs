@@ -11,7 +11,7 @@ use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::options::{Code, Piece};
 use crate::capture::data::table_name::{TableName, table_ref};
-use crate::capture::event::routing::{HISTORY_KEY, piece_text, topics_for_label};
+use crate::capture::event::routing::{ROW_KEY, piece_text, topics_for_label};
 use crate::capture::schema::registry;
 use crate::error::Error;
 use crate::event::subscription::{StoredSubscription, about_subscription};
@@ -158,7 +158,7 @@ fn keys_under(entity: &AnyEntity, label: &str) -> Option<FormerKeys> {
     // An event has the row's own key if a column of the template is NULL.
     let may_be_null = entity.ordering_columns().any(|column| column.may_be_null);
     keys_of_template(entity, label, template)
-        .or_else(|| keys_of_template(entity, label, &HISTORY_KEY).filter(|_| may_be_null))
+        .or_else(|| keys_of_template(entity, label, &ROW_KEY).filter(|_| may_be_null))
 }
 
 fn keys_of_template(entity: &AnyEntity, label: &str, template: &[Piece]) -> Option<FormerKeys> {

@@ -25,7 +25,7 @@ use crate::outbox::{MAX_KEY_CHARS, check_key};
 
 /// A row's own ordering key, `{label}:{pk}`. The copies in `hare_history` have it, and so does an
 /// event whose template has a column that is NULL.
-pub(crate) const HISTORY_KEY: [Piece; 3] = [Piece::Label, Piece::Text(":"), Piece::PrimaryKey];
+pub(crate) const ROW_KEY: [Piece; 3] = [Piece::Label, Piece::Text(":"), Piece::PrimaryKey];
 
 /// The texts of the `{operation}` placeholder.
 pub(crate) const OPERATION_TEXTS: [&str; 4] = ["inserted", "updated", "deleted", SNAPSHOT];
@@ -68,7 +68,7 @@ impl RowChange<'_> {
 
     /// Returns the ordering key of the event's copy in `hare_history`.
     pub(crate) fn history_ordering_key(&self) -> Result<String, Error> {
-        self.render_ordering_key(&HISTORY_KEY, &self.entity.label)
+        self.render_ordering_key(&ROW_KEY, &self.entity.label)
     }
 
     /// Renders the entity's topic template for this change.
@@ -107,7 +107,7 @@ impl RowChange<'_> {
             match text {
                 Some(text) => key.push_str(&text),
                 // Rows without a parent must not share a key, or they would block each other.
-                None => return self.render_ordering_key(&HISTORY_KEY, label),
+                None => return self.render_ordering_key(&ROW_KEY, label),
             }
         }
         Ok(shorten(key))
@@ -216,7 +216,7 @@ pub(crate) fn history_key(
     // does not matter: an ordering key template cannot contain `{operation}`.
     let change = RowChange::deleted_key(entity, key);
     if entity.history.is_some() {
-        return change.render_ordering_key(&HISTORY_KEY, label).map(Some);
+        return change.render_ordering_key(&ROW_KEY, label).map(Some);
     }
     if entity.ordering_key_needs_row() {
         return Ok(None);

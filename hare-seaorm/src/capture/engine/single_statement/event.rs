@@ -25,7 +25,7 @@ use crate::capture::data::options::{EnvelopeForm, Payload};
 use crate::capture::event::cloud_events::{source_of, type_of};
 use crate::capture::event::envelope::write_list;
 use crate::capture::event::exact::EXACT;
-use crate::capture::event::routing::{HISTORY_KEY, topic_of};
+use crate::capture::event::routing::{ROW_KEY, topic_of};
 use crate::capture::sql::quoted;
 
 /// Describes the events that a write emits for one operation.
@@ -196,12 +196,7 @@ impl SelectBuilder<'_> {
         sql.push(&outbox_columns::values(entity, target, self.returned)?);
         if entity.history.is_some() {
             sql.push(", ");
-            sql.append(ordering_key(
-                entity,
-                &HISTORY_KEY,
-                self.returned,
-                operation,
-            )?);
+            sql.append(ordering_key(entity, &ROW_KEY, self.returned, operation)?);
             if entity.skips_unchanged() {
                 sql.push(", ");
                 sql.push(match &self.event.changes {

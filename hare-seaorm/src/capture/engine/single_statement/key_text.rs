@@ -10,7 +10,7 @@ use crate::capture::data::column::Column;
 use crate::capture::data::operation::Operation;
 use crate::capture::data::options::Piece;
 use crate::capture::engine::postgres::json::{MAX_SHORT_VALUE_CHARS, is_short};
-use crate::capture::event::routing::{HISTORY_KEY, LONG_KEY_PREFIX_CHARS, piece_text, shorten};
+use crate::capture::event::routing::{LONG_KEY_PREFIX_CHARS, ROW_KEY, piece_text, shorten};
 use crate::outbox::MAX_KEY_CHARS;
 
 /// A part of a text that is built for each row.
@@ -57,7 +57,7 @@ pub(super) fn ordering_key(
         return Some(key);
     }
     let mut sql = Template::from_text(format!("CASE WHEN {} THEN ", null_checks.join(" OR ")));
-    sql.append(ordering_key(entity, &HISTORY_KEY, returned, operation)?);
+    sql.append(ordering_key(entity, &ROW_KEY, returned, operation)?);
     sql.push(" ELSE ");
     sql.append(key);
     sql.push(" END");
