@@ -309,19 +309,23 @@ pub(super) fn page_statement(
 /// Returns the condition that the row `o` matches `filter`. It repeats the predicates of the
 /// partial indexes, so that the planner can use those indexes.
 pub(super) fn matches_filter(names: &TableNames, filter: &FailedEventFilter) -> Fragment {
-    let ids = match &filter.ids {
-        Some(ids) => sql!(" AND o.id IN ({ids})", ids = padded(ids)),
-        None => Fragment::default(),
-    };
     let in_state = is_in_state(names, "o.", filter.state);
     Fragment::joined(
         "",
         [
             in_state,
             and_all_filters(names.backend, &filter.topics),
-            ids,
+            and_ids(filter),
         ],
     )
+}
+
+/// Returns ` AND ...` with the condition on the id of the row `o`, if `filter` has ids.
+pub(super) fn and_ids(filter: &FailedEventFilter) -> Fragment {
+    match &filter.ids {
+        Some(ids) => sql!(" AND o.id IN ({ids})", ids = padded(ids)),
+        None => Fragment::default(),
+    }
 }
 
 #[cfg(test)]

@@ -10,10 +10,10 @@ use sea_orm::{DbErr, QueryResult, Statement};
 
 use super::conventions::last_error::{outage_condition, unsuccessful_condition};
 use super::conventions::operation::parse_subscription_name;
-use super::dead_letters::{FailedEventFilter, matches_filter};
+use super::dead_letters::{FailedEventFilter, and_ids, matches_filter};
 use super::operations::Action;
 use super::run::{Store, count};
-use super::sql::{Fragment, padded, sql, statement};
+use super::sql::statement;
 use super::table::TableNames;
 use super::topics::and_all_filters;
 use crate::error::Error;
@@ -152,10 +152,6 @@ fn count_statement(names: &TableNames, filter: &FailedEventFilter) -> Statement 
 }
 
 fn awaiting_statement(names: &TableNames, filter: &FailedEventFilter) -> Statement {
-    let ids = match &filter.ids {
-        Some(ids) => sql!(" AND o.id IN ({ids})", ids = padded(ids)),
-        None => Fragment::default(),
-    };
     statement!(
         names,
         "SELECT COUNT(CASE WHEN 1 = 1{topics}{ids} THEN 1 END) AS selected,\
@@ -163,7 +159,7 @@ fn awaiting_statement(names: &TableNames, filter: &FailedEventFilter) -> Stateme
          \n  COUNT(CASE WHEN {outage} THEN 1 END) AS unavailable\
          \nFROM {table} AS o{no_primary} WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL",
         topics = and_all_filters(names.backend, &filter.topics),
-        ids,
+        ids = and_ids(filter),
         unsuccessful = unsuccessful_condition("o."),
         outage = outage_condition(),
     )
