@@ -201,7 +201,18 @@ impl View<'_> {
     /// Renders a button that opens the confirmation page for the action in `pairs`. Returns `None`
     /// for a read-only user.
     pub(super) fn action_button(&self, label: &str, pairs: &[(&str, &str)]) -> Option<Html> {
-        let button = link_button(label, &self.link(pairs.iter().copied()));
+        self.queue_action_button(None, label, pairs)
+    }
+
+    /// Like [`action_button`](Self::action_button), but for the subscription `name` if there is
+    /// one.
+    pub(super) fn queue_action_button(
+        &self,
+        name: Option<&str>,
+        label: &str,
+        pairs: &[(&str, &str)],
+    ) -> Option<Html> {
+        let button = link_button(label, &self.queue_link(name, pairs.iter().copied()));
         self.operator.is_some().then_some(button)
     }
 

@@ -196,7 +196,5 @@ pub(super) fn resume_button(view: &View<'_>, pause: &TopicPause) -> Option<Html>
         return Some(link_button("View outbox pauses", &link));
     }
     let params = [("act", "resume"), ("topic", pause.topic.as_str())];
-    let link = view.queue_link(pause.subscription.as_deref(), params);
-    let button = link_button("Resume\u{2026}", &link);
-    view.operator.is_some().then_some(button)
+    view.queue_action_button(pause.subscription.as_deref(), "Resume\u{2026}", &params)
 }

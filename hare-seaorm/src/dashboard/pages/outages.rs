@@ -49,9 +49,8 @@ pub(super) fn alert(
 pub(super) fn probe_button(view: &View<'_>, subscription: Option<&str>) -> Option<Html> {
     // The operator returns to the page of all subscriptions, if they came from there.
     let back = if subscription.is_some() { "outbox" } else { "" };
-    let link = view.queue_link(subscription, [("act", "probe"), ("back", back)]);
-    let button = link_button("Retry now\u{2026}", &link);
-    view.operator.is_some().then_some(button)
+    let params = [("act", "probe"), ("back", back)];
+    view.queue_action_button(subscription, "Retry now\u{2026}", &params)
 }
 
 /// Returns the page that asks the operator to confirm a probe.

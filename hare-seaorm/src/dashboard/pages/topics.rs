@@ -179,9 +179,7 @@ fn topics_table(
         let pause_control = if pauses.iter().any(applies) {
             Some(html!("<span class=\"chip\">paused</span>"))
         } else {
-            let link = view.queue_link(queue, [("act", "pause"), filter]);
-            let button = link_button("Pause\u{2026}", &link);
-            view.operator.is_some().then_some(button)
+            view.queue_action_button(queue, "Pause\u{2026}", &[("act", "pause"), filter])
         };
         let subscription = queue.map(|name| {
             let link = view.subscription_link(name, [("show", "topics")]);
