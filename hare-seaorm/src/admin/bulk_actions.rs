@@ -133,19 +133,17 @@ impl OutboxAdmin {
             }
             (BulkAction::Retry, _) => FailureState::AwaitingRetry,
         };
-        let recorder = match &queues[..] {
-            [] => return Ok(BulkOutcome::Changed(0)),
-            [only] if action == BulkAction::Retry => {
-                let outbox = self.for_queue(only.subscription.as_ref()).outbox;
-                return Ok(outbox.retry(only.filter(state), description).await?.into());
-            }
-            [only] => self.for_queue(only.subscription.as_ref()).outbox,
-            _ => self.outbox.clone(),
-        };
+        if queues.is_empty() {
+            return Ok(BulkOutcome::Changed(0));
+        }
         let recorded_action = match action {
             BulkAction::Delete => Action::Delete,
             BulkAction::DeadLetter => Action::DeadLetter,
             BulkAction::Retry => return self.retry_queues(state, queues, description).await,
+        };
+        let recorder = match &queues[..] {
+            [only] => self.for_queue(only.subscription.as_ref()).outbox,
+            _ => self.outbox.clone(),
         };
         let mut affected = 0;
         let result = self
@@ -157,13 +155,17 @@ impl OutboxAdmin {
         result.map(|()| BulkOutcome::Changed(affected))
     }
 
-    /// Retries the events of several queues, with one record for the whole outbox.
+    /// Retries the events of `queues`. Several queues get one record for the whole outbox.
     async fn retry_queues(
         &self,
         state: FailureState,
         queues: Vec<QueueSelection>,
         description: String,
     ) -> Result<BulkOutcome, Error> {
+        if let [only] = &queues[..] {
+            let outbox = self.for_queue(only.subscription.as_ref()).outbox;
+            return Ok(outbox.retry(only.filter(state), description).await?.into());
+        }
         let selected = queues.iter().map(|queue| queue.ids.len() as u64).sum();
         let mut failure = None;
         // The work reports its count even after a failure, so that the record is corrected.
