@@ -7,6 +7,8 @@
 //! Templates depend on the entity's *label*, such as `library.Loan`. Several functions take the
 //! label as a parameter, so that `history` can find the events from before an entity was renamed.
 
+use std::fmt::Display;
+
 use itertools::Itertools;
 use sea_orm::Value;
 use sha2::{Digest, Sha256};
@@ -160,7 +162,7 @@ pub(super) fn column_text(
     if value == value.as_null() {
         return Ok(None);
     }
-    value_text(&value, &format!("the column `{}`", column.field)).map(Some)
+    value_text(&value, format_args!("the column `{}`", column.field)).map(Some)
 }
 
 fn unread_field_error(entity: &AnyEntity, field: &str) -> Error {
@@ -262,12 +264,12 @@ fn split_label<'l>(current_app: &'l str, label: &'l str) -> (&'l str, &'l str) {
 
 /// Formats a value as JSON, except that a string is not quoted or escaped. `what` describes the
 /// value in an error message.
-pub(crate) fn value_text(value: &Value, what: &str) -> Result<String, Error> {
+pub(crate) fn value_text(value: &Value, what: impl Display) -> Result<String, Error> {
     if let Value::String(Some(text)) = value {
         return Ok(text.clone());
     }
     let mut json = String::new();
-    write_value(&mut json, value).map_err(|error| error.into_validation(what))?;
+    write_value(&mut json, value).map_err(|error| error.into_validation(what.to_string()))?;
     if json.starts_with('"') {
         json = serde_json::from_str(&json).unwrap_or(json);
     }
