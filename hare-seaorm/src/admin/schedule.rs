@@ -7,7 +7,7 @@ use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
 use crate::outbox::{Cancellation, check_key};
 use crate::relay::Scope;
-use crate::store::operations::Action;
+use crate::store::operations::{Action, SINGLE_EVENT_PREFIX};
 use crate::store::schedule::Outcome;
 
 impl OutboxAdmin {
@@ -59,7 +59,8 @@ impl OutboxAdmin {
         let result = store.cancel_scheduled(key, id).await?;
         if result.has_effect {
             let topic = topic.unwrap_or_default();
-            let description = format!("the event {id} (topic {topic}, schedule key {key})");
+            let description =
+                format!("{SINGLE_EVENT_PREFIX}{id} (topic {topic}, schedule key {key})");
             outbox
                 .record_operation(Action::Cancel, description, result.has_deleted.into())
                 .await;

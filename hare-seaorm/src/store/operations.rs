@@ -43,6 +43,10 @@ use crate::error::{Error, is_denied, is_unknown_table};
 const LOOKING_FOR_PAUSES: &str = "looking for paused topics";
 const RECORDING: &str = "recording an operation";
 
+/// The text before the event id in the description of an action on a single event. The dashboard
+/// looks for this prefix to link to the event.
+pub(crate) const SINGLE_EVENT_PREFIX: &str = "the event ";
+
 /// The kind of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Action {

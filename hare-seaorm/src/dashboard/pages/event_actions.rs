@@ -20,6 +20,7 @@ use crate::dashboard::payload::payload_summary;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
 use crate::outbox;
+use crate::store::operations::SINGLE_EVENT_PREFIX;
 use crate::store::search::{SearchFilter, State};
 
 /// The maximum number of subscriptions or events that an entry of the audit log names.
@@ -27,10 +28,6 @@ const MAX_RECORDED_NAMES: usize = 10;
 
 /// The maximum number of blocked events that are counted for the warning before a deletion.
 const MAX_BLOCKED_EVENTS: usize = 100;
-
-/// The text before the event id when the audit log describes an action on a single event. The audit
-/// log page looks for this prefix to link to the event.
-pub(super) const SINGLE_EVENT_PREFIX: &str = "the event ";
 
 /// The start of the audit log's description of an action on several queues.
 pub(super) const SEVERAL_QUEUES_PREFIX: &str = "Subscriptions: ";

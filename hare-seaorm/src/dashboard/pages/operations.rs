@@ -4,12 +4,13 @@ use chrono::Utc;
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
-use super::event_actions::{SEVERAL_QUEUES_PREFIX, SINGLE_EVENT_PREFIX};
+use super::event_actions::SEVERAL_QUEUES_PREFIX;
 use crate::dashboard::format::{absolute_time, format_number, pluralize, relative_time, truncated};
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
+use crate::store::operations::SINGLE_EVENT_PREFIX;
 use crate::store::search::MAX_LISTED_OPERATIONS;
 use crate::store::search::Operation;
 

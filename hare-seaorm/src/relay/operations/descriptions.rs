@@ -8,6 +8,7 @@ use crate::error::Error;
 use crate::event::topics::{MAX_TOPIC_CHARS, TopicFilter};
 use crate::store::Store;
 use crate::store::dead_letters::FailedEventFilter;
+use crate::store::operations::SINGLE_EVENT_PREFIX;
 
 /// The maximum number of events that a description names.
 const MAX_NAMED_EVENTS: usize = 10;
@@ -35,8 +36,7 @@ pub(super) async fn describe_selection(
         .join(", ");
     Ok(match events.len() {
         0 => "Selected by id".to_owned(),
-        // The dashboard links to an event after this prefix.
-        1 => format!("the event {names}"),
+        1 => format!("{SINGLE_EVENT_PREFIX}{names}"),
         2..=MAX_NAMED_EVENTS => format!("Events: {names}"),
         _ => format!("Events: {names} and more"),
     })
