@@ -10,7 +10,7 @@ use sea_orm::prelude::DateTimeUtc;
 pub struct Outage {
     /// The subscription that delivers to the receiver, or `None` for a direct relay.
     pub subscription: Option<String>,
-    /// The topics of those events, in order. The receiver may have further topics.
+    /// The sorted topics of those events. The receiver may have further topics.
     pub topics: Vec<String>,
     /// The delivery's error.
     pub error: String,

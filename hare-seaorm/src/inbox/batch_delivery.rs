@@ -35,7 +35,7 @@ pub(crate) fn batch_handler<M: OutboxEvent, I: HandlerInput<M>>(
 /// The decoded events of one call.
 struct Inputs<M, I> {
     decoder: Arc<HandlerDelivery<M>>,
-    /// Each has one event.
+    /// One input for each event, which `join` combines.
     parts: Vec<I>,
     join: fn(Vec<I>) -> I,
     handle: Handle<I>,

@@ -34,7 +34,7 @@ pub(super) struct BatchControl {
     pub(super) causes: Causes,
     pub(super) skipped: Skipped,
     pub(super) is_probe: bool,
-    /// By the database's clock.
+    /// When the batch was claimed, by the database's clock.
     pub(super) claimed_at: DateTimeUtc,
     #[cfg(feature = "webhook")]
     pub(super) retries: BatchRetries,

@@ -83,7 +83,7 @@ pub(super) struct Pipeline<'r, E: OutboxEntity> {
     limits: Limits,
     gate: BatchGate,
     slots: CallSlots,
-    /// Has the size of a batch handler's next call, if a batch has ended while it was being split.
+    /// Carries the size of a batch handler's calls over from a batch that ended during a split.
     splitter: Mutex<Splitter>,
     /// A pipeline that waits for a batch to fill does not count its events again before this time.
     next_preview_at: Mutex<Option<Instant>>,

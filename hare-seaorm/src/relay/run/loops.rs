@@ -37,8 +37,8 @@ type PollFn<M> = for<'r> fn(&'r RunContext, &'r Mode<M>, usize, usize) -> Poll<'
 pub(in crate::relay) struct Loops<E: OutboxEntity> {
     /// Runs the relay until the signal stops it.
     pub(in crate::relay) run: fn(RunContext, Mode<E::Model>, Wakeups, StopSignal) -> Running,
-    /// Claims, delivers and settles up to this many events. To fill the batches of batch handlers,
-    /// it may exceed the first number by the second.
+    /// Claims, delivers and settles events. The first number is their limit. Batch handlers may
+    /// exceed it by the second number, to fill their batches.
     pub(in crate::relay) poll: PollFn<E::Model>,
 }
 
