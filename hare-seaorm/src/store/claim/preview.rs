@@ -74,6 +74,13 @@ fn preview_statement(parts: &Parts<'_>) -> Statement {
         DbBackend::MySql => "SIGNED",
         _ => "bigint",
     };
+    // If MariaDB merges `k` into the outer query, only the first execution of the prepared
+    // statement succeeds. Later ones fail with "Unknown column 'o.ordering_key'". A limit prevents
+    // the merge: https://mariadb.com/kb/en/derived-table-merge-optimization/
+    let no_merge = match parts.names.backend {
+        DbBackend::MySql => " LIMIT 2147483647",
+        _ => "",
+    };
     statement!(
         parts.names,
         "SELECT k.is_claimable, CAST(SUM(k.events) AS {integer}) AS events, COUNT(k.due_at) AS keys_with_due_time,\
@@ -83,9 +90,10 @@ fn preview_statement(parts: &Parts<'_>) -> Statement {
          \n    MIN(b.next_attempt_at) AS due_at, MIN(b.created_at) AS created_at\
          \n  FROM ({ranges}) AS b\
          \n  GROUP BY b.ordering_key, CASE WHEN b.ordering_key IS NULL THEN b.sequence END\
-         \n) AS o) AS k GROUP BY k.is_claimable",
+         \n) AS o{no_merge}) AS k GROUP BY k.is_claimable",
         integer = Fragment::text(integer),
         is_head = parts.is_head(),
+        no_merge = Fragment::text(no_merge),
         ranges = Fragment::joined("\n  UNION ALL ", ranges),
     )
 }

@@ -266,6 +266,19 @@ async fn a_batch_waits_until_it_is_full_or_its_oldest_event_is_due(t: TestDb) {
     assert_eq!(calls.take(), [&written[3..]]);
 }
 
+/// The second batch reuses the prepared statement that counted the events of the first.
+#[on_backends(mariadb)]
+async fn one_connection_can_wait_for_several_batches(t: TestDb) {
+    write_bulk(&t, 4, 4).await;
+    let (search, calls) = search();
+    let pool = t.another_pool(1).await;
+    let relay = empty_relay(&pool).subscribe(search.batch_size(2).batch_wait(HOUR));
+    let running = relay.start().unwrap();
+    eventually(async || t.count(DELIVERED).await == 4).await;
+    running.stop().await;
+    assert_eq!(sizes(&calls), [2, 2]);
+}
+
 #[on_backends(sqlite)]
 async fn concurrency_is_the_number_of_calls_in_flight(t: TestDb) {
     async fn meet(barrier: Arc<Barrier>, _: Vec<Model>) -> Result<(), Infallible> {
