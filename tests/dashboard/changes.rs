@@ -124,7 +124,7 @@ async fn a_bulk_retry_requires_confirming_the_current_count(t: TestDb) {
     );
     let operations = site.page("?show=operations").await;
     assert!(
-        operations.contains("<td>ada</td>")
+        operations.contains(">ada</td>")
             && operations.contains("Retried 3 events")
             && operations.contains("Topic: mail.*"),
         "{operations}"

@@ -281,15 +281,20 @@ async fn each_subscription_has_its_own_pages(t: TestDb) {
         (
             "",
             5,
-            ">mail and 1 more</span><span class=\"chip bad\">dead letter",
+            ">mail</a> and 1 more</span><span class=\"chip bad\">dead letter",
         ),
-        ("q=503", 1, ">mail</span><span class=\"chip warn\">retrying"),
+        (
+            "q=503",
+            1,
+            "mail</a></span><span class=\"chip warn\">retrying",
+        ),
+        ("q=503", 1, "?subscription=mail&amp;q=503&amp;show=events"),
         ("state=pending", 3, "?subscription=partner&amp;event="),
         ("state=retrying", 1, "the bank answered 503"),
         ("state=dead", 2, "no such address"),
-        ("state=dead&body=gone&key=Order:7", 2, ">partner</span>"),
-        ("state=delivered", 7, ">search</span>"),
-        ("state=delivered&topic=user&body=busy", 1, ">search</span>"),
+        ("state=dead&body=gone&key=Order:7", 2, ">partner</a>"),
+        ("state=delivered", 7, ">search</a>"),
+        ("state=delivered&topic=user&body=busy", 1, ">search</a>"),
     ] {
         let page = site.page(&format!("?show=events&{filter}")).await;
         assert_eq!(page.matches("<article>").count(), count, "{filter}: {page}");
@@ -624,7 +629,7 @@ async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
     for _ in 0..3 {
         let page = site.page(&link).await;
         let cells = page.split("<span class=\"in\"").skip(1);
-        listed.extend(cells.map(|cell| between(cell, ">", "<").to_owned()));
+        listed.extend(cells.map(|cell| between(cell, "events\">", "</a>").to_owned()));
         link = between(&page, "<a class=\"button\" href=\"", "\"").replace("&amp;", "&");
     }
     assert_eq!(listed.len(), 150);

@@ -171,7 +171,9 @@ pub(super) fn describe_pause(pause: &TopicPause, now: DateTimeUtc) -> Html {
             .map(|until| html!(" and resumes {}", relative_time(until, now)))
     };
     let reason = match &pause.reason {
-        Some(reason) if !pause.is_replay => Some(html!(" Reason: {}", truncated(reason))),
+        Some(reason) if !pause.is_replay => {
+            Some(html!(" Reason: \u{201c}{}\u{201d}.", truncated(reason)))
+        }
         _ => None,
     };
     html!(

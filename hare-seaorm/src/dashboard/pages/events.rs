@@ -9,7 +9,7 @@ use super::filters::{
     EXACT_TOPIC, STATE_CHOICES, TRANSACTION, filter_params, filter_params_except, parse_filter,
 };
 use crate::admin::search::SearchPage;
-use crate::dashboard::format::{compact_time, describe_set, error_preview, preview};
+use crate::dashboard::format::{compact_time, error_preview, format_number, preview};
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::json::JsonObject;
 use crate::dashboard::params::quote_if_needed;
@@ -345,22 +345,28 @@ pub(super) fn event_row(
     )
 }
 
-/// Renders the subscriptions that a row's status applies to. Returns `None` unless the page covers
-/// all subscriptions.
+/// Renders the subscriptions that a row's status applies to, with a link that filters the list by
+/// the first one. Returns `None` unless the page covers all subscriptions.
 fn subscription_cell(view: &View<'_>, hit: &SearchHit) -> Option<Html> {
     if !view.covers_subscriptions() {
         return None;
     }
-    let text = match (&hit.subscription, &hit.summarised) {
-        (Some(subscription), _) => subscription.name.to_string(),
-        (None, Some(group)) => describe_set(&group.name, group.count),
-        (None, None) if hit.event.status == Status::Published => "no subscription".to_owned(),
-        (None, None) => "not dispatched".to_owned(),
+    let link = |name: &str, count: u64| {
+        let params: Vec<_> = filter_params(view).chain([("show", "events")]).collect();
+        html!(
+            "<a href=\"{}\">{}</a>{}",
+            view.subscription_link(name, params),
+            name,
+            (count > 1).then(|| format!(" and {} more", format_number(count - 1)))
+        )
     };
-    Some(html!(
-        "<span class=\"in\" title=\"Subscription\">{}</span>",
-        text
-    ))
+    let content = match (&hit.subscription, &hit.summarised) {
+        (Some(subscription), _) => link(&subscription.name, 1),
+        (None, Some(group)) => link(&group.name, group.count),
+        (None, None) if hit.event.status == Status::Published => html!("no subscription"),
+        (None, None) => html!("not dispatched"),
+    };
+    Some(html!("<span class=\"in\">{}</span>", content))
 }
 
 /// Renders the first few application headers, which typically say who wrote the event and why.

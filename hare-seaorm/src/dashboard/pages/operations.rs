@@ -103,7 +103,8 @@ fn operation_row(
         (None, None) => html!("<span class=\"soft\">outbox</span>"),
     };
     html!(
-        "<tr><td>{}</td><td>{}</td>{}<td class=\"action\">{}{}</td><td class=\"wide\">{}</td></tr>",
+        "<tr><td>{}</td><td class=\"operator\">{}</td>{}<td class=\"action\">{}{}</td>\
+         <td class=\"wide\">{}</td></tr>",
         relative_time(operation.began_at, now),
         operation.operator.as_deref().unwrap_or("not recorded"),
         subscriptions.map(|_| html!("<td class=\"in\">{}</td>", subscription)),

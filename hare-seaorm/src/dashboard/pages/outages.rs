@@ -33,12 +33,12 @@ pub(super) fn alert(
         )
     });
     html!(
-        "<li class=\"bad\"><p><b>The receiver{} is unavailable</b> for {}. The oldest waiting event was \
-         due {}: <q>{}</q></p>{}{}</li>",
+        "<li class=\"bad\"><p><b>The receiver{} is unavailable</b> for {}: <q>{}</q>. The oldest \
+         waiting event was due {}.</p>{}{}</li>",
         receiver,
         describe_set(topic, outage.topics.len() as u64),
-        relative_time(outage.waiting_since, now),
         error_preview(&outage.error),
+        relative_time(outage.waiting_since, now),
         link_button("View", &view.queue_link(subscription, params)),
         probe_button(view, subscription)
     )
