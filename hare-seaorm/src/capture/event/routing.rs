@@ -7,6 +7,8 @@
 //! Templates depend on the entity's *label*, such as `library.Loan`. Several functions take the
 //! label as a parameter, so that `history` can find the events from before an entity was renamed.
 
+use std::fmt::Display;
+
 use itertools::Itertools;
 use sea_orm::Value;
 use sha2::{Digest, Sha256};
@@ -25,7 +27,7 @@ use crate::outbox::{MAX_KEY_CHARS, check_key};
 
 /// A row's own ordering key, `{label}:{pk}`. The copies in `hare_history` have it, and so does an
 /// event whose template has a column that is NULL.
-pub(crate) const HISTORY_KEY: [Piece; 3] = [Piece::Label, Piece::Text(":"), Piece::PrimaryKey];
+pub(crate) const ROW_KEY: [Piece; 3] = [Piece::Label, Piece::Text(":"), Piece::PrimaryKey];
 
 /// The texts of the `{operation}` placeholder.
 pub(crate) const OPERATION_TEXTS: [&str; 4] = ["inserted", "updated", "deleted", SNAPSHOT];
@@ -68,7 +70,7 @@ impl RowChange<'_> {
 
     /// Returns the ordering key of the event's copy in `hare_history`.
     pub(crate) fn history_ordering_key(&self) -> Result<String, Error> {
-        self.render_ordering_key(&HISTORY_KEY, &self.entity.label)
+        self.render_ordering_key(&ROW_KEY, &self.entity.label)
     }
 
     /// Renders the entity's topic template for this change.
@@ -107,7 +109,7 @@ impl RowChange<'_> {
             match text {
                 Some(text) => key.push_str(&text),
                 // Rows without a parent must not share a key, or they would block each other.
-                None => return self.render_ordering_key(&HISTORY_KEY, label),
+                None => return self.render_ordering_key(&ROW_KEY, label),
             }
         }
         Ok(shorten(key))
@@ -160,7 +162,7 @@ pub(super) fn column_text(
     if value == value.as_null() {
         return Ok(None);
     }
-    value_text(&value, &format!("the column `{}`", column.field)).map(Some)
+    value_text(&value, format_args!("the column `{}`", column.field)).map(Some)
 }
 
 fn unread_field_error(entity: &AnyEntity, field: &str) -> Error {
@@ -216,7 +218,7 @@ pub(crate) fn history_key(
     // does not matter: an ordering key template cannot contain `{operation}`.
     let change = RowChange::deleted_key(entity, key);
     if entity.history.is_some() {
-        return change.render_ordering_key(&HISTORY_KEY, label).map(Some);
+        return change.render_ordering_key(&ROW_KEY, label).map(Some);
     }
     if entity.ordering_key_needs_row() {
         return Ok(None);
@@ -262,12 +264,12 @@ fn split_label<'l>(current_app: &'l str, label: &'l str) -> (&'l str, &'l str) {
 
 /// Formats a value as JSON, except that a string is not quoted or escaped. `what` describes the
 /// value in an error message.
-pub(crate) fn value_text(value: &Value, what: &str) -> Result<String, Error> {
+pub(crate) fn value_text(value: &Value, what: impl Display) -> Result<String, Error> {
     if let Value::String(Some(text)) = value {
         return Ok(text.clone());
     }
     let mut json = String::new();
-    write_value(&mut json, value).map_err(|error| error.into_validation(what))?;
+    write_value(&mut json, value).map_err(|error| error.into_validation(what.to_string()))?;
     if json.starts_with('"') {
         json = serde_json::from_str(&json).unwrap_or(json);
     }

@@ -171,7 +171,9 @@ pub(super) fn describe_pause(pause: &TopicPause, now: DateTimeUtc) -> Html {
             .map(|until| html!(" and resumes {}", relative_time(until, now)))
     };
     let reason = match &pause.reason {
-        Some(reason) if !pause.is_replay => Some(html!(" Reason: {}", truncated(reason))),
+        Some(reason) if !pause.is_replay => {
+            Some(html!(" Reason: \u{201c}{}\u{201d}.", truncated(reason)))
+        }
         _ => None,
     };
     html!(
@@ -196,7 +198,5 @@ pub(super) fn resume_button(view: &View<'_>, pause: &TopicPause) -> Option<Html>
         return Some(link_button("View outbox pauses", &link));
     }
     let params = [("act", "resume"), ("topic", pause.topic.as_str())];
-    let link = view.queue_link(pause.subscription.as_deref(), params);
-    let button = link_button("Resume\u{2026}", &link);
-    view.operator.is_some().then_some(button)
+    view.queue_action_button(pause.subscription.as_deref(), "Resume\u{2026}", &params)
 }

@@ -33,12 +33,12 @@ pub(super) fn alert(
         )
     });
     html!(
-        "<li class=\"bad\"><p><b>The receiver{} is unavailable</b> for {}. The oldest waiting event was \
-         due {}: <q>{}</q></p>{}{}</li>",
+        "<li class=\"bad\"><p><b>The receiver{} is unavailable</b> for {}: <q>{}</q>. The oldest \
+         waiting event was due {}.</p>{}{}</li>",
         receiver,
         describe_set(topic, outage.topics.len() as u64),
-        relative_time(outage.waiting_since, now),
         error_preview(&outage.error),
+        relative_time(outage.waiting_since, now),
         link_button("View", &view.queue_link(subscription, params)),
         probe_button(view, subscription)
     )
@@ -49,9 +49,8 @@ pub(super) fn alert(
 pub(super) fn probe_button(view: &View<'_>, subscription: Option<&str>) -> Option<Html> {
     // The operator returns to the page of all subscriptions, if they came from there.
     let back = if subscription.is_some() { "outbox" } else { "" };
-    let link = view.queue_link(subscription, [("act", "probe"), ("back", back)]);
-    let button = link_button("Retry now\u{2026}", &link);
-    view.operator.is_some().then_some(button)
+    let params = [("act", "probe"), ("back", back)];
+    view.queue_action_button(subscription, "Retry now\u{2026}", &params)
 }
 
 /// Returns the page that asks the operator to confirm a probe.
