@@ -196,6 +196,28 @@ async fn a_subscription_lags_while_dispatching_does(t: TestDb) {
     assert_eq!(status(&page(&t, "").await, "search"), ["lagging"]);
 }
 
+#[on_every_backend]
+async fn a_delayed_first_event_does_not_hide_the_lag_of_a_subscription(t: TestDb) {
+    let relay = search_relay(&t, Start::Now).await;
+    relay.flush(10).await.unwrap();
+    for key in ["first", "second"] {
+        write(&t, "desk.memo.sent", key, "fine").await;
+    }
+    relay.flush(10).await.unwrap();
+    t.execute(&format!(
+        "UPDATE hare_delivery SET published_at = NULL, created_at = {LONG_AGO}"
+    ))
+    .await;
+    for (key, expected) in [("first", "lagging"), ("second", "ok")] {
+        t.execute(&format!(
+            "UPDATE hare_delivery SET next_attempt_at = '2999-01-01 00:00:00' \
+             WHERE ordering_key = '{key}'"
+        ))
+        .await;
+        assert_eq!(status(&page(&t, "").await, "search"), [expected]);
+    }
+}
+
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn no_chart_contradicts_the_pending_tile(t: TestDb) {
     let relay = search_relay(&t, Start::Now)

@@ -1,7 +1,7 @@
 //! The state of all subscriptions of an outbox.
 //!
-//! The number of queries does not depend on the number of subscriptions. Their cost grows with the
-//! backlogs, which are counted in full.
+//! No query is repeated for every subscription. The cost grows with the backlogs, which are
+//! counted in full.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +15,7 @@ use crate::event::outage::Outage;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicFilter;
 use crate::store::subscriptions::SubscriptionBacklog;
-use crate::store::subscriptions::failures::SubscriptionFailures;
+use crate::store::subscriptions::summary::SubscriptionFailures;
 use crate::store::survey::Survey;
 
 /// How far back the search for bypassed events reaches.
@@ -110,8 +110,7 @@ impl SubscriptionStats {
     pub(super) async fn load(admin: &OutboxAdmin) -> Result<Self, Error> {
         let store = admin.store()?.for_outbox();
         let set = store.subscriptions().await?;
-        let backlogs = store.subscription_backlogs().await?;
-        let failures = store.subscription_failures().await?;
+        let summaries = store.subscription_summaries().await?;
         let pauses = admin.across_subscriptions().stored_pauses().await?;
         let paused = BTreeSet::from_iter(pauses.into_iter().filter_map(|pause| pause.subscription));
         let undispatched = store.backlog(&TopicFilter::default()).await?;
@@ -119,12 +118,13 @@ impl SubscriptionStats {
         let unsubscribed_topics = Survey::Store(&store).unsubscribed_topics(&set).await?;
         let mut subscriptions = Vec::from_iter(set.list.into_iter().filter_map(|stored| {
             // A subscription that was removed between the queries has no backlog.
-            let mut backlog = *backlogs.get(&stored.id)?;
+            let summary = summaries.get(&stored.id)?;
+            let mut backlog = summary.backlog;
             // As in health checks, a subscription lags at least as much as dispatching does.
             backlog.lag = backlog.lag.max(undispatched.oldest_pending_age);
             Some(SubscriptionState {
                 backlog,
-                failures: *failures.get(&stored.id)?,
+                failures: summary.failures,
                 is_paused: paused.contains(&*stored.name),
                 outages: Vec::new(),
                 stored,

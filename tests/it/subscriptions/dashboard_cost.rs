@@ -125,10 +125,11 @@ async fn a_page_reads_the_backlog_but_not_the_history(t: TestDb) {
     assert_costs(&t, &pages).await;
 
     add_outage(&t).await;
-    // Counts stop at 200,000 rows and samples at 20,000. The summary reads the whole backlog.
+    // Counts stop at 200,000 rows and samples at 20,000. The summary reads the backlog's index
+    // entries once, and MariaDB and MySQL pass them again to count the dead letters.
     let counted = events.min(200_000);
     let pending = list + 5 * counted;
-    let overview = statistics + 3 * counted + 12 * 20_000 + 5 * events;
+    let overview = statistics + 3 * counted + 12 * 20_000 + 2 * events;
     // MariaDB and MySQL pass the index entries of pending rows to reach the dead letters.
     let dead = match t.backend {
         Backend::Postgres => list,

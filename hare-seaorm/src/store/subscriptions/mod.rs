@@ -21,7 +21,7 @@
 //! | `rows` | Insert rows into `hare_delivery`, for those four |
 //! | `start` | Track a new subscription's retained events or backfill |
 //! | `overview` | Read the state of all subscriptions at once |
-//! | `failures` | Find outages, retries and failed starts, for the dashboard |
+//! | `summary` | Summarise backlogs, outages, retries and failed starts, for the dashboard |
 //! | `listing` | Summarise and bound the rows of listed events, for the dashboard |
 //! | `erasure` | Check and clear the rows of events that are being erased |
 //! | `retention` | Keep the events that subscriptions need, and delete the rows of the others |
@@ -31,8 +31,6 @@ mod direct_topics;
 mod discard;
 mod dispatch;
 pub(crate) mod erasure;
-#[cfg(feature = "dashboard")]
-pub(crate) mod failures;
 #[cfg(feature = "dashboard")]
 pub(crate) mod listing;
 mod overview;
@@ -44,6 +42,8 @@ mod rows;
 mod scheduled;
 mod selection;
 mod start;
+#[cfg(feature = "dashboard")]
+pub(crate) mod summary;
 mod switch_back;
 mod tables;
 

@@ -89,20 +89,8 @@ impl Store {
     pub(crate) async fn subscription_backlogs(
         &self,
     ) -> Result<HashMap<i64, SubscriptionBacklog>, Error> {
-        let read = |row: &QueryResult| {
-            let served_at: Option<DateTimeUtc> = row.try_get("", "served_at")?;
-            let since = served_at.unwrap_or(row.try_get("", "created_at")?);
-            let now: DateTimeUtc = row.try_get("", "hare_now")?;
-            let backlog = SubscriptionBacklog {
-                pending: count(row, "pending")?,
-                lag: oldest_pending_age(row)?,
-                dead_lettered: count(row, "dead_lettered")?,
-                served_at,
-                is_unserved: since + UNSERVED_AFTER < now,
-            };
-            Ok((row.try_get("", "id")?, backlog))
-        };
-        let rows = self.all("measuring the lag", backlogs_statement(&self.names), read);
+        let statement = backlogs_statement(&self.names, &Fragment::default());
+        let rows = self.all("measuring the lag", statement, decode_backlog);
         Ok(rows.await?.into_iter().collect())
     }
 
@@ -133,6 +121,20 @@ impl Store {
         self.one("looking for bypassed events", statement, read)
             .await
     }
+}
+
+pub(super) fn decode_backlog(row: &QueryResult) -> Result<(i64, SubscriptionBacklog), DbErr> {
+    let served_at: Option<DateTimeUtc> = row.try_get("", "served_at")?;
+    let since = served_at.unwrap_or(row.try_get("", "created_at")?);
+    let now: DateTimeUtc = row.try_get("", "hare_now")?;
+    let backlog = SubscriptionBacklog {
+        pending: count(row, "pending")?,
+        lag: oldest_pending_age(row)?,
+        dead_lettered: count(row, "dead_lettered")?,
+        served_at,
+        is_unserved: since + UNSERVED_AFTER < now,
+    };
+    Ok((row.try_get("", "id")?, backlog))
 }
 
 fn decode_reference(row: &QueryResult) -> Result<SubscriptionRef, DbErr> {
@@ -205,12 +207,19 @@ fn of_event_statement(names: &TableNames, id: Uuid) -> Statement {
     )
 }
 
-fn backlogs_statement(names: &TableNames) -> Statement {
-    let rows = |null_test| {
-        let template = "FROM {delivery_table} AS o{no_primary}\
-             \n    WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at {null_test}";
-        table_sql!(names, template, null_test = Fragment::text(null_test))
-    };
+/// Returns the `FROM` and `WHERE` clauses for the unpublished rows of the subscription `s`.
+/// `null_test` applies to `dead_lettered_at`.
+pub(super) fn from_unpublished(names: &TableNames, null_test: &str) -> Fragment {
+    table_sql!(
+        names,
+        "FROM {delivery_table} AS o{no_primary}\
+         \n    WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at {null_test}",
+        null_test = Fragment::text(null_test),
+    )
+}
+
+/// `filter` is empty, or a condition on the subscription `s` that starts with ` AND`.
+pub(super) fn backlogs_statement(names: &TableNames, filter: &Fragment) -> Statement {
     // The minimum looks up the event of almost every row. It is not needed if the first due event
     // has been due since it was written, because the others were written later.
     statement!(
@@ -221,9 +230,10 @@ fn backlogs_statement(names: &TableNames) -> Statement {
          \n    (SELECT CASE WHEN {since} = o.created_at THEN o.created_at END {pending} AND {is_due} ORDER BY o.sequence + 0 LIMIT 1),\
          \n    (SELECT MIN(CASE WHEN {is_due} THEN {since} END) {pending})) AS oldest,\
          \n  (SELECT COUNT(*) {dead}) AS dead_lettered\
-         \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}",
-        pending = rows("IS NULL"),
-        dead = rows("IS NOT NULL"),
+         \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}{filter}",
+        filter,
+        pending = from_unpublished(names, "IS NULL"),
+        dead = from_unpublished(names, "IS NOT NULL"),
         is_due = has_been_due(names, "o"),
         since = due_since_in_subscription(names, "o"),
     )
@@ -263,7 +273,7 @@ mod tests {
             work_statement(names, minute, &[]),
             dead_letters_statement(names, minute),
             of_event_statement(names, Uuid::nil()),
-            backlogs_statement(names),
+            backlogs_statement(names, &Fragment::default()),
             served_statement(names, &[1, 3]),
             bypassed_statement(names, Some(minute)),
         ]
