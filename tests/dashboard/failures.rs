@@ -141,7 +141,7 @@ async fn an_outage_of_a_direct_relay_or_a_route_raises_an_alert(t: TestDb) {
 
         let overview = page(&t, "").await;
         assert_shows_outage(&overview);
-        let link = between(&overview, "</q></p><a class=\"button\" href=\"", "\"");
+        let link = between(&overview, "</time>.</p><a class=\"button\" href=\"", "\"");
         let events = page(&t, &link.replace("&amp;", "&")).await;
         assert_eq!(events.matches("<article>").count(), 1, "{events}");
         assert_shows_outage(&page(&t, &format!("?event={}", event.id)).await);
