@@ -82,17 +82,17 @@ pub async fn retry_and_probe(
 /// Returns whether a relay has dispatched the event to subscriptions, instead of delivering it.
 #[cfg(feature = "dashboard")]
 pub fn is_dispatched(event: &crate::outbox::Model) -> bool {
-    crate::store::conventions::dispatched::is_dispatched(event.leased_by.as_deref())
+    crate::store::sql::conventions::dispatched::is_dispatched(event.leased_by.as_deref())
 }
 
 /// Returns whether `last_error` was written by a deferral.
 #[cfg(feature = "dashboard")]
 pub fn is_deferral(last_error: Option<&str>) -> bool {
-    crate::store::conventions::last_error::is_deferral(last_error)
+    crate::store::sql::conventions::last_error::is_deferral(last_error)
 }
 
 /// Returns whether `last_error` was written by a send that found the receiver unavailable.
 #[cfg(feature = "dashboard")]
 pub fn is_outage(last_error: Option<&str>) -> bool {
-    crate::store::conventions::last_error::is_outage(last_error)
+    crate::store::sql::conventions::last_error::is_outage(last_error)
 }

@@ -138,6 +138,7 @@
 pub mod admin;
 mod backoff;
 pub mod capture;
+mod check;
 pub mod connection;
 mod context;
 pub mod contract;
@@ -147,6 +148,7 @@ pub mod delivery;
 mod error;
 mod event;
 pub mod feed;
+mod handler;
 pub mod history;
 pub mod inbox;
 pub mod json;

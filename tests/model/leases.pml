@@ -153,7 +153,7 @@ inline claim(length) {
   commit(!ASYNC_CLAIMS); printf("%d claims %d to %d\n", r, at - n + 1, at)
 }
 
-/* store/settle.rs */
+/* store/queue/settle.rs */
 inline release(set) {
   EACH(3) {
     if
@@ -179,7 +179,7 @@ inline fail(new_state) {
   commit(1); C.to_fail = 0
 }
 
-/* store/publish.rs */
+/* store/queue/publish.rs */
 inline publish(set, condition) {
   EACH(3) {
     if

@@ -12,8 +12,8 @@ use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
 use crate::outbox::{self, DeadLetter};
 use crate::relay::{DeadLetterFilter, Retried, Scope};
-use crate::store::dead_letters::FailureState;
-use crate::store::survey::Survey;
+use crate::store::check::survey::Survey;
+use crate::store::operate::dead_letters::FailureState;
 
 /// Manages an outbox together with all its subscriptions, as `hare-outbox` does. Get it from
 /// [`OutboxAdmin::all_subscriptions`].

@@ -11,9 +11,9 @@ use super::OutboxAdmin;
 use crate::error::Error;
 use crate::event::subscription::SubscriptionRef;
 use crate::relay::{Retried, Scope};
-use crate::store::dead_letters::{FailedEventFilter, FailureState};
-use crate::store::operations::Action;
-use crate::store::search::{QueuedEvent, SearchFilter, SearchScope, State};
+use crate::store::inspect::search::{QueuedEvent, SearchFilter, SearchScope, State};
+use crate::store::operate::dead_letters::{FailedEventFilter, FailureState};
+use crate::store::operate::operations::Action;
 
 /// The maximum number of events that one [`BulkAction`] applies to.
 pub(crate) const MAX_EVENTS_PER_ACTION: usize = 10_000;

@@ -47,15 +47,16 @@ use std::time::Duration;
 
 use sea_orm::DatabaseConnection;
 
+use crate::capture::Report;
 use crate::capture::TableName;
-use crate::capture::{Report, check_outbox, require_outbox};
+use crate::check::{check_outbox, require_outbox};
 use crate::delivery::OutboxDelivery;
 use crate::error::Error;
 use crate::outbox;
 use crate::relay::{Cleanup, DeadLetters, OutboxHandle, OutboxRelay, Scope};
 use crate::store::Store;
-use crate::store::cleanup::FinalState;
-use crate::store::table::table_ref;
+use crate::store::operate::cleanup::FinalState;
+use crate::store::sql::table::table_ref;
 use crate::wakeup::OutboxWakeup;
 
 pub use crate::event::RecordedChanges;
@@ -64,7 +65,7 @@ pub use crate::event::retrying::RetryingEvent;
 pub use crate::event::subscription::EventInSubscription;
 pub use crate::outbox::backlog::Counts;
 pub use crate::outbox::listed::ListedEvent;
-pub use crate::store::attempts::FailedAttempt;
+pub use crate::store::queue::attempts::FailedAttempt;
 pub use all_subscriptions::{AllSubscriptions, CombinedStatus};
 pub use audit_log::AuditLogStatus;
 pub use catch_up::{CatchUp, CaughtUp};

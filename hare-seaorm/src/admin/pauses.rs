@@ -13,7 +13,7 @@ use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
 use crate::outbox::topics::{MAX_TOPIC_CHARS, TopicPattern, parse_patterns};
 use crate::relay::require_outbox_name;
-use crate::store::operations::{Action, Hold, NewHold};
+use crate::store::operate::operations::{Action, Hold, NewHold};
 use crate::store::row_security::{Command, Table};
 
 /// An active pause, returned by [`OutboxAdmin::pauses`].

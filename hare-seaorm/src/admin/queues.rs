@@ -3,7 +3,7 @@
 use super::OutboxAdmin;
 use crate::error::Error;
 use crate::relay::{DeadLetterFilter, Scope};
-use crate::store::dead_letters::FailureState;
+use crate::store::operate::dead_letters::FailureState;
 
 impl OutboxAdmin {
     /// Returns a handle for the selected subscription. If none is selected, returns one for the

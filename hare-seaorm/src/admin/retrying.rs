@@ -5,7 +5,7 @@ use super::queues::limit_page;
 use crate::error::Error;
 use crate::event::retrying::RetryingEvent;
 use crate::relay::DeadLetterFilter;
-use crate::store::dead_letters::FailureState;
+use crate::store::operate::dead_letters::FailureState;
 
 /// Manages the pending events that have failed, were deferred or found their receiver unavailable.
 /// Get it from [`OutboxAdmin::retrying`].

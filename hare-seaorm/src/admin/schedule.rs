@@ -7,7 +7,7 @@ use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
 use crate::outbox::{Cancellation, check_key};
 use crate::relay::Scope;
-use crate::store::operations::{Action, SINGLE_EVENT_PREFIX};
+use crate::store::operate::operations::{Action, SINGLE_EVENT_PREFIX};
 use crate::store::schedule::Outcome;
 
 impl OutboxAdmin {

@@ -13,12 +13,12 @@ use tokio::time::Instant;
 use super::{ListedEvent, OutboxAdmin};
 use crate::error::Error;
 use crate::store::Store;
-use crate::store::cleanup::FinalState;
-use crate::store::events::ListOptions;
-use crate::store::search::{
+use crate::store::inspect::events::ListOptions;
+use crate::store::inspect::search::{
     CountsByMinute, Cursor, FinishedCount, MAX_COUNTED_EVENTS, Operation, RetainedRange,
     SearchFilter, SearchHit, SearchScope, State,
 };
+use crate::store::operate::cleanup::FinalState;
 
 /// After this time, a search starts no further query and returns a partial page.
 const SEARCH_TIMEOUT: Duration = Duration::from_millis(250);

@@ -8,8 +8,8 @@ use crate::error::Error;
 use crate::event::subscription::EventInSubscription;
 use crate::outbox::listed::ListedEvent;
 use crate::outbox::{self, Status};
-use crate::store::attempts::FailedAttempt;
-use crate::store::conventions::parked::is_parked_until;
+use crate::store::queue::attempts::FailedAttempt;
+use crate::store::sql::conventions::parked::is_parked_until;
 
 /// An event with its delivery state, returned by [`OutboxAdmin::show`].
 #[derive(Debug, Clone, PartialEq)]

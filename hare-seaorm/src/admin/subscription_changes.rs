@@ -12,7 +12,7 @@ use crate::event::subscription::{
 use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns, quote, quote_list};
 use crate::relay::{Scope, is_inside_delivery};
 use crate::store::Store;
-use crate::store::operations::Action;
+use crate::store::operate::operations::Action;
 use crate::store::row_security::{Command, Table};
 use crate::store::subscriptions::InFlight;
 

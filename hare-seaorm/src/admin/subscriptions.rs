@@ -5,13 +5,14 @@ use std::time::Duration;
 use sea_orm::prelude::DateTimeUtc;
 
 use super::OutboxAdmin;
-use crate::capture::{Report, Writers};
+use crate::capture::Report;
+use crate::check::deploys::Writers;
 use crate::error::Error;
 use crate::event::subscription::{Start, StoredSubscription};
 use crate::event::topics::quote_list;
 use crate::relay::Scope;
+use crate::store::check::survey::Survey;
 use crate::store::row_security::READ_SUBSCRIPTIONS;
-use crate::store::survey::Survey;
 
 /// A stored subscription and its backlog, returned by [`OutboxAdmin::subscriptions`].
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -16,8 +16,8 @@ use crate::feed::paging::Pager;
 use crate::outbox::listed::ListedEvent;
 use crate::relay::OutboxHandle;
 use crate::store::Store;
-use crate::store::events::ListOptions;
 use crate::store::feed::ScannedRow;
+use crate::store::inspect::events::ListOptions;
 
 /// The maximum number of events that one query scans.
 const SCAN_BATCH_SIZE: usize = 512;

@@ -19,27 +19,24 @@
 //! | Detect uncaptured writes | [`BypassDetector`] |
 
 // Each module uses only the modules listed above it. `ARCHITECTURE.md` describes the layers.
-mod data;
+pub(crate) mod data;
 
-mod event;
+pub(crate) mod event;
 
 pub(crate) mod declaration;
 
-mod sql;
+pub(crate) mod sql;
 
-mod schema;
+pub(crate) mod schema;
 
-mod engine;
+pub(crate) mod engine;
 
 pub mod triggers;
 
-mod entry;
+pub(crate) mod entry;
 
-mod check;
+mod bypass;
 
-pub(crate) use check::catalog::columns as table_columns;
-pub(crate) use check::deploys::Writers;
-pub(crate) use check::{check_format, check_outbox, lacks_index, require_outbox};
 pub(crate) use data::column::Column;
 pub(crate) use data::key::{Key, value_tuple};
 pub(crate) use data::row::{Row, select_rows, value_from_json};
@@ -65,9 +62,9 @@ pub(crate) use schema::foreign_keys::{Action, ForeignKey, ParentChange};
 pub(crate) use schema::labels;
 pub(crate) use schema::registration::all as all_captured;
 
+pub use crate::check::{Report, check, check_only};
 pub use crate::context::{ContextHeaders, with_context};
-pub use check::bypass::{Bypass, BypassDetector};
-pub use check::{Report, check, check_only};
+pub use bypass::{Bypass, BypassDetector};
 pub use data::coverage::{Entities, ProfileColumn, ProfileEntity};
 pub use data::operation::{Operation, Operations};
 pub use data::operation_format::OperationFormat;

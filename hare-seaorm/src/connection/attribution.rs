@@ -1,5 +1,5 @@
 //! Attributes each running statement to the library or to the application, so that the detector of
-//! uncaptured writes (`capture/check/bypass/`) can ignore the library's statements.
+//! uncaptured writes (`capture/bypass/`) can ignore the library's statements.
 //!
 //! SeaORM reports a statement when it finishes, on the thread that polls it. The attribution is
 //! therefore a thread-local that is set only while the statement's future is being polled or

@@ -14,9 +14,9 @@ use crate::event::Backlog;
 use crate::event::outage::Outage;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicFilter;
+use crate::store::check::survey::Survey;
 use crate::store::subscriptions::SubscriptionBacklog;
 use crate::store::subscriptions::summary::SubscriptionFailures;
-use crate::store::survey::Survey;
 
 /// How far back the search for bypassed events reaches.
 pub(super) const BYPASS_WINDOW: Duration = Duration::from_secs(10 * 60);

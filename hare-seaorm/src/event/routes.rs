@@ -6,7 +6,7 @@
 //!
 //! Invariant: every topic passes exactly one filter of a router, in Rust and in SQL. All filters
 //! evaluate the same rules in the same order. A rule is left out only if the literal prefixes of
-//! the rules prove that it cannot change the result, and `store/routes.rs` compares those
+//! the rules prove that it cannot change the result, and `store/sql/routes.rs` compares those
 //! prefixes byte for byte. The invariant therefore holds even if a database evaluates a wildcard
 //! differently from [`Glob::matches`]. Tested below and in `tests/it/relay/route_sql.rs`.
 

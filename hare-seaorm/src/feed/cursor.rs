@@ -28,7 +28,7 @@ use crate::error::Error;
 use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::feed::{Scan, ScannedRow, Visibility};
-use crate::store::horizon::Horizon;
+use crate::store::history::horizon::Horizon;
 
 /// The maximum number of events whose keys one query reads.
 const KEY_BATCH_SIZE: usize = 512;

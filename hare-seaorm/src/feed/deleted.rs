@@ -1,7 +1,7 @@
 //! Determines whether events may have been deleted before a reader reached them.
 //!
 //! In the table, a deleted event looks the same as a rollback. Only the
-//! [horizon](crate::store::horizon) distinguishes the two. Tested in `tests/it/feed/deletions.rs`.
+//! [horizon](crate::store::history::horizon) distinguishes the two. Tested in `tests/it/feed/deletions.rs`.
 
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::error::Error;
 use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::feed::{Columns, Scan, Visibility};
-use crate::store::horizon::{Horizon, TopicHorizon};
+use crate::store::history::horizon::{Horizon, TopicHorizon};
 
 /// Allows for events whose `created_at` is slightly out of sequence order, and for clock skew.
 const MARGIN: TimeDelta = TimeDelta::seconds(5);

@@ -8,9 +8,9 @@ use super::position::Step;
 use crate::capture::{AnyEntity, topics_for_label};
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
-use crate::store::conventions::backfill::backfill_recipient;
-use crate::store::conventions::erased::is_erased;
 use crate::store::feed::ScannedRow;
+use crate::store::sql::conventions::backfill::backfill_recipient;
+use crate::store::sql::conventions::erased::is_erased;
 
 /// A row that was read for listeners.
 pub(super) enum Candidate<M: OutboxEvent> {

@@ -20,7 +20,7 @@ use super::writers::{GracePeriod, empty_ranges};
 use crate::error::Error;
 use crate::store::Store;
 use crate::store::feed::Visibility;
-use crate::store::lock_holders::LockHolders;
+use crate::store::feed::lock_holders::LockHolders;
 
 /// The number of open gaps above which some become [`Unwatched`].
 const MAX_GAPS: usize = 1000;

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use super::missed::MissedReason;
 use super::position::{Anchor, Mark, Step};
-use crate::inbox::label_of;
+use crate::handler::label::label_of;
 use crate::outbox::{self, OutboxEvent};
 
 /// An item of a [`Listener`](super::Listener). `M` is the model of the outbox.

@@ -19,8 +19,8 @@ use crate::error::{ConfigError, Error};
 use crate::outbox::topics::parse_patterns;
 use crate::outbox::{self, OutboxEntity};
 use crate::store::Store;
-use crate::store::clock::Clock;
-use crate::store::deadline::Deadline;
+use crate::store::run::deadline::Deadline;
+use crate::store::sql::clock::Clock;
 use crate::wakeup::OutboxWakeup;
 
 const MAX_DURATION: Duration = Duration::from_secs(24 * 60 * 60);

@@ -12,8 +12,8 @@ use std::collections::HashMap;
 use super::sequences::Sequences;
 use crate::error::Error;
 use crate::store::Store;
-use crate::store::budget::fitting_prefix;
 use crate::store::feed::{Columns, Scan, ScannedRow, Visibility};
+use crate::store::inspect::budget::fitting_prefix;
 
 /// The maximum number of events in a page that has whole events.
 pub(super) const MAX_PAGE_EVENTS: usize = 256;

@@ -30,7 +30,7 @@ use crate::outbox::OutboxEvent;
 use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::feed::{Columns, Scan, ScannedRow, Visibility};
-use crate::store::horizon::Horizon;
+use crate::store::history::horizon::Horizon;
 
 /// The maximum size of the payloads in a page of several events. It is smaller than the feed's,
 /// because each resuming listener holds a page of its own.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
-use crate::store::tail::NumberedEvent;
+use crate::store::feed::tail::NumberedEvent;
 
 /// The number of recent events that are recognised by id. Older events are recognised by their
 /// `created_at`.

@@ -104,53 +104,29 @@
 //! CREATE INDEX hare_history_request ON hare_history ((headers ->> 'request'));
 //! ```
 
-mod apply;
-mod cascade_order;
 mod change;
-mod change_order;
-mod column_erasure;
-mod conflicts;
-mod decoded_change;
-mod difference;
 mod entity;
-mod erase_options;
-mod erased_column;
-mod erased_table;
 mod erasure;
-mod image;
-mod key_search;
-mod keys;
-mod paging;
 mod read;
-mod recorded;
 mod renames;
 mod retention;
-mod rows;
 mod scanner;
 mod source;
-mod stamps;
-mod step;
-mod step_order;
-mod subscriptions;
-mod timeline;
-mod transaction_search;
 mod undo;
-mod undo_errors;
-mod unwritable;
 mod warnings;
 
 pub use change::Change;
-pub use column_erasure::{ColumnErasureReport, erase_column};
-pub use difference::Difference;
+pub use change::difference::Difference;
 pub use entity::{ActiveModel, Column, Entity, Model, PrimaryKey, Relation};
-pub use erase_options::{EraseOptions, ErasureReport};
+pub use erasure::column::{ColumnErasureReport, erase_column};
+pub use erasure::options::{EraseOptions, ErasureReport};
 pub use erasure::{erase, erase_with};
-pub use key_search::with_key;
-pub use paging::{
+pub use read::key_search::with_key;
+pub use read::load::{of, of_id, with_header};
+pub use read::paging::{
     ChangePage, Cursor, HistoryPage, PageOptions, of_id_paged, of_paged, with_header_paged,
 };
-pub use read::{of, of_id, with_header};
+pub use read::timeline::History;
+pub use read::transaction_search::with_transaction_id;
 pub use retention::cleanup;
-pub use timeline::History;
-pub use transaction_search::with_transaction_id;
 pub use undo::undo;

@@ -10,8 +10,8 @@ use itertools::Itertools;
 use sea_orm::DbErr;
 
 use super::change::Change;
-use super::keys::{key_from_pk, key_text, key_text_from_pk};
-use super::recorded::RecordedRow;
+use super::change::keys::{key_from_pk, key_text, key_text_from_pk};
+use super::change::recorded::RecordedRow;
 use super::scanner::Scanner;
 use super::source::{history_table, table_names};
 use crate::capture::{self, AnyEntity, Key, history_key, topics_for_label};

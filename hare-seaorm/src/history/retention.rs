@@ -12,8 +12,9 @@ use crate::capture::TableName;
 use crate::capture::{Operation, check_permission, table_ref};
 use crate::connection::Conn;
 use crate::error::Error;
+use crate::store::history as store;
+use crate::store::history::horizon;
 use crate::store::row_security::Command;
-use crate::store::{history as store, horizon};
 
 /// How many events a cleanup reads at a time.
 const BATCH_SIZE: usize = 1_000;

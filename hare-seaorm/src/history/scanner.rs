@@ -15,7 +15,7 @@ use crate::connection::Conn;
 use crate::store::history::{
     self as store, Direction, EventFilter, EventSearch, EventSize, StoredEvent,
 };
-use crate::store::table::TableNames;
+use crate::store::sql::table::TableNames;
 
 /// The maximum total size of the payloads that one query fetches. A larger event is fetched alone.
 const MAX_FETCH_BYTES: i64 = 2 * 1024 * 1024;

@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::outbox;
 use crate::store::history as store;
 use crate::store::row_security::{self, Command, READ_SUBSCRIPTIONS, Table};
-use crate::store::table::TableNames;
+use crate::store::sql::table::TableNames;
 
 /// Wraps a database error that occurred while reading a history.
 pub(super) fn read_error(source: DbErr) -> Error {

@@ -131,7 +131,7 @@ impl<T> ReceivedChange<T> {
     }
 
     /// Replaces the rows with values of another type.
-    pub(super) fn with_rows<U>(self, before: Option<U>, after: Option<U>) -> ReceivedChange<U> {
+    pub(crate) fn with_rows<U>(self, before: Option<U>, after: Option<U>) -> ReceivedChange<U> {
         ReceivedChange {
             model: self.model,
             operation: self.operation,
@@ -150,7 +150,7 @@ impl<T> ReceivedChange<T> {
 const PK: &str = "pk";
 
 /// The members of a JSON object by name, with their values still unparsed.
-pub(super) type Members = BTreeMap<String, Box<RawValue>>;
+pub(crate) type Members = BTreeMap<String, Box<RawValue>>;
 
 impl<'de, T: DeserializeOwned> Deserialize<'de> for ReceivedChange<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -237,7 +237,7 @@ fn parse_member<V: DeserializeOwned>(key: &str, raw: &RawValue) -> serde_json::R
 }
 
 /// Returns serde's error message without the offending value, which must stay out of logs.
-pub(super) fn redacted_message(error: &serde_json::Error) -> String {
+pub(crate) fn redacted_message(error: &serde_json::Error) -> String {
     let text = error.to_string();
     for prefix in ["invalid type: ", "invalid value: ", "unknown variant "] {
         if text.starts_with(prefix) {

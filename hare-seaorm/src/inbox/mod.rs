@@ -86,36 +86,17 @@
 //! `hare_seaorm_migration::recommended_migrations()` creates the table. It grows by one row per
 //! event. Use [`Inbox::cleanup`] to delete old rows.
 
-mod batch_delivery;
-mod change;
-mod change_delivery;
-mod compare;
-mod conditions;
+pub(crate) mod change;
 mod connection;
-mod custom_event;
-mod decode;
-mod entity_change;
-mod event_delivery;
-mod handler;
-mod label;
-mod once;
-mod partial_change;
-mod previous_key;
-mod subscription_inbox;
-mod substitutions;
-mod upcast;
+pub(crate) mod once;
 mod webhook;
 
-pub(crate) use batch_delivery::{BatchDelivery, BatchHandler, Handle, batch_handler};
+pub use crate::handler::change_delivery::{ChangeDelivery, ChangeHandler};
+pub use crate::handler::custom_event::ReceivedEvent;
+pub use crate::handler::entity_change::EntityChange;
+pub use crate::handler::function::{HandlerInput, HandlerResult, TypedHandler};
+pub use crate::handler::partial_change::PartialChange;
 pub use change::ReceivedChange;
-pub use change_delivery::{ChangeDelivery, ChangeHandler};
 pub use connection::InboxConnection;
-pub use custom_event::ReceivedEvent;
-pub use entity_change::EntityChange;
-pub(crate) use handler::{Handled, HandlerDelivery, call_handler};
-pub use handler::{HandlerInput, HandlerResult, TypedHandler};
-pub(crate) use label::label_of;
 pub use once::{Inbox, Processed};
-pub use partial_change::PartialChange;
-pub(crate) use subscription_inbox::SubscriptionInbox;
 pub use webhook::{WebhookError, WebhookVerifier};

@@ -15,9 +15,9 @@ use crate::connection::{
 };
 use crate::error::{Error, ErrorClass};
 use crate::outbox::check_key;
-use crate::store::inbox::{self, CleanupFilter};
 use crate::store::row_security::{Command, Table, require_rows};
-use crate::store::table::TableNames;
+use crate::store::sql::table::TableNames;
+use crate::store::write::inbox::{self, CleanupFilter};
 
 /// Deduplicates events by storing the ids that a consumer has processed.
 ///
@@ -110,7 +110,7 @@ impl Inbox {
         }
     }
 
-    pub(super) fn with_aliases(mut self, aliases: &[String]) -> Self {
+    pub(crate) fn with_aliases(mut self, aliases: &[String]) -> Self {
         self.aliases = aliases.to_vec();
         self
     }
@@ -234,7 +234,7 @@ impl Inbox {
     }
 
     /// Like [`begin_if_new`](Self::begin_if_new), for a handler that the relay can cancel.
-    pub(super) async fn begin_abortable_if_new(
+    pub(crate) async fn begin_abortable_if_new(
         &self,
         db: &Connection,
         event_id: &str,

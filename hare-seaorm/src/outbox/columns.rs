@@ -9,7 +9,7 @@ use super::entity;
 use super::validation::NUL_REASON;
 use crate::error::Error;
 use crate::event::OutboxEntity;
-use crate::store::insert::ExtraValue;
+use crate::store::write::insert::ExtraValue;
 
 /// The reason in the validation error for a built-in column that users cannot set in any way.
 pub(crate) const MANAGED_COLUMN_REASON: &str =

@@ -16,8 +16,8 @@ use crate::connection::reservation::Reserve;
 use crate::connection::{Conn, Kind, in_new_transaction, run_to_completion};
 use crate::error::Error;
 use crate::event::{OutboxEntity, OutboxEvent};
-use crate::store::insert::NewEvent;
 use crate::store::schedule::{Attempt, KeyRequest};
+use crate::store::write::insert::NewEvent;
 use crate::transaction::{Written, atomic};
 use crate::wakeup::{OutboxWakeup, SignalBatch};
 

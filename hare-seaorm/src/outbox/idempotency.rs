@@ -25,8 +25,8 @@ use crate::error::{
     violated_key_ends_with,
 };
 use crate::event::{OutboxEntity, OutboxEvent};
-use crate::store::idempotency::{find, has_snapshot_isolation, has_unique_key, key_of};
-use crate::store::insert::{InsertOutcome, NewEvent, insert_new};
+use crate::store::write::idempotency::{find, has_snapshot_isolation, has_unique_key, key_of};
+use crate::store::write::insert::{InsertOutcome, NewEvent, insert_new};
 
 /// The operation that errors name when writing an event fails.
 pub(super) const DURING: &str = "writing an event";

@@ -20,10 +20,10 @@ use crate::context;
 use crate::error::Error;
 use crate::event::{Headers, OutboxEntity};
 use crate::json::to_text;
-use crate::store::conventions::erased::{NOT_ERASED_HEADER, looks_erased};
-use crate::store::insert::{DueTime, NewEvent};
-use crate::store::not_before;
 use crate::store::schedule::KeyRequest;
+use crate::store::sql::conventions::erased::{NOT_ERASED_HEADER, looks_erased};
+use crate::store::write::insert::{DueTime, NewEvent};
+use crate::store::write::not_before;
 use crate::wakeup::OutboxWakeup;
 
 /// A custom event, to be written with [`enqueue`](super::enqueue()) or

@@ -16,10 +16,10 @@ use crate::connection::Conn;
 use crate::context;
 use crate::error::Error;
 use crate::event::OutboxEntity;
-use crate::store::insert::NewEvent;
-use crate::store::publish::EventRef;
+use crate::store::queue::publish::EventRef;
 use crate::store::schedule::{Attempt, Cancellation, KeyRequest, Replaced, Schedule, Started};
-use crate::store::table::TableNames;
+use crate::store::sql::table::TableNames;
+use crate::store::write::insert::NewEvent;
 use crate::transaction::{Written, atomic};
 use crate::wakeup::{OutboxWakeup, SignalBatch};
 

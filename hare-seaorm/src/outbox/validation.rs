@@ -14,8 +14,8 @@ use crate::connection::{Conn, Kind, check_driver, unknown_connection};
 use crate::error::{ConfigError, Error};
 use crate::event::{OutboxEntity, abbreviate};
 use crate::json::contains_nul;
-use crate::store::idempotency::key_of;
-use crate::store::insert::{DueTime, NewEvent};
+use crate::store::write::idempotency::key_of;
+use crate::store::write::insert::{DueTime, NewEvent};
 
 /// The maximum length of a topic or a key, in characters.
 pub(crate) const MAX_KEY_CHARS: usize = 255;

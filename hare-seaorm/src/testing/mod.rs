@@ -25,7 +25,7 @@ use uuid::Uuid;
 
 use crate::json::JsonText;
 use crate::outbox;
-pub use crate::store::clock::TestClock;
+pub use crate::store::sql::clock::TestClock;
 pub use contract::assert_contract_kept;
 pub use events::{Events, written, written_to};
 pub use subscriptions::{SubscriptionEvents, subscription, subscription_to};

@@ -7,8 +7,8 @@ use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::{self, OutboxEntity, OutboxEvent, Status};
 use crate::store::Store;
-use crate::store::clock::Clock;
-use crate::store::conventions::backfill::backfill_recipient;
+use crate::store::sql::clock::Clock;
+use crate::store::sql::conventions::backfill::backfill_recipient;
 
 /// The events of one subscription by their status, returned by [`subscription`].
 ///

@@ -17,7 +17,7 @@ use crate::error::{ConfigError, Error};
 use crate::event::subscription::{StoredSubscription, definition_problems};
 use crate::event::topics::{TopicPattern, parse_patterns, quote};
 use crate::relay::{Scope, is_inside_delivery, while_held};
-use crate::store::operations::Action;
+use crate::store::operate::operations::Action;
 
 impl OutboxAdmin {
     /// Adds the retained events of `topics` that a subscription has not received to its queue.

@@ -7,14 +7,14 @@ use sea_orm::prelude::DateTimeUtc;
 
 use super::{CatchUp, CaughtUp};
 use crate::admin::subscription_changes::{IDLE_TIMEOUT, refusal};
-use crate::capture::Writers;
+use crate::check::deploys::Writers;
 use crate::error::Error;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicPattern;
 use crate::store::Store;
-use crate::store::horizon::Horizon;
+use crate::store::check::survey::FormerKeys;
+use crate::store::history::horizon::Horizon;
 use crate::store::subscriptions::catch_up::{PastEvent, PastState};
-use crate::store::survey::FormerKeys;
 
 /// How often a page is read while other sessions lock, erase or delete its events.
 const MAX_PAGE_ATTEMPTS: u32 = 20;

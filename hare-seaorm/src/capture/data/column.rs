@@ -7,7 +7,7 @@ use super::any_model::AnyModel;
 use super::value_kind::ValueKind;
 use crate::error::Error;
 use crate::json::JsonText;
-use crate::store::returning;
+use crate::store::sql::returning;
 
 /// A column of a captured entity, without the entity's Rust type.
 pub(crate) struct Column {

@@ -41,7 +41,7 @@ impl fmt::Display for TableName {
 
 /// Converts `name` to a sea-query table reference.
 pub(crate) fn table_ref(name: &TableName) -> TableRef {
-    store::table::table_ref(name.schema.clone(), name.table.clone())
+    store::sql::table::table_ref(name.schema.clone(), name.table.clone())
 }
 
 /// Returns true if two table, schema or column names are equal.

@@ -32,8 +32,8 @@ use crate::connection::{CallbackConn, Conn, Kind, RollbackReason};
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::{Headers, check_key, reject_nul_in};
-use crate::store::conventions::backfill::{BACKFILL_HEADER, backfill_address};
-use crate::store::insert::NewEvent;
+use crate::store::sql::conventions::backfill::{BACKFILL_HEADER, backfill_address};
+use crate::store::write::insert::NewEvent;
 use crate::transaction::Written;
 use crate::wakeup::SignalBatch;
 use crate::{context, store};
@@ -289,7 +289,7 @@ async fn insert_events(
     events: &[NewEvent],
 ) -> Result<(), DbErr> {
     for group in events.chunk_by(NewEvent::can_share_statement) {
-        store::insert::insert(conn, &outbox.table_ref, group)
+        store::write::insert::insert(conn, &outbox.table_ref, group)
             .await
             .map_err(|source| Error::writing_to(&outbox.table.table, WRITING_EVENT, source))?;
     }

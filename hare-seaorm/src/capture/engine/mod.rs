@@ -66,4 +66,4 @@ pub(super) mod write;
 pub(super) mod written_tables;
 pub(super) mod zero_key;
 
-pub(super) use single_statement::{PORTABLE_HINT, supports_single_statement, trigger_event};
+pub(crate) use single_statement::{PORTABLE_HINT, supports_single_statement, trigger_event};

@@ -30,8 +30,8 @@ use crate::error::Error;
 use crate::event::DEFAULT_MEMORY_BUDGET;
 use crate::logs::Chain;
 use crate::outbox::{self, check_key};
-use crate::store::sequence::{has_several_writers, is_interleaved};
-use crate::store::table::TableNames;
+use crate::store::check::sequence::{has_several_writers, is_interleaved};
+use crate::store::sql::table::TableNames;
 
 /// The maximum number of times that a row is looked up by its key. A lookup is repeated because
 /// another session may delete the row and insert it again.

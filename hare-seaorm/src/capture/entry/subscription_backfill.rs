@@ -24,7 +24,7 @@ use crate::capture::schema::registry;
 use crate::connection::{Conn, Extension};
 use crate::error::{ConfigError, Error, is_unknown_table};
 use crate::event::topics::TopicFilter;
-use crate::store::citus::prepared_transactions;
+use crate::store::check::citus::prepared_transactions;
 
 /// The maximum number of snapshot topics that an error message lists.
 const MAX_LISTED_TOPICS: usize = 10;

@@ -4,7 +4,7 @@ use crate::capture::data::additions::Additions;
 use crate::error::Error;
 use crate::json::write_string;
 use crate::outbox::{Headers, MANAGED_COLUMN_REASON, check_id, reject_nul_in};
-use crate::store::insert::NewEvent;
+use crate::store::write::insert::NewEvent;
 
 impl Additions {
     /// Applies the id, headers, custom columns and envelope keys to `event`.

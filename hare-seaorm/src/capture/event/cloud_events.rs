@@ -7,7 +7,7 @@ use sea_orm::prelude::DateTimeUtc;
 
 use crate::error::Error;
 use crate::json::{EncodeError, MAX_JSON_DEPTH, check_depth, write_string, write_value};
-use crate::store::insert::NewEvent;
+use crate::store::write::insert::NewEvent;
 
 /// The data for the attributes of a CloudEvent, other than the event's id and topic.
 #[derive(Debug)]

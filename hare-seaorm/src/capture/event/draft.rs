@@ -8,7 +8,7 @@ use crate::capture::data::options::EnvelopeForm;
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::typed_entity::AnyChange;
 use crate::error::Error;
-use crate::store::insert::NewEvent;
+use crate::store::write::insert::NewEvent;
 
 /// An event that the entity's `extend` function can still modify.
 ///

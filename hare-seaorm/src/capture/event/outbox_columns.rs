@@ -6,7 +6,7 @@ use sea_orm::sea_query::Expr;
 
 use crate::capture::data::row_change::RowChange;
 use crate::error::Error;
-use crate::store::insert::ExtraValue;
+use crate::store::write::insert::ExtraValue;
 
 impl RowChange<'_> {
     /// Returns the values for the entity's `outbox_columns`, sorted by column name. They come from

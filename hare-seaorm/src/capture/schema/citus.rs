@@ -19,7 +19,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany, Valu
 
 use crate::capture::data::table_name::{TableName, table_ref};
 use crate::connection::{Conn, Extension, attribution};
-use crate::store::table::quoted;
+use crate::store::sql::table::quoted;
 
 /// How Citus stores a table
 /// (<https://docs.citusdata.com/en/stable/get_started/concepts.html#table-types>).

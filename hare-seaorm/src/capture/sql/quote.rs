@@ -3,7 +3,7 @@
 use sea_orm::DbBackend;
 
 use crate::capture::data::any_entity::AnyEntity;
-use crate::store::table;
+use crate::store::sql::table;
 
 /// The length in bytes beyond which PostgreSQL truncates an identifier
 /// (<https://www.postgresql.org/docs/current/limits.html>).

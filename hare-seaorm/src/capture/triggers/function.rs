@@ -19,7 +19,7 @@ use crate::capture::engine::postgres::json::{is_encodable, utc_date_time};
 use crate::capture::engine::trigger_event::{CLOUD_EVENT_PAYLOAD, KeyChecks, Target, insert_event};
 use crate::capture::sql::{is_select, literal, quoted};
 use crate::event::transaction;
-use crate::store::transaction_id::{HEADERS_END_SQL, headers_start};
+use crate::store::write::transaction_id::{HEADERS_END_SQL, headers_start};
 
 /// Declares the variables that [`prepare_row`] and [`insert_event`] use.
 pub(super) const VARIABLES: &str = "hare_headers text; hare_changed json; hare_now timestamptz; \

@@ -42,7 +42,7 @@
 #![doc(alias = "raw SQL", alias = "psql")]
 
 mod catalog;
-pub(super) mod duplicates;
+pub(crate) mod duplicates;
 mod function;
 mod script;
 pub(super) mod session;

@@ -12,7 +12,7 @@ use crate::dashboard::html::{Html, html};
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
-use crate::store::search::{MAX_COUNTED_EVENTS, SearchFilter};
+use crate::store::inspect::search::{MAX_COUNTED_EVENTS, SearchFilter};
 
 const MAX_CHANGES_ON_OVERVIEW: usize = 10;
 

@@ -11,7 +11,7 @@ use crate::dashboard::html::{Html, html};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::view::{Scope, View};
 use crate::dashboard::widgets::link_button;
-use crate::store::conventions::last_error::{is_deferral, is_outage};
+use crate::store::sql::conventions::last_error::{is_deferral, is_outage};
 
 /// The facts about an undelivered event that [`explain_status`] needs.
 pub(super) struct UndeliveredEvent<'a> {

@@ -23,9 +23,9 @@ use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
 use crate::event::transaction;
 use crate::outbox::{self, Status};
-use crate::store::conventions::dispatched::is_dispatched;
-use crate::store::conventions::last_error::{has_been_postponed, is_deferral, is_outage};
-use crate::store::search::{Cursor, SearchFilter};
+use crate::store::inspect::search::{Cursor, SearchFilter};
+use crate::store::sql::conventions::dispatched::is_dispatched;
+use crate::store::sql::conventions::last_error::{has_been_postponed, is_deferral, is_outage};
 
 /// The maximum number of events listed for the event's ordering key.
 const MAX_SAME_KEY_EVENTS: usize = 25;

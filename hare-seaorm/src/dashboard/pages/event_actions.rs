@@ -20,8 +20,8 @@ use crate::dashboard::payload::payload_summary;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
 use crate::outbox;
-use crate::store::operations::SINGLE_EVENT_PREFIX;
-use crate::store::search::{SearchFilter, State};
+use crate::store::inspect::search::{SearchFilter, State};
+use crate::store::operate::operations::SINGLE_EVENT_PREFIX;
 
 /// The maximum number of subscriptions or events that an entry of the audit log names.
 const MAX_RECORDED_NAMES: usize = 10;

@@ -9,8 +9,8 @@ use crate::dashboard::payload::payload_summary;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
 use crate::outbox::{self, Status};
-use crate::store::conventions::dispatched::is_dispatched;
-use crate::store::publish::EventRef;
+use crate::store::queue::publish::EventRef;
+use crate::store::sql::conventions::dispatched::is_dispatched;
 
 /// Returns the schedule key of an event that may still be cancellable.
 async fn schedule_key(view: &View<'_>, shown: &ShownEvent) -> Result<Option<String>, Error> {

@@ -22,7 +22,7 @@ use crate::admin::bulk_actions::{BulkAction, MAX_EVENTS_PER_ACTION};
 use crate::dashboard::view::View;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionRef;
-use crate::store::search::{QueuedEvent, SearchFilter, State};
+use crate::store::inspect::search::{QueuedEvent, SearchFilter, State};
 
 pub(super) const SELECT: &str = "select";
 pub(super) const SELECT_ROWS: &str = "rows";

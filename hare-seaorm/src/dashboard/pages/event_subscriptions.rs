@@ -9,8 +9,8 @@ use crate::dashboard::format::{error_preview, format_number, pluralize, relative
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::view::View;
 use crate::outbox::Status;
-use crate::store::conventions::dispatched::is_dispatched;
-use crate::store::conventions::last_error::has_been_postponed;
+use crate::store::sql::conventions::dispatched::is_dispatched;
+use crate::store::sql::conventions::last_error::has_been_postponed;
 
 /// Renders the event's subscriptions, most urgent first. Returns `None` if the event has not been
 /// dispatched.

@@ -18,8 +18,8 @@ use crate::dashboard::view::{Reply, Tab, View};
 use crate::dashboard::widgets::{nav_link, text_input};
 use crate::error::Error;
 use crate::outbox::Status;
-use crate::store::conventions::last_error::has_been_postponed;
-use crate::store::search::{Cursor, SearchFilter, SearchHit, State};
+use crate::store::inspect::search::{Cursor, SearchFilter, SearchHit, State};
+use crate::store::sql::conventions::last_error::has_been_postponed;
 
 /// The number of events on a page.
 const PAGE_SIZE: usize = 50;

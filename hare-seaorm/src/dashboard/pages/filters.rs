@@ -6,7 +6,7 @@ use crate::admin::logins::without_logins;
 use crate::dashboard::view::View;
 use crate::error::{ConfigError, Error};
 use crate::outbox::topics::{TopicFilter, TopicPattern};
-use crate::store::search::{SearchFilter, State};
+use crate::store::inspect::search::{SearchFilter, State};
 
 /// The maximum length of the error text in a search link, in characters.
 const MAX_SEARCH_TEXT_CHARS: usize = 200;

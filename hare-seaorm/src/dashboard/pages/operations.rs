@@ -10,9 +10,9 @@ use crate::dashboard::html::{Html, html};
 use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
-use crate::store::operations::SINGLE_EVENT_PREFIX;
-use crate::store::search::MAX_LISTED_OPERATIONS;
-use crate::store::search::Operation;
+use crate::store::inspect::search::MAX_LISTED_OPERATIONS;
+use crate::store::inspect::search::Operation;
+use crate::store::operate::operations::SINGLE_EVENT_PREFIX;
 
 /// Renders the latest operator actions, newest first.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {

@@ -12,7 +12,7 @@ use crate::delivery::{DeliveryError, HeaderNames, REPLAY_ID_HEADER, deduplicatio
 use crate::event::cause::is_cause_header;
 use crate::event::transaction::TRANSACTION_ID_HEADER;
 use crate::outbox::OutboxEvent;
-use crate::store::not_before;
+use crate::store::write::not_before;
 
 /// The maximum number of attributes in a message. SNS accepts more, but then does not deliver the
 /// message to subscribed queues

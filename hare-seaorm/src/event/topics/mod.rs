@@ -4,7 +4,7 @@
 //! topic. There are no other wildcards, and matching is case-sensitive.
 //!
 //! Invariant: [`TopicFilter::includes`] selects exactly the same topics as the SQL built by
-//! [`crate::store::topics`]. The topics that wake a relay are therefore those that it claims,
+//! [`crate::store::sql::topics`]. The topics that wake a relay are therefore those that it claims,
 //! counts and cleans up. Tested in `tests/it/relay/topics.rs`.
 
 pub(crate) mod rules;

@@ -1,4 +1,4 @@
-//! Maintains the [floors](crate::store::floor) of a running relay, in the background.
+//! Maintains the [floors](crate::store::sql::floor) of a running relay, in the background.
 //!
 //! A *probe* reads a queue from the front. If that is slow, the queue gets a floor, which is raised
 //! every second. Further probes remove the floor once the front is cheap again.
@@ -27,9 +27,9 @@ use crate::logs::Chain;
 use crate::relay::shared::context::RunContext;
 use crate::relay::shared::state::QueueStates;
 use crate::store::Store;
-use crate::store::floor::{Floors, QueueId};
-use crate::store::floor_scan::EventState;
-use crate::store::lock_holders::LockHolders;
+use crate::store::claim::floor_scan::EventState;
+use crate::store::feed::lock_holders::LockHolders;
+use crate::store::sql::floor::{Floors, QueueId};
 use crate::wakeup::Signals;
 
 const RAISE_INTERVAL: Duration = Duration::from_secs(1);

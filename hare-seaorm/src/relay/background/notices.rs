@@ -14,13 +14,14 @@ use sea_orm::DbBackend;
 
 use super::monitor::log_failure;
 use crate::capture::triggers::{status, unwanted};
-use crate::capture::{TableName, Writers, all_captured};
+use crate::capture::{TableName, all_captured};
+use crate::check::deploys::Writers;
 use crate::connection::Conn;
 use crate::event::topics::spelling::KnownTopics;
 use crate::relay::options::DAY;
 use crate::relay::shared::context::RunContext;
-use crate::store::leases::RelayLeases;
-use crate::store::survey::Survey;
+use crate::store::check::survey::Survey;
+use crate::store::inspect::leases::RelayLeases;
 
 /// The number of published events at which a relay without retention warns about growth.
 const GROWTH_WARNING_THRESHOLD: u64 = 1_000_000;

@@ -18,7 +18,7 @@ use crate::relay::operations::cleanup::DEFAULT_BATCH_SIZE;
 use crate::relay::options::DAY;
 use crate::relay::shared::context::RunContext;
 use crate::store::Store;
-use crate::store::cleanup::{BatchStart, CleanupFilter, FinalState};
+use crate::store::operate::cleanup::{BatchStart, CleanupFilter, FinalState};
 use crate::wakeup::OutboxWakeup;
 
 /// The interval between sweeps.

@@ -10,9 +10,9 @@ use crate::relay::observer::{self, DeadLettered, Report};
 use crate::relay::options::RelayOptions;
 use crate::relay::options::policy::DeadLetterPolicy;
 use crate::store::Store;
-use crate::store::attempts::NewAttempt;
 use crate::store::claim::{EventSummary, UnreadableEvent};
-use crate::store::settle::Failure;
+use crate::store::queue::attempts::NewAttempt;
+use crate::store::queue::settle::Failure;
 
 /// The `last_error` of a subscription's row whose event is no longer in the outbox.
 const MISSING_EVENT: &str = "the event was deleted from the outbox before this subscription \

@@ -8,7 +8,8 @@ use sea_orm::ModelTrait;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use crate::capture::{TableName, lacks_index};
+use crate::capture::TableName;
+use crate::check::lacks_index;
 use crate::json::JsonText;
 use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};

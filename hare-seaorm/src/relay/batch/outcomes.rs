@@ -6,8 +6,8 @@ use crate::delivery::DeliveryError;
 use crate::logs::Chain;
 use crate::outbox::OutboxEvent;
 use crate::store::claim::UnreadableEvent;
-use crate::store::publish::EventRef;
-use crate::store::settle::Deferral;
+use crate::store::queue::publish::EventRef;
+use crate::store::queue::settle::Deferral;
 
 /// The maximum length of an error in `last_error` and in logs, in characters.
 const MAX_ERROR_CHARS: usize = 4000;

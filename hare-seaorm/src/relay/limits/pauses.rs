@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use crate::error::Error;
 use crate::outbox::topics::TopicPattern;
 use crate::store::Store;
-use crate::store::operations::OutboxName;
+use crate::store::operate::operations::OutboxName;
 
 /// How long a relay trusts a lookup that found no pause.
 pub(in crate::relay) const MAX_CACHE_AGE: Duration = Duration::from_secs(1);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::error::Error;
 use crate::event::rate_limit::RateLimit;
 use crate::store::Store;
-use crate::store::rate_limit::Grant;
+use crate::store::queue::rate_limit::Grant;
 
 const SECOND: Duration = Duration::from_secs(1);
 

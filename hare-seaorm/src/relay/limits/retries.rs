@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use crate::delivery::MAX_RETRY_AFTER;
 use crate::logs::Chain;
 use crate::store::Store;
-use crate::store::retry_requests::RetryRequests;
+use crate::store::operate::retry_requests::RetryRequests;
 
 /// The result of a run's last lookup, and when it ended.
 #[derive(Debug, Default)]

@@ -11,8 +11,8 @@ use crate::outbox::OutboxEntity;
 use crate::relay::OutboxRelay;
 use crate::relay::options::check;
 use crate::store::Store;
-use crate::store::cleanup::{BatchStart, CleanupFilter, FinalState};
-use crate::store::operations::Action;
+use crate::store::operate::cleanup::{BatchStart, CleanupFilter, FinalState};
+use crate::store::operate::operations::Action;
 
 /// The default for the maximum number of events that one statement deletes.
 pub(in crate::relay) const DEFAULT_BATCH_SIZE: u64 = 1000;

@@ -13,8 +13,8 @@ use crate::outbox::{DeadLetter, OutboxEntity};
 use crate::relay::OutboxRelay;
 use crate::relay::options::check;
 use crate::store::Store;
-use crate::store::dead_letters::{FailedEvent, FailedEventFilter, FailureState};
-use crate::store::operations::Action;
+use crate::store::operate::dead_letters::{FailedEvent, FailedEventFilter, FailureState};
+use crate::store::operate::operations::Action;
 use crate::store::row_security::Command;
 use crate::wakeup::SignalBatch;
 

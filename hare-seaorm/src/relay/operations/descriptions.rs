@@ -7,8 +7,8 @@ use itertools::Itertools;
 use crate::error::Error;
 use crate::event::topics::{MAX_TOPIC_CHARS, TopicFilter};
 use crate::store::Store;
-use crate::store::dead_letters::FailedEventFilter;
-use crate::store::operations::SINGLE_EVENT_PREFIX;
+use crate::store::operate::dead_letters::FailedEventFilter;
+use crate::store::operate::operations::SINGLE_EVENT_PREFIX;
 
 /// The maximum number of events that a description names.
 const MAX_NAMED_EVENTS: usize = 10;

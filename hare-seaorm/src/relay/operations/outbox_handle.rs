@@ -21,8 +21,8 @@ use crate::outbox::{self, OutboxEntity};
 use crate::relay::listen;
 use crate::relay::options::RelayOptions;
 use crate::store::Store;
-use crate::store::clock::Clock;
-use crate::store::operations::{Action, FinishedOperation};
+use crate::store::operate::operations::{Action, FinishedOperation};
+use crate::store::sql::clock::Clock;
 use crate::wakeup::{InProcessWakeup, OutboxWakeup};
 
 /// The error message for an operation on one queue that is applied to all subscriptions.

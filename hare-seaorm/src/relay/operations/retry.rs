@@ -7,8 +7,8 @@ use super::descriptions::only_pattern;
 use super::outbox_handle::OutboxHandle;
 use crate::error::Error;
 use crate::outbox::OutboxEntity;
-use crate::store::dead_letters::{FailedEventFilter, FailureState};
-use crate::store::operations::Action;
+use crate::store::operate::dead_letters::{FailedEventFilter, FailureState};
+use crate::store::operate::operations::Action;
 use crate::store::row_security::Command;
 
 /// The result of a retry.

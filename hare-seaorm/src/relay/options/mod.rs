@@ -551,7 +551,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
     /// Sets a test clock, which lets a test advance this relay's time.
     #[cfg(feature = "testing")]
-    pub fn clock(mut self, clock: crate::store::clock::TestClock) -> Self {
+    pub fn clock(mut self, clock: crate::store::sql::clock::TestClock) -> Self {
         self.outbox.clock = clock.into();
         self
     }

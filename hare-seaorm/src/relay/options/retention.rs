@@ -10,7 +10,7 @@ use itertools::Itertools;
 
 use crate::event::topics::rules::Rules;
 use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns};
-use crate::store::cleanup::{CleanupFilter, FinalState};
+use crate::store::operate::cleanup::{CleanupFilter, FinalState};
 
 /// How long delivered events and dead letters stay in the outbox.
 ///

@@ -41,7 +41,7 @@ use crate::relay::limits::retries::BatchRetries;
 use crate::relay::shared::queue::Queue;
 use crate::relay::shared::state::PipelineState;
 use crate::store::claim::{Claimed, ClaimedRow};
-use crate::store::deadline::STOP_GRACE;
+use crate::store::run::deadline::STOP_GRACE;
 
 /// The events of one claim, before they are decoded.
 pub(super) struct Batch<'a> {

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::batch::ProbeGuard;
 use super::in_flight::{BatchKind, InFlightBatches};
 use super::{Driver, Pipeline};
-use crate::capture::check_format;
+use crate::check::check_format;
 use crate::error::{Error, is_read_only, is_unknown_table};
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::TopicFilter;

@@ -19,7 +19,7 @@ use crate::relay::limits::breaker::{Destination, Outage, Recovery};
 #[cfg(feature = "webhook")]
 use crate::relay::limits::retries::BatchRetries;
 use crate::relay::shared::state::PipelineState;
-use crate::store::clock::Clock;
+use crate::store::sql::clock::Clock;
 
 /// The [`SendControl`] of one batch.
 #[derive(Debug)]

@@ -10,8 +10,8 @@ use crate::error::Error;
 use crate::outbox::OutboxEntity;
 use crate::relay::limits::memory::BatchMemory;
 use crate::relay::planner::Capacity;
-use crate::store::budget::fitting_prefix;
 use crate::store::claim::ClaimedRow;
+use crate::store::inspect::budget::fitting_prefix;
 
 /// How long a running pipeline keeps a batch whose payloads it has failed to read. If it released
 /// the batch at once, a lasting fault would make it claim and fail without a pause.

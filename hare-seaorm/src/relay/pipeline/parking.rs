@@ -8,7 +8,7 @@ use crate::outbox::topics::TopicFilter;
 use crate::relay::planner::Limits;
 use crate::relay::planner::{ParkingPass, PassResult};
 use crate::store::claim::Scan;
-use crate::store::waiting::{DueRange, ParkedPage};
+use crate::store::queue::waiting::{DueRange, ParkedPage};
 
 /// Up to this many blocked events in a window cost less to skip than to park.
 const MAX_UNPARKED_EVENTS: usize = 200;

@@ -21,12 +21,12 @@ use crate::relay::batch::key_locks::{ContendedLane, LockedLane};
 use crate::relay::batch::lane::Lane;
 use crate::relay::batch::outcomes::{Outcomes, storable_text};
 use crate::relay::batch::suspects::SendLock;
-use crate::store::conventions::last_error::{
+use crate::store::queue::publish::EventRef;
+use crate::store::queue::settle::Deferral;
+use crate::store::sql::conventions::last_error::{
     deferral_text, is_deferral, is_outage_without_deferral, outage_text,
 };
-use crate::store::not_before;
-use crate::store::publish::EventRef;
-use crate::store::settle::Deferral;
+use crate::store::write::not_before;
 
 pub(super) type SendResult = Result<Receipt, DeliveryError>;
 

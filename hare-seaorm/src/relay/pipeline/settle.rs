@@ -31,9 +31,9 @@ use crate::relay::batch::lease::Leases;
 use crate::relay::batch::outcomes::Outcomes;
 use crate::relay::observer::{Delivered, LeasesLost, Released, Report};
 use crate::relay::shared::queue::Queue;
-use crate::store::attempts::NewAttempt;
-use crate::store::publish::{Claimant, Conflicts, EventRef, SentEvent};
-use crate::store::settle::{Deferral, Failure};
+use crate::store::queue::attempts::NewAttempt;
+use crate::store::queue::publish::{Claimant, Conflicts, EventRef, SentEvent};
+use crate::store::queue::settle::{Deferral, Failure};
 
 /// The delays before a failed statement is retried.
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(250)];

@@ -7,7 +7,7 @@ use crate::connection::PoolPermit;
 use crate::error::Error;
 use crate::outbox::OutboxEntity;
 use crate::relay::limits::rate_limit::take_tokens;
-use crate::store::rate_limit::Grant;
+use crate::store::queue::rate_limit::Grant;
 
 /// The longest wait for the rate limit during which a batch keeps its leases.
 const MAX_TOKEN_WAIT: Duration = Duration::from_secs(1);

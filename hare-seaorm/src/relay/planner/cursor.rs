@@ -2,7 +2,7 @@
 //!
 //! The front can hold the backlog of another receiver, blocked events, or index entries that an old
 //! snapshot keeps alive. Claims then resume where the last one found its events. A pipeline that
-//! has caught up skips those entries with the [floor](crate::store::floor) instead.
+//! has caught up skips those entries with the [floor](crate::store::sql::floor) instead.
 //!
 //! An event can appear before the cursor, for example if its transaction commits late. A *rescan*
 //! from the start finds it. Rescans take a twentieth of the time, and are at most five seconds

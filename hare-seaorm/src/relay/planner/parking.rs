@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::store::claim::Scan;
-use crate::store::waiting::ParkingWindow;
+use crate::store::queue::waiting::ParkingWindow;
 
 /// The minimum time between two passes, and the maximum time that one pass spends on parking.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);

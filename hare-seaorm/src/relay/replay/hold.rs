@@ -9,7 +9,7 @@ use crate::outbox::OutboxEntity;
 use crate::relay::limits::pauses::MAX_CACHE_AGE;
 use crate::relay::operations::outbox_handle::OutboxHandle;
 use crate::store::Store;
-use crate::store::operations::{Action, NewHold, OutboxName};
+use crate::store::operate::operations::{Action, NewHold, OutboxName};
 use crate::store::row_security::{Command, Table};
 
 /// How long a hold lasts unless the replay renews it.

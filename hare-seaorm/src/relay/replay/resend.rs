@@ -25,7 +25,7 @@ use crate::relay::operations::outbox_handle::OutboxHandle;
 use crate::relay::options::RelayOptions;
 use crate::relay::shared::queue::Consumer;
 use crate::store::Store;
-use crate::store::rate_limit::Grant;
+use crate::store::queue::rate_limit::Grant;
 
 /// The cap on a replay's backoff. It is lower than a relay's, because a caller is waiting.
 const MAX_BACKOFF: Duration = Duration::from_secs(30);

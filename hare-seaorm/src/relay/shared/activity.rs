@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::store::clock::Clock;
+use crate::store::sql::clock::Clock;
 
 /// Counts the active parts of one run. Clones share the count.
 #[derive(Debug, Clone, Default)]

@@ -22,8 +22,8 @@ use crate::relay::limits::turns::Turns;
 use crate::relay::observer::{self, RelayObserver, Report};
 use crate::relay::options::RelayOptions;
 use crate::store::Store;
-use crate::store::deadline::{Deadline, STOP_GRACE};
 use crate::store::row_security::{Command, Table};
+use crate::store::run::deadline::{Deadline, STOP_GRACE};
 
 /// A relay with validated options, for one call of `start`, `run_until`, `poll_once` or `flush`.
 pub(in crate::relay) struct RunContext {

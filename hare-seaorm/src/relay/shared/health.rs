@@ -9,7 +9,7 @@ use serde::{Serialize, Serializer};
 use tokio::time::Instant;
 
 use super::state::{PipelineState, PollStatus, QueueStates, RelayState, SubscriptionStates};
-use crate::store::clock::Clock;
+use crate::store::sql::clock::Clock;
 
 /// How long a successful round trip, a failed poll or a failed start determines the health.
 const MAX_EVIDENCE_AGE: Duration = Duration::from_secs(30);

@@ -1,4 +1,4 @@
-//! Records the [horizon](crate::store::horizon) for events that are deleted on delivery.
+//! Records the [horizon](crate::store::history::horizon) for events that are deleted on delivery.
 //!
 //! The horizon is set [`LEAD`] ahead and remembered, so a busy topic costs one write per minute
 //! instead of one per batch.
@@ -15,8 +15,8 @@ use sea_orm::prelude::DateTimeUtc;
 use crate::error::Error;
 use crate::outbox::OutboxEvent;
 use crate::store::Store;
-use crate::store::conventions::future_horizon::LEAD;
-use crate::store::horizon::TopicTimes;
+use crate::store::history::horizon::TopicTimes;
+use crate::store::sql::conventions::future_horizon::LEAD;
 
 /// How long before it is reached a horizon is renewed.
 const RENEWAL: Duration = Duration::from_secs(5);

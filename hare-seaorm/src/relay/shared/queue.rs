@@ -9,7 +9,7 @@ use super::demand::Demand;
 use super::state::QueueState;
 use crate::connection::{Concurrency, PoolLimit};
 use crate::delivery::{OutboxDelivery, receivers_of};
-use crate::inbox::SubscriptionInbox;
+use crate::handler::subscription_inbox::SubscriptionInbox;
 use crate::outbox::topics::TopicFilter;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::limits::turns::QueueClass;

@@ -22,8 +22,8 @@ use crate::relay::batch::suspects::{SendLock, Suspects};
 use crate::relay::limits::breaker::{CircuitBreaker, OutageMasking};
 use crate::relay::limits::pauses::PauseCache;
 use crate::relay::planner::ClaimPlanner;
-use crate::store::backlog::ReceiverBacklog;
-use crate::store::deadline::{LastRoundTrip, TimedOut};
+use crate::store::queue::backlog::ReceiverBacklog;
+use crate::store::run::deadline::{LastRoundTrip, TimedOut};
 use crate::store::subscriptions::SubscriptionBacklog;
 
 /// The state that all queues of a relay share.

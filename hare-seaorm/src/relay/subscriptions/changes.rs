@@ -4,7 +4,8 @@ use sea_orm::{ColumnTrait, EntityTrait, TryIntoModel, Value};
 
 use super::subscription::Subscription;
 use crate::capture::CapturedEntity;
-use crate::inbox::{ChangeDelivery, ChangeHandler, HandlerDelivery};
+use crate::handler::function::HandlerDelivery;
+use crate::inbox::{ChangeDelivery, ChangeHandler};
 use crate::outbox::OutboxEvent;
 
 impl<M: OutboxEvent> Subscription<M> {

@@ -17,7 +17,7 @@ use crate::event::subscription::{
 };
 use crate::event::topics::rules::Rules;
 use crate::event::topics::set::TopicSet;
-use crate::inbox::SubscriptionInbox;
+use crate::handler::subscription_inbox::SubscriptionInbox;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicPattern, quote};
 use crate::relay::options::RelayOptions;

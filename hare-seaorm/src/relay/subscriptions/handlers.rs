@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use super::subscription::Subscription;
 use crate::connection::{Connection, Transaction};
-use crate::inbox::{
-    Handle, Handled, HandlerDelivery, HandlerInput, SubscriptionInbox, TypedHandler, batch_handler,
-    call_handler,
-};
+use crate::handler::batch_delivery::{Handle, batch_handler};
+use crate::handler::function::{Handled, HandlerDelivery, call_handler};
+use crate::handler::subscription_inbox::SubscriptionInbox;
+use crate::inbox::{HandlerInput, TypedHandler};
 use crate::outbox::OutboxEvent;
 
 impl<M: OutboxEvent> Subscription<M> {

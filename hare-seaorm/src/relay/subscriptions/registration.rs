@@ -16,8 +16,8 @@ use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicPattern, parse_patterns, quote_list};
 use crate::relay::shared::state::Registration;
 use crate::store::Store;
+use crate::store::check::survey::Survey;
 use crate::store::subscriptions::new_id;
-use crate::store::survey::Survey;
 
 /// How often a relay reads the stored subscriptions while others keep changing them.
 const MAX_ROUNDS: usize = 10;

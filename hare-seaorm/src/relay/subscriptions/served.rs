@@ -11,7 +11,9 @@ use itertools::Itertools;
 
 use super::declarations::Declarations;
 use super::registration::Registrar;
-use crate::capture::{TableName, Writers, check_format};
+use crate::capture::TableName;
+use crate::check::check_format;
+use crate::check::deploys::Writers;
 use crate::error::Error;
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
 use crate::event::topics::set::TopicSet;

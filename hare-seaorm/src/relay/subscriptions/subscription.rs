@@ -11,9 +11,10 @@ use crate::delivery::{OutboxDelivery, Receiver};
 use crate::event::subscription::{
     NewSubscription, Start, StoredSubscription, about_subscription, definition_problems,
 };
-use crate::inbox::{
-    BatchDelivery, BatchHandler, ChangeDelivery, HandlerDelivery, SubscriptionInbox,
-};
+use crate::handler::batch_delivery::{BatchDelivery, BatchHandler};
+use crate::handler::function::HandlerDelivery;
+use crate::handler::subscription_inbox::SubscriptionInbox;
+use crate::inbox::ChangeDelivery;
 use crate::outbox::{self, OutboxEvent};
 use crate::relay::options::RelayOptions;
 use crate::relay::options::policy::DeadLetterPolicy;

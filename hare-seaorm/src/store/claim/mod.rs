@@ -38,8 +38,8 @@
 //!
 //! The cost of a claim depends on the number of events that it takes, not on the size of the table.
 //! Heads come from two ranges of one index: events without a due time, and events whose due time
-//! has passed. Events that are due later or are [parked](super::waiting) lie outside both ranges.
-//! Behind an old snapshot, the first range starts at the queue's [floor](super::floor).
+//! has passed. Events that are due later or are [parked](super::queue::waiting) lie outside both ranges.
+//! Behind an old snapshot, the first range starts at the queue's [floor](super::sql::floor).
 //!
 //! The statements avoid forms that a query planner could turn into a scan of the whole backlog:
 //!
@@ -49,6 +49,7 @@
 //! * Rows are located by a list of sequences.
 
 mod claimed;
+pub(crate) mod floor_scan;
 mod parts;
 mod postgres;
 mod preview;
@@ -60,10 +61,10 @@ use std::collections::HashMap;
 use sea_orm::{DbBackend, Statement};
 use uuid::Uuid;
 
-use super::charset::Charset;
 use super::run::Store;
+use super::sql::charset::Charset;
+use super::sql::table::TableNames;
 use super::sql::{in_sequences, max_list_len, statement};
-use super::table::TableNames;
 use crate::error::Error;
 pub(crate) use claimed::{
     Claimed, ClaimedRow, DecodedRow, EventSummary, Ownership, UnreadableEvent,

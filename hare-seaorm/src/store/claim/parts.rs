@@ -3,13 +3,13 @@
 use sea_orm::DbBackend;
 
 use super::request::{ClaimRequest, Narrowing};
+use crate::store::queue::waiting::{DueRange, head_of_key};
+use crate::store::sql::table::TableNames;
+use crate::store::sql::topics::{and_topics, unindexed_topic};
 use crate::store::sql::{
     Fragment, and_from_sequence, in_batch, inline_number, padded, sql, table_sql, unindexed,
 };
 use crate::store::subscriptions::{claim_columns, may_have_subscriptions, subscription_marker};
-use crate::store::table::TableNames;
-use crate::store::topics::{and_topics, unindexed_topic};
-use crate::store::waiting::{DueRange, head_of_key};
 
 /// Builds the shared SQL fragments for one claim request.
 pub(super) struct Parts<'a> {

@@ -15,8 +15,8 @@ use sea_orm::{DbErr, QueryResult, Statement};
 
 use super::claimed::Claimed;
 use super::parts::Parts;
+use crate::store::queue::waiting::{DueRange, is_scheduled};
 use crate::store::sql::{Fragment, inline_number, sql, statement, table_sql, unindexed};
-use crate::store::waiting::{DueRange, is_scheduled};
 
 /// Decodes the rows that the claim statement returned.
 pub(super) fn read(rows: Vec<QueryResult>) -> Result<Claimed, DbErr> {
@@ -187,8 +187,8 @@ mod tests {
     use super::*;
     use crate::outbox;
     use crate::store::claim::parts::tests::request;
-    use crate::store::floor::Floor;
-    use crate::store::table::TableNames;
+    use crate::store::sql::floor::Floor;
+    use crate::store::sql::table::TableNames;
 
     #[test]
     fn reviewed_sql_postgres() {
@@ -199,7 +199,7 @@ mod tests {
 
     #[test]
     fn every_statement_is_restricted_to_its_subscription() {
-        crate::store::table::tests::assert_scoped(every_form);
+        crate::store::sql::table::tests::assert_scoped(every_form);
     }
 
     fn every_form(names: &TableNames) -> Vec<Statement> {

@@ -8,9 +8,9 @@ use sea_orm::{DbBackend, FromQueryResult, Statement};
 use super::parts::Parts;
 use super::request::ClaimRequest;
 use crate::error::Error;
+use crate::store::queue::waiting::DueRange;
 use crate::store::run::{Store, model};
 use crate::store::sql::{Fragment, sql, statement};
-use crate::store::waiting::DueRange;
 
 /// The first events of a queue that are due, not leased and not parked.
 #[derive(Debug, Clone, Copy, Default)]
@@ -102,8 +102,8 @@ fn preview_statement(parts: &Parts<'_>) -> Statement {
 mod tests {
     use super::*;
     use crate::store::claim::parts::tests::request;
-    use crate::store::table::TableNames;
-    use crate::store::table::tests::assert_indexes_are_used;
+    use crate::store::sql::table::TableNames;
+    use crate::store::sql::table::tests::assert_indexes_are_used;
 
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         vec![preview_statement(&Parts::new(names, &request()))]

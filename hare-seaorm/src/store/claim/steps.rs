@@ -19,14 +19,14 @@ use super::DURING;
 use super::claimed::Claimed;
 use super::parts::Parts;
 use super::request::ClaimRequest;
-use crate::store::indexes::find_indexes;
+use crate::store::queue::indexes::find_indexes;
+use crate::store::queue::waiting::DueRange;
 use crate::store::run::{all, model, sequence, with_label};
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{
     Fragment, in_sequences, inline_number, max_list_len, number, padded, selective, sql, statement,
     table_sql, unindexed,
 };
-use crate::store::table::TableNames;
-use crate::store::waiting::DueRange;
 
 /// The maximum number of tries for a claim on SQLite. A try fails if another relay has claimed one
 /// of its events first.
@@ -481,8 +481,8 @@ mod tests {
     use crate::outbox;
     use crate::outbox::topics::{TopicFilter, TopicPattern};
     use crate::store::claim::parts::tests::request;
-    use crate::store::floor::Floor;
-    use crate::store::table::tests::{assert_indexes_are_used, example_names};
+    use crate::store::sql::floor::Floor;
+    use crate::store::sql::table::tests::{assert_indexes_are_used, example_names};
 
     fn searches(parts: &Parts<'_>) -> Vec<Statement> {
         vec![
@@ -522,7 +522,7 @@ mod tests {
 
     #[test]
     fn every_statement_is_restricted_to_its_subscription() {
-        crate::store::table::tests::assert_scoped(|names| {
+        crate::store::sql::table::tests::assert_scoped(|names| {
             let request = request();
             let parts = Parts::new(names, &request);
             let mut statements = searches(&parts);

@@ -6,8 +6,8 @@ use super::policies::{Command, Condition, Policies, Policy, ProtectedTable, Tabl
 use crate::connection::{Conn, Kind};
 use crate::logs::Chain;
 use crate::store::run::{all, model, with_label};
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, inline_number, sql, statement};
-use crate::store::table::TableNames;
 use crate::transaction::{Written, atomic};
 
 pub(super) const DURING: &str = "checking row-level security";

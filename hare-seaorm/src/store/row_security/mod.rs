@@ -18,8 +18,8 @@ use sea_orm::{DbBackend, DbErr};
 use self::catalog::DURING;
 pub(crate) use self::policies::{Command, Finding, Need, Policies, Table};
 use super::run::Store;
+use super::sql::table::{SUBSCRIPTION_TABLE, TableNames};
 use super::sql::{Fragment, sql};
-use super::table::{SUBSCRIPTION_TABLE, TableNames};
 use crate::connection::Conn;
 use crate::error::Error;
 

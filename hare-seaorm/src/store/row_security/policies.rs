@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::error::ConfigError;
-use crate::store::table::{DELIVERY_TABLE, SUBSCRIPTION_TABLE};
+use crate::store::sql::table::{DELIVERY_TABLE, SUBSCRIPTION_TABLE};
 
 /// An outbox, or one of the tables that go with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

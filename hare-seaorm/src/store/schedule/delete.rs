@@ -17,12 +17,12 @@ use uuid::Uuid;
 use super::inspect::{Event, Events, events_query, is_unclaimed_delivery};
 use super::key::Key;
 use super::transaction::{Schedule, conflict, lock_error, require_count};
-use crate::store::horizon::{self, TopicTimes, add_events};
-use crate::store::publish::{EventRef, RowFilter};
+use crate::store::history::horizon::{self, TopicTimes, add_events};
+use crate::store::queue::publish::{EventRef, RowFilter};
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{
     Fragment, MAX_CHUNK_ROWS, and_without_scan, in_sequences, padded, sql, table_sql,
 };
-use crate::store::table::TableNames;
 
 /// The subscription ids of the two rows that [`insert_fences`] adds for each event.
 const FENCES: [i64; 2] = [i64::MIN, i64::MAX];

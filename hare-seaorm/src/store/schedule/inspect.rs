@@ -10,15 +10,15 @@ use uuid::Uuid;
 
 use super::key::Key;
 use super::transaction::{Attempt, Schedule, conflict, lock_error};
-use crate::store::conventions::dispatched;
-use crate::store::horizon::event_columns;
-use crate::store::publish::EventRef;
+use crate::store::history::horizon::event_columns;
+use crate::store::queue::publish::EventRef;
 use crate::store::row_security::{Command, Table, require_rows};
+use crate::store::sql::conventions::dispatched;
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{
     Fragment, MAX_CHUNK_ROWS, and_without_scan, in_sequences, padded, sql, table_sql,
 };
 use crate::store::subscriptions::erasure::{has_tables, require_no_hidden_tables};
-use crate::store::table::TableNames;
 
 /// The state of a scheduled event.
 #[derive(Default)]

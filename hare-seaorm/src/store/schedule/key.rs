@@ -6,7 +6,7 @@
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
-use crate::store::publish::EventRef;
+use crate::store::queue::publish::EventRef;
 
 /// The maximum number of late events that a key keeps. Each call reads the state of all of them.
 pub(super) const MAX_LATE_EVENTS: usize = 32;

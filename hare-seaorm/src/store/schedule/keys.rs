@@ -19,12 +19,12 @@ use super::key::Key;
 use super::transaction::{Schedule, conflict, require_count};
 use crate::error::{Error, is_unknown_column, is_unknown_or_denied, is_unsupported_in_cte};
 use crate::logs::WarningLimit;
-use crate::store::clock::{after_statement_start, time_value};
-use crate::store::publish::EventRef;
+use crate::store::queue::publish::EventRef;
+use crate::store::sql::clock::{after_statement_start, time_value};
+use crate::store::sql::table::{DELIVERY_TABLE, SCHEDULE_TABLE, SUBSCRIPTION_TABLE, TableNames};
 use crate::store::sql::{
     Fragment, MAX_CHUNK_ROWS, and_without_scan, padded, sql, table_sql, unindexed,
 };
-use crate::store::table::{DELIVERY_TABLE, SCHEDULE_TABLE, SUBSCRIPTION_TABLE, TableNames};
 
 /// The condition under which the `INSERT` of [`Schedule::insert_if_new`] must add its event.
 pub(super) const IS_NEW_KEY: &str = "NOT EXISTS (SELECT FROM hare_found)";

@@ -12,10 +12,10 @@ use super::transaction::{Attempt, Schedule};
 use crate::connection::Conn;
 use crate::error::Error;
 #[cfg(any(test, feature = "dashboard"))]
-use crate::store::publish::EventRef;
+use crate::store::queue::publish::EventRef;
 use crate::store::run::{Store, model, sequence};
+use crate::store::sql::table::{SCHEDULE_TABLE, TableNames};
 use crate::store::sql::{Fragment, in_sequences, max_list_len, statement, table_sql};
-use crate::store::table::{SCHEDULE_TABLE, TableNames};
 
 const DURING: &str = "looking for scheduled events";
 

@@ -14,8 +14,8 @@ use crate::connection::Conn;
 use crate::error::Error;
 use crate::store::row_security::Table;
 use crate::store::run::{Store, all, sequence, with_label};
+use crate::store::sql::table::{SCHEDULE_TABLE, TableNames};
 use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, inline_number, statement, table_sql};
-use crate::store::table::{SCHEDULE_TABLE, TableNames};
 
 const DURING: &str = "pruning schedule keys";
 

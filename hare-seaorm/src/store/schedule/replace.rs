@@ -21,10 +21,10 @@ use super::transaction::{Attempt, Schedule};
 use crate::error::{ConfigError, Error};
 use crate::event::OutboxEntity;
 use crate::logs::WarningLimit;
-use crate::store::insert::{DueTime, NewEvent, conditional_insert};
-use crate::store::not_before;
-use crate::store::publish::EventRef;
+use crate::store::queue::publish::EventRef;
 use crate::store::sql::MAX_CHUNK_ROWS;
+use crate::store::write::insert::{DueTime, NewEvent, conditional_insert};
+use crate::store::write::not_before;
 
 /// The schedule key of a message.
 #[derive(Debug, Clone)]

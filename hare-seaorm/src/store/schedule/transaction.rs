@@ -8,7 +8,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use crate::connection::Conn;
 use crate::error::{ConfigError, Error, is_serialization_failure, is_unknown_variable};
 use crate::store::sql::Fragment;
-use crate::store::table::TableNames;
+use crate::store::sql::table::TableNames;
 
 /// The prefix of a statement on MariaDB. MySQL ignores the comment.
 ///

@@ -12,11 +12,11 @@ use super::retention::is_dispatched_and_due_after;
 use super::rows::{Purpose, batch_size, insert_statement, lock_first_events, with_idle_timeout};
 use crate::error::Error;
 use crate::event::subscription::StoredSubscription;
-use crate::store::conventions::expired;
+use crate::store::queue::settle::delete_clause;
 use crate::store::run::{Store, all, sequence, with_label};
-use crate::store::settle::delete_clause;
+use crate::store::sql::conventions::expired;
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, in_sequences, inline_number, statement, table_sql, unindexed};
-use crate::store::table::TableNames;
 
 const DURING: &str = "catching up a subscription";
 

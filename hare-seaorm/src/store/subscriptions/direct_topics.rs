@@ -2,7 +2,7 @@
 //!
 //! Dispatching stops all direct relays, and discards the events that no subscription matches.
 //! Direct relays register nowhere, so the evidence is an event that one has published, failed or
-//! leased since the last dispatched event. The [horizon](crate::store::horizon) adds the topics
+//! leased since the last dispatched event. The [horizon](crate::store::history::horizon) adds the topics
 //! whose events have been deleted. Tested in `tests/it/subscriptions/switching.rs`.
 
 use std::time::Duration;
@@ -13,12 +13,12 @@ use sea_orm::{FromQueryResult, Statement};
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::{NewSubscription, SubscriptionSet};
 use crate::event::topics::{TopicPattern, quote_list};
-use crate::store::conventions::dispatched;
-use crate::store::conventions::future_horizon::was_raised_after;
-use crate::store::horizon::TopicHorizon;
+use crate::store::history::horizon::TopicHorizon;
 use crate::store::run::{Store, model};
+use crate::store::sql::conventions::dispatched;
+use crate::store::sql::conventions::future_horizon::was_raised_after;
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{inline_number, statement};
-use crate::store::table::TableNames;
 
 /// The number of events that one statement reads.
 const PAGE_SIZE: usize = 50_000;

@@ -6,13 +6,13 @@ use sea_orm::Statement;
 
 use crate::error::Error;
 use crate::event::topics::TopicFilter;
+use crate::store::queue::settle::delete_clause;
 use crate::store::run::{Store, sequence};
-use crate::store::settle::delete_clause;
+use crate::store::sql::table::TableNames;
+use crate::store::sql::topics::and_topics;
 use crate::store::sql::{
     Fragment, in_sequences, max_list_len, number, statement, table_sql, unindexed,
 };
-use crate::store::table::TableNames;
-use crate::store::topics::and_topics;
 
 const DURING: &str = "discarding a subscription's events";
 

@@ -12,7 +12,7 @@
 //! Invariant: an event's rows never become visible before those of an earlier event of its key. A
 //! dispatch takes the first unpublished events, whatever their state. It waits for another dispatch
 //! that has locked some of them, or [skips](super::selection) whole keys. A dispatch that starts at
-//! the [floor](crate::store::floor) checks each key for an event below it, and starts again from
+//! the [floor](crate::store::sql::floor) checks each key for an event below it, and starts again from
 //! the front if there is one.
 //!
 //! On SQLite the steps run without a transaction, which would block all writers while a delivery
@@ -37,17 +37,17 @@ use super::selection::{FrontEvent, Selection, locks, select};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
-use crate::store::conventions::dispatched;
-use crate::store::floor::{Floor, QueueId};
-use crate::store::indexes::find_indexes;
+use crate::store::queue::indexes::find_indexes;
+use crate::store::queue::settle::unpublished;
+use crate::store::queue::waiting::{DueRange, head_of_key};
 use crate::store::row_security::{Command, Table, require_rows, subscriptions_are_protected};
 use crate::store::run::{Store, all, with_label};
-use crate::store::settle::unpublished;
+use crate::store::sql::conventions::dispatched;
+use crate::store::sql::floor::{Floor, QueueId};
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{
     Fragment, and_from_sequence, in_batch, inline_number, sql, statement, table_sql,
 };
-use crate::store::table::TableNames;
-use crate::store::waiting::{DueRange, head_of_key};
 
 const DURING: &str = Purpose::Dispatch.during();
 

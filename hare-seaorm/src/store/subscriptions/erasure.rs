@@ -9,13 +9,13 @@ use uuid::Uuid;
 use super::tables::{is_dispatching, is_hidden, missing_grant, subscription_table_marker};
 use crate::connection::{CatalogScope, Conn};
 use crate::error::Error;
-use crate::store::conventions::backfill::BACKFILL_HEADER;
-use crate::store::conventions::dispatched;
 use crate::store::history::{ReadMode, STORED_EVENT_COLUMNS, StoredEvent, Unpublished};
-use crate::store::publish::{EventRef, RowFilter};
+use crate::store::queue::publish::{EventRef, RowFilter};
 use crate::store::run::{all, model};
+use crate::store::sql::conventions::backfill::BACKFILL_HEADER;
+use crate::store::sql::conventions::dispatched;
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, number, padded, sql, statement, table_sql};
-use crate::store::table::TableNames;
 
 /// The maximum number of events that [`backfill_events`] returns.
 pub(crate) const BACKFILL_PAGE_SIZE: usize = 256;

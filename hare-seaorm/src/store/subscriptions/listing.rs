@@ -5,10 +5,10 @@ use uuid::Uuid;
 
 use crate::error::Error;
 use crate::event::Status;
-use crate::store::conventions::last_error::{postponed_condition, unsuccessful_condition};
 use crate::store::run::{Store, count, sequence};
+use crate::store::sql::conventions::last_error::{postponed_condition, unsuccessful_condition};
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, in_sequences, number, statement, table_sql};
-use crate::store::table::TableNames;
 
 /// One or more subscriptions, of which only one is named.
 #[derive(Debug, Clone, PartialEq, Eq)]

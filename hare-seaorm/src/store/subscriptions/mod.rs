@@ -3,7 +3,7 @@
 //! `hare_subscription` has a row for each subscription. `hare_delivery` has a row for each event
 //! and subscription, with the event's delivery state in that subscription and without its payload.
 //! The statements that claim and settle those rows are the same as for an outbox: see
-//! [`table`](super::table).
+//! [`table`](super::sql::table).
 //!
 //! | Module | Statements |
 //! |---|---|

@@ -11,12 +11,12 @@ use uuid::Uuid;
 use crate::error::Error;
 use crate::event::Status;
 use crate::event::subscription::{EventInSubscription, SubscriptionRef, SubscriptionSet};
-use crate::store::backlog::oldest_pending_age;
-use crate::store::conventions::dispatched;
+use crate::store::queue::backlog::oldest_pending_age;
+use crate::store::queue::waiting::{due_since_in_subscription, has_been_due};
 use crate::store::run::{Store, count};
+use crate::store::sql::conventions::dispatched;
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, in_sequences, padded, sql, statement, table_sql};
-use crate::store::table::TableNames;
-use crate::store::waiting::{due_since_in_subscription, has_been_due};
 
 /// How often a running relay records that it serves its subscriptions.
 pub(crate) const SERVED_INTERVAL: Duration = Duration::from_secs(20);

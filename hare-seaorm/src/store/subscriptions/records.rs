@@ -1,6 +1,6 @@
 //! Changes, renames and removes subscriptions for an operator, and keeps a *record* of that.
 //!
-//! A [record](crate::store::conventions::subscription) commits together with its change.
+//! A [record](crate::store::sql::conventions::subscription) commits together with its change.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use sea_orm::{ConnectionTrait, DbBackend, Statement};
 use super::registry::{COLUMNS, new_id, new_revision, topics_statement};
 use crate::error::Error;
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
-use crate::store::conventions::subscription::{CHANGE, FORMER_NAME};
 use crate::store::run::{Store, with_label};
+use crate::store::sql::conventions::subscription::{CHANGE, FORMER_NAME};
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, statement, table_sql};
-use crate::store::table::TableNames;
 
 /// How long the record of a change is kept. A relay needs it only at its next poll.
 const CHANGE_RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);

@@ -15,13 +15,13 @@ use crate::event::subscription::{
     about_subscription,
 };
 use crate::event::topics::{TopicPattern, parse_patterns};
-use crate::store::conventions::subscription::{
-    CHANGE, FORMER_NAME, is_switching_back, not_switching_back_condition, started_at,
-};
 use crate::store::row_security::{Command, Table, subscriptions_are_protected};
 use crate::store::run::Store;
+use crate::store::sql::conventions::subscription::{
+    CHANGE, FORMER_NAME, is_switching_back, not_switching_back_condition, started_at,
+};
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, statement, table_sql};
-use crate::store::table::TableNames;
 
 /// The columns that an `INSERT` sets.
 pub(super) const COLUMNS: &str =

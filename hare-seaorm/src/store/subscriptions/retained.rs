@@ -21,12 +21,12 @@ use crate::error::Error;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicPattern;
 use crate::json::JsonText;
-use crate::store::clock::time_value;
-use crate::store::conventions::erased::{is_erased, may_be_erased};
-use crate::store::conventions::{dispatched, expired};
 use crate::store::run::{Store, all, with_label};
+use crate::store::sql::clock::time_value;
+use crate::store::sql::conventions::erased::{is_erased, may_be_erased};
+use crate::store::sql::conventions::{dispatched, expired};
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, in_sequences, inline_number, sql, statement, unindexed};
-use crate::store::table::TableNames;
 
 const DURING: &str = Purpose::Retained.during();
 

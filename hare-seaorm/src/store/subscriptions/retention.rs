@@ -12,12 +12,12 @@
 use sea_orm::{ConnectionTrait, DbBackend, Statement};
 
 use crate::error::Error;
-use crate::store::conventions::dispatched;
-use crate::store::conventions::last_error::postponed_condition;
 use crate::store::row_security::{Policies, Table};
 use crate::store::run::{Store, with_label};
+use crate::store::sql::conventions::dispatched;
+use crate::store::sql::conventions::last_error::postponed_condition;
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, in_sequences, sql, statement, table_sql, unindexed};
-use crate::store::table::TableNames;
 
 impl Store {
     /// Fails if one of these events is undelivered in a subscription that `policies` may hide,

@@ -8,12 +8,12 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, QueryResult, S
 use uuid::Uuid;
 
 use super::registry::revision_query;
-use crate::store::conventions::backfill::{BACKFILL_HEADER, backfill_recipient};
-use crate::store::conventions::last_error::postponed_condition;
+use crate::store::queue::waiting::is_scheduled;
 use crate::store::run::{all, model, sequence, with_label};
+use crate::store::sql::conventions::backfill::{BACKFILL_HEADER, backfill_recipient};
+use crate::store::sql::conventions::last_error::postponed_condition;
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, in_sequences, max_list_len, sql, table_sql, unindexed};
-use crate::store::table::TableNames;
-use crate::store::waiting::is_scheduled;
 
 /// The maximum number of events in one transaction.
 const MAX_EVENTS: usize = 1_000;

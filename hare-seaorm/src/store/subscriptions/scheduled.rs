@@ -27,10 +27,10 @@ use crate::event::subscription::{
     NewSubscription, Start, StoredSubscription, SubscriptionRef, SubscriptionSet,
 };
 use crate::event::topics::{TopicFilter, TopicPattern, parse_patterns};
-use crate::store::clock::time_value;
 use crate::store::run::{Store, sequence};
+use crate::store::sql::clock::time_value;
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, in_sequences, inline_number, sql, statement};
-use crate::store::table::TableNames;
 
 const DURING: &str = "copying scheduled events";
 

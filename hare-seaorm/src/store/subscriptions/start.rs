@@ -10,10 +10,10 @@ use uuid::Uuid;
 
 use super::registry::new_revision;
 use crate::error::Error;
-use crate::store::conventions::subscription::{FAILED_TOKEN, started_at_assignment};
 use crate::store::run::Store;
+use crate::store::sql::conventions::subscription::{FAILED_TOKEN, started_at_assignment};
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{statement, table_sql};
-use crate::store::table::TableNames;
 
 const DURING: &str = "starting a subscription";
 

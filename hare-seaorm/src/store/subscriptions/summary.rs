@@ -11,12 +11,12 @@ use uuid::Uuid;
 
 use super::overview::{SubscriptionBacklog, backlogs_statement, decode_backlog, from_unpublished};
 use crate::error::Error;
-use crate::store::conventions::last_error::{outage_condition, postponed_condition};
-use crate::store::conventions::subscription::has_start_failed;
+use crate::store::queue::waiting::{due_since_in_subscription, has_been_due};
 use crate::store::run::Store;
+use crate::store::sql::conventions::last_error::{outage_condition, postponed_condition};
+use crate::store::sql::conventions::subscription::has_start_failed;
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, max_list_len, padded, sql, statement, table_sql};
-use crate::store::table::TableNames;
-use crate::store::waiting::{due_since_in_subscription, has_been_due};
 
 const DURING: &str = "measuring the lag";
 

@@ -16,10 +16,10 @@ use super::registry::{new_revision, revision_query};
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionSet;
 use crate::event::topics::TopicFilter;
-use crate::store::conventions::subscription::SWITCHING_BACK;
 use crate::store::run::Store;
+use crate::store::sql::conventions::subscription::SWITCHING_BACK;
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, in_sequences, statement, table_sql, unindexed};
-use crate::store::table::TableNames;
 
 const DURING: &str = "switching back to direct relays";
 

@@ -9,10 +9,10 @@
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
 use crate::error::{ConfigError, Error, is_denied, is_unknown_table};
-use crate::store::conventions::dispatched;
 use crate::store::run::{Store, with_label};
+use crate::store::sql::conventions::dispatched;
+use crate::store::sql::table::{SUBSCRIPTION_TABLE, TableNames};
 use crate::store::sql::{Fragment, sql, statement, table_sql};
-use crate::store::table::{SUBSCRIPTION_TABLE, TableNames};
 
 const DURING: &str = "looking for subscriptions";
 

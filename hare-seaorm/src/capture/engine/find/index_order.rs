@@ -12,7 +12,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::same_name;
 use crate::capture::sql::numbered_statement;
 use crate::connection::Conn;
-use crate::store::table;
+use crate::store::sql::table;
 
 /// Includes the indexes of partitions, because a partitioned table may have none of its own.
 const POSTGRES_INDEXES: &str = "SELECT i.indexrelid::bigint, a.attname::text \

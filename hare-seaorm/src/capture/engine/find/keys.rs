@@ -9,7 +9,7 @@ use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
 use crate::capture::sql::{RowFilter, SqlFragment};
 use crate::error::Error;
-use crate::store::insert::BIND_LIMIT;
+use crate::store::write::insert::BIND_LIMIT;
 
 /// The maximum number of rows that are held in memory, or matched by key in one statement.
 pub(crate) const MAX_CHUNK_ROWS: usize = 5_000;

@@ -42,7 +42,7 @@ use crate::capture::data::key::Key;
 use crate::capture::schema::citus::{self, known_layout};
 use crate::capture::sql::{RowFilter, SqlFragment};
 use crate::connection::Conn;
-use crate::store::insert::bind_limit;
+use crate::store::write::insert::bind_limit;
 
 /// The rows that an UPDATE or DELETE matches, locked until the transaction ends.
 #[derive(Debug)]

@@ -24,7 +24,7 @@ use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
 use crate::capture::data::row::select_rows;
 use crate::connection::{CatalogScope, Conn};
-use crate::store::table;
+use crate::store::sql::table;
 
 /// Pages through the keys of an entity's table.
 pub(crate) struct Pager<'c> {

@@ -24,7 +24,7 @@ use crate::capture::data::key::Key;
 use crate::capture::data::table_name::{TableName, table_ref};
 use crate::capture::schema::citus::{self, Layout, current_layout};
 use crate::connection::{Conn, attribution};
-use crate::store::table;
+use crate::store::sql::table;
 
 /// Up to this many values get a statement each. More are grouped by shard, which takes fewer
 /// statements, but reads all rows that have these values.

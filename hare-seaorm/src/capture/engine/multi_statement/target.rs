@@ -13,7 +13,7 @@ use crate::capture::engine::find::{LockFor, LockedRows, Reader, RowOrKey, find};
 use crate::capture::engine::write::ResultMode;
 use crate::capture::sql::{RowFilter, SqlFragment};
 use crate::connection::Conn;
-use crate::store::insert::bind_limit;
+use crate::store::write::insert::bind_limit;
 
 /// The rows that an UPDATE or DELETE matches, and how to lock and read them.
 pub(super) struct Target<'c> {

@@ -13,7 +13,7 @@ use crate::connection::{Conn, Kind};
 use crate::context;
 use crate::error::Error;
 use crate::outbox::reject_nul_in;
-use crate::store::insert::bind_limit;
+use crate::store::write::insert::bind_limit;
 use crate::wakeup::SignalBatch;
 
 /// A condition that is always true. If a row was written, it reads the CTE `hare_notified`, which

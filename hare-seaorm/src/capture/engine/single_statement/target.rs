@@ -6,7 +6,7 @@ use sea_orm::DbBackend;
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_outbox::AnyOutbox;
-use crate::store::table;
+use crate::store::sql::table;
 
 /// The quoted names of an entity's outbox and history table. A trigger has a fixed `search_path`,
 /// so it needs other names than the entity declares.

@@ -8,7 +8,7 @@ use crate::capture::sql::{PARAMETER_MARKER, SqlFragment, literal};
 use crate::error::Error;
 use crate::event::transaction;
 use crate::json::write_value;
-use crate::store::transaction_id::{HEADERS_END_SQL, headers_start};
+use crate::store::write::transaction_id::{HEADERS_END_SQL, headers_start};
 
 /// The highest random bit in the low half of a UUID. Each event ID is a base UUID plus a row
 /// number. This bit is cleared in the base, so that the addition cannot carry into the variant bits

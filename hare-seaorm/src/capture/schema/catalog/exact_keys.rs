@@ -9,7 +9,7 @@ use sea_orm::{DbBackend, DbErr, Statement, Value};
 use crate::capture::data::table_name::{TableName, same_name, table_ref};
 use crate::capture::sql::{InsertParts, numbered_statement};
 use crate::connection::{CatalogScope, Conn};
-use crate::store::table::quoted;
+use crate::store::sql::table::quoted;
 
 /// Returns the columns that the upsert `parts` can change in a conflicting row of `table`.
 pub(crate) async fn columns_changed_by_upsert(

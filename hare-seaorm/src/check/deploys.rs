@@ -1,0 +1,223 @@
+//! Compares the entities with stored events and subscriptions, to find unfinished renames and
+//! misspelled topics. Relays and `hare-outbox check` share these findings with the startup check.
+
+use std::iter::zip;
+
+use itertools::Itertools;
+
+use super::causes::Case;
+use super::checker::Checker;
+use super::report::Level;
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::options::{Code, Piece};
+use crate::capture::data::table_name::{TableName, table_ref};
+use crate::capture::event::routing::{ROW_KEY, piece_text, topics_for_label};
+use crate::capture::schema::registry;
+use crate::error::Error;
+use crate::event::subscription::{StoredSubscription, about_subscription};
+use crate::event::topics::quote_list;
+use crate::event::topics::spelling::KnownTopics;
+use crate::logs::Chain;
+use crate::outbox;
+use crate::store::check::survey::{FormerKeys, Survey};
+use crate::store::sql::table::TableNames;
+
+/// An entity and one of its former labels.
+type Rename = (&'static AnyEntity, &'static str);
+
+/// The entities that write their events to one outbox.
+pub(crate) struct Writers(Vec<&'static AnyEntity>);
+
+impl Writers {
+    /// Selects them among all entities of this process.
+    pub(crate) fn of(outbox: &TableName) -> Self {
+        Self::among(registry::all(), outbox)
+    }
+
+    fn among(entities: impl Iterator<Item = &'static AnyEntity>, outbox: &TableName) -> Self {
+        let writes =
+            |entity: &&AnyEntity| entity.code != Code::Sink && entity.outbox.table == *outbox;
+        Self(entities.filter(writes).collect())
+    }
+
+    /// Returns their topics, including those of former labels, together with `others`.
+    pub(crate) fn topics_with(&self, others: impl IntoIterator<Item = String>) -> KnownTopics {
+        let own = self.0.iter().flat_map(|entity| {
+            let labels = entity.labels();
+            labels.filter_map(|label| topics_for_label(entity, label))
+        });
+        own.flatten().chain(others).collect()
+    }
+
+    /// Returns a warning for each former label whose undelivered events have other ordering keys
+    /// than new events. It runs no query unless a rename has changed the keys.
+    pub(crate) async fn rename_warnings(&self, survey: Survey<'_>) -> Result<Vec<String>, Error> {
+        let pending = self.pending_renames(survey).await?;
+        Ok(pending.into_iter().map(rename_warning).collect())
+    }
+
+    async fn pending_renames(&self, survey: Survey<'_>) -> Result<Vec<Rename>, Error> {
+        let (renames, keys): (Vec<_>, Vec<_>) = self
+            .renames()
+            .filter_map(|(entity, label)| Some(((entity, label), keys_under(entity, label)?)))
+            .unzip();
+        if keys.is_empty() {
+            return Ok(Vec::new());
+        }
+        let found = survey.with_undelivered_events(&keys).await?;
+        Ok(found.into_iter().map(|index| renames[index]).collect())
+    }
+
+    /// Returns a warning for each topic that a stored subscription probably misses by mistake.
+    pub(crate) async fn topic_warnings(&self, survey: Survey<'_>) -> Result<Vec<String>, Error> {
+        let set = survey.subscriptions().await?;
+        if set.list.is_empty() {
+            return Ok(Vec::new());
+        }
+        // A topic that a subscription names is no suggestion, because it may be another tenant's.
+        let patterns = set.list.iter().flat_map(|stored| &stored.topics);
+        let named = patterns
+            .filter(|pattern| !pattern.is_every_topic())
+            .collect_vec();
+        let (taken, free): (Vec<_>, Vec<_>) = survey
+            .recent_topics()
+            .await?
+            .into_keys()
+            .partition(|topic| named.iter().any(|pattern| pattern.matches(topic)));
+        let known = self.topics_with(free).accepting(taken);
+        let warnings = set
+            .list
+            .iter()
+            .flat_map(|stored| self.topic_mistakes(stored, &known));
+        Ok(warnings.collect())
+    }
+
+    /// Like [`topic_warnings`](Self::topic_warnings), for one subscription.
+    pub(crate) fn topic_mistakes(
+        &self,
+        stored: &StoredSubscription,
+        known: &KnownTopics,
+    ) -> Vec<String> {
+        let mut mistakes = known.misspellings(&stored.topics);
+        for (entity, label) in self.renames() {
+            let topics = |label| topics_for_label(entity, label).unwrap_or_default();
+            let missed = zip(topics(label), topics(&entity.label))
+                .filter(|(former, current)| stored.matches(former) && !stored.matches(current))
+                .map(|(_, current)| current)
+                .dedup()
+                .collect_vec();
+            if !missed.is_empty() {
+                let missed = quote_list(&missed);
+                mistakes.push(format!(
+                    "it has topics of the former label `{label}`, but not {missed}"
+                ));
+            }
+        }
+        let with_fix = |mistake| {
+            let fix = "after you add a topic, `hare-outbox subscriptions catch-up` queues its \
+                       retained events";
+            about_subscription(&stored.name, &format!("{mistake} ({fix})"))
+        };
+        mistakes.into_iter().map(with_fix).collect()
+    }
+
+    /// Returns the ordering keys that renames have changed.
+    pub(crate) fn former_keys(&self) -> Vec<FormerKeys> {
+        self.renames()
+            .filter_map(|(entity, label)| keys_under(entity, label))
+            .collect()
+    }
+
+    /// Returns each former label with its entity.
+    fn renames(&self) -> impl Iterator<Item = Rename> {
+        self.0.iter().flat_map(|&entity| {
+            entity
+                .former_labels
+                .iter()
+                .map(move |label| (entity, label.as_str()))
+        })
+    }
+}
+
+fn rename_warning((entity, label): Rename) -> String {
+    format!(
+        "`{}` has undelivered events under its former label `{label}`, which new events of \
+         the same rows can overtake because their ordering keys differ: keep the former \
+         label with `name` and `app` in `#[hare(capture(...))]`, or deliver these events \
+         before the new version writes; a backfill repairs a consumer's existing rows",
+        entity.label
+    )
+}
+
+/// Describes the entity's ordering keys under `label`, if they differ from its current ones.
+fn keys_under(entity: &AnyEntity, label: &str) -> Option<FormerKeys> {
+    let template = entity
+        .ordering_key
+        .as_deref()
+        .filter(|_| entity.ordering_key_with.is_none())?;
+    // An event has the row's own key if a column of the template is NULL.
+    let may_be_null = entity.ordering_columns().any(|column| column.may_be_null);
+    keys_of_template(entity, label, template)
+        .or_else(|| keys_of_template(entity, label, &ROW_KEY).filter(|_| may_be_null))
+}
+
+fn keys_of_template(entity: &AnyEntity, label: &str, template: &[Piece]) -> Option<FormerKeys> {
+    let parts = template.split(|piece| matches!(piece, Piece::PrimaryKey | Piece::Column(_)));
+    parts.enumerate().find_map(|(index, part)| {
+        let render = |label| -> String {
+            part.iter()
+                .filter_map(|piece| piece_text(entity, label, "", piece))
+                .collect()
+        };
+        let (text, current) = (render(label), render(&entity.label));
+        (text != current).then_some(FormerKeys {
+            text,
+            is_prefix: index == 0,
+            current,
+        })
+    })
+}
+
+impl Checker<'_> {
+    /// Adds the warnings for the outbox `table`, which must exist. A query that fails only causes a
+    /// note, because an application that only writes events needs no access to subscriptions.
+    pub(super) async fn check_deploys(
+        &mut self,
+        table: &TableName,
+        entities: &[&'static AnyEntity],
+    ) {
+        let writers = Writers::among(entities.iter().copied(), table);
+        if writers.0.is_empty() {
+            return;
+        }
+        let names =
+            TableNames::of::<outbox::Entity>(self.conn.backend()).in_table(table_ref(table));
+        let survey = Survey::Caller(self.conn, &names);
+        let renames = writers.pending_renames(survey).await;
+        let mistakes = Writers::of(table).topic_warnings(survey).await;
+        match renames {
+            Ok(renames) => {
+                for rename @ (entity, label) in renames {
+                    let case = Case::of(&entity.label).part(label);
+                    self.add_case(Level::Warning, "former label", case, rename_warning(rename));
+                }
+            }
+            Err(error) => self.note_unchecked(table, "events under former labels", &error),
+        }
+        match mistakes {
+            Ok(warnings) => {
+                for warning in warnings {
+                    self.report.add_warning(warning);
+                }
+            }
+            Err(error) => self.note_unchecked(table, "misspelled topics", &error),
+        }
+    }
+
+    fn note_unchecked(&mut self, table: &TableName, subject: &str, error: &Error) {
+        self.report.add_note(format!(
+            "`{table}` was not checked for {subject}: {}",
+            Chain(error)
+        ));
+    }
+}

@@ -1,0 +1,286 @@
+//! Checks captured entities: their declarations, their tables, and the triggers, rules and foreign
+//! keys that can change rows without an event.
+//!
+//! An entity's *label* is its name in events, such as `library.Loan`.
+
+pub(super) mod coverage;
+pub(super) mod exposure;
+pub(super) mod extensions;
+pub(super) mod field_types;
+pub(super) mod mysql_keys;
+pub(super) mod nested_writes;
+pub(super) mod plain_connection;
+pub(super) mod secret_names;
+pub(super) mod server_writes;
+pub(super) mod triggers;
+
+use sea_orm::{DbBackend, DbErr};
+
+use super::catalog::{self, Diversion, DiversionKind};
+use super::causes::{Case, format_cases};
+use super::checker::{Checker, format_names};
+use super::report::Level;
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::operation::Operation::{Delete, Insert, Update};
+use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys, ParentChange};
+use crate::capture::schema::labels;
+
+impl Checker<'_> {
+    /// Reports a problem if entities of different tables write to one outbox under the same label.
+    pub(super) fn check_labels(&mut self, entities: &[&'static AnyEntity]) {
+        for problem in labels::problems_of(entities.iter().copied()) {
+            self.report.add_problem(problem);
+        }
+    }
+
+    /// Checks the declaration and the table of `entity`. `entities` holds all entities that are
+    /// being checked, including `entity`.
+    pub(super) async fn check_entity(
+        &mut self,
+        entity: &AnyEntity,
+        entities: &[&'static AnyEntity],
+    ) -> Result<(), DbErr> {
+        if let Some(error) = &entity.config_error {
+            let message = format!("cannot capture `{}`: {error}", entity.label);
+            let case = Case::of(&entity.label);
+            self.add_case(Level::Problem, &error.to_string(), case, message);
+        }
+        self.check_shared_table(entity, entities);
+        self.check_reused_label(entity, entities);
+        self.check_sensitive_fields(entity);
+        self.check_likely_secrets(entity);
+        self.check_entity_table(entity).await
+    }
+
+    /// Warns if `fields(...)` puts a `sensitive` value into events, and no `json_with` masks it.
+    fn check_sensitive_fields(&mut self, entity: &AnyEntity) {
+        for index in &entity.sensitive_indexes {
+            let column = &entity.columns[*index];
+            if entity.has_images()
+                && entity.image_indexes.contains(index)
+                && column.json_with.is_none()
+            {
+                let message = format!(
+                    "the events of `{}` contain `{}`, although it is marked `sensitive`: remove it \
+                     from `fields(...)`, mask it with `json_with`, or remove the mark",
+                    entity.label, column.field
+                );
+                let case = Case::of(&entity.label).part(column.field);
+                self.add_case(Level::Warning, "sensitive field", case, message);
+            }
+        }
+    }
+
+    /// Warns if more than one of `entities` captures the table of `entity`.
+    fn check_shared_table(&mut self, entity: &AnyEntity, entities: &[&'static AnyEntity]) {
+        let labels: Vec<_> = entities
+            .iter()
+            .filter(|other| other.table == entity.table)
+            .map(|other| &other.label)
+            .collect();
+        if labels.len() > 1 {
+            let message = format!(
+                "the table `{}` is captured by {} entities, {}: a write produces events only for \
+                 the entity that it goes through",
+                entity.table,
+                labels.len(),
+                format_names(&labels)
+            );
+            let case = Case::of(&entity.table).detail(format_names(labels));
+            self.add_case(Level::Warning, "shared table", case, message);
+        }
+    }
+
+    /// Warns if the history of `entity` would include the events of another table.
+    ///
+    /// The history of `entity` includes the events under its former labels (`renamed_from`).
+    /// Suppose that `Loan` was once called `Lending`, and a new entity now has that name. If the
+    /// new entity writes its events to the table that `Loan`'s history is read from, they appear in
+    /// that history.
+    fn check_reused_label(&mut self, entity: &AnyEntity, entities: &[&'static AnyEntity]) {
+        let history_source = entity.history.as_ref().unwrap_or(&entity.outbox);
+        for other in entities {
+            if other.table != entity.table
+                && entity.former_labels.contains(&other.label)
+                && other
+                    .outboxes()
+                    .any(|outbox| outbox.table == history_source.table)
+            {
+                let message = format!(
+                    "`{}` lists `{}` in `renamed_from`, but the entity of the table `{}` now has \
+                     that name, so their histories are mixed: give that entity another `name`",
+                    entity.label, other.label, other.table
+                );
+                let case = Case::of(&entity.label).part(&other.label);
+                self.add_case(Level::Warning, "reused label", case, message);
+            }
+        }
+    }
+
+    /// Checks that the entity's table exists and has the entity's columns. Warns about any trigger
+    /// or rule that may *divert* a write: skip the row, and possibly write other rows instead.
+    async fn check_entity_table(&mut self, entity: &AnyEntity) -> Result<(), DbErr> {
+        let AnyEntity { label, table, .. } = entity;
+        let existing = self.existing_columns(table).await?;
+        if existing.is_empty() {
+            let message = format!(
+                "the table `{table}` of `{label}` is missing: run the application's migrations or, \
+                 if the table is in another database, exclude the entity with `capture::check_only`"
+            );
+            let case = Case::of(label).part(table);
+            self.add_case(Level::Problem, "missing table", case, message);
+            return Ok(());
+        }
+        let required: Vec<_> = entity.columns.iter().map(|column| column.name).collect();
+        let missing = self.missing_columns(&existing, &required);
+        if missing.is_empty() {
+            self.check_field_types(entity).await?;
+        } else {
+            let message = format!(
+                "the table `{table}` has no column {}, which `{label}` declares: run the \
+                 application's migrations",
+                format_names(&missing)
+            );
+            let case = Case::of(label).detail(format_names(missing));
+            self.add_case(Level::Problem, "missing column", case, message);
+        }
+        self.check_uncaptured_columns(entity, &existing);
+        for diversion in catalog::diversions(self.conn, table).await? {
+            self.check_diversion(entity, &diversion);
+        }
+        self.note_undeclared_unique_columns(entity).await
+    }
+
+    /// Notes the unique columns of a PostgreSQL table that `entity` does not declare as such. A
+    /// write to one takes no lock against new foreign keys.
+    async fn note_undeclared_unique_columns(&mut self, entity: &AnyEntity) -> Result<(), DbErr> {
+        let backend = self.conn.backend();
+        if backend != DbBackend::Postgres {
+            return Ok(());
+        }
+        let mut indexes = catalog::indexes(self.conn, &entity.table).await?;
+        indexes.retain(|index| index.is_unique_key() && index.columns.len() == 1);
+        let fields = entity.fields_where(|column| {
+            !column.is_key
+                && !column.is_unique
+                && indexes
+                    .iter()
+                    .any(|index| index.has_column(column.name, backend))
+        });
+        if !fields.is_empty() {
+            let message = format!(
+                "`{}` does not declare {} as unique, so an update can miss the cascade of a \
+                 foreign key that is being added at that moment: add `#[sea_orm(unique)]`",
+                entity.label,
+                format_names(&fields)
+            );
+            let case = Case::of(&entity.label).detail(format_names(fields));
+            self.add_case(Level::Note, "undeclared unique", case, message);
+        }
+        Ok(())
+    }
+
+    /// Warns if the trigger or rule `diversion` fires for an operation that `entity` captures. Such
+    /// a trigger or rule can skip the row and write other rows instead, which produce no events.
+    fn check_diversion(&mut self, entity: &AnyEntity, diversion: &Diversion) {
+        let mut affected_operations = Vec::new();
+        for (operation, description) in [
+            (Insert, "an insert"),
+            (Update, "an update"),
+            (Delete, "a delete"),
+        ] {
+            if diversion.operations.contains(operation) && entity.operations.contains(operation) {
+                affected_operations.push(description);
+            }
+        }
+        if affected_operations.is_empty() {
+            return;
+        }
+        let (object_type, effect, hint) = match diversion.kind {
+            DiversionKind::ReturnNullTrigger => (
+                "trigger",
+                "may skip the row (`RETURN NULL`)",
+                "return the row from the trigger, use partitioning if it routes rows to other \
+                 tables, or capture the target table and write to it directly",
+            ),
+            DiversionKind::RaiseIgnoreTrigger => (
+                "trigger",
+                "may skip the row (`RAISE(IGNORE)`)",
+                "use `RAISE(ABORT, ...)` instead, or capture the target table and write to it \
+                 directly",
+            ),
+            DiversionKind::InsteadRule => (
+                "rule",
+                "replaces the statement without returning rows",
+                "make the rule unconditional and end it with `RETURNING`, or capture the target \
+                 table and write to it directly",
+            ),
+        };
+        let message = format!(
+            "the {object_type} `{}` on `{}` {effect} during {} of `{}`, so any rows that it writes \
+             instead produce no events: {hint}",
+            diversion.name,
+            diversion.table,
+            affected_operations.join(" and "),
+            entity.label
+        );
+        let cause = format!("{effect} during {affected_operations:?}");
+        let object = format!("`{}` on `{}`", diversion.name, diversion.table);
+        let case = Case::of(&entity.label).detail(object);
+        self.add_case(Level::Warning, &cause, case, message);
+    }
+
+    /// Reports the foreign keys through which a write to an uncaptured table cascades to the table
+    /// of one of `entities`. A capturing connection follows them, unless the write is raw SQL.
+    pub(super) fn check_cascades(&mut self, entities: &[&'static AnyEntity], keys: &ForeignKeys) {
+        let backend = self.conn.backend();
+        let mut cases = Vec::new();
+        for entity in entities {
+            for key in keys.all.iter() {
+                if key.child.is(&entity.table, backend)
+                    && key.parent.entities(backend).next().is_none()
+                {
+                    for action in captured_actions(entity, key, backend) {
+                        let detail = format!("{action} to `{}`", entity.label);
+                        cases.push(Case::of(&key.parent.name.table).detail(detail));
+                    }
+                }
+            }
+        }
+        if cases.is_empty() {
+            return;
+        }
+        let parents = format_cases(&cases);
+        if self.conn.captures_statements() {
+            self.report.add_note(format!(
+                "raw SQL on these uncaptured tables cascades to captured rows without an event: \
+                 {parents}; write to them with entities or sea-query statements on this connection"
+            ));
+        } else {
+            self.report.add_warning(format!(
+                "these uncaptured tables cascade to captured rows, which produces no events on a \
+                 plain connection: {parents}; write to them through a `hare_seaorm::Connection`, \
+                 or derive `ChangeCapture` on their entities (with an empty `operations()` if they \
+                 need no events of their own)"
+            ));
+        }
+    }
+}
+
+/// Returns the actions of `key`, such as `ON DELETE CASCADE`, whose effect `entity` captures.
+fn captured_actions(entity: &AnyEntity, key: &ForeignKey, backend: DbBackend) -> Vec<String> {
+    // `None` stands for an unknown new value.
+    let updated_columns = key.referenced.iter().map(|column| (column.clone(), None));
+    let key_update = ParentChange::Update(updated_columns.collect());
+    let mut actions = Vec::new();
+    for (change, event, action) in [
+        (ParentChange::Delete, "DELETE", key.on_delete.as_str()),
+        (key_update, "UPDATE", key.on_update.as_str()),
+    ] {
+        let effect = change.effect_on_children(key, backend);
+        if effect.is_some_and(|effect| entity.operations.contains(effect.operation())) {
+            actions.push(format!("ON {event} {action}"));
+        }
+    }
+    actions
+}

@@ -1,0 +1,89 @@
+//! Notes on the writes that a plain SeaORM connection rejects, or can run without an event.
+//!
+//! They are only notes, because the check cannot determine whether the application has such writes.
+
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::options::OnPool;
+use crate::capture::schema::foreign_keys::{ForeignKeys, ParentChange};
+use crate::check::checker::{Checker, format_names};
+
+const MAX_LISTED_LABELS: usize = 5;
+
+impl Checker<'_> {
+    /// Adds the notes that apply to `entities`, unless the check runs on a capturing connection.
+    pub(in crate::check) fn note_plain_connection(
+        &mut self,
+        entities: &[&AnyEntity],
+        keys: &ForeignKeys,
+    ) {
+        if entities.is_empty() || self.conn.captures_statements() {
+            return;
+        }
+        let with_option = |on_pool| {
+            labels_where(entities, |entity| {
+                (entity.operations.insert || entity.operations.delete) && entity.on_pool == on_pool
+            })
+        };
+        if let Some(labels) = with_option(OnPool::Refuse) {
+            self.report.add_note(format!(
+                "functions that are generic over `ActiveModelTrait` cannot insert or delete rows \
+                 of {labels} on a pool: such calls fail before anything is written; if the \
+                 application has any, pass them a `hare_seaorm::Connection` or a transaction"
+            ));
+        }
+        if let Some(labels) = with_option(OnPool::NonAtomic) {
+            self.report.add_note(format!(
+                "with `on_pool = \"non_atomic\"`, a generic insert or delete of {labels} on a pool \
+                 commits before its event, which a crash or an error can lose: write through a \
+                 `hare_seaorm::Connection`"
+            ));
+        }
+        let may_race = |entity: &AnyEntity| {
+            (entity.on_pool == OnPool::NonAtomic || !entity.operations.delete)
+                && keys.may_cascade_to_captured(&entity.table, &ParentChange::Delete)
+        };
+        if let Some(labels) = labels_where(entities, may_race) {
+            self.report.add_note(format!(
+                "a generic delete of {labels} on a pool cascades without an event if another \
+                 session commits a new child row at that moment: write through a \
+                 `hare_seaorm::Connection`"
+            ));
+        }
+        self.report.add_note(
+            "on a plain connection, generic bulk writes, SeaORM's own builders and sea-query \
+             statements produce no events, which includes Loco's seeding and Seaography's updates \
+             and deletes: write through a `hare_seaorm::Connection`, or find them with a \
+             `BypassDetector`"
+                .to_owned(),
+        );
+    }
+
+    /// Adds a note for `entities`, which have working triggers. If SeaORM never calls the
+    /// after-hook of a generic write, the triggers can skip a later row in its place.
+    pub(in crate::check) fn note_unfinished_writes(&mut self, entities: &[&AnyEntity]) {
+        let is_announced =
+            |entity: &AnyEntity| entity.operations.insert || entity.operations.delete;
+        if !self.conn.captures_statements()
+            && let Some(labels) = labels_where(entities, is_announced)
+        {
+            self.report.add_note(format!(
+                "in a plain transaction, the triggers of {labels} can miss one ORM write after a \
+                 generic write was cancelled, or after another trigger skipped a link's delete: \
+                 roll back in these cases, or write through a `hare_seaorm::Connection`"
+            ));
+        }
+    }
+}
+
+/// Formats the labels of the entities that match, or returns `None` if there are none.
+fn labels_where(entities: &[&AnyEntity], matches: impl Fn(&AnyEntity) -> bool) -> Option<String> {
+    let mut labels = entities
+        .iter()
+        .filter(|entity| matches(entity))
+        .map(|entity| &entity.label);
+    let listed = format_names(labels.by_ref().take(MAX_LISTED_LABELS));
+    match labels.count() {
+        0 => (!listed.is_empty()).then_some(listed),
+        unlisted => Some(format!("{listed} and {unlisted} more")),
+    }
+}

@@ -1,0 +1,72 @@
+//! Checks the entities' [capture triggers](crate::capture::triggers).
+//!
+//! Tested in `tests/triggers/`.
+
+use sea_orm::{DbBackend, DbErr};
+
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::triggers::status::Status;
+use crate::capture::triggers::{duplicates, unwanted};
+use crate::check::causes::Case;
+use crate::check::checker::Checker;
+use crate::check::report::Level;
+
+impl Checker<'_> {
+    /// Reports missing, disabled and stale triggers, and duplicate events. Returns the entities
+    /// whose triggers work, followed by all others.
+    pub(in crate::check) async fn check_triggers(
+        &mut self,
+        entities: &[&'static AnyEntity],
+    ) -> Result<(Vec<&'static AnyEntity>, Vec<&'static AnyEntity>), DbErr> {
+        let (mut covered, mut uncovered) = (Vec::new(), Vec::new());
+        for &entity in entities {
+            if entity.has_triggers && self.has_working_triggers(entity).await? {
+                covered.push(entity);
+            } else {
+                uncovered.push(entity);
+            }
+        }
+        if self.conn.backend() == DbBackend::Postgres {
+            for (subject, warning) in unwanted::warnings(self.conn, entities).await? {
+                let cause = warning.replace(&format!("`{subject}`"), "``");
+                self.add_case(Level::Warning, &cause, Case::of(subject), warning);
+            }
+            for (entity, problem) in duplicates::unmarked_writers(self.conn, entities).await? {
+                self.add_trigger_finding(Level::Problem, entity, problem);
+            }
+        }
+        Ok((covered, uncovered))
+    }
+
+    async fn has_working_triggers(&mut self, entity: &AnyEntity) -> Result<bool, DbErr> {
+        match Status::read(self.conn, entity).await? {
+            Status::Absent(warning) => self.add_trigger_finding(Level::Warning, entity, warning),
+            Status::Stale(problem) | Status::Broken(problem) => {
+                self.add_trigger_finding(Level::Problem, entity, problem)
+            }
+            Status::Working { warnings } => {
+                let duplicates = duplicates::in_recent_events(self.conn, entity).await?;
+                for warning in warnings {
+                    self.add_trigger_finding(Level::Warning, entity, warning);
+                }
+                if let Some(warning) = duplicates {
+                    // Each warning names its own events, so it is not merged.
+                    self.report.add_warning(warning);
+                }
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Adds a message about `entity`.
+    ///
+    /// Relays and errors use the same messages, so they arrive as text. Two of them have the same
+    /// cause if they differ only in the entity's label and table.
+    fn add_trigger_finding(&mut self, level: Level, entity: &AnyEntity, message: String) {
+        let cause = message
+            .replace(&format!("`{}`", entity.label), "``")
+            .replace(&format!("`{}`", entity.table), "``");
+        self.add_case(level, &cause, Case::of(&entity.label), message);
+    }
+}

@@ -1,0 +1,19 @@
+//! Typed handlers: the functions that a subscription calls, and the decoding of their arguments.
+//!
+//! Users reach the public types through [`inbox`](crate::inbox).
+
+pub(crate) mod batch_delivery;
+pub(crate) mod change_delivery;
+mod compare;
+mod conditions;
+pub(crate) mod custom_event;
+mod decode;
+pub(crate) mod entity_change;
+mod event_delivery;
+pub(crate) mod function;
+pub(crate) mod label;
+pub(crate) mod partial_change;
+mod previous_key;
+pub(crate) mod subscription_inbox;
+mod substitutions;
+mod upcast;

@@ -1,0 +1,244 @@
+//! Decodes a captured change into active models, in which a field can be absent.
+
+use std::fmt;
+use std::ops::Deref;
+
+use itertools::Itertools;
+use sea_orm::{ActiveModelTrait, ActiveValue, Value};
+
+use super::decode::{
+    EventOf, Field, Image, PrimaryKeyOf, no_row, omission, read_change, set, typed_column,
+};
+use super::previous_key::PreviousKey;
+use super::upcast::Upcasts;
+use crate::capture::{CapturedEntity, Operation};
+use crate::error::Error;
+use crate::inbox::change::ReceivedChange;
+use crate::outbox::OutboxEvent;
+
+/// A captured change of the entity `E`, with its rows decoded as `E::ActiveModel`.
+///
+/// Unlike [`EntityChange`](crate::inbox::EntityChange), it works for an entity that omits fields from its
+/// events, such as a user with a `sensitive` password. It dereferences to [`ReceivedChange`].
+///
+/// ```
+/// # mod member {
+/// # use hare_seaorm::ChangeCapture;
+/// # use sea_orm::entity::prelude::*;
+/// # #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+/// # #[sea_orm(table_name = "member")]
+/// # #[hare(capture(app = "library"))]
+/// # pub struct Model {
+/// #     #[sea_orm(primary_key)]
+/// #     pub id: i32,
+/// #     pub email: String,
+/// #     #[hare(sensitive)]
+/// #     pub password: String,
+/// # }
+/// # #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+/// # pub enum Relation {}
+/// # }
+/// use hare_seaorm::{Error, PartialChange, Subscription};
+///
+/// async fn welcome(change: PartialChange<member::Entity>) -> Result<(), Error> {
+///     println!("welcome, {}", change.get(|member| &member.email)?);
+///     assert!(change.try_row()?.password.is_not_set());
+///     Ok(())
+/// }
+///
+/// let subscription = Subscription::typed("welcome", welcome).on_insert();
+/// ```
+///
+/// A field is `Set` if the event has its value. It is `NotSet` in these cases:
+///
+/// - The entity omits it (`sensitive`, `exclude`, `fields` or a profile), even if the event is
+///   older than that option.
+/// - It has a custom JSON form (`json_with`), which may not be its value.
+/// - It has been [erased](crate::history::erase_column).
+/// - The event [lacks it](Self::missing_fields), and it has no
+///   [`default_value`](crate::Subscription::default_value). This also applies to an `Option`.
+#[doc(alias = "sensitive", alias = "partial model")]
+pub struct PartialChange<E: CapturedEntity> {
+    change: ReceivedChange<E::ActiveModel>,
+    key: PrimaryKeyOf<E>,
+    previous_key: PreviousKey<E>,
+    missing_fields: Vec<&'static str>,
+    event: EventOf<E>,
+}
+
+impl<E: CapturedEntity> PartialChange<E> {
+    /// Decodes an event of the entity's outbox, such as one from a [`LiveFeed`](crate::LiveFeed).
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Unsupported`] if the event is not a change of `E`, or has a value that does
+    /// not fit its field. The error contains no column values.
+    pub fn from_event(event: EventOf<E>) -> Result<Self, Error> {
+        Self::with_upcasts(event, &Upcasts::default())
+    }
+
+    pub(super) fn with_upcasts(event: EventOf<E>, upcasts: &Upcasts) -> Result<Self, Error> {
+        let mut missing_fields = Vec::new();
+        let entity = E::captured();
+        let (key, previous_key, change) = read_change(entity, &event, upcasts, |mut envelope| {
+            // A handler may take an absent `after` for a delete, so it gets an empty row instead.
+            let lacks_row = envelope.lacks_row();
+            let operation = envelope.change.operation;
+            let is_delete = operation == Operation::Delete;
+            let (before, after) = (envelope.take_before()?, envelope.take_after()?);
+            let key = envelope.key::<E>(after.as_ref().or(before.as_ref()))?;
+            let previous_key =
+                PreviousKey::<E>::new(operation, &key, before.as_ref(), after.as_ref());
+            let mut decode = |image: Option<Image<'_>>, is_required: bool| {
+                (image.is_some() || is_required)
+                    .then(|| decode_row::<E>(image.as_ref(), &mut missing_fields))
+                    .transpose()
+            };
+            let before = decode(before, lacks_row && is_delete)?;
+            let after = decode(after, lacks_row && !is_delete)?;
+            Ok((key, previous_key, envelope.with_rows(before, after)))
+        })?;
+        Ok(Self {
+            change,
+            key,
+            previous_key,
+            missing_fields,
+            event,
+        })
+    }
+
+    /// Returns the row before the change.
+    ///
+    /// An update has it with `payload = "before_and_after"`. A delete has it unless the payload is
+    /// `"keys"`.
+    pub fn before(&self) -> Option<&E::ActiveModel> {
+        self.change.before.as_ref()
+    }
+
+    /// Returns the row after the change, or `None` for a delete and with `payload = "keys"`.
+    pub fn after(&self) -> Option<&E::ActiveModel> {
+        self.change.after.as_ref()
+    }
+
+    /// Returns the row after the change, or the row before it for a delete.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Unsupported`] if the entity has `payload = "keys"`.
+    pub fn try_row(&self) -> Result<&E::ActiveModel, Error> {
+        self.change.row().ok_or_else(|| no_row(E::captured()))
+    }
+
+    /// Returns one field of [`try_row`](Self::try_row), as in `change.get(|user| &user.email)?`.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Unsupported`] if there is no row, or if the field is `NotSet`.
+    pub fn get<T: Into<Value>>(
+        &self,
+        field: impl FnOnce(&E::ActiveModel) -> &ActiveValue<T>,
+    ) -> Result<&T, Error> {
+        let row = self.try_row()?;
+        match field(row) {
+            ActiveValue::Set(value) | ActiveValue::Unchanged(value) => Ok(value),
+            ActiveValue::NotSet => Err(self.not_set(row)),
+        }
+    }
+
+    fn not_set(&self, row: &E::ActiveModel) -> Error {
+        let entity = E::captured();
+        let absent = entity.fields_where(|column| {
+            typed_column::<E>(column.name).is_some_and(|typed| row.is_not_set(typed))
+        });
+        Error::cannot(
+            format!(
+                "read a field of `{}` in event {}",
+                entity.label,
+                self.event.id()
+            ),
+            format!(
+                "the event has no value for `{}`; load an omitted field from the database, or set \
+                 a `default_value` for a new one",
+                absent.iter().join("`, `")
+            ),
+        )
+    }
+
+    /// Returns the row's primary key, which is a tuple if the key is composite.
+    #[doc(alias = "primary_key")]
+    pub fn key(&self) -> &PrimaryKeyOf<E> {
+        &self.key
+    }
+
+    /// Returns the row's old primary key if an update has changed it, and `None` otherwise.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`EntityChange::previous_key`](crate::inbox::EntityChange::previous_key), and also for
+    /// every update if the entity omits a key field from its rows.
+    #[doc(alias = "old key", alias = "primary key change")]
+    pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
+        self.previous_key.get(&self.event)
+    }
+
+    /// Returns the outbox row, with the event's id, topic and headers. Its payload is as it was
+    /// written, so it can contain a field that has since become `sensitive`.
+    pub fn event(&self) -> &EventOf<E> {
+        &self.event
+    }
+
+    /// Returns the fields that the entity's events have and this event lacks. Each is `NotSet`, or
+    /// has its [`default_value`](crate::Subscription::default_value).
+    ///
+    /// This happens if another version of the application has written the event.
+    pub fn missing_fields(&self) -> &[&'static str] {
+        &self.missing_fields
+    }
+}
+
+impl<E: CapturedEntity> Deref for PartialChange<E> {
+    type Target = ReceivedChange<E::ActiveModel>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.change
+    }
+}
+
+/// Omits the key, the rows and the event, to keep column values out of logs.
+impl<E: CapturedEntity> fmt::Debug for PartialChange<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PartialChange")
+            .field("change", &self.change)
+            .field("missing_fields", &self.missing_fields)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Decodes a row, and adds the fields that it lacks to `missing_fields`. Without an `image`, it
+/// lacks them all.
+fn decode_row<E: CapturedEntity>(
+    image: Option<&Image<'_>>,
+    missing_fields: &mut Vec<&'static str>,
+) -> Result<E::ActiveModel, String> {
+    let entity = E::captured();
+    let mut row = <E::ActiveModel as ActiveModelTrait>::default();
+    for column in entity.model_columns() {
+        if omission(entity, column).is_some() {
+            continue;
+        }
+        let field = match image {
+            Some(image) => image.field(column)?,
+            None => Field::Missing(None),
+        };
+        if matches!(field, Field::Missing(_)) && !missing_fields.contains(&column.field) {
+            missing_fields.push(column.field);
+        }
+        if let (Some(image), Field::Missing(Some(_))) = (image, &field) {
+            image.record_substitute(column);
+        }
+        if let Field::Present(value) | Field::Missing(Some(value)) = field {
+            set::<E>(&mut row, column, value)?;
+        }
+    }
+    Ok(row)
+}

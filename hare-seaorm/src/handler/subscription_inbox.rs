@@ -1,0 +1,155 @@
+//! The inbox of a subscription whose handler runs once per event.
+//!
+//! Invariant: each id is stored under every name that the subscription has had. Processes that know
+//! it by different names therefore conflict on at least one row. Tested in
+//! `tests/it/subscriptions/handlers/once.rs`.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use parking_lot::Mutex;
+use sea_orm::prelude::DateTimeUtc;
+use uuid::Uuid;
+
+use super::function::Handled;
+use crate::connection::{Concurrency, Conn, Connection, PoolLimit, Transaction, run_to_completion};
+use crate::delivery::{DeliveryError, Receipt};
+use crate::error::{Error, is_denied, is_unknown_table};
+use crate::event::subscription::StoredSubscription;
+use crate::inbox::once::Inbox;
+use crate::store::write::inbox;
+
+/// How far a writer's clock, which its event ids contain, may be ahead of the database's.
+const MAX_CLOCK_SKEW_SECONDS: i64 = 60;
+
+/// A handler that only awaits its transaction.
+pub(crate) type Work = Box<dyn for<'t> FnOnce(&'t Transaction) -> Handled<'t> + Send>;
+
+#[derive(Debug)]
+pub(crate) struct SubscriptionInbox {
+    db: Connection,
+    /// The name that the application declares.
+    name: String,
+    /// The other names of the stored subscription.
+    aliases: Mutex<Vec<String>>,
+    /// When the stored subscription was created.
+    created_at: Mutex<Option<DateTimeUtc>>,
+    has_warned_of_inherited_ids: AtomicBool,
+    /// The latest limit, which this field keeps registered with the pool.
+    limit: Mutex<Option<Arc<PoolLimit>>>,
+}
+
+impl SubscriptionInbox {
+    pub(crate) fn new(db: Connection, name: String) -> Self {
+        Self {
+            db,
+            name,
+            aliases: Mutex::default(),
+            created_at: Mutex::default(),
+            has_warned_of_inherited_ids: AtomicBool::default(),
+            limit: Mutex::default(),
+        }
+    }
+
+    /// Adopts the current and former names of `stored`, and its creation time.
+    pub(crate) fn follow(&self, stored: &StoredSubscription) {
+        let mut aliases = stored.former_names.clone();
+        aliases.push(stored.name.to_string());
+        *self.aliases.lock() = aliases;
+        if self.created_at.lock().replace(stored.created_at) != Some(stored.created_at) {
+            self.has_warned_of_inherited_ids
+                .store(false, Ordering::Relaxed);
+        }
+    }
+
+    fn inbox(&self) -> Inbox {
+        Inbox::new(&self.name).with_aliases(&self.aliases.lock())
+    }
+
+    /// Returns the limit from which each call needs a permit.
+    pub(crate) fn pool_limit(&self, concurrency: Concurrency) -> Option<Arc<PoolLimit>> {
+        let limit = PoolLimit::of(self.db.plain(), &self.name, concurrency);
+        self.limit.lock().clone_from(&limit);
+        limit
+    }
+
+    /// Runs `work` in a transaction, unless the event `id` has been processed.
+    ///
+    /// # Cancel safety
+    /// If cancelled, the transaction is aborted, unless its commit succeeds first.
+    pub(crate) fn process(self: &Arc<Self>, id: Uuid, work: Work) -> Handled<'static> {
+        let this = Arc::clone(self);
+        async move { this.call(id, work).await }.boxed()
+    }
+
+    async fn call(&self, id: Uuid, work: Work) -> Result<Receipt, DeliveryError> {
+        let (inbox, event_id) = (self.inbox(), id.to_string());
+        let begun = inbox.begin_abortable_if_new(&self.db, &event_id).await;
+        let Some(transaction) = begun.map_err(DeliveryError::failed)? else {
+            self.warn_if_inherited(id).await;
+            return Ok(Receipt::default());
+        };
+        let result = work(transaction.get()).await;
+        if result.is_ok() {
+            transaction.commit().await.map_err(DeliveryError::failed)?;
+        } else {
+            transaction.roll_back().await;
+        }
+        result
+    }
+
+    /// Warns once if the duplicate `id` was processed before the subscription was created.
+    async fn warn_if_inherited(&self, id: Uuid) {
+        let has_warned = &self.has_warned_of_inherited_ids;
+        let created_at = *self.created_at.lock();
+        let Some(created_at) = created_at.filter(|_| !has_warned.load(Ordering::Relaxed)) else {
+            return;
+        };
+        // Most duplicates are events that were written later.
+        let written_at = id.get_timestamp().map(|time| time.to_unix().0);
+        if written_at > u64::try_from(created_at.timestamp() + MAX_CLOCK_SKEW_SECONDS).ok() {
+            return;
+        }
+        let (db, name) = (self.db.plain().clone(), self.name.clone());
+        let lookup = async move {
+            let event_id = id.to_string();
+            inbox::was_processed_before(Conn::new(&db), &name, &event_id, created_at).await
+        };
+        // On MySQL, a handler needs only `INSERT` on the inbox.
+        let is_inherited = run_to_completion(lookup.boxed())
+            .await
+            .unwrap_or_else(|error| {
+                has_warned.fetch_or(is_denied(&error), Ordering::Relaxed);
+                false
+            });
+        if is_inherited && !has_warned.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                name: "hare.inbox_inherited",
+                target: "hare_seaorm::inbox::subscription_inbox",
+                subscription = self.name, event_id = %id,
+                "the `once` handler skips the events that an earlier consumer of the same name has \
+                 processed; to repeat their effects, use a new name, or delete the name's rows \
+                 from `hare_inbox` and replay the subscription"
+            );
+        }
+    }
+
+    /// Deletes the ids that are older than `retention`, and returns their number.
+    pub(crate) async fn cleanup(&self, retention: Duration) -> Result<u64, Error> {
+        self.inbox().cleanup(self.db.plain(), retention).await
+    }
+
+    /// Fails if the inbox table is missing.
+    pub(crate) async fn require_table(&self) -> Result<(), Error> {
+        let conn = Conn::new(self.db.plain());
+        match inbox::lookup(conn, &self.name, "", DateTimeUtc::UNIX_EPOCH).await {
+            Err(error) if is_unknown_table(&error) => {
+                Err(Error::database("checking the inbox", error))
+            }
+            // On MySQL, a handler needs only `INSERT`. Its first attempt reports any other problem.
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,369 @@
+//! Removes one column from the stored events of an entity.
+//!
+//! Invariant: an event that a consumer still awaits is not changed, and is counted in the report.
+//! Tested in `tests/history/column_erasure.rs`.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap};
+
+use futures_util::FutureExt;
+use itertools::Itertools;
+use sea_orm::{ConnectionTrait, DbErr};
+use uuid::Uuid;
+
+use super::erased_column::ErasedColumn;
+use super::erased_table::ErasedTable;
+use super::options::EraseOptions;
+use super::{erase_error, reference, remaining_columns};
+use crate::capture::{self, AnyEntity, CapturedEntity, TableName};
+#[cfg(feature = "rbac")]
+use crate::capture::{Operation, check_permission, table_ref};
+use crate::connection::Conn;
+use crate::error::Error;
+use crate::history::change::image::parse_object;
+use crate::history::entity::Entity;
+use crate::history::renames::labels_of;
+use crate::history::scanner::Scanner;
+use crate::history::source::{check_erasable, check_readable, check_source, table_names};
+use crate::store::history::{
+    self as store, Direction, ErasedEvent, EventFilter, EventSearch, ReadMode, StoredEvent,
+};
+use crate::store::queue::attempts;
+use crate::store::queue::publish::EventRef;
+use crate::store::sql::conventions::backfill::BACKFILL_HEADER;
+use crate::store::subscriptions::erasure as deliveries;
+
+/// The events that [`erase_column`] changed, and the places that can still hold the values.
+///
+/// The `remaining_` sets name places to review. Their contents are not compared with the values.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+#[must_use = "undelivered events and dead letters keep the column; check `is_complete`"]
+pub struct ColumnErasureReport {
+    /// The number of events that this call changed, other than those in `hare_history`.
+    pub outbox_events: usize,
+    /// The number of events that this call changed in `hare_history`.
+    pub history_events: usize,
+    /// The number of events that keep the column because a relay or a subscription has yet to
+    /// deliver them. It excludes dead letters.
+    pub undelivered: usize,
+    /// The number of events that keep the column because they are dead letters, in the outbox or in
+    /// any subscription.
+    pub dead_letters: usize,
+    /// Whether the entity's new events still contain the column.
+    pub is_still_captured: bool,
+    /// The names of the headers of the events that have or had the column.
+    pub remaining_headers: BTreeSet<String>,
+    /// The envelope keys that an `extend` function added to those events.
+    pub remaining_extensions: BTreeSet<String>,
+    /// The custom columns of the entity's outbox, `topic` if the entity uses `topic_with`, and
+    /// `ordering_key` if it uses `ordering_key_with` or has the column in its `ordering_key`.
+    pub remaining_columns: BTreeSet<String>,
+}
+
+impl ColumnErasureReport {
+    /// Returns true if the call skipped no undelivered event and no dead letter.
+    pub fn is_complete(&self) -> bool {
+        self.undelivered == 0 && self.dead_letters == 0
+    }
+}
+
+/// Permanently removes a column from an entity's delivered events and from `hare_history`, for
+/// example after its field was marked `sensitive`.
+///
+/// `field` is a Rust field name: a current one, or one in `renamed_from` or `removed_fields`. The
+/// call covers all declared names of the field and of the entity. It also removes the changed
+/// events' recorded delivery errors, which may quote the values.
+///
+/// The field is then absent from `before` and `after`, and the envelope key `hare_erased` lists its
+/// name. A replay sends the events in that form. [`History::at`](crate::history::History::at) returns the
+/// field as `NotSet`, and an [undo](crate::history::undo()) that needs its value fails.
+///
+/// The call scans the outbox and `hare_history`. On a pool, each transaction changes at most 256
+/// events. Undelivered events and dead letters keep the column, so call it again once they are
+/// delivered.
+///
+/// ```
+/// # use hare_seaorm::{Error, capture::CapturedEntity, history};
+/// # async fn erase<Reader: CapturedEntity>(db: sea_orm::DatabaseConnection) -> Result<(), Error> {
+/// let report = history::erase_column::<Reader>("email", &db).await?;
+/// assert!(!report.is_still_captured, "mark the field `sensitive`");
+/// if !report.is_complete() {
+///     println!("{} undelivered, {} dead letters", report.undelivered, report.dead_letters);
+/// }
+/// # Ok(())
+/// # }
+/// ```
+///
+/// # Errors
+///
+/// - [`Error::Validation`] if the field is unknown or part of the primary key. Nothing is erased.
+/// - [`Error::Unsupported`] if several tenants share a table, or if another entity now has one of
+///   the entity's labels. Nothing is erased.
+/// - [`Error::Config`] if the outbox has subscriptions whose tables the role cannot see.
+/// - [`Error::Database`] or [`Error::Retryable`] if a statement fails. Call it again.
+///
+/// # Cancel safety
+///
+/// If cancelled, some events may already be changed. Call it again.
+#[doc(alias = "erase_field", alias = "scrub", alias = "redact")]
+pub async fn erase_column<E: CapturedEntity>(
+    field: &str,
+    db: &impl ConnectionTrait,
+) -> Result<ColumnErasureReport, Error> {
+    erase_on(Conn::new(db), E::captured(), field).boxed().await
+}
+
+/// Implements [`erase_column`].
+async fn erase_on(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    field: &str,
+) -> Result<ColumnErasureReport, Error> {
+    let column = ErasedColumn {
+        labels: labels_of(entity).map(str::to_owned).collect(),
+        fields: field_names(entity, field)?,
+    };
+    let mut report = initial_report(entity, &column);
+    if conn.is_mock() {
+        return Ok(report);
+    }
+    let history = TableName::of::<Entity>();
+    let mut tables = entity.outboxes().map(|outbox| &outbox.table).collect_vec();
+    // The entity may have had the `history` option earlier.
+    if !tables.contains(&&history)
+        && store::table_exists(conn, &table_names(conn, &history))
+            .await
+            .map_err(erase_error)?
+    {
+        tables.push(&history);
+    }
+    for table in &tables {
+        check_readable(conn, table)?;
+        #[cfg(feature = "rbac")]
+        check_permission(conn, &table_ref(table), Operation::Update).map_err(erase_error)?;
+        check_labels(entity, &column.labels, table)?;
+        check_source(conn, entity, table).await?;
+        check_erasable(conn, table).await?;
+    }
+    for table in tables {
+        erase_in_table(conn, table, &column, &mut report).await?;
+    }
+    Ok(report)
+}
+
+/// Returns every name under which events can contain `field`.
+fn field_names(entity: &AnyEntity, field: &str) -> Result<Vec<&'static str>, Error> {
+    let invalid = |reason: &str| {
+        Error::validation(
+            format!("the erased field `{field}` of `{}`", entity.label),
+            reason,
+        )
+    };
+    if let Some(removed) = entity.removed_fields.iter().find(|name| **name == field) {
+        return Ok(vec![*removed]);
+    }
+    let column = entity
+        .model_columns()
+        .find(|column| column.field == field || column.former_fields.contains(&field));
+    match column {
+        None => Err(invalid(
+            "the entity has no such field; use its Rust name, or list it in `removed_fields`",
+        )),
+        Some(column) if column.is_key => Err(invalid(
+            "it is part of the primary key; use `history::erase_with` and its option `keys`",
+        )),
+        Some(column) => Ok(column
+            .former_fields
+            .iter()
+            .copied()
+            .chain([column.field])
+            .collect()),
+    }
+}
+
+fn initial_report(entity: &AnyEntity, column: &ErasedColumn) -> ColumnErasureReport {
+    let mut remaining = remaining_columns(entity, &EraseOptions::new());
+    let is_in_ordering_key = entity
+        .ordering_columns()
+        .any(|recorded| column.fields.contains(&recorded.field));
+    if is_in_ordering_key || entity.ordering_key_with.is_some() {
+        remaining.push("ordering_key");
+    }
+    let is_in_images = entity
+        .image_columns()
+        .any(|recorded| column.fields.contains(&recorded.field));
+    ColumnErasureReport {
+        is_still_captured: (entity.has_images() && is_in_images) || is_in_ordering_key,
+        remaining_columns: remaining.into_iter().map(str::to_owned).collect(),
+        ..ColumnErasureReport::default()
+    }
+}
+
+/// Fails if the entity of another table writes to `outbox` under one of `labels`.
+fn check_labels(entity: &AnyEntity, labels: &[String], outbox: &TableName) -> Result<(), Error> {
+    let other = capture::all_captured().find(|other| {
+        other.table != entity.table
+            && labels.contains(&other.label)
+            && other.outboxes().any(|used| used.table == *outbox)
+    });
+    match other {
+        None => Ok(()),
+        Some(other) => Err(Error::cannot(
+            format!("erase a column of `{}`", entity.label),
+            format!(
+                "the entity of the table `{}` also uses the label `{}`, so its events would lose \
+                 the column too; give that entity another `name`",
+                other.table, other.label
+            ),
+        )),
+    }
+}
+
+async fn erase_in_table(
+    conn: Conn<'_>,
+    table: &TableName,
+    column: &ErasedColumn,
+    report: &mut ColumnErasureReport,
+) -> Result<(), Error> {
+    let mut target = ErasedTable::new(conn, table);
+    target.find_deliveries(conn).await.map_err(erase_error)?;
+    let search = EventSearch {
+        filter: EventFilter::Text {
+            labels: column.labels.clone(),
+            words: Vec::new(),
+        },
+        after: 0,
+        before: i64::MAX,
+        direction: Direction::OldestFirst,
+    };
+    let mut scanner = Scanner::new(conn, table, search, store::MAX_LOCKED_EVENTS);
+    while let Some(found) = scanner.next_events().await.map_err(erase_error)? {
+        let (mut events, erased) = with_column(found, column, report);
+        if target.is_outbox && !events.is_empty() {
+            keep_delivered(conn, &target, &mut events, report)
+                .await
+                .map_err(erase_error)?;
+            if !target.has_deliveries {
+                deliveries::require_no_hidden_tables(conn, &target.names, &events).await?;
+            }
+        }
+        attempts::remove(conn, &erased).await.map_err(erase_error)?;
+        if events.is_empty() {
+            continue;
+        }
+        let column = column.clone();
+        let outcome = target.in_transaction(conn, move |conn, target| {
+            Box::pin(async move { rewrite(conn, &target, events, &column).await })
+        });
+        let Rewritten { changed, awaited } = outcome.await.map_err(erase_error)?;
+        report.undelivered += awaited;
+        if target.is_outbox {
+            report.outbox_events += changed;
+        } else {
+            report.history_events += changed;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the events that have the column, and the ids of those that had it. Reports the headers
+/// and extensions of those that have or had it.
+fn with_column(
+    events: Vec<StoredEvent>,
+    column: &ErasedColumn,
+    report: &mut ColumnErasureReport,
+) -> (Vec<EventRef>, Vec<Uuid>) {
+    let mut erased = Vec::new();
+    let mut found = Vec::new();
+    for event in events {
+        let Some(removal) = column.remove_from(event.payload.as_str()) else {
+            continue;
+        };
+        let headers = parse_object(Some(&event.headers)).into_keys();
+        report
+            .remaining_headers
+            .extend(headers.filter(|name| name != BACKFILL_HEADER));
+        report.remaining_extensions.extend(removal.extensions);
+        if removal.payload.is_some() {
+            found.push(EventRef {
+                sequence: event.sequence,
+                id: event.id,
+            });
+        } else {
+            erased.push(event.id);
+        }
+    }
+    (found, erased)
+}
+
+/// Removes the events that a consumer may still receive from `events`, and counts them in `report`.
+async fn keep_delivered(
+    conn: Conn<'_>,
+    target: &ErasedTable,
+    events: &mut Vec<EventRef>,
+    report: &mut ColumnErasureReport,
+) -> Result<(), DbErr> {
+    let names = &target.names;
+    // A dispatch or a copy adds its rows before it ends, so those rows must be read last.
+    let mut unpublished = store::unpublished(conn, names, events).await?;
+    let mut is_dead_by_id: HashMap<Uuid, bool> = HashMap::new();
+    if target.has_deliveries {
+        if deliveries::copying_subscription(conn, names)
+            .await?
+            .is_some()
+        {
+            is_dead_by_id.extend(events.iter().map(|event| (event.id, false)));
+        }
+        unpublished.extend(deliveries::unpublished(conn, names, events, ReadMode::Snapshot).await?);
+    }
+    for event in unpublished {
+        *is_dead_by_id.entry(event.id).or_default() |= event.is_dead;
+    }
+    let dead_letters = is_dead_by_id.values().filter(|is_dead| **is_dead).count();
+    report.dead_letters += dead_letters;
+    report.undelivered += is_dead_by_id.len() - dead_letters;
+    events.retain(|event| !is_dead_by_id.contains_key(&event.id));
+    Ok(())
+}
+
+/// The numbers of events that [`rewrite`] has changed, and has left because they are queued again.
+struct Rewritten {
+    changed: usize,
+    awaited: usize,
+}
+
+/// Removes the column and the recorded delivery errors from `events`, in a transaction.
+async fn rewrite(
+    conn: Conn<'_>,
+    target: &ErasedTable,
+    mut events: Vec<EventRef>,
+    column: &ErasedColumn,
+) -> Result<Rewritten, DbErr> {
+    let names = &target.names;
+    let locked = target.lock(conn, &events).await?;
+    events.retain(|event| !locked.awaited.contains(&event.id));
+    // The errors go first, because a repeated call skips the events that lack the column.
+    if target.has_deliveries {
+        deliveries::clear(conn, names, "last_error", &events).await?;
+    }
+    attempts::remove(conn, &events.iter().map(|event| event.id).collect_vec()).await?;
+    let mut erased = Vec::new();
+    for event in locked.delivered {
+        let removal = column.remove_from(event.payload.as_str());
+        if let Some(payload) = removal.and_then(|removal| removal.payload) {
+            erased.push(ErasedEvent {
+                event: reference(&event),
+                payload: Some(payload),
+                headers: None,
+            });
+        }
+    }
+    // The statement is padded with copies of the last payload, so put the smallest one last.
+    erased.sort_by_key(|event| Reverse(event.payload.as_ref().map(String::len)));
+    store::erase(conn, names, &erased, false).await?;
+    Ok(Rewritten {
+        changed: erased.len(),
+        awaited: locked.awaited.len(),
+    })
+}

@@ -1,0 +1,116 @@
+//! The table in which an erasure rewrites events, and the locks under which it does so.
+//!
+//! A catch-up, a copy of retained events and a switch back can make a delivered event pending again
+//! after an erasure has checked it. Each locks the event to do so, and the first two then skip it
+//! if it is erased. An erasure therefore repeats its check once it has the lock.
+//!
+//! Invariant: an erasure changes no event that a consumer awaits. The exception is a caller's
+//! PostgreSQL transaction that reads from a snapshot, which causes a warning. Tested in
+//! `tests/history/erasure_races.rs`.
+
+use std::collections::BTreeSet;
+
+use futures_util::future::BoxFuture;
+use sea_orm::DbErr;
+use uuid::Uuid;
+
+use crate::capture::TableName;
+use crate::connection::{Conn, Kind, has_strict_default_isolation};
+use crate::history::entity::Entity;
+use crate::history::source::table_names;
+use crate::store::history::{self as store, ReadMode, StoredPayload};
+use crate::store::queue::publish::EventRef;
+use crate::store::sql::table::TableNames;
+use crate::store::subscriptions::erasure as deliveries;
+use crate::transaction::{Written, atomic};
+
+/// An outbox or `hare_history`.
+#[derive(Clone)]
+pub(super) struct ErasedTable {
+    pub(in crate::history) names: TableNames,
+    /// False for `hare_history`, whose events are never delivered.
+    pub(super) is_outbox: bool,
+    /// Whether the events may have rows in `hare_delivery`.
+    pub(super) has_deliveries: bool,
+}
+
+/// The result of [`ErasedTable::lock`].
+pub(super) struct LockedEvents {
+    /// The events that may be rewritten.
+    pub(super) delivered: Vec<StoredPayload>,
+    /// The ids of the events that are pending or dead letters, in the outbox or in a subscription.
+    pub(super) awaited: BTreeSet<Uuid>,
+}
+
+impl ErasedTable {
+    /// Returns the table as if it had no subscriptions. See [`Self::find_deliveries`].
+    pub(in crate::history) fn new(conn: Conn<'_>, table: &TableName) -> Self {
+        Self {
+            names: table_names(conn, table),
+            is_outbox: *table != TableName::of::<Entity>(),
+            has_deliveries: false,
+        }
+    }
+
+    /// Sets `has_deliveries`, and warns if `conn` cannot see the latest deliveries.
+    pub(super) async fn find_deliveries(&mut self, conn: Conn<'_>) -> Result<(), DbErr> {
+        self.has_deliveries = self.is_outbox && deliveries::has_tables(conn, &self.names).await?;
+        if self.has_deliveries
+            && !matches!(conn.kind(), Kind::Pool(_))
+            && deliveries::misses_later_commits(conn).await?
+        {
+            tracing::warn!(
+                name: "hare.erasure_unverified",
+                target: "hare_seaorm::history::erased_table",
+                "the erasure cannot see whether a catch-up or a new subscription has queued its \
+                 events since this transaction began; erase on a pool, or in READ COMMITTED"
+            );
+        }
+        Ok(())
+    }
+
+    /// Runs `work` in the caller's transaction, or in a new one on a pool.
+    pub(super) async fn in_transaction<T, W>(&self, conn: Conn<'_>, work: W) -> Result<T, DbErr>
+    where
+        T: Send + 'static,
+        W: for<'c> FnOnce(Conn<'c>, Self) -> BoxFuture<'c, Result<T, DbErr>> + Send + 'static,
+    {
+        let table = self.clone();
+        let Kind::Pool(pool) = conn.kind() else {
+            return work(conn, table).await;
+        };
+        // A snapshot would predate the commit of a transaction whose lock `work` waits for.
+        let needs_level = self.has_deliveries && has_strict_default_isolation(pool).await;
+        atomic(conn, move |conn| {
+            Box::pin(async move {
+                if needs_level {
+                    deliveries::use_read_committed(conn).await?;
+                }
+                work(conn, table).await.map(Written::without_events)
+            })
+        })
+        .await
+    }
+
+    /// Locks 1 to [`store::MAX_LOCKED_EVENTS`] events until the transaction ends, and reads them
+    /// again. A rewrite of their earlier contents would restore what another erasure has removed.
+    pub(in crate::history) async fn lock(
+        &self,
+        conn: Conn<'_>,
+        events: &[EventRef],
+    ) -> Result<LockedEvents, DbErr> {
+        let mut delivered = store::lock_payloads(conn, &self.names, events).await?;
+        let mut awaited: BTreeSet<Uuid> = delivered
+            .iter()
+            .filter(|event| self.is_outbox && event.published_at.is_none())
+            .map(|event| event.id)
+            .collect();
+        if self.has_deliveries {
+            let mode = ReadMode::LatestCommitted;
+            let queued = deliveries::unpublished(conn, &self.names, events, mode).await?;
+            awaited.extend(queued.into_iter().map(|event| event.id));
+        }
+        delivered.retain(|event| !awaited.contains(&event.id));
+        Ok(LockedEvents { delivered, awaited })
+    }
+}

@@ -1,0 +1,453 @@
+//! Removes personal data from stored events, for erasure requests (GDPR).
+
+pub(super) mod column;
+mod erased_column;
+mod erased_table;
+pub(super) mod options;
+mod subscriptions;
+
+use std::collections::{HashMap, HashSet};
+
+use futures_util::FutureExt;
+use itertools::Itertools;
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, IdenStatic, Iterable};
+use serde_json::value::RawValue;
+use uuid::Uuid;
+
+use super::change::Change;
+use super::change::image::{Image, parse_object, to_json_text};
+use super::entity::{Column, Entity};
+use super::erasure::erased_table::ErasedTable;
+use super::erasure::options::{EraseOptions, ErasureReport};
+use super::erasure::subscriptions::{check_received, unlisted_snapshots};
+use super::scanner::Scanner;
+use super::source::{check_erasable, check_sources};
+use super::warnings::warn_if_values_remain;
+#[cfg(feature = "rbac")]
+use crate::capture::check_permission;
+use crate::capture::{AnyEntity, Operation, TableName, table_ref};
+use crate::connection::Conn;
+use crate::error::Error;
+use crate::json::JsonText;
+use crate::store::history::{
+    self as store, Direction, ErasedEvent, EventFilter, EventSearch, StoredPayload,
+};
+use crate::store::queue::attempts;
+use crate::store::queue::publish::EventRef;
+use crate::store::sql::conventions::backfill::BACKFILL_HEADER;
+use crate::store::sql::conventions::erased::{KEPT_KEYS, NOT_ERASED_HEADER};
+use crate::store::subscriptions::erasure as deliveries;
+
+/// Permanently removes the column values from changes, for example to honour an erasure request
+/// (GDPR).
+///
+/// It removes the `before` and `after` values and any data that the entity's `extend` function
+/// added. It also removes the events' recorded delivery errors, which may quote the values. The
+/// keys, headers and custom outbox columns remain. Use [`erase_with`] to remove those too.
+///
+/// To erase a person's data, find the changes of each row that holds it with
+/// [`with_key`](super::with_key). Erased changes cannot be undone, and a replay skips them.
+///
+/// With `capture(history)`, both copies of each event are erased. So are the snapshots of the same
+/// rows from a [subscription's backfill](crate::Start::Backfill), which `hare_history` omits.
+///
+/// # Errors
+///
+/// - [`Error::Unsupported`] if several tenants share the outbox. Nothing is erased.
+/// - [`Error::Unsupported`] if an event outside `hare_history` has not been delivered yet, because
+///   its consumers would receive it without the values. Nothing is erased.
+/// - [`Error::Unsupported`] if an event is pending or a dead letter in any subscription, or if a
+///   new subscription is still copying the retained events. Nothing is erased.
+/// - [`Error::Config`] if the outbox has subscriptions whose tables the role cannot see. Nothing is
+///   erased.
+/// - [`Error::Retryable`] if an event is queued again during the call, for example by a catch-up.
+///   That event keeps its values, but others may already be erased. Call it again.
+/// - [`Error::Database`] or [`Error::Retryable`] if a statement fails. Some changes may already be
+///   erased. Call it again.
+///
+/// # Cancel safety
+///
+/// If cancelled, some changes may already be erased. Call it again.
+#[doc(
+    alias = "GDPR",
+    alias = "redact",
+    alias = "anonymize",
+    alias = "forget"
+)]
+pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), Error> {
+    erase_with(changes, EraseOptions::new(), db).await?;
+    entities_of(changes).for_each(warn_if_values_remain);
+    Ok(())
+}
+
+/// Like [`erase`], but can also remove headers, keys and custom outbox columns, and reports which
+/// of them remain.
+///
+/// # Errors
+///
+/// Returns the errors of [`erase`]. In these cases too, nothing is erased:
+///
+/// - [`Error::Validation`] if the options are invalid.
+/// - [`Error::Unsupported`] if [`keys`](EraseOptions::keys) is set, and `changes` omits an event
+///   with the same primary key and ordering key as one of them, with no delete in between.
+///
+/// # Cancel safety
+///
+/// If cancelled, some changes may already be erased. Call it again.
+pub async fn erase_with(
+    changes: &[Change],
+    options: EraseOptions,
+    db: &impl ConnectionTrait,
+) -> Result<ErasureReport, Error> {
+    erase_on(Conn::new(db), changes, &options).boxed().await
+}
+
+/// Implements [`erase_with`].
+async fn erase_on(
+    conn: Conn<'_>,
+    changes: &[Change],
+    options: &EraseOptions,
+) -> Result<ErasureReport, Error> {
+    options.check(conn.backend() == DbBackend::Postgres)?;
+    check_sources(conn, changes).await?;
+    let snapshots = if options.keeps_values {
+        Vec::new()
+    } else {
+        unlisted_snapshots(conn, changes)
+            .await
+            .map_err(erase_error)?
+    };
+    let ids_by_table = changes
+        .iter()
+        .chain(&snapshots)
+        .flat_map(|change| tables_of(change).map(|table| (table, change.event_id)))
+        .unique()
+        .into_group_map();
+    // Check all tables before writing to any, so that a rejected call erases nothing.
+    let mut erasures = Vec::new();
+    for (table, ids) in ids_by_table {
+        let erasure = TableErasure::load(conn, table, &ids).await?;
+        if options.erases_keys {
+            erasure.check_whole_rows(conn, changes).await?;
+        }
+        erasures.push(erasure);
+    }
+    for erasure in &erasures {
+        erasure.write(conn, options).await?;
+    }
+    Ok(report(&erasures, changes, options))
+}
+
+pub(super) fn erase_error(source: DbErr) -> Error {
+    Error::database("erasing a history", source)
+}
+
+fn partial_row_error(model: &str, omitted: Uuid) -> Error {
+    Error::cannot(
+        format!("erase the keys of a row of `{model}`"),
+        format!(
+            "event {omitted} has the same keys and is not in the list; add it if it belongs to the \
+             same row, and otherwise erase without `keys`"
+        ),
+    )
+}
+
+fn requeued_error(id: Uuid) -> Error {
+    Error::Retryable {
+        what: "erasing a history",
+        reason: format!(
+            "event {id} was queued again meanwhile, so it keeps its values; wait until it is \
+             delivered, and repeat the erasure"
+        ),
+        source: None,
+    }
+}
+
+/// The events to erase in one table.
+struct TableErasure<'t> {
+    table: &'t TableName,
+    target: ErasedTable,
+    events: Vec<StoredPayload>,
+}
+
+impl<'t> TableErasure<'t> {
+    /// Reads the events with these ids, and fails if a consumer may still receive one.
+    async fn load(conn: Conn<'_>, table: &'t TableName, ids: &[Uuid]) -> Result<Self, Error> {
+        #[cfg(feature = "rbac")]
+        check_permission(conn, &table_ref(table), Operation::Update).map_err(erase_error)?;
+        check_erasable(conn, table).await?;
+        let mut target = ErasedTable::new(conn, table);
+        let mut events = store::read_payloads(conn, &target.names, ids)
+            .await
+            .map_err(erase_error)?;
+        events.sort_by_key(|event| event.sequence);
+        check_delivered(table, &events)?;
+        if !events.is_empty() {
+            target.find_deliveries(conn).await.map_err(erase_error)?;
+        }
+        let references = events.iter().map(reference).collect_vec();
+        // A dispatch adds an event's rows before it publishes the event, so they are visible.
+        if target.has_deliveries {
+            check_received(conn, &target.names, &references).await?;
+        } else if target.is_outbox {
+            deliveries::require_no_hidden_tables(conn, &target.names, &references).await?;
+        }
+        Ok(Self {
+            table,
+            target,
+            events,
+        })
+    }
+
+    /// Fails if a row of `changes` has further events under the same ordering keys. An event
+    /// without keys leaves its row's history, so `at` and `undo` could misread the remaining ones.
+    /// The events after a delete belong to another row.
+    async fn check_whole_rows(&self, conn: Conn<'_>, changes: &[Change]) -> Result<(), Error> {
+        let ids: HashSet<Uuid> = self.events.iter().map(|event| event.id).collect();
+        let rows: HashSet<_> = changes
+            .iter()
+            .map(|change| (change.model.as_str(), change.pk.as_str()))
+            .collect();
+        let keys = self
+            .events
+            .iter()
+            .filter_map(|event| event.ordering_key.clone())
+            .unique()
+            .collect_vec();
+        for keys in keys.chunks(deliveries::MAX_SEARCHED_KEYS) {
+            let search = EventSearch {
+                filter: EventFilter::Keys(keys.to_vec()),
+                after: 0,
+                before: i64::MAX,
+                direction: Direction::OldestFirst,
+            };
+            let mut scanner = Scanner::new(conn, self.table, search, usize::MAX);
+            let mut previous_ids = HashMap::new();
+            while let Some(mut found) = scanner.next_changes().await.map_err(erase_error)? {
+                found.retain(|change| rows.contains(&(change.model.as_str(), change.pk.as_str())));
+                for change in found {
+                    let (row, id) = ((change.model.clone(), change.pk), change.event_id);
+                    let previous = match change.operation {
+                        Operation::Delete => previous_ids.remove(&row),
+                        _ => previous_ids.insert(row, id),
+                    };
+                    let previous = previous.unwrap_or(id);
+                    match (ids.contains(&previous), ids.contains(&id)) {
+                        (true, false) => return Err(partial_row_error(&change.model, id)),
+                        (false, true) => return Err(partial_row_error(&change.model, previous)),
+                        _ => {}
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Erases the events. Their keys and headers go last, oldest event first, so that a caller can
+    /// find the unfinished events again after a failure.
+    async fn write(&self, conn: Conn<'_>, options: &EraseOptions) -> Result<(), Error> {
+        let references = self.events.iter().map(reference).collect_vec();
+        // A mock has no result for a second read.
+        if conn.is_mock() {
+            let result = async {
+                erase_copies(conn, self.table, &self.target, &references, options).await?;
+                store_erased(conn, &self.target, &self.events, options).await
+            };
+            return result.await.map_err(erase_error);
+        }
+        for chunk in references.chunks(store::MAX_LOCKED_EVENTS) {
+            let (table, chunk, options) = (self.table.clone(), chunk.to_vec(), options.clone());
+            let awaited = self.target.in_transaction(conn, move |conn, target| {
+                Box::pin(async move { rewrite(conn, &table, &target, &chunk, &options).await })
+            });
+            if let Some(id) = awaited.await.map_err(erase_error)? {
+                return Err(requeued_error(id));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Erases `events`, in a transaction. If a consumer awaits one, returns its id and erases none.
+async fn rewrite(
+    conn: Conn<'_>,
+    table: &TableName,
+    target: &ErasedTable,
+    events: &[EventRef],
+    options: &EraseOptions,
+) -> Result<Option<Uuid>, DbErr> {
+    let locked = target.lock(conn, events).await?;
+    if locked.awaited.is_empty() {
+        erase_copies(conn, table, target, events, options).await?;
+        store_erased(conn, target, &locked.delivered, options).await?;
+    }
+    Ok(locked.awaited.first().copied())
+}
+
+/// Erases the values of `events` that other tables and custom columns hold.
+async fn erase_copies(
+    conn: Conn<'_>,
+    table: &TableName,
+    target: &ErasedTable,
+    events: &[EventRef],
+    options: &EraseOptions,
+) -> Result<(), DbErr> {
+    if target.has_deliveries {
+        deliveries::clear(conn, &target.names, "last_error", events).await?;
+        if options.erases_keys {
+            deliveries::clear(conn, &target.names, "ordering_key", events).await?;
+        }
+    }
+    let ids = events.iter().map(|event| event.id).collect_vec();
+    attempts::remove(conn, &ids).await?;
+    if let Some(columns) = options.columns.get(table) {
+        let values = columns.clone().into_values();
+        store::overwrite_columns(conn, table_ref(table), &ids, &values).await?;
+    }
+    Ok(())
+}
+
+async fn store_erased(
+    conn: Conn<'_>,
+    target: &ErasedTable,
+    events: &[StoredPayload],
+    options: &EraseOptions,
+) -> Result<(), DbErr> {
+    let erased = Vec::from_iter(events.iter().map(|event| erased(event, options)));
+    store::erase(conn, &target.names, &erased, options.erases_keys).await
+}
+
+pub(super) fn reference(event: &StoredPayload) -> EventRef {
+    EventRef {
+        sequence: event.sequence,
+        id: event.id,
+    }
+}
+
+/// Returns the contents that an event has after the erasure.
+fn erased(event: &StoredPayload, options: &EraseOptions) -> ErasedEvent {
+    let mut headers = parse_object(event.headers.as_ref());
+    let count = headers.len();
+    headers.retain(|name, _| !options.headers.contains(name));
+    let mut payload = None;
+    if !options.keeps_values {
+        headers.remove(NOT_ERASED_HEADER);
+        payload = without_values(&event.payload, options);
+    }
+    ErasedEvent {
+        event: reference(event),
+        payload,
+        headers: serde_json::to_string(&headers)
+            .ok()
+            .filter(|_| headers.len() < count),
+    }
+}
+
+fn report(
+    erasures: &[TableErasure<'_>],
+    changes: &[Change],
+    options: &EraseOptions,
+) -> ErasureReport {
+    let events = erasures.iter().flat_map(|erasure| &erasure.events);
+    let count = events.clone().unique_by(|event| event.id).count();
+    let remaining_headers = events
+        .flat_map(|event| parse_object(event.headers.as_ref()).into_keys())
+        .filter(|name| !options.headers.contains(name))
+        .filter(|name| name != BACKFILL_HEADER && name != NOT_ERASED_HEADER)
+        .collect();
+    let remaining_columns = entities_of(changes)
+        .flat_map(|entity| remaining_columns(entity, options))
+        .map(str::to_owned)
+        .collect();
+    ErasureReport {
+        events: count,
+        remaining_headers,
+        remaining_columns,
+        has_remaining_keys: count > 0 && !options.erases_keys,
+    }
+}
+
+/// Returns the entity's part of [`ErasureReport::remaining_columns`].
+pub(super) fn remaining_columns(entity: &AnyEntity, options: &EraseOptions) -> Vec<&'static str> {
+    let overwritten = options.columns.get(&entity.outbox.table).cloned();
+    let overwritten = overwritten.unwrap_or_default().into_values();
+    let mut columns = entity.outbox.columns.clone();
+    columns.retain(|&name| {
+        Column::iter().all(|built_in| built_in.as_str() != name)
+            && overwritten.iter().all(|value| value.column != name)
+    });
+    columns.extend(entity.topic_with.is_some().then_some("topic"));
+    columns
+}
+
+fn entities_of(changes: &[Change]) -> impl Iterator<Item = &'static AnyEntity> {
+    changes
+        .iter()
+        .unique_by(|change| (&change.model, &change.location.outbox))
+        .filter_map(Change::entity)
+}
+
+/// Returns the tables that may hold a copy of a change's event, possibly with duplicates.
+fn tables_of(change: &Change) -> impl Iterator<Item = &TableName> {
+    let outbox_and_history = change
+        .entity()
+        .and_then(|entity| Some([&entity.outbox.table, &entity.history.as_ref()?.table]));
+    outbox_and_history
+        .into_iter()
+        .flatten()
+        .chain([&change.location.outbox])
+}
+
+/// Fails if one of the events has not been delivered yet. `hare_history` is exempt, because its
+/// events are never delivered.
+fn check_delivered(outbox: &TableName, events: &[StoredPayload]) -> Result<(), Error> {
+    if *outbox != TableName::of::<Entity>()
+        && let Some(undelivered) = events.iter().find(|event| event.published_at.is_none())
+    {
+        return Err(Error::cannot(
+            format!("erase event {}", undelivered.id),
+            "it is not delivered yet, so consumers would receive it without its values; wait \
+             until it is delivered, or discard it first if it is a dead letter",
+        ));
+    }
+    Ok(())
+}
+
+/// Returns a change's payload with only the [`KEPT_KEYS`], which drops `before`, `after` and
+/// any custom members. In a CloudEvent, the members of its `data` are filtered. Returns `None` if
+/// the payload or its `data` is not a JSON object.
+fn without_values(payload: &JsonText, options: &EraseOptions) -> Option<String> {
+    let mut members: Image = payload.parse().ok()?;
+    let is_cloud_event = members.contains_key("specversion");
+    if is_cloud_event && let Some(data) = members.get("data") {
+        let erased = without_values(&to_json_text(data), options)?;
+        members.insert("data".to_owned(), RawValue::from_string(erased).ok()?);
+    } else {
+        members.retain(|name, _| KEPT_KEYS.contains(&name.as_str()));
+    }
+    if options.erases_keys {
+        members.remove("subject");
+        // The member stays, because erased events are recognised by their members.
+        if let Some(pk) = members.get_mut("pk") {
+            *pk = RawValue::from_string("null".to_owned()).ok()?;
+        }
+    }
+    serde_json::to_string(&members).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_erased_change_keeps_its_key_and_no_value() {
+        let envelope = r#"{"model":"library.Loan","operation":"update","pk":7,"changed":["status"],"before":{"status":"open"},"after":{"status":"lost"},"occurred_at":"2026-12-01T12:00:00+00:00","reader":"Ada"}"#;
+        let kept = r#"{"changed":["status"],"model":"library.Loan","occurred_at":"2026-12-01T12:00:00+00:00","operation":"update","pk":7}"#;
+        let erased = |text: String| {
+            without_values(&JsonText::from_text(text).unwrap(), &EraseOptions::new()).unwrap()
+        };
+        assert_eq!(erased(envelope.to_owned()), kept);
+        let wrapped = |data: &str| format!(r#"{{"data":{data},"id":"1","specversion":"1.0"}}"#);
+        assert_eq!(erased(wrapped(envelope)), wrapped(kept));
+    }
+}

@@ -1,0 +1,576 @@
+//! Loads the history of a row, and the changes that have a given header.
+//!
+//! An event is stored under the primary key that its row had after the change. A row whose key was
+//! changed therefore has events under both keys, and no event under the old key records the move.
+//!
+//! A *label* is an entity's name in its events, such as `library.Loan`.
+
+use std::collections::{BTreeSet, HashMap};
+use std::marker::PhantomData;
+
+use futures_util::FutureExt;
+use sea_orm::prelude::DateTimeUtc;
+use sea_orm::sea_query::IntoValueTuple;
+use sea_orm::{ConnectionTrait, DbErr, ModelTrait, PrimaryKeyTrait, QueryResult};
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+use super::timeline::{History, RowState};
+use crate::capture::{
+    self, AnyEntity, CapturedEntity, Code, Key, Operation, Row, TableName, history_key,
+    matches_keys, resolve_stored_keys, select_rows,
+};
+use crate::connection::{Conn, Kind};
+use crate::error::Error;
+use crate::history::change::Change;
+use crate::history::change::image::{json_eq, parse_object};
+use crate::history::change::keys::{key_from_image, key_from_pk, key_text, key_text_from_pk};
+use crate::history::change::order::sort_changes;
+use crate::history::change::recorded::RecordedRow;
+use crate::history::renames::{
+    find_undeclared_label, has_former_template, labels_of, oldest_events, topics_of,
+};
+use crate::history::source::{
+    check_readable, check_source, check_sources, check_visible, history_table, read_error,
+    table_names,
+};
+use crate::history::warnings::{EARLIER_OWNER, FORMER_TEMPLATE, UNREADABLE_ROW, warn_incomplete};
+use crate::json::JsonText;
+use crate::store::history::horizon::{self, Horizon};
+use crate::store::history::{self as store, EventKey, ReadMode};
+use crate::store::row_security::Command;
+
+/// Loads the history of a row from the events that are still stored.
+///
+/// With `payload = "before_and_after"`, the history reaches back past changes of the primary key.
+///
+/// The result is unbounded: it holds all of the row's changes in memory. To read a long history,
+/// use [`of_paged`](crate::history::of_paged).
+///
+/// # Errors
+///
+/// - [`Error::Unsupported`] if the entity has a `sink`, because no outbox stores its changes.
+/// - [`Error::Unsupported`] if the entity lacks `history`, and uses `unordered`,
+///   `ordering_key_with` or an `ordering_key` with a column outside the primary key. Only
+///   [`with_key`](crate::history::with_key) finds the events of its rows.
+/// - [`Error::Unsupported`] if several tenants share the outbox, or if the entity seems to have
+///   been renamed without `renamed_from`.
+/// - [`Error::Database`] or [`Error::Retryable`] if a query fails.
+///
+/// # Cancel safety
+///
+/// This function is cancel safe. It only reads.
+pub async fn of<M>(row: &M, db: &impl ConnectionTrait) -> Result<History<M::Entity>, Error>
+where
+    M: ModelTrait,
+    M::Entity: CapturedEntity,
+{
+    let key = row.get_primary_key_value();
+    load(key.into_iter().collect(), Conn::new(db)).await
+}
+
+/// Loads the history of a row by its primary key, even if the row was deleted.
+///
+/// A deleted row is found only by the exact spelling of its key. For an erasure request, use
+/// [`with_key`](crate::history::with_key), which finds more events.
+///
+/// The result is unbounded: it holds all of the row's changes in memory. To read a long history,
+/// use [`of_id_paged`](crate::history::of_id_paged).
+///
+/// # Errors
+///
+/// Returns the same errors as [`of`].
+///
+/// # Cancel safety
+///
+/// This function is cancel safe. It only reads.
+pub async fn of_id<E: CapturedEntity>(
+    id: impl Into<<E::PrimaryKey as PrimaryKeyTrait>::ValueType>,
+    db: &impl ConnectionTrait,
+) -> Result<History<E>, Error> {
+    let key = id.into().into_value_tuple();
+    load(key.into_iter().collect(), Conn::new(db)).await
+}
+
+/// Returns all changes that have the given header value, oldest first.
+///
+/// Use it to find the changes of one user or request, across all captured entities. Headers are set
+/// with [`with_context`](crate::capture::with_context).
+///
+/// It scans every outbox table in full. On PostgreSQL, an [index on the header](super#performance)
+/// avoids the scan.
+///
+/// The result is unbounded: it holds all matching changes in memory. If there can be many, use
+/// [`with_header_paged`](crate::history::with_header_paged).
+///
+/// # Errors
+///
+/// - [`Error::Validation`] if `value` cannot be serialised as JSON.
+/// - [`Error::Unsupported`] if several tenants share the outbox.
+/// - [`Error::Database`] or [`Error::Retryable`] if a query fails.
+///
+/// # Cancel safety
+///
+/// This function is cancel safe. It only reads.
+pub async fn with_header<T: Serialize + ?Sized>(
+    name: &str,
+    value: &T,
+    db: &impl ConnectionTrait,
+) -> Result<Vec<Change>, Error> {
+    let value = JsonText::of(value)?;
+    load_with_header(Conn::new(db), name, value).boxed().await
+}
+
+/// Implements [`with_header`].
+async fn load_with_header(
+    conn: Conn<'_>,
+    name: &str,
+    value: JsonText,
+) -> Result<Vec<Change>, Error> {
+    let tables = event_tables(conn).await?;
+    search_header(conn, &tables, name, &value).await
+}
+
+/// Returns the changes in `tables` that have the header `name` with this value, oldest first.
+pub(super) async fn search_header(
+    conn: Conn<'_>,
+    tables: &[&TableName],
+    name: &str,
+    value: &JsonText,
+) -> Result<Vec<Change>, Error> {
+    let mut changes = Vec::new();
+    for &outbox in tables {
+        let names = table_names(conn, outbox);
+        let events = store::events_with_header(conn, &names, name, value)
+            .await
+            .map_err(read_error)?;
+        // Check the header again, because the query only compares text and can return false
+        // positives. On PostgreSQL, for example, a search for `7` also finds `"7"`.
+        let matching = events
+            .into_iter()
+            .filter_map(|event| Change::from_stored(outbox, event))
+            .filter(|change| has_header(change, name, value));
+        changes.extend(matching);
+    }
+    check_sources(conn, &changes).await?;
+    let mut changes = sort_changes(conn, changes).await.map_err(read_error)?;
+    keep_times_monotonic_per_row(&mut changes);
+    Ok(changes)
+}
+
+/// Returns the existing tables that hold the events of captured entities, sorted by name.
+pub(super) async fn event_tables(conn: Conn<'_>) -> Result<Vec<&'static TableName>, Error> {
+    let declared: BTreeSet<&'static TableName> = capture::all_captured()
+        .filter(|entity| entity.code != Code::Sink)
+        .flat_map(|entity| [&entity.outbox.table, history_table(entity)])
+        .collect();
+    let mut existing = Vec::new();
+    for table in declared {
+        check_readable(conn, table)?;
+        // Skip a missing table. Some of the program's entities may be in another database.
+        if store::table_exists(conn, &table_names(conn, table))
+            .await
+            .map_err(read_error)?
+        {
+            check_visible(conn, table, Command::Select).await?;
+            existing.push(table);
+        }
+    }
+    Ok(existing)
+}
+
+/// Applies [`keep_time_monotonic`] to the changes of each row.
+pub(super) fn keep_times_monotonic_per_row(changes: &mut [Change]) {
+    let mut latest_by_row = HashMap::new();
+    for change in changes {
+        let row = (change.model.clone(), change.pk.as_str().to_owned());
+        let latest = latest_by_row.entry(row).or_insert(change.occurred_at);
+        keep_time_monotonic(change, latest);
+    }
+}
+
+/// Returns true if the change has the header `name` with this JSON value.
+pub(super) fn has_header(change: &Change, name: &str, value: &JsonText) -> bool {
+    let headers = parse_object(Some(&change.headers));
+    let expected = value.parse::<Box<RawValue>>();
+    match (headers.get(name), expected) {
+        (Some(actual), Ok(expected)) => json_eq(actual, &expected),
+        _ => false,
+    }
+}
+
+/// Keeps a row's change times from decreasing after a clock step or a failover.
+///
+/// `latest` is the time of the row's previous change. Both `latest` and the change's time are set
+/// to the later of the two.
+pub(super) fn keep_time_monotonic(change: &mut Change, latest: &mut DateTimeUtc) {
+    *latest = change.occurred_at.max(*latest);
+    change.occurred_at = *latest;
+}
+
+/// Loads the history of the row with this primary key.
+async fn load<E: CapturedEntity>(key: Key, conn: Conn<'_>) -> Result<History<E>, Error> {
+    let entity = E::captured();
+    let (changes, current) = load_changes_and_state(conn, entity, &key).boxed().await?;
+    Ok(History {
+        changes,
+        current,
+        // The horizon is the time up to which events may have been deleted. Read it after the
+        // events: a cleanup raises the horizon before it deletes, so this horizon covers every
+        // deleted event that is missing from `changes`.
+        horizon: load_horizon(conn, entity).boxed().await?,
+        loaded_at: chrono::Utc::now(),
+        entity: PhantomData,
+    })
+}
+
+/// Returns a row's changes, oldest first, and its current state in its table.
+async fn load_changes_and_state(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    key: &Key,
+) -> Result<(Vec<Change>, RowState), Error> {
+    let mut changes = load_row_changes(conn, entity, key).await?;
+    check_source(conn, entity, history_table(entity)).await?;
+    let CurrentRow {
+        mut state,
+        stored_key,
+    } = load_current_row(conn, entity, key, !changes.is_empty()).await?;
+    // `key` can match a row whose `stored_key` is spelled differently: under a case-insensitive
+    // collation, `"ada"` finds the row `"Ada"`. Events are looked up by exact spelling, so switch
+    // to `stored_key` if `key` has no events.
+    let mut key = key;
+    if let Some(stored_key) = &stored_key
+        && key_text(entity, stored_key.clone())? != key_text(entity, key.clone())?
+    {
+        if changes.is_empty() {
+            key = stored_key;
+            changes = load_row_changes(conn, entity, key).await?;
+        } else {
+            // `key` has events of its own, so return that history. Report the row as absent,
+            // because the table has no row that is spelled exactly like `key`.
+            state = RowState::Absent;
+        }
+    }
+    let last = changes.last();
+    if last.is_none_or(|last| RowState::after(last).contradicts(&state, entity)) {
+        // There are no events, or the last event disagrees with the row in the table. A write may
+        // have committed between reading the events and reading the row, so read the events again.
+        // If a new event has appeared, discard `state`: the row may have been read before or after
+        // that event's write.
+        let last_id = last.map(|last| last.event_id);
+        changes = load_row_changes(conn, entity, key).await?;
+        if changes.last().map(|last| last.event_id) != last_id {
+            state = RowState::Unknown;
+        }
+    }
+    let mut latest = DateTimeUtc::MIN_UTC;
+    for change in &mut changes {
+        keep_time_monotonic(change, &mut latest);
+    }
+    // If the history does not start with the insert, the entity may have been renamed without
+    // `renamed_from`. Fail if the row has earlier events under such an old name.
+    if !changes.first().is_some_and(Change::creates_row) {
+        let earliest = changes
+            .first()
+            .map_or_else(|| state.clone(), RowState::before);
+        check_earlier_events(conn, entity, key, earliest).await?;
+    }
+    Ok((changes, state))
+}
+
+/// Looks for the reason why a history does not start with the row's insert. Fails for an undeclared
+/// rename, and warns about a former ordering key template.
+pub(super) async fn check_earlier_events(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    key: &Key,
+    earliest: RowState,
+) -> Result<(), Error> {
+    let sample = oldest_events(conn, entity).await.map_err(read_error)?;
+    if has_former_template(conn, entity, &sample)
+        .await
+        .map_err(read_error)?
+    {
+        warn_incomplete(entity, FORMER_TEMPLATE);
+    }
+    check_undeclared_rename(conn, entity, key, earliest, &sample).await
+}
+
+/// Fails if the row seems to have earlier events under a label that the entity does not declare.
+/// `earliest` is the row's earliest known state.
+pub(super) async fn check_undeclared_rename(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    key: &Key,
+    earliest: RowState,
+    sample: &[EventKey],
+) -> Result<(), Error> {
+    let earliest = match &earliest {
+        RowState::Present(recorded) => Some(recorded),
+        _ => None,
+    };
+    let Some(label) = find_undeclared_label(conn, entity, key, earliest, sample)
+        .await
+        .map_err(read_error)?
+    else {
+        return Ok(());
+    };
+    Err(Error::cannot(
+        format!("load the history of a row of `{}`", entity.label),
+        format!(
+            "the row has earlier events under the name `{label}`; add `renamed_from(\"{label}\")` \
+             to the entity's capture options"
+        ),
+    ))
+}
+
+/// Returns the entity's horizon: the time up to which its events may have been deleted.
+pub(super) async fn load_horizon(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+) -> Result<Horizon, Error> {
+    // Horizons are recorded per topic, so list the entity's topics. `topics` is `None` if a
+    // function chooses them at run time. `horizon::read` then returns the latest horizon of any
+    // topic.
+    let topics = topics_of(entity);
+    let names = table_names(conn, history_table(entity));
+    horizon::read(conn, &names, topics.as_deref())
+        .await
+        .map_err(read_error)
+}
+
+/// Returns the changes of the row that has this key or had it last, oldest first.
+///
+/// It walks back through the changes under `key`. When it reaches a change of the primary key, it
+/// continues under the row's old key. Under an old key, it omits the changes of other rows that had
+/// that key earlier or later. Under `key` itself, it keeps the changes of earlier rows, such as one
+/// that was deleted and inserted again.
+///
+/// Paged reads apply the same rules in `paging/key_path.rs`.
+async fn load_row_changes(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    key: &Key,
+) -> Result<Vec<Change>, Error> {
+    let mut newest_first: Vec<Change> = Vec::new();
+    // The changes that were loaded but not yet visited, by key text. They are kept because the walk
+    // can return to a key, for example if the row's key went from 1 to 2 and back to 1.
+    let mut unvisited: HashMap<String, Vec<Change>> = HashMap::new();
+    let mut next_key = Some(key.clone());
+    // The last event under `key` before the row took that key.
+    let mut preceding_id = None;
+    while let Some(key) = next_key.take() {
+        let text = key_text(entity, key.clone())?;
+        let mut under_key = match unvisited.remove(&text) {
+            Some(changes) => changes,
+            None => load_changes_under_key(conn, entity, &key).await?,
+        };
+        // Every pass after the first is for an old key. The last entry of `newest_first` is then
+        // the change that moved the row away from that key.
+        let is_old_key = !newest_first.is_empty();
+        if let Some(key_change) = newest_first.last() {
+            // Keep only the changes before `key_change`. Also drop the changes made by the same
+            // statement as `key_change`, which share its `written_at`. A statement writes each row
+            // only once, so they belong to another row that took over the old key.
+            under_key.retain(|change| {
+                change.location.sequence < key_change.location.sequence
+                    && change.location.written_at != key_change.location.written_at
+            });
+        }
+        while let Some(change) = under_key.pop() {
+            // Stop at a delete under an old key. The row being traced still existed when its key
+            // changed, so the delete belongs to an earlier row that had the same key.
+            if is_old_key && change.operation == Operation::Delete {
+                break;
+            }
+            next_key = previous_key(entity, &change);
+            let is_first_under_key = next_key.is_some() || (is_old_key && change.creates_row());
+            newest_first.push(change);
+            if is_first_under_key {
+                break;
+            }
+        }
+        if !is_old_key {
+            preceding_id = under_key.last().map(|change| change.event_id);
+        }
+        unvisited.insert(text, under_key);
+    }
+    if preceding_id.is_some_and(|id| newest_first.iter().all(|change| change.event_id != id)) {
+        warn_incomplete(entity, EARLIER_OWNER);
+    }
+    newest_first.reverse();
+    Ok(newest_first)
+}
+
+/// Returns the row's old primary key if `change` changed it. Returns `None` if the key stayed the
+/// same, or if the event does not show the old key.
+pub(super) fn previous_key(entity: &'static AnyEntity, change: &Change) -> Option<Key> {
+    let old_key = key_from_image(entity, &parse_object(change.before.as_ref()))?;
+    let new_key = key_from_pk(entity, &change.pk)?;
+    let has_changed = key_text(entity, old_key.clone()).ok() != key_text(entity, new_key).ok();
+    has_changed.then_some(old_key)
+}
+
+/// Returns the entity's changes whose `pk` is `key`, oldest first. They can belong to several rows
+/// that had this key at different times.
+async fn load_changes_under_key(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    key: &Key,
+) -> Result<Vec<Change>, Error> {
+    let outbox = history_table(entity);
+    check_readable(conn, outbox)?;
+    let ordering_keys = ordering_keys(entity, key)?;
+    let names = table_names(conn, outbox);
+    let events = store::events_of_keys(conn, &names, &ordering_keys, 0, ReadMode::Snapshot)
+        .await
+        .map_err(read_error)?;
+    let text = key_text(entity, key.clone())?;
+    // Check each event's label and `pk`, because other rows and other entities can have the same
+    // ordering key.
+    let has_key = |change: &Change| {
+        change.model == entity.label && key_text_from_pk(entity, &change.pk).as_ref() == Some(&text)
+    };
+    Ok(events
+        .into_iter()
+        .filter_map(|event| Change::from_stored(outbox, event))
+        .filter(has_key)
+        .collect())
+}
+
+/// Returns the ordering keys of a row's events: one for each label that its entity has had. Fails
+/// if the entity's events cannot be looked up by row.
+pub(in crate::history) fn ordering_keys(
+    entity: &'static AnyEntity,
+    key: &Key,
+) -> Result<Vec<String>, Error> {
+    let cannot_load = |reason: &str| {
+        let reason = format!(
+            "{reason}; add `history` to its capture options, or use `history::with_header` to \
+             find changes by user or request"
+        );
+        Error::cannot(
+            format!("load the history of a row of `{}`", entity.label),
+            reason,
+        )
+    };
+    check_stored(entity)?;
+    if entity.ordering_key_with.is_some() && entity.history.is_none() {
+        return Err(cannot_load(
+            "the entity uses `ordering_key_with`, so the events of one row can have different \
+             ordering keys",
+        ));
+    }
+    if entity.template_needs_row() && entity.history.is_none() {
+        return Err(cannot_load(
+            "the entity's `ordering_key` has a column outside the primary key, so only \
+             `history::with_key` finds a row's events, by a scan",
+        ));
+    }
+    let ordering_key = |label| {
+        history_key(entity, label, key.clone())?.ok_or_else(|| {
+            cannot_load("the entity is `unordered`, so its events have no ordering key")
+        })
+    };
+    labels_of(entity).map(ordering_key).collect()
+}
+
+/// Fails if no table stores the entity's changes.
+pub(super) fn check_stored(entity: &AnyEntity) -> Result<(), Error> {
+    if entity.code == Code::Sink {
+        let action = format!("load the history of `{}`", entity.label);
+        let reason = "the entity sends its changes to a `sink`, so no outbox stores them";
+        return Err(Error::cannot(action, reason));
+    }
+    Ok(())
+}
+
+/// The result of reading a row from its table.
+pub(super) struct CurrentRow {
+    pub(super) state: RowState,
+    /// The primary key as the table spells it. `None` unless the row was found and decoded.
+    pub(super) stored_key: Option<Key>,
+}
+
+impl CurrentRow {
+    fn decode(entity: &'static AnyEntity, result: &QueryResult) -> Result<Self, Error> {
+        let row = Row::read(entity, result).map_err(read_error)?;
+        Ok(Self {
+            state: RowState::Present(RecordedRow::from_row(&row)?),
+            stored_key: Some(row.key()),
+        })
+    }
+
+    fn without_key(state: RowState) -> Self {
+        Self {
+            state,
+            stored_key: None,
+        }
+    }
+}
+
+/// Reads a row from its table.
+///
+/// If `has_events` is false, every failure is an error. If it is true, the history is useful even
+/// without the row, so three failures are tolerated. Missing RBAC permission and a failed query on
+/// a pool give [`RowState::Unknown`]. A row that the entity cannot decode gives
+/// [`RowState::WithoutValues`].
+pub(super) async fn load_current_row(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    key: &Key,
+    has_events: bool,
+) -> Result<CurrentRow, Error> {
+    let permission = check_readable(conn, &entity.table);
+    if has_events && permission.is_err() {
+        log_unreadable_row(entity, "the RBAC user may not read the table");
+        return Ok(CurrentRow::without_key(RowState::Unknown));
+    }
+    permission?;
+    let result = match select_row(conn, entity, key).await {
+        Ok(Some(result)) => result,
+        Ok(None) => return Ok(CurrentRow::without_key(RowState::Absent)),
+        // Tolerate a failed query only on a pool. In a transaction, PostgreSQL rejects all
+        // statements after an error, so the caller's next query would fail anyway.
+        Err(_) if has_events && matches!(conn.kind(), Kind::Pool(_)) => {
+            log_unreadable_row(entity, "the query failed");
+            return Ok(CurrentRow::without_key(RowState::Unknown));
+        }
+        Err(source) => return Err(read_error(source)),
+    };
+    match CurrentRow::decode(entity, &result) {
+        Err(_) if has_events => {
+            log_unreadable_row(entity, "the entity cannot decode the row");
+            Ok(CurrentRow::without_key(RowState::WithoutValues))
+        }
+        decoded => decoded,
+    }
+}
+
+/// Logs that a history is loaded without its row. The error itself is not logged, because it can
+/// quote the primary key or a column value.
+fn log_unreadable_row(entity: &AnyEntity, reason: &str) {
+    warn_incomplete(entity, UNREADABLE_ROW);
+    tracing::debug!(
+        name: "hare.history_row_unreadable",
+        target: "hare_seaorm::history::read",
+        model = %entity.label,
+        reason,
+        "could not read the current row; loading its history from the events alone"
+    );
+}
+
+/// Selects the row with this primary key, without locking it.
+async fn select_row(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    key: &Key,
+) -> Result<Option<QueryResult>, DbErr> {
+    // SQLite can store a key such as a timestamp in several formats. Find the one in the table.
+    let stored = resolve_stored_keys(conn, entity, vec![key.clone()]).await?;
+    let select = select_rows(entity, conn.backend(), true)
+        .cond_where(matches_keys(conn.backend(), entity, &stored))
+        .take();
+    conn.query_one(&select).await
+}

@@ -1,0 +1,92 @@
+//! Loads the changes of one database transaction.
+//!
+//! Nothing records how many events a transaction wrote. Only the horizon shows that a cleanup may
+//! have deleted some, and it cannot show that they belonged to this transaction.
+
+use chrono::TimeDelta;
+use futures_util::FutureExt;
+use sea_orm::ConnectionTrait;
+use uuid::Uuid;
+
+use super::load::{event_tables, search_header};
+use crate::capture::{self, Code, TableName};
+use crate::connection::Conn;
+use crate::error::Error;
+use crate::event::transaction::TRANSACTION_ID_HEADER;
+use crate::history::change::Change;
+use crate::history::renames::topics_of;
+use crate::history::source::{history_table, read_error, table_names};
+use crate::json::JsonText;
+use crate::store::history::horizon::{self, Horizon};
+
+/// How long before its first stored change a transaction is assumed to have written others.
+const MAX_LEAD: TimeDelta = TimeDelta::minutes(1);
+
+/// Returns the stored changes of one database transaction, oldest first. Pass them to
+/// [`undo`](crate::history::undo()) to revert them.
+///
+/// It has the cost of [`with_header`](crate::history::with_header). The writer must have called
+/// [`enable_transaction_ids`](crate::enable_transaction_ids).
+///
+/// The result omits the changes whose events were deleted or have no id, so an undo can revert only
+/// a part of the transaction. The call logs `hare.transaction_incomplete` if a cleanup has reached
+/// the transaction's time. Give all entities the `history` option to keep their changes equally
+/// long.
+///
+/// # Errors
+///
+/// Returns the same errors as [`with_header`](crate::history::with_header).
+///
+/// # Cancel safety
+///
+/// This function is cancel safe. It only reads.
+pub async fn with_transaction_id(
+    id: Uuid,
+    db: &impl ConnectionTrait,
+) -> Result<Vec<Change>, Error> {
+    load(Conn::new(db), id).boxed().await
+}
+
+/// Implements [`with_transaction_id`].
+async fn load(conn: Conn<'_>, id: Uuid) -> Result<Vec<Change>, Error> {
+    let value = JsonText::of(&id)?;
+    let tables = event_tables(conn).await?;
+    let changes = search_header(conn, &tables, TRANSACTION_ID_HEADER, &value).await?;
+    let Some(first) = changes.first() else {
+        return Ok(changes);
+    };
+    let first_at = first.location.created_at;
+    // A cleanup raises the horizon before it deletes, so the horizon is read after the events.
+    for table in tables {
+        let (names, topics) = (table_names(conn, table), topics_in(table));
+        let horizon = horizon::read(conn, &names, topics.as_deref()).await;
+        let may_be_incomplete = match horizon.map_err(read_error)? {
+            Horizon::None => false,
+            Horizon::At(deleted_until) => first_at - deleted_until <= MAX_LEAD,
+            Horizon::Unreadable => true,
+        };
+        if may_be_incomplete {
+            tracing::warn!(
+                name: "hare.transaction_incomplete",
+                target: "hare_seaorm::history::transaction_search",
+                outbox = %table,
+                transaction_id = %id,
+                "a cleanup may have deleted some changes of the transaction, which an undo would \
+                 not revert; add `history` to the capture options to keep changes for longer"
+            );
+        }
+    }
+    Ok(changes)
+}
+
+/// Returns the topics of the entities whose history is in `table`, or `None` if a function chooses
+/// some of them.
+fn topics_in(table: &TableName) -> Option<Vec<String>> {
+    let mut topics = Vec::new();
+    for entity in capture::all_captured() {
+        if entity.code != Code::Sink && history_table(entity) == table {
+            topics.extend(topics_of(entity)?);
+        }
+    }
+    Some(topics)
+}

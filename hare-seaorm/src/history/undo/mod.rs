@@ -1,0 +1,374 @@
+//! Plans and runs an undo. The plan consists of *steps*. Each step is a write that reverses one
+//! change.
+//!
+//! Invariant: a row is written only if it is still in the state in which the newest undone change
+//! left it, apart from its [stamps](super::undo::stamps). All rows are locked and checked before the
+//! first is restored, and the whole undo is one transaction.
+//! Tested in `tests/history/undo.rs` and `tests/history/random/`.
+
+mod apply;
+mod cascade_order;
+mod conflicts;
+mod decoded_change;
+mod errors;
+mod rows;
+mod stamps;
+mod step;
+mod step_order;
+mod unwritable;
+mod warnings;
+
+use std::any::TypeId;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use sea_orm::{ConnectionTrait, DbBackend, DbErr};
+use uuid::Uuid;
+
+use self::warnings::UndoWarnings;
+use super::change::Change;
+use super::change::keys::key_text;
+use super::change::order::sort_changes;
+use super::change::recorded::RecordedRow;
+use super::source::check_sources;
+use super::undo::apply::apply_steps;
+use super::undo::cascade_order::undo_causes_first;
+use super::undo::conflicts::{
+    ExpectedRow, Gap, RestoredRow, check_restored, lock_and_check, rows_agree, use_history_copies,
+};
+use super::undo::decoded_change::DecodedChange;
+use super::undo::errors::undo_error;
+use super::undo::stamps::may_be_stamp;
+use super::undo::step::Step;
+use super::undo::unwritable::UnwritableColumns;
+use crate::capture::{Key, adapt_to_citus, all_foreign_keys, check_capture, route};
+use crate::connection::{Conn, Kind, begin, log_rollback_failure};
+use crate::error::Error;
+use crate::transaction::{Written, atomic};
+
+/// Reverts changes atomically, such as those of one request or the latest ones of a row.
+///
+/// Inserted rows are deleted, updated rows get their old values back, and deleted rows are inserted
+/// again. This includes many-to-many links and rows that a cascade deleted, if their changes are in
+/// the list. The changes may be passed in any order. The undo finds an order of statements that
+/// satisfies the foreign keys and unique constraints.
+///
+/// These writes are captured like any others, each with its own event and the context headers of
+/// this call. Inside [`without_capture`](crate::without_capture), they are not captured, so history
+/// still shows the changes as applied. SeaORM's hooks do not run. On a pool, the undo runs in its
+/// own transaction. Inside a transaction, it runs in a savepoint.
+///
+/// If the events cannot show that a value is restored exactly, the undo proceeds and logs the
+/// warning `hare.undo_inexact`. It does the same if a trigger overwrites a restored value, or if it
+/// may lose the value of a column that the entity does not have.
+///
+/// If a row differs from its events only in times and integers, the undo tests for an `updated_at`
+/// trigger with two writes, which it rolls back. They run your triggers and capture callbacks.
+///
+/// ```
+/// # use hare_seaorm::capture::{ContextHeaders, with_context};
+/// # use hare_seaorm::history;
+/// # async fn undo(db: &sea_orm::DatabaseConnection, request: &str) -> Result<(), Box<dyn std::error::Error>> {
+/// let changes = history::with_header("request", request, db).await?;
+/// let who = ContextHeaders::new().header("user", "Ada")?;
+/// with_context(who, history::undo(&changes, db)).await?;
+/// # Ok(())
+/// # }
+/// ```
+///
+/// # Errors
+///
+/// Unlike the other functions of this module, `undo` returns a [`DbErr`]. It writes to your tables,
+/// so it fails like any captured write: [`DbErr::sql_err`] identifies a violated constraint, and
+/// [`Error::find`] extracts this library's [`Error`]. An `Error` converts to a `DbErr`, so a
+/// function that returns `DbErr` can apply `?` to both.
+///
+/// A failed undo changes nothing. The error contains an [`Error::Unsupported`] in these cases:
+///
+/// - A row was changed again by a write that is not in `changes`. The message names that write's
+///   event, if it is known. Later changes that cancel out, such as a change and its undo, are fine.
+///   So is a newer value in a column that a trigger advances on every update, such as `updated_at`.
+/// - The events lack values that the undo needs. Undoing an update requires
+///   `payload = "before_and_after"` and every column that the update set. Undoing a delete requires
+///   every column, except generated columns and nullable columns that were added later.
+/// - The entity cannot read a restored row, for example because an enum variant was removed.
+/// - The entity has both `history` and `skip_unchanged`, and a change that was loaded from the
+///   outbox has no copy in `hare_history`.
+/// - Several tenants share the outbox.
+/// - A foreign key would delete rows that are not part of the undo, or clear their references.
+///
+/// These messages identify a change by its event id. They never contain a primary key or a column
+/// value. Database errors are returned unchanged, for example if another row has since taken a
+/// unique key.
+///
+/// # Cancel safety
+///
+/// The same as for any captured write. If cancelled on a pool, the undo is applied completely or
+/// not at all. If cancelled in a [`Transaction`](crate::Transaction), that transaction can only be
+/// rolled back.
+#[doc(alias = "revert", alias = "restore", alias = "undelete")]
+pub async fn undo<C: ConnectionTrait>(changes: &[Change], db: &C) -> Result<(), DbErr> {
+    let conn = Conn::new(db);
+    adapt_to_citus(conn, || undo_on(conn, changes).boxed())
+        .boxed()
+        .await
+}
+
+/// Implements [`undo`].
+async fn undo_on(conn: Conn<'_>, changes: &[Change]) -> Result<(), DbErr> {
+    if changes.is_empty() || conn.is_mock() {
+        return Ok(());
+    }
+    let changes = Box::pin(use_history_copies(conn, changes)).await?;
+    check_sources(conn, &changes).await.map_err(undo_error)?;
+    let changes = sort_changes(conn, changes).await?;
+    let unwritable = UnwritableColumns::load(conn, &changes).await?;
+    let plan = UndoPlan::new(changes, unwritable, conn.backend()).map_err(undo_error)?;
+    // Check permissions and capture settings before anything is locked or written.
+    for step in &plan.steps {
+        route(conn, step.entity, step.operation)?;
+        check_capture(conn, step.entity)?;
+    }
+    let Kind::Pool(pool) = conn.kind() else {
+        let in_savepoint = atomic(conn, move |conn| {
+            Box::pin(async move {
+                plan.run(conn.inside_write())
+                    .await
+                    .map(Written::without_events)
+            })
+        });
+        return in_savepoint.await;
+    };
+    let transaction = begin(pool).await?;
+    match plan.run(Conn::new(&transaction)).await {
+        Ok(()) => transaction.commit().await,
+        Err(error) => {
+            log_rollback_failure(transaction.rollback().await);
+            Err(error)
+        }
+    }
+}
+
+/// The steps of an undo, and the states that the rows must have before and after them.
+struct UndoPlan {
+    /// The steps, newest change first.
+    steps: Vec<Step>,
+    expected: Vec<ExpectedRow>,
+    restored: Vec<RestoredRow>,
+    /// The ids of the events that are undone.
+    event_ids: HashSet<Uuid>,
+    unwritable: UnwritableColumns,
+    warnings: UndoWarnings,
+}
+
+impl UndoPlan {
+    /// Plans the undo of `changes`, which must be sorted oldest first. Snapshots are skipped,
+    /// because they changed nothing.
+    fn new(
+        changes: Vec<Change>,
+        unwritable: UnwritableColumns,
+        backend: DbBackend,
+    ) -> Result<Self, Error> {
+        let event_ids = changes.iter().map(|change| change.event_id).collect();
+        let mut steps = Vec::new();
+        let mut warnings = UndoWarnings::default();
+        let mut rows = RowTracker::default();
+        for change in changes.into_iter().rev() {
+            if change.is_snapshot {
+                continue;
+            }
+            let decoded = DecodedChange::new(change)?;
+            rows.track(&decoded)?;
+            warnings.add_unmapped(&decoded, unwritable.unmapped(decoded.entity));
+            let generated = unwritable.generated(decoded.entity);
+            steps.extend(Step::reversing(decoded, generated, backend)?);
+        }
+        for step in &steps {
+            warnings.add_reformatted(step, unwritable.reformatted(step.entity));
+        }
+        Ok(Self {
+            steps,
+            expected: rows.expected,
+            restored: rows.restored.into_values().collect(),
+            event_ids,
+            unwritable,
+            warnings,
+        })
+    }
+
+    /// Locks and checks the rows, runs the steps, and checks the result. The caller must provide a
+    /// transaction or savepoint, and roll it back on an error.
+    async fn run(mut self, conn: Conn<'_>) -> Result<(), DbErr> {
+        // Box the nested futures. Unboxed, they could make the caller's future type exceed the
+        // compiler's recursion limit.
+        Box::pin(lock_and_check(
+            conn,
+            &self.expected,
+            &self.event_ids,
+            &mut self.warnings,
+        ))
+        .await?;
+        let foreign_keys = Box::pin(all_foreign_keys(conn)).await?;
+        self.warnings
+            .add_steps(&self.steps, &foreign_keys, conn.backend());
+        let has_trigger_events = self.steps.iter().any(|step| step.change.is_from_trigger());
+        if has_trigger_events {
+            self.steps = undo_causes_first(self.steps, &foreign_keys);
+        }
+        let was_reordered = Box::pin(apply_steps(conn, &foreign_keys, self.steps)).await?;
+        // `apply_steps` postpones a step that violates a constraint. A postponed write to a parent
+        // can cascade to a child that was already restored. So if the steps were reordered, have
+        // `check_restored` also compare the rows' foreign key columns. The same applies to the
+        // events of triggers, because `undo_causes_first` cannot move every step.
+        let foreign_keys_to_verify = if was_reordered || has_trigger_events {
+            &foreign_keys[..]
+        } else {
+            &[]
+        };
+        Box::pin(check_restored(
+            conn,
+            &self.restored,
+            foreign_keys_to_verify,
+            &self.unwritable,
+            &mut self.warnings,
+        ))
+        .await?;
+        self.warnings.log();
+        Ok(())
+    }
+}
+
+/// Identifies a row by its entity and the [text](key_text) of its primary key.
+type RowIdByText = (TypeId, String);
+
+/// Works out the state of each row before and after the undo, from the changes in reverse order.
+#[derive(Default)]
+struct RowTracker {
+    /// The rows as they must be before the undo.
+    expected: Vec<ExpectedRow>,
+    /// The index of each row in `expected`.
+    expected_indexes: HashMap<RowIdByText, usize>,
+    /// The rows as they will be once the changes tracked so far are undone.
+    restored: HashMap<RowIdByText, RestoredRow>,
+}
+
+impl RowTracker {
+    /// Adds a change, which must be older than all changes added before.
+    fn track(&mut self, decoded: &DecodedChange) -> Result<(), Error> {
+        let entity = decoded.entity;
+        let row_id = (entity.id, key_text(entity, decoded.key.clone())?);
+        self.check_no_gap(&row_id, decoded)?;
+        self.update_expected(&row_id, decoded);
+        self.update_restored(row_id, decoded)
+    }
+
+    /// Checks that no write outside the undo came between this change and the row's next undone
+    /// change. The row after this change must equal the row before the next change.
+    ///
+    /// A row's newest undone change has no next change. For that change, checks instead that the
+    /// undo has a way to detect a later write: an ordering key, or a recorded value for every
+    /// column.
+    fn check_no_gap(&mut self, row_id: &RowIdByText, decoded: &DecodedChange) -> Result<(), Error> {
+        let DecodedChange {
+            entity,
+            change,
+            after,
+            ..
+        } = decoded;
+        if let Some(before_next) = self.restored.get(row_id) {
+            if rows_agree(entity, before_next.row.as_ref(), after.as_ref()) {
+                return Ok(());
+            }
+            // Events miss the stamps of an `AFTER` trigger. `lock_and_check` tests for those.
+            if let (Some(after), Some(next)) = (after, &before_next.row)
+                && let Some(&index) = self.expected_indexes.get(row_id)
+            {
+                let columns = after.differing_columns(next, decoded.entity);
+                // If the event shows the stamp, only an uncaptured write explains another value.
+                let are_missed = decoded
+                    .before
+                    .as_ref()
+                    .is_some_and(|before| before.agrees_with(after, columns.iter().copied()));
+                if are_missed && columns.iter().all(|column| may_be_stamp(after, column)) {
+                    self.expected[index].gaps.push(Gap {
+                        change: Arc::clone(change),
+                        row: after.clone(),
+                        columns,
+                    });
+                    return Ok(());
+                }
+            }
+            return Err(change.gap_error(entity));
+        }
+        // A row's later events are looked up by ordering key. If this event has none, a later write
+        // can be detected only by comparing `after` with the row in the table. So require `after`
+        // to have every column. The same applies if the current key depends on the row's values: it
+        // differs from this event's if the row has moved, or if the template is newer.
+        let mut history = entity.history.iter();
+        let is_copy = history.any(|history| history.table == change.location.outbox);
+        if (change.location.ordering_key.is_none() || (entity.template_needs_row() && !is_copy))
+            && let Some(after) = after
+            && let Some(omitted) = entity
+                .model_columns()
+                .find(|column| after.json(column).is_none())
+        {
+            return Err(change.missing_value_error(omitted.field));
+        }
+        Ok(())
+    }
+
+    /// Adds the change to the expected row for its primary key.
+    ///
+    /// Changes arrive newest first. The first change to arrive for a key sets the expected state,
+    /// which is the row after that change. Each older change only replaces `oldest_change`.
+    fn update_expected(&mut self, row_id: &RowIdByText, decoded: &DecodedChange) {
+        if let Some(&index) = self.expected_indexes.get(row_id) {
+            self.expected[index].oldest_change = Arc::clone(&decoded.change);
+            return;
+        }
+        // `restored` has an entry for both the old and the new key of each newer change. This key
+        // is not a new key, or the lookup above would have found it. So an entry here is for an old
+        // key: a newer change moved the row from this key to another.
+        let moved_at_sequence = self
+            .restored
+            .get(row_id)
+            .map(|row| row.change.location.sequence);
+        let (_, key_text) = row_id;
+        self.expected_indexes
+            .insert(row_id.clone(), self.expected.len());
+        self.expected.push(ExpectedRow {
+            entity: decoded.entity,
+            oldest_change: Arc::clone(&decoded.change),
+            newest_change: Arc::clone(&decoded.change),
+            key: decoded.key.clone(),
+            key_text: key_text.clone(),
+            row: decoded.after.clone(),
+            moved_at_sequence,
+            gaps: Vec::new(),
+        });
+    }
+
+    /// Records the effect of undoing the change: no row has the new key, and the old key has the
+    /// row's old values. If the key did not change, the entry for the old key overwrites the entry
+    /// for the new key.
+    fn update_restored(
+        &mut self,
+        row_id: RowIdByText,
+        decoded: &DecodedChange,
+    ) -> Result<(), Error> {
+        let entity = decoded.entity;
+        let restored_row = |key: &Key, row: Option<RecordedRow>| RestoredRow {
+            entity,
+            change: Arc::clone(&decoded.change),
+            key: key.clone(),
+            row,
+        };
+        self.restored
+            .insert(row_id, restored_row(&decoded.key, None));
+        let old_row_id = (entity.id, key_text(entity, decoded.old_key.clone())?);
+        let old_row = restored_row(&decoded.old_key, decoded.before.clone());
+        self.restored.insert(old_row_id, old_row);
+        Ok(())
+    }
+}

@@ -1,0 +1,8 @@
+//! Queries that verify an outbox and its server, for the startup check and for relays.
+
+pub(crate) mod citus;
+pub(crate) mod engines;
+pub(crate) mod format;
+pub(crate) mod sample;
+pub(crate) mod sequence;
+pub(crate) mod survey;

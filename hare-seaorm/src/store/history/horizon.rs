@@ -1,0 +1,606 @@
+//! The *horizon* is a time, kept per outbox and topic. The library has deleted no event that was
+//! created after that time.
+//!
+//! `history` reads the horizon to determine how far back the stored events are complete.
+//!
+//! Invariant: the horizon of an event's topic is raised to the event's `created_at` before the
+//! event is deleted, and a horizon never moves back. Tested in `tests/history/horizon.rs`. The
+//! [cancellation](crate::store::schedule) of a scheduled event raises it only if it may be a change.
+//!
+//! Each write is one autocommit upsert with sorted keys, so concurrent writes cannot deadlock and
+//! a relay that hangs holds no lock.
+//!
+//! Horizons are stored in a table named `hare_horizon`. An outbox uses the one in its own schema
+//! (on MySQL, its database), under its bare table name. Programs therefore agree whether or not
+//! they qualify the name, and a dump can be restored under another name. If that `hare_horizon` is
+//! missing or not writable, the outbox uses the one that the connection finds by default, under the
+//! name `schema.table`. Readers consult both tables.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, SystemTime};
+
+use parking_lot::Mutex;
+use sea_orm::prelude::DateTimeUtc;
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+
+use crate::connection::Conn;
+use crate::error::{Error, is_denied, is_unknown_table, migration_hint};
+use crate::event::topics::TopicFilter;
+use crate::store::row_security::{self, Command, Table};
+use crate::store::run::Store;
+use crate::store::sql::clock::time_value;
+use crate::store::sql::conventions::future_horizon::is_ahead;
+use crate::store::sql::table::{TableNames, quoted, table_ref};
+use crate::store::sql::topics::and_topics;
+use crate::store::sql::{
+    Fragment, MAX_CHUNK_ROWS, in_sequences, max_list_len, padded, sql, statement,
+};
+
+const TABLE: &str = "hare_horizon";
+const DURING: &str = "accessing the horizon";
+
+/// How far the library has deleted the events of some topics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Horizon {
+    /// No deletion is recorded, or the table is missing.
+    None,
+    /// Events created up to and including this time may have been deleted. The time can be in the
+    /// future, because a relay that deletes events on delivery raises the horizon in advance.
+    At(DateTimeUtc),
+    /// The role may not read the table, or row-level security hides its rows.
+    Unreadable,
+}
+
+/// The horizon of one topic.
+#[derive(Debug)]
+pub(crate) struct TopicHorizon {
+    pub(crate) topic: String,
+    pub(crate) deleted_until: DateTimeUtc,
+    /// Whether it is [in the future](is_ahead): a relay deletes events on delivery.
+    pub(crate) is_ahead: bool,
+    /// Whether it is within the age that was passed to [`Store::horizons_since`].
+    pub(crate) is_recent: bool,
+}
+
+/// The time to raise each topic's horizon to. The topics are sorted, so concurrent upserts lock
+/// their rows in the same order and cannot deadlock.
+pub(crate) type TopicTimes = BTreeMap<String, DateTimeUtc>;
+
+/// Returns the latest horizon of these topics, or of all topics for `None`.
+///
+/// A caller that also reads events must read them before the horizon, unless both reads share a
+/// snapshot. In the opposite order, a cleanup between the two reads could delete events that the
+/// returned horizon does not cover. A missing table or privilege does not abort the caller's
+/// transaction.
+pub(crate) async fn read(
+    conn: Conn<'_>,
+    names: &TableNames,
+    topics: Option<&[String]>,
+) -> Result<Horizon, DbErr> {
+    if topics.is_some_and(<[String]>::is_empty) {
+        return Ok(Horizon::None);
+    }
+    let topics = and_named(topics);
+    Executor::Caller(conn)
+        .read(names, &topics)
+        .await
+        .map_err(into_db_error)
+}
+
+/// Raises the horizon to cover these events. Call it before deleting the events.
+///
+/// Only logs a warning if `hare_horizon` is missing or the role may not write it.
+pub(crate) async fn record(
+    conn: Conn<'_>,
+    names: &TableNames,
+    sequences: &[i64],
+) -> Result<(), DbErr> {
+    Executor::Caller(conn)
+        .record(names, sequences)
+        .await
+        .map_err(into_db_error)
+}
+
+/// Like [`record`], for a caller that has already read the events.
+pub(in crate::store) async fn raise(
+    conn: Conn<'_>,
+    names: &TableNames,
+    times: &TopicTimes,
+) -> Result<(), DbErr> {
+    Executor::Caller(conn)
+        .raise(names, times)
+        .await
+        .map_err(into_db_error)
+}
+
+impl Store {
+    /// Like [`read`], for the topics that match a filter.
+    pub(crate) async fn horizon_of_topics(&self, topics: &TopicFilter) -> Result<Horizon, Error> {
+        let topics = and_topics(self.backend(), "", topics);
+        Executor::Store(self).read(&self.names, &topics).await
+    }
+
+    /// Returns the latest of the horizons that are at least `age` old.
+    pub(crate) async fn horizon_older_than(&self, age: Duration) -> Result<Horizon, Error> {
+        let is_old = and_older_than(&self.names, age);
+        Executor::Store(self).read(&self.names, &is_old).await
+    }
+
+    /// Returns the horizons that are less than `age` old, or `None` if the role may not read them.
+    pub(crate) async fn recent_horizons(
+        &self,
+        age: Duration,
+    ) -> Result<Option<Vec<TopicHorizon>>, Error> {
+        self.horizons_since(age, None).await
+    }
+
+    /// Like [`recent_horizons`](Self::recent_horizons), but adds those that are later than `since`.
+    pub(crate) async fn horizons_since(
+        &self,
+        age: Duration,
+        since: Option<DateTimeUtc>,
+    ) -> Result<Option<Vec<TopicHorizon>>, Error> {
+        let statement = |location: &Location| recent_statement(&self.names, location, age, since);
+        let rows = Executor::Store(self).query(&self.names, statement).await?;
+        rows.map(|rows| {
+            rows.iter()
+                .map(|row| read_topic_horizon(row, age))
+                .collect()
+        })
+        .transpose()
+        .map_err(database_error)
+    }
+
+    /// Like [`record`], for relays and operators.
+    pub(in crate::store) async fn record_horizon(&self, sequences: &[i64]) -> Result<(), Error> {
+        // The events of a subscription's rows stay in the outbox.
+        if self.subscription().is_some() {
+            return Ok(());
+        }
+        Executor::Store(self).record(&self.names, sequences).await
+    }
+
+    /// Raises each topic's horizon to the time in `times`. A later horizon is left unchanged.
+    pub(crate) async fn raise_horizon(&self, times: &TopicTimes) -> Result<(), Error> {
+        if self.subscription().is_some() {
+            return Ok(());
+        }
+        Executor::Store(self).raise(&self.names, times).await
+    }
+}
+
+/// Decodes a row of [`recent_statement`].
+fn read_topic_horizon(row: &QueryResult, age: Duration) -> Result<TopicHorizon, DbErr> {
+    let deleted_until = row.try_get("", "deleted_until")?;
+    let read_at: DateTimeUtc = row.try_get("", "read_at")?;
+    Ok(TopicHorizon {
+        topic: row.try_get("", "topic")?,
+        deleted_until,
+        is_ahead: is_ahead(deleted_until, read_at),
+        is_recent: deleted_until > read_at - age,
+    })
+}
+
+/// Returns the columns of the event `o` that [`add_events`] reads.
+pub(in crate::store) fn event_columns(backend: DbBackend) -> Fragment {
+    Fragment::text(match backend {
+        // Select null in place of `infinity`, because sqlx panics when it decodes that value.
+        DbBackend::Postgres => {
+            "o.topic, CASE WHEN isfinite(o.created_at) THEN o.created_at END AS created_at"
+        }
+        _ => "o.topic, o.created_at",
+    })
+}
+
+/// Raises each topic's entry in `times` to the latest `created_at` among the `rows` of that topic.
+///
+/// An undecodable `created_at` counts as now, and a row with an undecodable topic is skipped.
+/// Returning an error instead would keep the caller from ever deleting that row.
+pub(in crate::store) fn add_events(times: &mut TopicTimes, rows: &[QueryResult]) {
+    for row in rows {
+        let Ok(topic) = row.try_get::<String>("", "topic") else {
+            continue;
+        };
+        let created_at = row
+            .try_get::<DateTimeUtc>("", "created_at")
+            .unwrap_or_else(|_| SystemTime::now().into());
+        let latest = times.entry(topic).or_insert(created_at);
+        *latest = created_at.max(*latest);
+    }
+}
+
+/// A `hare_horizon` table that may hold the horizons of an outbox.
+struct Location {
+    table: Fragment,
+    /// The outbox's value in the `outbox` column.
+    outbox: String,
+    /// Whether the role may read the table. Privileges are checked in advance only on PostgreSQL,
+    /// where a denied statement would abort the transaction. On other backends `can_read` and
+    /// `can_write` are true, and the statement is attempted.
+    can_read: bool,
+    can_write: bool,
+    /// Whether row-level security applies to the role.
+    is_protected: bool,
+}
+
+impl Location {
+    /// Creates the location of the `hare_horizon` in `schema`, or for `None`, of the one that the
+    /// connection finds by default.
+    fn new(backend: DbBackend, schema: Option<String>, outbox: &str) -> Self {
+        Self {
+            table: Fragment::text(quoted(backend, table_ref(schema, TABLE.to_owned()))),
+            // Lowercase the name, so that `Outbox` and `outbox` share their horizons. Table names
+            // are case-insensitive on SQLite, and can be on MySQL.
+            outbox: if backend == DbBackend::Postgres {
+                outbox.to_owned()
+            } else {
+                outbox.to_lowercase()
+            },
+            can_read: true,
+            can_write: true,
+            is_protected: false,
+        }
+    }
+
+    /// Reads a row of [`locations_statement`].
+    fn from_catalog(row: &QueryResult) -> Result<Self, DbErr> {
+        let schema: String = row.try_get("", "horizon_schema")?;
+        let outbox: String = row.try_get("", "outbox")?;
+        Ok(Self {
+            can_read: row.try_get("", "can_read")?,
+            can_write: row.try_get("", "can_write")?,
+            is_protected: row.try_get("", "is_protected")?,
+            ..Self::new(DbBackend::Postgres, Some(schema), &outbox)
+        })
+    }
+}
+
+/// Runs the statements: with a relay's deadline and isolation level, or on the caller's connection.
+#[derive(Clone, Copy)]
+enum Executor<'a> {
+    Store(&'a Store),
+    Caller(Conn<'a>),
+}
+
+impl Executor<'_> {
+    /// Returns the latest horizon across all [locations](Self::locations). `topics` is empty, or
+    /// conditions that start with `AND`.
+    async fn read(self, names: &TableNames, topics: &Fragment) -> Result<Horizon, Error> {
+        let statement = |location: &Location| read_statement(names.backend, location, topics);
+        let Some(rows) = self.query(names, statement).await? else {
+            return Ok(Horizon::Unreadable);
+        };
+        let mut latest: Option<DateTimeUtc> = None;
+        for row in rows {
+            latest = latest.max(row.try_get("", "deleted_until").map_err(database_error)?);
+        }
+        Ok(latest.map_or(Horizon::None, Horizon::At))
+    }
+
+    /// Returns the rows of `statement` at all locations, or `None` if the role may not read them.
+    async fn query(
+        self,
+        names: &TableNames,
+        statement: impl Fn(&Location) -> Statement,
+    ) -> Result<Option<Vec<QueryResult>>, Error> {
+        let mut found = Vec::new();
+        let mut was_read = false;
+        let mut was_denied = false;
+        for location in self.locations(names).await? {
+            if !location.can_read || location.is_protected && self.is_hidden(names).await? {
+                return Ok(None);
+            }
+            match self.rows(statement(&location)).await {
+                Ok(rows) => {
+                    was_read = true;
+                    found.extend(rows);
+                }
+                // Go on to the next location. The table may just be missing here, because MySQL
+                // checks privileges before it checks that a table exists.
+                Err(Error::Database { source, .. }) if is_denied(&source) => was_denied = true,
+                Err(Error::Database { source, .. }) if is_unknown_table(&source) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok((was_read || !was_denied).then_some(found))
+    }
+
+    /// Returns whether row-level security hides horizons from the role.
+    async fn is_hidden(self, names: &TableNames) -> Result<bool, Error> {
+        let needs = [(Table::Horizon, Command::Select)];
+        let required = match self {
+            Self::Store(store) => store.require_rows(&needs).await,
+            Self::Caller(conn) => row_security::require_rows(conn, names, &needs).await,
+        };
+        match required {
+            Err(Error::Config(_)) => Ok(true),
+            result => result.map(|()| false),
+        }
+    }
+
+    /// Reads the topics and times of these events, and raises the horizon to cover them.
+    async fn record(self, names: &TableNames, sequences: &[i64]) -> Result<(), Error> {
+        let mut times = TopicTimes::new();
+        for chunk in sequences.chunks(max_list_len(names.backend)) {
+            let rows = self.rows(events_statement(names, chunk)).await?;
+            add_events(&mut times, &rows);
+        }
+        self.raise(names, &times).await
+    }
+
+    /// Writes `times` to the first location that exists and is writable.
+    ///
+    /// Logs a warning and succeeds if no location is usable.
+    async fn raise(self, names: &TableNames, times: &TopicTimes) -> Result<(), Error> {
+        if times.is_empty() {
+            return Ok(());
+        }
+        let mut was_denied = false;
+        for location in self.locations(names).await? {
+            if !(location.can_read && location.can_write) {
+                was_denied = true;
+                continue;
+            }
+            match self.write(names.backend, &location, times).await {
+                Err(Error::Database { source, .. }) if is_denied(&source) => was_denied = true,
+                Err(Error::Database { source, .. }) if is_unknown_table(&source) => {}
+                result => return result,
+            }
+        }
+        warn_once(&names.name, was_denied);
+        Ok(())
+    }
+
+    /// Upserts `times` into the table at `location`.
+    async fn write(
+        self,
+        backend: DbBackend,
+        location: &Location,
+        times: &TopicTimes,
+    ) -> Result<(), Error> {
+        // Probe the table first, so that a missing `SELECT` privilege gives a table-level error.
+        // The caller recognises that error with `is_denied`, and tries the next location. The
+        // upsert would fail with a column-level error, which `is_denied` does not recognise.
+        if backend == DbBackend::MySql {
+            self.rows(probe_statement(backend, location)).await?;
+        }
+        let times = Vec::from_iter(times);
+        for chunk in times.chunks(MAX_CHUNK_ROWS) {
+            self.execute(raise_statement(backend, location, chunk))
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the `hare_horizon` tables to try, starting with the one in the outbox's own schema.
+    async fn locations(self, names: &TableNames) -> Result<Vec<Location>, Error> {
+        let backend = names.backend;
+        let schema = &names.schema;
+        let table = &names.name;
+        match (backend, schema) {
+            (DbBackend::Postgres, _) => {
+                let rows = self.rows(locations_statement(names)).await?;
+                let locations: Result<Vec<_>, DbErr> =
+                    rows.iter().map(Location::from_catalog).collect();
+                locations.map_err(database_error)
+            }
+            (DbBackend::MySql, Some(schema)) => {
+                let mut locations = vec![Location::new(backend, Some(schema.clone()), table)];
+                if self.exists(other_database_statement(names)).await? {
+                    locations.push(Location::new(backend, None, &format!("{schema}.{table}")));
+                }
+                Ok(locations)
+            }
+            _ => Ok(vec![Location::new(backend, None, table)]),
+        }
+    }
+
+    async fn rows(self, statement: Statement) -> Result<Vec<QueryResult>, Error> {
+        match self {
+            Self::Store(store) => store.rows(DURING, statement).await,
+            Self::Caller(conn) => conn.query_all_raw(statement).await.map_err(database_error),
+        }
+    }
+
+    async fn exists(self, statement: Statement) -> Result<bool, Error> {
+        Ok(!self.rows(statement).await?.is_empty())
+    }
+
+    async fn execute(self, statement: Statement) -> Result<(), Error> {
+        match self {
+            Self::Store(store) => store.execute(DURING, statement).await.map(drop),
+            Self::Caller(conn) => conn
+                .execute_raw(statement)
+                .await
+                .map(drop)
+                .map_err(database_error),
+        }
+    }
+}
+
+fn database_error(source: DbErr) -> Error {
+    Error::database(DURING, source)
+}
+
+/// Unwraps the `DbErr` for the functions that run on the caller's connection.
+fn into_db_error(error: Error) -> DbErr {
+    match error {
+        Error::Database { source, .. } => source,
+        error => error.into(),
+    }
+}
+
+/// Logs a missing table or missing privileges, once per process and outbox.
+fn warn_once(outbox: &str, was_denied: bool) {
+    static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let is_first = WARNED.lock().insert(outbox.to_owned());
+    if is_first {
+        let fix = if was_denied {
+            "grant SELECT, INSERT and UPDATE on `hare_horizon`".to_owned()
+        } else {
+            format!(
+                "`hare_horizon` is missing: {}",
+                migration_hint("hare_horizon")
+            )
+        };
+        tracing::warn!(
+            name: "hare.horizon_not_recorded",
+            target: "hare_seaorm::store::horizon",
+            outbox,
+            "deleting events without recording it, so `history` and live feeds may not detect the \
+             gap; {fix}"
+        );
+    }
+}
+
+/// Builds the PostgreSQL query for the existing `hare_horizon` tables, with the outbox's name in
+/// each and the role's privileges.
+fn locations_statement(names: &TableNames) -> Statement {
+    statement!(
+        names,
+        "SELECT hn.nspname::text AS horizon_schema,\
+         \n  CASE WHEN h.relnamespace = o.relnamespace THEN o.relname::text\
+         \n    ELSE n.nspname || '.' || o.relname END AS outbox,\
+         \n  has_table_privilege(h.oid, 'SELECT') AS can_read, row_security_active(h.oid) AS is_protected,\
+         \n  has_table_privilege(h.oid, 'INSERT') AND has_table_privilege(h.oid, 'UPDATE') AS can_write\
+         \nFROM pg_catalog.pg_class AS o JOIN pg_catalog.pg_namespace AS n ON n.oid = o.relnamespace\
+         \nJOIN pg_catalog.pg_class AS h\
+         \n  ON h.oid IN (to_regclass(quote_ident(n.nspname) || '.hare_horizon'), to_regclass('hare_horizon'))\
+         \nJOIN pg_catalog.pg_namespace AS hn ON hn.oid = h.relnamespace\
+         \nWHERE o.oid = to_regclass({quoted_name}) ORDER BY h.relnamespace <> o.relnamespace"
+    )
+}
+
+/// Builds the MySQL query that returns a row if the connection has a default database other than
+/// the outbox's.
+fn other_database_statement(names: &TableNames) -> Statement {
+    statement!(
+        names,
+        "SELECT 1 AS one FROM DUAL WHERE DATABASE() <> {schema_name}"
+    )
+}
+
+/// Builds a query that fails if the table is missing or the role may not read it.
+fn probe_statement(backend: DbBackend, location: &Location) -> Statement {
+    sql!(
+        "SELECT 1 AS one FROM {horizon} LIMIT 1",
+        horizon = location.table
+    )
+    .into_statement(backend)
+}
+
+/// Builds the query for the topic and `created_at` of each of these events.
+fn events_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+    statement!(
+        names,
+        "SELECT {columns} FROM {table} AS o{by_primary} WHERE {is_one}",
+        columns = event_columns(names.backend),
+        is_one = in_sequences(names.backend, "o.sequence", sequences),
+    )
+}
+
+/// Returns the condition for these topics, or an empty fragment for `None`.
+fn and_named(topics: Option<&[String]>) -> Fragment {
+    let topics = topics.map(|topics| sql!(" AND topic IN ({topics})", topics = padded(topics)));
+    topics.unwrap_or_default()
+}
+
+fn and_older_than(names: &TableNames, age: Duration) -> Fragment {
+    sql!(" AND deleted_until <= {time}", time = names.before(age))
+}
+
+fn recent_statement(
+    names: &TableNames,
+    location: &Location,
+    age: Duration,
+    since: Option<DateTimeUtc>,
+) -> Statement {
+    statement!(
+        names,
+        "SELECT topic, deleted_until, {now} AS read_at FROM {horizon}\
+         \nWHERE outbox = {outbox} AND (deleted_until > {time} OR deleted_until > {since})",
+        horizon = location.table,
+        outbox = location.outbox,
+        time = names.before(age),
+        since = time_value(names.backend, since),
+    )
+}
+
+fn read_statement(backend: DbBackend, location: &Location, topics: &Fragment) -> Statement {
+    sql!(
+        "SELECT MAX(deleted_until) AS deleted_until FROM {horizon} WHERE outbox = {outbox}{topics}",
+        horizon = location.table,
+        outbox = location.outbox,
+        topics,
+    )
+    .into_statement(backend)
+}
+
+/// Builds the upsert that raises each topic's horizon to its time, and never lowers it.
+fn raise_statement(
+    backend: DbBackend,
+    location: &Location,
+    times: &[(&String, &DateTimeUtc)],
+) -> Statement {
+    // On SQLite, round up to the end of the millisecond. SQLite truncates `created_at` to
+    // milliseconds, so a deleted event may have been written up to 999 microseconds after `time`.
+    let rounding = Duration::from_micros(if backend == DbBackend::Sqlite { 999 } else { 0 });
+    let rows = times.iter().map(|&(topic, &time)| {
+        sql!(
+            "({outbox}, {topic}, {time})",
+            outbox = location.outbox,
+            topic = topic.as_str(),
+            time = time_value(backend, Some(time + rounding)),
+        )
+    });
+    let template = match backend {
+        DbBackend::MySql => {
+            "INSERT INTO {horizon} (outbox, topic, deleted_until) VALUES {rows}\
+             \nON DUPLICATE KEY UPDATE deleted_until = GREATEST(deleted_until, VALUES(deleted_until))"
+        }
+        _ => {
+            "INSERT INTO {horizon} AS h (outbox, topic, deleted_until) VALUES {rows}\
+             \nON CONFLICT (outbox, topic) DO UPDATE SET deleted_until = excluded.deleted_until\
+             \nWHERE h.deleted_until < excluded.deleted_until"
+        }
+    };
+    let rows = Fragment::joined(", ", rows);
+    sql!(template, horizon = location.table, rows).into_statement(backend)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let backend = names.backend;
+        let location = Location::new(backend, None, "hare_outbox");
+        let topics = ["loan".to_owned(), "mail".to_owned()];
+        let time = DateTimeUtc::UNIX_EPOCH;
+        let mut statements = vec![
+            events_statement(names, &[1, 3]),
+            read_statement(backend, &location, &and_named(None)),
+            read_statement(backend, &location, &and_named(Some(topics.as_slice()))),
+            read_statement(backend, &location, &and_older_than(names, Duration::ZERO)),
+            recent_statement(names, &location, Duration::ZERO, Some(time)),
+            raise_statement(
+                backend,
+                &location,
+                &[(&topics[0], &time), (&topics[1], &time)],
+            ),
+        ];
+        match backend {
+            DbBackend::Postgres => statements.push(locations_statement(names)),
+            DbBackend::MySql => {
+                statements.extend([
+                    other_database_statement(names),
+                    probe_statement(backend, &location),
+                ]);
+            }
+            _ => {}
+        }
+        statements
+    }
+
+    reviewed_sql!(every_statement);
+}

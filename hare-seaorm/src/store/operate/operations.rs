@@ -1,0 +1,649 @@
+//! The log of operator actions, in the table `hare_operation`. It also records which topics are
+//! paused.
+//!
+//! A *hold* is an operation that keeps relays from claiming a topic: a pause or a replay. It is
+//! active while its `ended_at` is null and its `holds_until`, if any, is in the future.
+//!
+//! # Outbox names
+//!
+//! Rows refer to an outbox by its fully qualified name, as the database resolves it. Programs
+//! therefore agree whether or not they qualify the table name. The stored name includes the schema
+//! (PostgreSQL) or database (MySQL), which changes when a dump is restored under another name.
+//! Relays of earlier library versions look for exactly the current qualified name, so writes must
+//! use it.
+//!
+//! Reads are more lenient, so that pauses survive such a restore. An outbox in the same schema as
+//! `hare_operation` matches rows by table name, whatever schema they name. The exception is rows
+//! that belong to an external outbox.
+//!
+//! An outbox is *external* if it is in a different schema from `hare_operation`. Its first
+//! operation adds a marker row, which earlier library versions never read.
+//!
+//! [`conventions::operation`](crate::store::sql::conventions::operation) defines that row, and the names of
+//! subscriptions.
+//!
+//! Tested in `tests/it/relay/restored_pauses.rs`.
+
+use std::time::Duration;
+
+use sea_orm::prelude::DateTimeUtc;
+use sea_orm::{DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
+use uuid::Uuid;
+
+use crate::error::{Error, is_denied, is_unknown_table};
+use crate::store::run::{Store, model};
+use crate::store::sql::charset::Charset;
+use crate::store::sql::conventions::operation::{
+    SEPARATOR, external_marker_condition, external_marker_values, name_without_id,
+    parse_subscription_name, subscription_name,
+};
+use crate::store::sql::table::TableNames;
+use crate::store::sql::{Fragment, if_usable, number, sql, statement};
+
+const LOOKING_FOR_PAUSES: &str = "looking for paused topics";
+const RECORDING: &str = "recording an operation";
+
+/// The text before the event id in the description of an action on a single event. The dashboard
+/// looks for this prefix to link to the event.
+pub(crate) const SINGLE_EVENT_PREFIX: &str = "the event ";
+
+/// The kind of an operation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Action {
+    /// Relays stop claiming the events of a topic.
+    Pause,
+    /// Published events are delivered again, or a topic is paused meanwhile.
+    Replay,
+    /// Failed events are retried, and relays [probe](super::retry_requests) their receivers.
+    Retry,
+    /// Events are deleted.
+    Delete,
+    /// Retrying events become dead letters. The dashboard of version 0.1.1 shows the stored name.
+    DeadLetter,
+    /// A scheduled event is cancelled. The dashboard of version 0.1.1 shows the stored name.
+    Cancel,
+    /// Subscriptions are created, changed or removed. Earlier dashboards show the stored name.
+    Subscription,
+}
+
+impl Action {
+    /// Returns the value for the `action` column.
+    pub(in crate::store) fn name(self) -> &'static str {
+        match self {
+            Self::Pause => "pause",
+            Self::Replay => "replay",
+            Self::Retry => "retry",
+            Self::Delete => "delete",
+            Self::DeadLetter => "dead_letter",
+            Self::Cancel => "cancel",
+            Self::Subscription => "subscription",
+        }
+    }
+}
+
+/// How `hare_operation` refers to an outbox.
+#[derive(Debug, Clone, FromQueryResult)]
+pub(crate) struct OutboxName {
+    /// The outbox's value in the `outbox` column.
+    pub(in crate::store) qualified: String,
+    /// Whether the outbox is in a different schema from `hare_operation`.
+    pub(in crate::store) is_external: bool,
+}
+
+/// An active pause or replay. Relays do not claim the events of its topic.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Hold {
+    pub(crate) id: Uuid,
+    /// The outbox name that the hold was stored under.
+    outbox: String,
+    /// A topic name, or a prefix followed by `*`.
+    pub(crate) topic: String,
+    pub(crate) is_replay: bool,
+    pub(crate) operator: Option<String>,
+    pub(crate) reason: Option<String>,
+    pub(crate) since: DateTimeUtc,
+    /// When the hold expires. `None` if it lasts until it is ended.
+    pub(crate) until: Option<DateTimeUtc>,
+    /// The subscription that the hold applies to. `None` if it applies to the whole outbox.
+    pub(crate) subscription: Option<String>,
+}
+
+/// A [`Hold`] to be added.
+#[derive(Debug, Clone)]
+pub(crate) struct NewHold {
+    pub(crate) action: Action,
+    pub(crate) topic: String,
+    pub(crate) operator: Option<String>,
+    pub(crate) reason: Option<String>,
+    /// How long the hold lasts. `None` if it lasts until it is ended.
+    pub(crate) duration: Option<Duration>,
+}
+
+/// An action that is not a [`Hold`].
+#[derive(Debug, Clone)]
+pub(crate) struct FinishedOperation {
+    pub(crate) action: Action,
+    /// The topic or pattern that a retry or a replay is restricted to, if there is exactly one.
+    pub(crate) topic: Option<String>,
+    pub(crate) operator: Option<String>,
+    /// A human-readable description of the selected events, stored in the `reason` column.
+    pub(crate) description: String,
+    /// The number of events that were affected.
+    pub(crate) events: u64,
+}
+
+/// A recorded retry that a later one can replace.
+#[derive(Debug, FromQueryResult)]
+struct RetryRecord {
+    id: Uuid,
+    topic: Option<String>,
+    operator: Option<String>,
+}
+
+impl Store {
+    /// Returns the name under which `hare_operation` refers to this outbox.
+    ///
+    /// Returns `None` if `hare_operation` is missing or the role may not read it.
+    pub(crate) async fn name_in_operations(&self) -> Result<Option<OutboxName>, Error> {
+        let name = self
+            .optional(
+                LOOKING_FOR_PAUSES,
+                name_statement(&self.names),
+                model::<OutboxName>,
+            )
+            .await?;
+        // MySQL's catalog lists a table for a user with any privilege on it, so `name` can be
+        // `Some` for a user without `SELECT`. Try a read to find out.
+        if name.is_some()
+            && self.backend() == DbBackend::MySql
+            && self.is_denied_operations().await?
+        {
+            return Ok(None);
+        }
+        Ok(name)
+    }
+
+    /// Returns whether the role lacks the privilege to read `hare_operation`. MariaDB and MySQL
+    /// deny such a role whether or not the table exists.
+    pub(crate) async fn is_denied_operations(&self) -> Result<bool, Error> {
+        let probe = |text: &str| {
+            self.exists(
+                LOOKING_FOR_PAUSES,
+                Statement::from_string(self.backend(), text),
+            )
+        };
+        match self.backend() {
+            DbBackend::Postgres => {
+                let text = "SELECT 1 WHERE NOT has_table_privilege(to_regclass('hare_operation'), 'SELECT')";
+                probe(text).await
+            }
+            DbBackend::MySql => match probe("SELECT 1 FROM hare_operation LIMIT 1").await {
+                Err(Error::Database { source, .. }) if is_denied(&source) => Ok(true),
+                Err(Error::Database { source, .. }) if is_unknown_table(&source) => Ok(false),
+                result => result.map(|_| false),
+            },
+            _ => Ok(false),
+        }
+    }
+
+    /// Adds a hold that starts immediately, and returns its id.
+    pub(crate) async fn add_hold(
+        &self,
+        outbox: &OutboxName,
+        hold: &NewHold,
+    ) -> Result<Uuid, Error> {
+        self.mark_if_external(outbox).await?;
+        let id = Uuid::now_v7();
+        let name = queue_name(&self.names, &outbox.qualified);
+        let statement = |charset| add_hold_statement(&self.names, &name, id, hold, charset);
+        let insert = |charset| self.execute("pausing topics", statement(charset));
+        Charset::Unicode.with_fallback(insert).await.map(|_| id)
+    }
+
+    /// Sets a hold to expire `duration` from now. Returns false and changes nothing if the hold has
+    /// already ended, has expired, or has no expiry.
+    pub(crate) async fn extend_hold(&self, id: Uuid, duration: Duration) -> Result<bool, Error> {
+        let statement = extend_hold_statement(&self.names, id, duration);
+        Ok(self.execute("pausing topics", statement).await? > 0)
+    }
+
+    /// Ends these holds on behalf of `operator`, and returns true if any was still active. `ids`
+    /// must not be empty.
+    pub(crate) async fn end_holds(
+        &self,
+        ids: &[Uuid],
+        operator: Option<String>,
+    ) -> Result<bool, Error> {
+        let update = |charset: Charset| {
+            let operator = operator.as_deref().map(|name| charset.name(name));
+            let statement = end_holds_statement(&self.names, ids, operator);
+            self.execute("resuming topics", statement)
+        };
+        Ok(Charset::Unicode.with_fallback(update).await? > 0)
+    }
+
+    /// Records a finished operation, and returns its id.
+    ///
+    /// A retry without an operator, or of no events, is recorded mainly for relays. It replaces the
+    /// last such record of its queue, topic and operator, so that a loop cannot fill the table.
+    pub(crate) async fn record_operation(
+        &self,
+        outbox: &OutboxName,
+        operation: &FinishedOperation,
+    ) -> Result<Uuid, Error> {
+        if let Some(id) = self.find_replaceable(outbox, operation).await? {
+            let statement = |charset| replace_statement(&self.names, id, operation, charset);
+            let update = |charset| self.execute(RECORDING, statement(charset));
+            let result = Charset::Unicode.with_fallback(update).await;
+            // An operator's role may have only the `INSERT` privilege.
+            if operation.operator.is_none() || matches!(result, Ok(1..)) {
+                return result.map(|_| id);
+            }
+        }
+        self.mark_if_external(outbox).await?;
+        let id = Uuid::now_v7();
+        let statement = |charset| {
+            record_operation_statement(
+                &self.names,
+                &queue_name(&self.names, &outbox.qualified),
+                id,
+                operation,
+                charset,
+            )
+        };
+        let insert = |charset| self.execute(RECORDING, statement(charset));
+        Charset::Unicode.with_fallback(insert).await.map(|_| id)
+    }
+
+    /// Returns the id of the record that `operation` [replaces](Self::record_operation).
+    async fn find_replaceable(
+        &self,
+        outbox: &OutboxName,
+        operation: &FinishedOperation,
+    ) -> Result<Option<Uuid>, Error> {
+        let is_audited = operation.operator.is_some() && operation.events > 0;
+        if operation.action != Action::Retry || is_audited {
+            return Ok(None);
+        }
+        let name = queue_name(&self.names, &outbox.qualified);
+        let statement = replaceable_statement(&self.names, &name);
+        let records = self.all(RECORDING, statement, model::<RetryRecord>).await?;
+        Ok(records
+            .into_iter()
+            .find(|record| record.topic == operation.topic && record.operator == operation.operator)
+            .map(|record| record.id))
+    }
+
+    /// Corrects the number of events of a recorded operation.
+    pub(crate) async fn set_operation_events(&self, id: Uuid, events: u64) -> Result<(), Error> {
+        let statement = set_events_statement(&self.names, id, events);
+        self.execute(RECORDING, statement).await.map(drop)
+    }
+
+    /// Returns the active holds of this outbox and of the store's subscriptions, oldest first.
+    pub(crate) async fn active_holds(&self, outbox: &OutboxName) -> Result<Vec<Hold>, Error> {
+        const DURING: &str = "looking for paused topics";
+        let statement = active_holds_statement(&self.names, outbox);
+        let mut holds = Vec::new();
+        let subscription_suffix = queue_name(&self.names, "");
+        let subscriptions = if self.spans_subscriptions() {
+            Some(self.subscriptions().await?)
+        } else {
+            None
+        };
+        for mut hold in self.all(DURING, statement, read_hold).await? {
+            if let Some(name) = self.subscription_name()
+                && let Some(outbox) = hold.outbox.strip_suffix(&subscription_suffix)
+            {
+                hold.outbox = outbox.to_owned();
+                hold.subscription = Some(name.to_owned());
+            } else if let Some(subscriptions) = &subscriptions
+                && let Some((outbox, id)) = parse_subscription_name(&hold.outbox)
+            {
+                // The holds of a removed subscription have no effect.
+                let Some(stored) = subscriptions.get(id) else {
+                    continue;
+                };
+                hold.outbox = outbox.to_owned();
+                hold.subscription = Some(stored.name.to_string());
+            }
+            // The query can return holds under another schema, such as `old.hare_outbox` for
+            // `public.hare_outbox`. Keep such a hold if it is this outbox's own, from before a
+            // restore. Skip it if `old.hare_outbox` exists as an external outbox. The query
+            // excludes only external outboxes that have a marker row, and earlier library versions
+            // write none.
+            let is_external = hold.outbox != outbox.qualified
+                && self.backend() != DbBackend::Sqlite
+                && self
+                    .exists(
+                        DURING,
+                        external_outbox_exists_statement(&self.names, &hold.outbox),
+                    )
+                    .await?;
+            if !is_external {
+                holds.push(hold);
+            }
+        }
+        Ok(holds)
+    }
+
+    /// Adds the marker row if the outbox is external and has no marker yet. Concurrent calls may
+    /// add two markers, which is harmless.
+    async fn mark_if_external(&self, outbox: &OutboxName) -> Result<(), Error> {
+        const DURING: &str = "marking an external outbox";
+        let names = &self.names;
+        let name = &outbox.qualified;
+        if outbox.is_external
+            && !self
+                .exists(DURING, is_marked_statement(names, name))
+                .await?
+        {
+            self.execute(DURING, mark_statement(names, name, Uuid::now_v7()))
+                .await?;
+        }
+        Ok(())
+    }
+}
+
+/// Builds the query for the [`OutboxName`]. It returns no row if `hare_operation` is missing or, on
+/// PostgreSQL, unreadable.
+fn name_statement(names: &TableNames) -> Statement {
+    let template = match names.backend {
+        DbBackend::Postgres => {
+            "SELECT n.nspname || '.' || c.relname AS qualified,\
+             \n  n.oid <> (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass('hare_operation')) AS is_external\
+             \nFROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace\
+             \n{if_usable} AND c.oid = to_regclass({quoted_name})"
+        }
+        DbBackend::MySql => {
+            "SELECT CONCAT(COALESCE({schema_name}, DATABASE()), '.', {table_name}) AS qualified,\
+             \n  COALESCE({schema_name}, DATABASE()) <> DATABASE() AS is_external\n{if_usable}"
+        }
+        _ => "SELECT {table_name} AS qualified, FALSE AS is_external {if_usable}",
+    };
+    let if_usable = if_usable(names.backend, "hare_operation", "SELECT");
+    statement!(names, template, if_usable)
+}
+
+/// Returns the condition that the row `o` of `hare_operation` belongs to this outbox. A row belongs
+/// to `public.hare_outbox` if it has that name. Unless this outbox is external, a row under another
+/// schema, such as `old.hare_outbox`, belongs to it too. The exception is a row whose name was
+/// already marked as external when the row was written.
+///
+/// The rows of the subscriptions that `names` covers match too.
+pub(in crate::store) fn belongs_to_outbox(names: &TableNames, outbox: &OutboxName) -> Fragment {
+    let column = Fragment::text("o.outbox");
+    let of_outbox = has_name(names, outbox, &column, "");
+    let of_subscription = if names.spans_subscriptions {
+        let stored = name_without_id(names.backend);
+        has_name(names, outbox, &stored, &SEPARATOR.to_string())
+    } else if names.subscription.is_some() {
+        has_name(names, outbox, &column, &queue_name(names, ""))
+    } else {
+        return of_outbox;
+    };
+    sql!(
+        "({of_outbox} OR {of_subscription})",
+        of_outbox,
+        of_subscription
+    )
+}
+
+/// Returns the value of the `outbox` column for the queue of `names`, given that of its outbox.
+fn queue_name(names: &TableNames, outbox: &str) -> String {
+    match &names.subscription {
+        Some(subscription) => subscription_name(outbox, subscription.id),
+        None => outbox.to_owned(),
+    }
+}
+
+/// Returns the condition that `stored`, an expression on the row `o`, is the outbox's name,
+/// followed by `suffix`.
+fn has_name(names: &TableNames, outbox: &OutboxName, stored: &Fragment, suffix: &str) -> Fragment {
+    let template = match names.backend {
+        // SQLite's table names are case-insensitive.
+        DbBackend::Sqlite => "{stored} = {name} COLLATE NOCASE",
+        _ if outbox.is_external => "{stored} = {name}",
+        _ => {
+            "({stored} = {name} OR RIGHT({stored}, CHAR_LENGTH({suffix})) = {suffix} AND NOT EXISTS (\
+             \n  SELECT 1 FROM hare_operation AS m WHERE {is_marker} AND {marked_name} = {stored} AND m.began_at <= o.began_at))"
+        }
+    };
+    let marked_name = match suffix {
+        "" => Fragment::text("m.topic"),
+        _ => sql!("CONCAT(m.topic, {suffix})", suffix),
+    };
+    sql!(
+        template,
+        stored,
+        is_marker = external_marker_condition("m."),
+        marked_name,
+        name = format!("{}{suffix}", outbox.qualified),
+        suffix = format!(".{}{suffix}", names.name)
+    )
+}
+
+/// Builds a query that returns a row if `stored_name` is an existing external outbox. `stored_name`
+/// is this outbox's table name qualified with another schema, such as `old.hare_outbox`.
+///
+/// A MySQL database that has its own `hare_operation` does not count. Such a database is assumed to
+/// be the source of a restored dump.
+fn external_outbox_exists_statement(names: &TableNames, stored_name: &str) -> Statement {
+    let template = match names.backend {
+        DbBackend::Postgres => {
+            "SELECT 1 AS one FROM pg_catalog.pg_tables WHERE schemaname = {schema} AND tablename = {table_name}"
+        }
+        _ => {
+            "SELECT 1 AS one FROM information_schema.tables WHERE table_schema = {schema} AND table_name = {table_name}\
+             \n  AND NOT EXISTS (SELECT 1 FROM information_schema.tables WHERE table_schema = {schema} AND table_name = 'hare_operation')"
+        }
+    };
+    let schema = stored_name.strip_suffix(&format!(".{}", names.name));
+    statement!(names, template, schema = schema.unwrap_or(stored_name))
+}
+
+/// Builds a query that returns a row if the external `outbox` has its marker row.
+fn is_marked_statement(names: &TableNames, outbox: &str) -> Statement {
+    statement!(
+        names,
+        "SELECT 1 AS one FROM hare_operation WHERE {is_marker} AND topic = {outbox}",
+        is_marker = external_marker_condition(""),
+        outbox,
+    )
+}
+
+/// Builds the `INSERT` of the marker row for the external `outbox`.
+fn mark_statement(names: &TableNames, outbox: &str, id: Uuid) -> Statement {
+    statement!(
+        names,
+        "INSERT INTO hare_operation (id, outbox, action, topic, ended_at) VALUES ({id}, {marker}, {now})",
+        id,
+        marker = external_marker_values(outbox),
+    )
+}
+
+fn add_hold_statement(
+    names: &TableNames,
+    outbox: &str,
+    id: Uuid,
+    hold: &NewHold,
+    charset: Charset,
+) -> Statement {
+    statement!(
+        names,
+        "INSERT INTO hare_operation (id, outbox, action, topic, operator, reason, holds_until)\
+         \nVALUES ({id}, {outbox}, {action}, {topic}, {operator}, {reason}, {until})",
+        id,
+        outbox,
+        action = hold.action.name(),
+        topic = hold.topic,
+        operator = hold.operator.as_deref().map(|name| charset.name(name)),
+        reason = hold.reason.as_deref().map(|text| charset.text(text)),
+        until = names.after(hold.duration),
+    )
+}
+
+fn extend_hold_statement(names: &TableNames, id: Uuid, duration: Duration) -> Statement {
+    statement!(
+        names,
+        "UPDATE hare_operation SET holds_until = {until}\
+         \nWHERE id = {id} AND ended_at IS NULL AND holds_until > {now}",
+        until = names.after(Some(duration)),
+        id,
+    )
+}
+
+fn end_holds_statement(names: &TableNames, ids: &[Uuid], operator: Option<String>) -> Statement {
+    statement!(
+        names,
+        "UPDATE hare_operation SET ended_at = {now}, ended_by = {by}\
+         \nWHERE id IN ({ids}) AND ended_at IS NULL AND (holds_until IS NULL OR holds_until > {now})",
+        by = operator,
+        ids = Fragment::list(ids.iter().copied()),
+    )
+}
+
+fn record_operation_statement(
+    names: &TableNames,
+    outbox: &str,
+    id: Uuid,
+    operation: &FinishedOperation,
+    charset: Charset,
+) -> Statement {
+    // `ended_at` is set, so the row is never read as an active hold.
+    statement!(
+        names,
+        "INSERT INTO hare_operation (id, outbox, action, topic, operator, reason, events, ended_at)\
+         \nVALUES ({id}, {outbox}, {action}, {topic}, {operator}, {what}, {events}, {now})",
+        id,
+        outbox,
+        action = operation.action.name(),
+        topic = operation.topic.as_deref().map(|topic| charset.name(topic)),
+        operator = operation.operator.as_deref().map(|name| charset.name(name)),
+        what = charset.text(&operation.description),
+        events = number(operation.events),
+    )
+}
+
+fn replaceable_statement(names: &TableNames, outbox: &str) -> Statement {
+    statement!(
+        names,
+        "SELECT id, topic, operator FROM hare_operation\
+         \nWHERE outbox = {outbox} AND action = {action} AND (operator IS NULL OR events = 0)",
+        outbox,
+        action = Action::Retry.name(),
+    )
+}
+
+fn replace_statement(
+    names: &TableNames,
+    id: Uuid,
+    operation: &FinishedOperation,
+    charset: Charset,
+) -> Statement {
+    statement!(
+        names,
+        "UPDATE hare_operation SET reason = {what}, events = {events}, began_at = {now}, ended_at = {now}\
+         \nWHERE id = {id}",
+        what = charset.text(&operation.description),
+        events = number(operation.events),
+        id,
+    )
+}
+
+fn set_events_statement(names: &TableNames, id: Uuid, events: u64) -> Statement {
+    statement!(
+        names,
+        "UPDATE hare_operation SET events = {events} WHERE id = {id}",
+        events = number(events),
+        id,
+    )
+}
+
+fn read_hold(row: &QueryResult) -> Result<Hold, DbErr> {
+    let action: String = row.try_get("", "action")?;
+    Ok(Hold {
+        id: row.try_get("", "id")?,
+        outbox: row.try_get("", "outbox")?,
+        topic: row.try_get("", "topic")?,
+        is_replay: action == Action::Replay.name(),
+        operator: row.try_get("", "operator")?,
+        reason: row.try_get("", "reason")?,
+        since: row.try_get("", "began_at")?,
+        until: row.try_get("", "holds_until")?,
+        subscription: None,
+    })
+}
+
+fn active_holds_statement(names: &TableNames, outbox: &OutboxName) -> Statement {
+    statement!(
+        names,
+        "SELECT id, outbox, topic, action, operator, reason, began_at, holds_until FROM hare_operation AS o\
+         \nWHERE ended_at IS NULL AND (holds_until IS NULL OR holds_until > {now}) AND topic IS NOT NULL\
+         \n  AND {of_outbox}\
+         \nORDER BY began_at, id",
+        of_outbox = belongs_to_outbox(names, outbox),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use sea_orm::sea_query::IntoTableRef;
+
+    use super::*;
+
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let id = Uuid::nil();
+        let hold = NewHold {
+            action: Action::Pause,
+            topic: "mail.*".to_owned(),
+            operator: None,
+            reason: None,
+            duration: None,
+        };
+        let operation = FinishedOperation {
+            action: Action::Retry,
+            topic: None,
+            operator: Some("ada".to_owned()),
+            description: "every one".to_owned(),
+            events: 7,
+        };
+        let outbox = |is_external| OutboxName {
+            qualified: "public.hare_outbox".to_owned(),
+            is_external,
+        };
+        let mut statements = vec![
+            name_statement(names),
+            name_statement(
+                &names
+                    .clone()
+                    .in_table(("accounts", "outbox").into_table_ref()),
+            ),
+            add_hold_statement(names, "public.hare_outbox", id, &hold, Charset::Unicode),
+            extend_hold_statement(names, id, Duration::from_secs(60)),
+            end_holds_statement(names, &[id], None),
+            active_holds_statement(names, &outbox(false)),
+            record_operation_statement(
+                names,
+                "public.hare_outbox",
+                id,
+                &operation,
+                Charset::Unicode,
+            ),
+            replaceable_statement(names, "public.hare_outbox"),
+            replace_statement(names, id, &operation, Charset::Unicode),
+            set_events_statement(names, id, 6),
+        ];
+        if names.backend != DbBackend::Sqlite {
+            statements.extend([
+                active_holds_statement(names, &outbox(true)),
+                external_outbox_exists_statement(names, "accounts.hare_outbox"),
+                is_marked_statement(names, "accounts.hare_outbox"),
+                mark_statement(names, "accounts.hare_outbox", id),
+            ]);
+        }
+        statements
+    }
+
+    reviewed_sql!(every_statement);
+}

@@ -1,0 +1,245 @@
+//! The log of failed delivery attempts, in the table `hare_attempt`.
+//!
+//! The log only helps operators to diagnose failures. Delivery does not depend on it, and an outbox
+//! works without the table.
+
+use std::time::Duration;
+
+use sea_orm::prelude::DateTimeUtc;
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+use uuid::Uuid;
+
+use crate::connection::{CatalogScope, Conn};
+use crate::error::{Error, is_denied};
+use crate::store::run::Store;
+use crate::store::sql::charset::Charset;
+use crate::store::sql::conventions::attempt::{relay_column, relay_name};
+use crate::store::sql::table::TableNames;
+use crate::store::sql::{
+    Fragment, MAX_CHUNK_ROWS, if_usable, number, padded, sql, statement, table_sql,
+};
+
+/// How long failed attempts are kept.
+const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+
+/// The maximum number of expired attempts that one statement deletes. It exceeds the number of rows
+/// that one `INSERT` adds, so that pruning keeps up.
+const MAX_PRUNED_ROWS: u64 = 2 * MAX_CHUNK_ROWS as u64;
+
+/// The length of the `relay` column.
+const MAX_RELAY_CHARS: usize = 255;
+
+/// A failed attempt that is about to be recorded.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct NewAttempt {
+    pub(crate) event_id: Uuid,
+    /// The number of times the event has failed, including this attempt.
+    pub(crate) number: i32,
+    pub(crate) error: String,
+}
+
+/// A failed delivery attempt, as listed in
+/// [`ShownEvent::failed_attempts`](crate::admin::ShownEvent::failed_attempts).
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FailedAttempt {
+    /// The number of the attempt, starting at 1. The count restarts when a dead letter is retried.
+    pub number: i32,
+    /// The time of the failure.
+    pub failed_at: DateTimeUtc,
+    /// The name of the relay that made the attempt.
+    pub relay: String,
+    /// The error message of the delivery.
+    pub error: String,
+}
+
+impl Store {
+    /// Returns whether `hare_attempt` exists. On PostgreSQL, the current role must also have
+    /// `privilege` on it.
+    pub(crate) async fn has_attempts_table(&self, privilege: &'static str) -> Result<bool, Error> {
+        const DURING: &str = "checking for the table of failed attempts";
+        self.exists(DURING, table_exists_statement(self.backend(), privilege))
+            .await
+    }
+
+    /// Records the failed attempts of the relay named `relay`. After each chunk, deletes up to
+    /// [`MAX_PRUNED_ROWS`] attempts that are older than [`RETENTION`].
+    pub(crate) async fn add_attempts(
+        &self,
+        relay: &str,
+        attempts: &[NewAttempt],
+    ) -> Result<(), Error> {
+        const DURING: &str = "recording failed attempts";
+        let names = &self.names;
+        let subscription_id = self.subscription().map(|subscription| subscription.id);
+        let relay = relay_column(subscription_id, relay);
+        let relay = &relay.chars().take(MAX_RELAY_CHARS).collect::<String>();
+        for chunk in attempts.chunks(MAX_CHUNK_ROWS) {
+            let insert =
+                |charset| self.execute(DURING, insert_statement(names, relay, chunk, charset));
+            Charset::Unicode.with_fallback(insert).await?;
+            self.execute(DURING, prune_statement(names)).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the failed attempts of an event in this queue, oldest first.
+    ///
+    /// The list is empty if the table is missing or the role may not read it.
+    pub(crate) async fn failed_attempts(
+        &self,
+        event_id: Uuid,
+    ) -> Result<Vec<FailedAttempt>, Error> {
+        if !self.has_attempts_table("SELECT").await? {
+            return Ok(Vec::new());
+        }
+        let read = |row: &QueryResult| {
+            Ok(FailedAttempt {
+                number: row.try_get("", "attempt")?,
+                failed_at: row.try_get("", "failed_at")?,
+                relay: row.try_get("", "relay")?,
+                error: row.try_get("", "error")?,
+            })
+        };
+        let statement = list_statement(self.backend(), event_id);
+        let attempts = match self.all("reading failed attempts", statement, read).await {
+            // Treat a denied read as an empty log. MySQL's catalog lists a table for a user with
+            // any privilege on it, so `has_attempts_table` can return true for a user without
+            // `SELECT`.
+            Err(Error::Database { source, .. }) if is_denied(&source) => Vec::new(),
+            result => result?,
+        };
+        let subscription_id = self.subscription().map(|subscription| subscription.id);
+        let of_this_queue = |mut attempt: FailedAttempt| {
+            attempt.relay = relay_name(subscription_id, &attempt.relay)?.to_owned();
+            Some(attempt)
+        };
+        Ok(attempts.into_iter().filter_map(of_this_queue).collect())
+    }
+}
+
+/// Builds a query that returns a row if `hare_attempt` exists and, on PostgreSQL, the role has
+/// `privilege` on it.
+fn table_exists_statement(backend: DbBackend, privilege: &'static str) -> Statement {
+    let if_usable = if_usable(backend, "hare_attempt", privilege);
+    sql!("SELECT 1 AS one {if_usable}", if_usable).into_statement(backend)
+}
+
+fn insert_statement(
+    names: &TableNames,
+    relay: &str,
+    attempts: &[NewAttempt],
+    charset: Charset,
+) -> Statement {
+    let rows = attempts.iter().map(|attempt| {
+        table_sql!(
+            names,
+            "({id}, {event}, {number}, {now}, {relay}, {error})",
+            id = Uuid::now_v7(),
+            event = attempt.event_id,
+            number = attempt.number,
+            relay = charset.name(relay),
+            error = charset.text(&attempt.error),
+        )
+    });
+    statement!(
+        names,
+        "INSERT INTO hare_attempt (id, event_id, attempt, failed_at, relay, error)\nVALUES {rows}",
+        rows = Fragment::joined(", ", rows),
+    )
+}
+
+/// Builds the `DELETE` of the oldest expired attempts, across all events.
+fn prune_statement(names: &TableNames) -> Statement {
+    let template = match names.backend {
+        DbBackend::MySql => {
+            "DELETE FROM hare_attempt WHERE failed_at < {before} ORDER BY failed_at LIMIT {limit}"
+        }
+        _ => {
+            "DELETE FROM hare_attempt WHERE id IN (\
+             \n  SELECT id FROM hare_attempt WHERE failed_at < {before} ORDER BY failed_at LIMIT {limit})"
+        }
+    };
+    statement!(
+        names,
+        template,
+        before = names.before(RETENTION),
+        limit = number(MAX_PRUNED_ROWS)
+    )
+}
+
+/// Deletes the failed attempts of these events, on the caller's connection.
+///
+/// Does nothing if the table is missing. On PostgreSQL, only warns if the role may not delete.
+pub(crate) async fn remove(conn: Conn<'_>, event_ids: &[Uuid]) -> Result<(), DbErr> {
+    if event_ids.is_empty() {
+        return Ok(());
+    }
+    let statement = table_exists_statement(conn.backend(), "DELETE");
+    let is_usable = !conn
+        .query_catalog(statement, CatalogScope::OneTable)
+        .await?
+        .is_empty();
+    if !is_usable {
+        if conn.backend() == DbBackend::Postgres
+            && conn.query_one_raw(denied_statement()).await?.is_some()
+        {
+            tracing::warn!(
+                name: "hare.attempts_not_erased",
+                target: "hare_seaorm::store::attempts",
+                "the erased events' delivery errors remain, because this role lacks `DELETE` on \
+                 `hare_attempt`; grant it, and repeat the erasure"
+            );
+        }
+        return Ok(());
+    }
+    for chunk in event_ids.chunks(MAX_CHUNK_ROWS) {
+        conn.execute_raw(remove_statement(conn.backend(), chunk))
+            .await?;
+    }
+    Ok(())
+}
+
+fn denied_statement() -> Statement {
+    Fragment::text("SELECT 1 WHERE NOT has_table_privilege(to_regclass('hare_attempt'), 'DELETE')")
+        .into_statement(DbBackend::Postgres)
+}
+
+fn remove_statement(backend: DbBackend, event_ids: &[Uuid]) -> Statement {
+    let events = padded(event_ids);
+    sql!(
+        "DELETE FROM hare_attempt WHERE event_id IN ({events})",
+        events
+    )
+    .into_statement(backend)
+}
+
+fn list_statement(backend: DbBackend, event_id: Uuid) -> Statement {
+    sql!(
+        "SELECT attempt, failed_at, relay, error FROM hare_attempt WHERE event_id = {event} ORDER BY failed_at, id",
+        event = event_id,
+    )
+    .into_statement(backend)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let failed = NewAttempt {
+            event_id: Uuid::nil(),
+            number: 1,
+            error: "no answer".to_owned(),
+        };
+        vec![
+            table_exists_statement(names.backend, "INSERT"),
+            insert_statement(names, "relay", &[failed.clone(), failed], Charset::Unicode),
+            prune_statement(names),
+            list_statement(names.backend, Uuid::nil()),
+            remove_statement(names.backend, &[Uuid::nil()]),
+        ]
+    }
+
+    reviewed_sql!(every_statement);
+}

@@ -1,0 +1,12 @@
+//! The life of a pending event between claims: due times, parking, rate limits and outcomes.
+
+pub(crate) mod attempts;
+pub(crate) mod backlog;
+pub(crate) mod due;
+pub(super) mod indexes;
+mod previous;
+pub(crate) mod publish;
+pub(crate) mod rate_limit;
+pub(crate) mod report;
+pub(crate) mod settle;
+pub(crate) mod waiting;

@@ -1,0 +1,559 @@
+//! [`Store`] runs the statements of relays and operators: on a pooled connection, to completion,
+//! and in READ COMMITTED.
+//!
+//! At a stricter isolation level PostgreSQL tracks what a relay reads from the outbox, and aborts
+//! writers that insert conflicting events with a serialisation failure
+//! (<https://www.postgresql.org/docs/current/transaction-iso.html#XACT-SERIALIZABLE>). The `claim`
+//! module explains why READ COMMITTED is sufficient for a relay.
+//!
+//! Invariant: a relay never makes a *writer* (a transaction that inserts events) fail. On SQLite,
+//! this holds for a deferred transaction only while the relay can
+//! [reserve its pool](crate::connection::reservation). Tested in `tests/databases/isolation.rs` and
+//! `tests/adoption/`.
+//!
+//! Invariant: dropping a relay does not cancel a running statement. Only a [`Deadline`] cancels
+//! one, and the statement's connection is then closed. Tested in `tests/it/relay/cancel.rs`.
+
+pub(crate) mod deadline;
+pub(super) mod pool;
+
+use std::borrow::Cow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
+use sea_orm::sea_query::TableRef;
+use sea_orm::{
+    ConnAcquireErr, ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr,
+    FromQueryResult, IsolationLevel, QueryResult, Statement, TransactionOptions, TryGetable,
+};
+
+use super::run::deadline::{Deadline, Expiry, RoundTrip};
+use super::run::pool::StorePool;
+use super::sql::charset::Charset;
+use super::sql::clock::Clock;
+use super::sql::floor::{Floors, QueueId};
+use super::sql::max_list_len;
+use super::sql::table::{IndexNames, TableNames};
+use crate::connection::reservation::Reserve;
+use crate::connection::{
+    Conn, begin_reserved, close_idle_connections, has_strict_default_isolation,
+    log_rollback_failure, run_to_completion,
+};
+use crate::error::{Error, is_read_only, is_unknown_index};
+use crate::event::OutboxEntity;
+use crate::event::subscription::SubscriptionRef;
+use crate::logs::Chain;
+
+/// An outbox table with its connection pool and its clock.
+///
+/// Many methods take `during`, a phrase such as "claiming events" that identifies the operation in
+/// errors, logs and SQL comments.
+#[derive(Debug, Clone)]
+pub(crate) struct Store {
+    db: DatabaseConnection,
+    reserve: Reserve,
+    pub(super) names: TableNames,
+    outbox: &'static str,
+    /// `None` for operators' calls, which may scan the whole table.
+    deadline: Option<Deadline>,
+    /// The character set for which the last claim escaped the relay's name in `leased_by`.
+    pub(super) name_charset: Arc<Mutex<Charset>>,
+    /// Empty unless the store belongs to a running relay.
+    floors: Arc<Mutex<Floors>>,
+}
+
+impl Store {
+    /// Creates a store without a deadline. `table` overrides the entity's table.
+    pub(crate) fn new<E: OutboxEntity>(
+        db: DatabaseConnection,
+        table: Option<TableRef>,
+        clock: Clock,
+    ) -> Self {
+        let mut names = TableNames::of::<E>(db.get_database_backend());
+        if let Some(table) = table {
+            names = names.in_table(table);
+        }
+        names.clock = clock;
+        let outbox = E::default().table_name();
+        Self {
+            db,
+            reserve: Reserve::DEFAULT,
+            names,
+            outbox,
+            deadline: None,
+            name_charset: Arc::default(),
+            floors: Arc::default(),
+        }
+    }
+
+    /// Gives every statement this deadline.
+    pub(crate) fn with_deadline(mut self, deadline: Deadline) -> Self {
+        self.deadline = Some(deadline);
+        self
+    }
+
+    /// Sets whether writes reserve a SQLite pool.
+    pub(crate) fn with_reserve(self, reserve: Reserve) -> Self {
+        Self { reserve, ..self }
+    }
+
+    /// Returns a copy with ten times the timeout, for background work that may scan much of the
+    /// table.
+    pub(crate) fn for_background(&self) -> Self {
+        let mut store = self.clone();
+        if let Some(deadline) = &mut store.deadline {
+            deadline.timeout *= 10;
+        }
+        store
+    }
+
+    /// Returns the same store on another pool of the same database.
+    pub(crate) fn on_pool(&self, db: DatabaseConnection) -> Self {
+        Self { db, ..self.clone() }
+    }
+
+    /// Returns the store for the queue of `subscription`.
+    pub(crate) fn for_subscription(&self, subscription: SubscriptionRef) -> Self {
+        let mut store = self.for_outbox();
+        store.names.subscription = Some(subscription);
+        store
+    }
+
+    /// Returns the store for the outbox table itself.
+    pub(crate) fn for_outbox(&self) -> Self {
+        let mut store = self.clone();
+        store.names.subscription = None;
+        store.names.spans_subscriptions = false;
+        store
+    }
+
+    /// Returns the store that lists and counts the rows of all subscriptions. It cannot write them.
+    pub(crate) fn across_subscriptions(&self) -> Self {
+        let mut store = self.clone();
+        store.names = self.names.across_subscriptions();
+        store
+    }
+
+    /// Returns whether this store reads [all subscriptions](Self::across_subscriptions).
+    pub(crate) fn spans_subscriptions(&self) -> bool {
+        self.names.spans_subscriptions
+    }
+
+    /// Returns the subscription whose queue this store uses.
+    pub(crate) fn subscription(&self) -> Option<&SubscriptionRef> {
+        self.names.subscription.as_ref()
+    }
+
+    /// Returns the subscription's name, for logs and reports.
+    pub(crate) fn subscription_name(&self) -> Option<&str> {
+        self.subscription().map(|subscription| &*subscription.name)
+    }
+
+    /// Returns the floors of all queues, which the copies of this store share.
+    pub(crate) fn floors(&self) -> MutexGuard<'_, Floors> {
+        self.floors.lock()
+    }
+
+    pub(crate) fn queue_id(&self) -> QueueId {
+        self.subscription().map_or(QueueId::Outbox, |subscription| {
+            QueueId::Subscription(subscription.id)
+        })
+    }
+
+    /// Returns the names for a search that starts at the queue's floor, if it has one.
+    pub(super) fn names_with_floor(&self) -> Cow<'_, TableNames> {
+        match self.floors().get(self.queue_id()) {
+            Some(floor) => Cow::Owned(self.names.with_floor(floor)),
+            None => Cow::Borrowed(&self.names),
+        }
+    }
+
+    pub(crate) fn db(&self) -> &DatabaseConnection {
+        &self.db
+    }
+
+    /// Returns the pool for the statements of [`run`](Self::run).
+    pub(super) fn pool(&self) -> StorePool {
+        StorePool {
+            db: self.db.clone(),
+            reserve: self.reserve,
+        }
+    }
+
+    /// Returns the pool for a backfill that this store's relay runs.
+    pub(crate) fn conn(&self) -> Conn<'_> {
+        Conn::new(&self.db).with_reserve(self.reserve)
+    }
+
+    pub(crate) fn clock(&self) -> &Clock {
+        &self.names.clock
+    }
+
+    /// Returns the entity's table name, for logs and messages. It is not quoted for use in SQL.
+    pub(crate) fn outbox(&self) -> &'static str {
+        self.outbox
+    }
+
+    pub(super) fn backend(&self) -> DbBackend {
+        self.names.backend
+    }
+
+    /// Runs `statement` and returns the number of affected rows.
+    ///
+    /// The statement gets an explicit transaction only if it needs a server-side timeout, or if the
+    /// pool's default isolation level is stricter than READ COMMITTED.
+    pub(super) async fn execute(
+        &self,
+        during: &'static str,
+        statement: Statement,
+    ) -> Result<u64, Error> {
+        let pool = self.pool();
+        let statement = with_label(during, statement);
+        let timeout = self.server_timeout(during);
+        let result = self.run(during, async move {
+            if timeout.is_some() || has_strict_default_isolation(&pool.db).await {
+                read_committed(&pool, timeout, |txn| txn.execute_raw(statement)).await
+            } else {
+                pool.execute_raw(statement).await
+            }
+        });
+        Ok(result.await?.rows_affected())
+    }
+
+    /// Runs `statements` in one transaction, and returns the total number of affected rows.
+    pub(super) async fn execute_atomically(
+        &self,
+        during: &'static str,
+        statements: Vec<Statement>,
+    ) -> Result<u64, Error> {
+        let statements = match <[Statement; 1]>::try_from(statements) {
+            Ok([statement]) => return self.execute(during, statement).await,
+            Err(statements) if statements.is_empty() => return Ok(0),
+            Err(statements) => statements,
+        };
+        self.in_transaction(during, move |transaction| {
+            Box::pin(async move {
+                let mut affected = 0;
+                for statement in statements {
+                    let result = transaction.execute_raw(with_label(during, statement));
+                    affected += result.await?.rows_affected();
+                }
+                Ok(affected)
+            })
+        })
+        .await
+    }
+
+    /// Runs one statement per chunk of `sequences`, in order. Each chunk commits separately.
+    pub(super) async fn in_chunks(
+        &self,
+        during: &'static str,
+        sequences: &[i64],
+        statement: impl Fn(&[i64]) -> Statement,
+    ) -> Result<(), Error> {
+        for chunk in sequences.chunks(max_list_len(self.backend())) {
+            self.execute(during, statement(chunk)).await?;
+        }
+        Ok(())
+    }
+
+    /// Runs `statement` like [`execute`](Self::execute), and returns its rows.
+    pub(super) async fn rows(
+        &self,
+        during: &'static str,
+        statement: Statement,
+    ) -> Result<Vec<QueryResult>, Error> {
+        let pool = self.pool();
+        let statement = with_label(during, statement);
+        let timeout = self.server_timeout(during);
+        self.run(during, async move {
+            if timeout.is_some() || has_strict_default_isolation(&pool.db).await {
+                read_committed(&pool, timeout, |txn| txn.query_all_raw(statement)).await
+            } else {
+                pool.query_all_raw(statement).await
+            }
+        })
+        .await
+    }
+
+    /// Returns true if `statement` yields at least one row.
+    pub(super) async fn exists(
+        &self,
+        during: &'static str,
+        statement: Statement,
+    ) -> Result<bool, Error> {
+        Ok(!self.rows(during, statement).await?.is_empty())
+    }
+
+    /// Runs `statement` and decodes each row with `read`.
+    pub(super) async fn all<T>(
+        &self,
+        during: &'static str,
+        statement: Statement,
+        read: RowDecoder<T>,
+    ) -> Result<Vec<T>, Error> {
+        let rows = self.rows(during, statement).await?;
+        let decoded: Result<_, DbErr> = rows.iter().map(read).collect();
+        decoded.map_err(|error| Error::database(during, error))
+    }
+
+    /// Runs a statement that yields at most one row, and decodes that row.
+    pub(super) async fn optional<T>(
+        &self,
+        during: &'static str,
+        statement: Statement,
+        read: RowDecoder<T>,
+    ) -> Result<Option<T>, Error> {
+        Ok(self.all(during, statement, read).await?.pop())
+    }
+
+    /// Runs a statement that yields exactly one row, and decodes it. A missing row is an error.
+    pub(super) async fn one<T>(
+        &self,
+        during: &'static str,
+        statement: Statement,
+        read: RowDecoder<T>,
+    ) -> Result<T, Error> {
+        let missing = || {
+            Error::database(
+                during,
+                DbErr::RecordNotFound("the query returned no row".to_owned()),
+            )
+        };
+        self.optional(during, statement, read)
+            .await?
+            .ok_or_else(missing)
+    }
+
+    /// Runs `work` in a READ COMMITTED transaction, which is rolled back if `work` fails.
+    pub(super) async fn in_transaction<T: Send + 'static>(
+        &self,
+        during: &'static str,
+        work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>>
+        + Send
+        + 'static,
+    ) -> Result<T, Error> {
+        let pool = self.pool();
+        let timeout = self.server_timeout(during);
+        self.run(
+            during,
+            async move { read_committed(&pool, timeout, work).await },
+        )
+        .await
+    }
+
+    /// Runs `work` in a separate task until `work` finishes or misses the deadline. The task
+    /// continues even if the caller is dropped.
+    ///
+    /// `work` must not move its statements to another task, where the deadline could not cancel
+    /// them.
+    pub(crate) async fn run<T: Send + 'static>(
+        &self,
+        during: &'static str,
+        work: impl Future<Output = Result<T, DbErr>> + Send + 'static,
+    ) -> Result<T, Error> {
+        let db = self.db.clone();
+        let outbox = self.outbox;
+        let deadline = self.deadline.clone();
+        let pool = self.pool();
+        let indexes = Arc::clone(&self.names.indexes);
+        let work = work.boxed();
+        let work = async move {
+            pool.reserve.before_reading(&pool.db).await?;
+            let result = work.await;
+            if result.as_ref().is_err_and(is_unknown_index) {
+                // The index was renamed, hidden or dropped, so the next claim must look it up.
+                *indexes.lock() = IndexNames::default();
+            }
+            result
+        }
+        .boxed();
+        let task =
+            run_to_completion(
+                async move { Ok(supervise(&db, outbox, deadline, during, work).await) },
+            );
+        let value = task
+            .boxed()
+            .await
+            .map_err(|error| Error::database(during, error))??;
+        if let Some(deadline) = &self.deadline {
+            *deadline.last_round_trip.lock() = Some(RoundTrip {
+                ended_at: self.clock().monotonic(),
+                wall_time: chrono::Utc::now(),
+            });
+        }
+        Ok(value)
+    }
+
+    /// Returns the timeout that the server should enforce for this operation, if any. See
+    /// [`Deadline::server_timeout`].
+    fn server_timeout(&self, during: &'static str) -> Option<Duration> {
+        self.deadline
+            .as_ref()?
+            .server_timeout(self.backend(), during)
+    }
+}
+
+/// Runs `work` under the deadline. A missed deadline becomes an [`Error::Retryable`].
+///
+/// Closes the pool's idle connections after a failure that suggests they are unusable: a read-only
+/// database, a timeout while acquiring a connection, or a statement timeout.
+async fn supervise<T: Send + 'static>(
+    db: &DatabaseConnection,
+    outbox: &'static str,
+    deadline: Option<Deadline>,
+    during: &'static str,
+    work: BoxFuture<'static, Result<T, DbErr>>,
+) -> Result<T, Error> {
+    let outcome = match &deadline {
+        Some(deadline) => {
+            deadline
+                .enforce(db.get_database_backend(), during, work)
+                .await
+        }
+        None => Ok(work.await),
+    };
+    match outcome {
+        Ok(Ok(value)) => Ok(value),
+        Ok(Err(error)) => {
+            if is_read_only(&error) {
+                tracing::warn!(name: "hare.database_read_only", outbox, during, "the database is read-only, reconnecting");
+                // Close the idle connections, which may still lead to the old primary after a
+                // failover. Wait up to a second for sqlx to return the failed connection to the
+                // pool, so that it is closed too.
+                close_idle_connections(db, Duration::from_secs(1)).await;
+            } else if matches!(error, DbErr::ConnectionAcquire(ConnAcquireErr::Timeout)) {
+                // Close idle connections, which may have caused the timeout. The pool pings each
+                // before handing it out, so an unresponsive one can use up the whole acquire
+                // timeout.
+                close_idle_connections(db, Duration::ZERO).await;
+            }
+            Err(Error::database(during, error))
+        }
+        Err(expiry) => {
+            let reason = expiry.reason();
+            tracing::warn!(name: "hare.statement_timed_out", outbox, during, error = reason, "a statement timed out");
+            if expiry != Expiry::Stop {
+                // Close the idle connections, because a network fault or a failover may have broken
+                // them too. Do not wait to close the busy ones. If the pool is merely exhausted,
+                // they are healthy.
+                close_idle_connections(db, Duration::ZERO).await;
+            }
+            Err(Error::Retryable {
+                what: during,
+                reason,
+                source: None,
+            })
+        }
+    }
+}
+
+/// Runs `work` in a READ COMMITTED transaction. Commits if it succeeds, and rolls back if it fails.
+///
+/// `server_timeout` comes from [`Deadline::server_timeout`].
+async fn read_committed<T>(
+    pool: &StorePool,
+    server_timeout: Option<Duration>,
+    work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>>,
+) -> Result<T, DbErr> {
+    // SeaORM logs a warning if a SQLite transaction has an isolation level.
+    let is_server = pool.get_database_backend() != DbBackend::Sqlite;
+    let options = TransactionOptions {
+        isolation_level: is_server.then_some(IsolationLevel::ReadCommitted),
+        ..TransactionOptions::default()
+    };
+    let (transaction, _guard) = begin_reserved(&pool.db, pool.reserve, options).await?;
+    let outcome = match server_timeout {
+        Some(timeout) => with_server_timeout(&transaction, timeout, work).await,
+        None => work(&transaction).await,
+    };
+    match outcome {
+        Ok(_) => transaction.commit().await?,
+        Err(_) => log_rollback_failure(transaction.rollback().await),
+    }
+    outcome
+}
+
+/// Runs `work` with a timeout that the server enforces: `statement_timeout` on PostgreSQL, and
+/// `lock_wait_timeout` on MySQL. Not for SQLite.
+async fn with_server_timeout<T>(
+    transaction: &DatabaseTransaction,
+    timeout: Duration,
+    work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>>,
+) -> Result<T, DbErr> {
+    if transaction.get_database_backend() == DbBackend::Postgres {
+        let set = format!("SET LOCAL statement_timeout = {}", timeout.as_millis());
+        transaction.execute_unprepared(&set).await?;
+        return work(transaction).await;
+    }
+    // MySQL has no `SET LOCAL`, so save the session's setting and restore it afterwards. If the
+    // relay's deadline cancels this future, the restore is skipped. That is safe, because the
+    // deadline also closes the connection.
+    let set = format!(
+        "SET @hare_lock_wait = @@lock_wait_timeout, SESSION lock_wait_timeout = {}",
+        timeout.as_secs()
+    );
+    transaction.execute_unprepared(&set).await?;
+    let outcome = work(transaction).await;
+    let restored = transaction
+        .execute_unprepared("SET SESSION lock_wait_timeout = @hare_lock_wait")
+        .await;
+    // If both `work` and the restore failed, return the error from `work` and log the other.
+    if let (Err(_), Err(error)) = (&outcome, &restored) {
+        tracing::debug!(
+            name: "hare.lock_timeout_not_restored",
+            error = %Chain(error),
+            "failed to restore the session's lock wait timeout"
+        );
+    }
+    outcome.and_then(|value| restored.map(|_| value))
+}
+
+/// Appends `during` to the statement as a SQL comment. Operators use the comment to find the
+/// statement in the database log, and tests use it to wait for the statement.
+pub(super) fn with_label(during: &'static str, mut statement: Statement) -> Statement {
+    statement.sql.extend([" /* hare: ", during, " */"]);
+    statement
+}
+
+/// A function that decodes one row.
+type RowDecoder<T> = fn(&QueryResult) -> Result<T, DbErr>;
+
+/// Runs `statement` on the caller's connection and decodes each row with `read`.
+pub(super) async fn all<T>(
+    db: &impl ConnectionTrait,
+    statement: Statement,
+    read: RowDecoder<T>,
+) -> Result<Vec<T>, DbErr> {
+    db.query_all_raw(statement)
+        .await?
+        .iter()
+        .map(read)
+        .collect()
+}
+
+/// Decodes the `sequence` column of a row.
+pub(super) fn sequence(row: &QueryResult) -> Result<i64, DbErr> {
+    row.try_get("", "sequence")
+}
+
+/// Decodes a whole row as `M`.
+pub(super) fn model<M: FromQueryResult>(row: &QueryResult) -> Result<M, DbErr> {
+    M::from_query_result(row, "")
+}
+
+/// Decodes a count from an `i64` column. A negative value becomes 0.
+pub(super) fn count(row: &QueryResult, column: &str) -> Result<u64, DbErr> {
+    Ok(u64::try_from(row.try_get::<i64>("", column)?).unwrap_or(0))
+}
+
+/// Decodes a nullable column. `NULL` becomes `T::default()`.
+pub(super) fn or_default<T: TryGetable + Default>(
+    row: &QueryResult,
+    column: &str,
+) -> Result<T, DbErr> {
+    Ok(row.try_get::<Option<T>>("", column)?.unwrap_or_default())
+}

@@ -1,0 +1,659 @@
+//! The quoted identifiers of an outbox table, and the SQL fragments that its statements share.
+//!
+//! Statements take their identifiers from this module and never quote any themselves.
+//!
+//! # Subscriptions
+//!
+//! A *queue* is a set of rows that relays claim and settle: either an outbox table, or the rows of
+//! one subscription in `hare_delivery`. The same statements serve both. `{table}` is the queue's
+//! table, and `{o_scope}` restricts the alias `o` to the subscription. `hare_delivery` has no
+//! payloads, so a statement that reads whole events adds `{event_join}`.
+//!
+//! Invariant: every reference to `{table}` in such a statement has a scope. Tested by
+//! `reviewed_queue_sql!`.
+//!
+//! A query can also *span* all subscriptions of the outbox. `{each_subscription}` then joins each
+//! subscription `s` to `{table}`, and the scope refers to `s`. A statement without that part fails
+//! in the database, so no write can reach several subscriptions.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use sea_orm::sea_query::{
+    Alias, Asterisk, Expr, IntoTableRef, Query, SchemaName, SelectStatement, TableName, TableRef,
+};
+use sea_orm::{ColumnTrait, DbBackend, IdenStatic, Iterable};
+
+use super::clock::{Clock, interval_value};
+use super::conventions::parked;
+use super::conventions::subscription::{CHANGES_SUFFIX, NAMES_SUFFIX};
+use super::floor::Floor;
+use super::{
+    COMMON_PARTS, Fragment, and_with_cached_plan, and_without_scan, number, sql, table_sql,
+};
+use crate::error::{ConfigError, migration_hint};
+use crate::event::OutboxEntity;
+use crate::event::subscription::SubscriptionRef;
+
+pub(in crate::store) const SUBSCRIPTION_TABLE: &str = "hare_subscription";
+pub(in crate::store) const DELIVERY_TABLE: &str = "hare_delivery";
+pub(in crate::store) const SCHEDULE_TABLE: &str = "hare_schedule";
+
+/// The columns of an outbox that `hare_delivery` has too.
+const DELIVERY_COLUMNS: [&str; 16] = [
+    "sequence",
+    "id",
+    "topic",
+    "ordering_key",
+    "created_at",
+    "attempts",
+    "max_attempts",
+    "last_error",
+    "next_attempt_at",
+    "lease_until",
+    "leased_by",
+    "lease_token",
+    "claims",
+    "releases_key",
+    "published_at",
+    "dead_lettered_at",
+];
+
+/// The name, column list and clock that statements on one outbox table use, for one backend.
+#[derive(Debug, Clone)]
+pub(crate) struct TableNames {
+    pub(crate) backend: DbBackend,
+    pub(in crate::store) clock: Clock,
+    /// The quoted table name, qualified with the schema if there is one.
+    table: String,
+    /// The subscription whose queue the statements use instead of the outbox table.
+    pub(in crate::store) subscription: Option<SubscriptionRef>,
+    /// Whether queries read the queues of all subscriptions. `subscription` is then `None`.
+    pub(in crate::store) spans_subscriptions: bool,
+    /// Where searches among the events without a due time start. `None` is the front.
+    pub(in crate::store) floor: Option<Floor>,
+    /// The outbox table's indexes on MariaDB and MySQL. Clones share them.
+    pub(in crate::store) indexes: Arc<Mutex<IndexNames>>,
+    /// The unquoted schema, or `None` if the table name is unqualified.
+    pub(in crate::store) schema: Option<String>,
+    /// The unquoted table name, without the schema.
+    pub(in crate::store) name: String,
+    /// [`select_list`] for the entity. It is a function pointer so that this type need not be
+    /// generic.
+    columns: fn(DbBackend, Aliases<'_>, &[&str]) -> String,
+}
+
+/// The names that the `indexes` module has found. A statement does not force an unknown index.
+#[derive(Debug, Default)]
+pub(in crate::store) struct IndexNames {
+    pub(in crate::store) pending: Option<String>,
+    pub(in crate::store) lane: Option<String>,
+}
+
+/// The table aliases that qualify the columns of a select list.
+#[derive(Clone, Copy)]
+struct Aliases<'a> {
+    /// For the [`DELIVERY_COLUMNS`].
+    queue: Option<&'a str>,
+    /// For all other columns.
+    event: Option<&'a str>,
+}
+
+impl TableNames {
+    /// Returns the names for the table of the entity `E`, using the database's clock without a test
+    /// offset.
+    pub(crate) fn of<E: OutboxEntity>(backend: DbBackend) -> Self {
+        let table = E::default().table_ref();
+        let (schema, name) = schema_and_name(&table);
+        Self {
+            backend,
+            schema,
+            name,
+            clock: Clock::default(),
+            table: quoted(backend, table),
+            subscription: None,
+            spans_subscriptions: false,
+            floor: None,
+            indexes: Arc::default(),
+            columns: select_list::<E>,
+        }
+    }
+
+    /// Replaces the table, and keeps the columns and the clock.
+    pub(crate) fn in_table(self, table: TableRef) -> Self {
+        let (schema, name) = schema_and_name(&table);
+        Self {
+            schema,
+            name,
+            table: quoted(self.backend, table),
+            indexes: Arc::default(),
+            ..self
+        }
+    }
+
+    pub(in crate::store) fn with_floor(&self, floor: Floor) -> Self {
+        Self {
+            floor: Some(floor),
+            ..self.clone()
+        }
+    }
+
+    /// Returns the names for queries that read the queues of all subscriptions.
+    pub(in crate::store) fn across_subscriptions(&self) -> Self {
+        Self {
+            subscription: None,
+            spans_subscriptions: true,
+            ..self.clone()
+        }
+    }
+
+    /// Returns whether `{table}` is `hare_delivery`.
+    pub(in crate::store) fn has_delivery_rows(&self) -> bool {
+        self.subscription.is_some() || self.spans_subscriptions
+    }
+
+    /// Returns the SQL `text` if queries span all subscriptions, and otherwise nothing.
+    pub(in crate::store) fn if_spanning(&self, text: &'static str) -> Fragment {
+        Fragment::text(if self.spans_subscriptions { text } else { "" })
+    }
+
+    /// Returns the further columns that identify a row's subscription, if queries span them all.
+    pub(in crate::store) fn subscription_columns(&self) -> Fragment {
+        self.if_spanning(", s.id AS subscription_id, s.name AS subscription")
+    }
+
+    /// Returns the pending events below the floor, which a search from the floor does not find.
+    pub(in crate::store) fn stragglers(&self) -> &[i64] {
+        self.floor.as_ref().map_or(&[], |floor| &floor.stragglers)
+    }
+
+    /// Returns the SQL that replaces the placeholder `{name}` in a template, or `None` if this
+    /// backend has no *common part* of that name.
+    ///
+    /// Every `table_sql!` and `statement!` template can use these parts without passing them as
+    /// arguments. Some parts expect the table to have the alias `o` or `e`. A new part must also be
+    /// listed in [`COMMON_PARTS`].
+    pub(in crate::store) fn common(&self, name: &str) -> Option<Fragment> {
+        Some(match (name, self.backend) {
+            ("table", _) if self.has_delivery_rows() => self.sibling(DELIVERY_TABLE),
+            ("table" | "outbox_table", _) => Fragment::text(&self.table),
+            ("subscription_table", _) => self.sibling(SUBSCRIPTION_TABLE),
+            ("delivery_table", _) => self.sibling(DELIVERY_TABLE),
+            ("schedule_table", _) => self.sibling(SCHEDULE_TABLE),
+            ("outbox_key", _) => self.outbox_key(""),
+            // The keys of the records that `conventions::subscription` describes.
+            ("changes_key", _) => self.outbox_key(CHANGES_SUFFIX),
+            ("names_key", _) => self.outbox_key(NAMES_SUFFIX),
+            // A condition that ends with `AND`, to put directly after `WHERE`.
+            ("scope", _) => self.scope(""),
+            (name, _) if name.ends_with("_scope") && COMMON_PARTS.contains(&name) => {
+                self.scope(&name.replace("_scope", "."))
+            }
+            // The start of a `FROM` list, to put directly before `{table}`.
+            ("each_subscription", _) if !self.spans_subscriptions => Fragment::default(),
+            ("each_subscription", DbBackend::MySql) => {
+                table_sql!(self, "{subscription_table} AS s STRAIGHT_JOIN ")
+            }
+            ("each_subscription", _) => table_sql!(self, "{subscription_table} AS s CROSS JOIN "),
+            ("event_join", _) => self.event_join(),
+            ("all_columns", _) => self.columns(Some("o")),
+            ("now", backend) => self.clock.now_plus(backend, None),
+            ("parked", backend) => parked::time(backend),
+            // True if the row `e` blocks later events of its ordering key.
+            ("e_holds_key", _) => Fragment::text(
+                "e.published_at IS NULL AND (e.dead_lettered_at IS NULL OR NOT e.releases_key)",
+            ),
+
+            // The `ORDER BY` list for one key's pending events `e`. MySQL sorts the key's whole
+            // backlog unless the list starts with `e.ordering_key`. That column is in a versioned
+            // comment, which MySQL 8 executes and MariaDB skips:
+            // <https://mariadb.com/kb/en/comment-syntax/>.
+            ("lane_order", DbBackend::MySql) => {
+                Fragment::text("/*!80000 e.ordering_key, */ e.sequence")
+            }
+            ("lane_order", _) => Fragment::text("e.sequence"),
+            // A prefix for a multi-table `DELETE` by primary key. Under `sql_safe_updates`, MariaDB
+            // rejects such a `DELETE` if its keys cover most of the table. The prefix turns that
+            // setting off, in a comment that only MariaDB executes.
+            ("by_key_is_safe", DbBackend::MySql) => {
+                Fragment::text("/*M! SET STATEMENT sql_safe_updates = 0 FOR */ ")
+            }
+            ("with_cached_plan", backend) => and_with_cached_plan(backend),
+            ("without_scan", backend) => and_without_scan(backend, "o.sequence"),
+            // A last condition that makes PostgreSQL commit the statement without waiting for the
+            // WAL flush: <https://www.postgresql.org/docs/current/wal-async-commit.html>.
+            ("without_flush", DbBackend::Postgres) => Fragment::text(
+                "\n  AND (SELECT set_config('synchronous_commit', 'off', true)) = 'off'",
+            ),
+            ("without_flush", _) => Fragment::default(),
+            // Names as bound values, for queries on the system catalog.
+            ("quoted_name", _) => Fragment::value(self.table.as_str()),
+            ("schema_name", _) => Fragment::value(self.schema.clone()),
+            ("table_name", _) => Fragment::value(self.name.as_str()),
+
+            // The remaining parts are planner hints that go after the table name and its alias.
+            //
+            // For rows selected by sequence. On a small table MySQL would otherwise scan all rows,
+            // and wait for any that is locked.
+            ("by_primary", DbBackend::MySql) => Fragment::text(" FORCE INDEX (PRIMARY)"),
+            // For a lookup of one key's events. Tested in `tests/it/{relay,subscriptions}/cost.rs`.
+            ("in_lane", DbBackend::MySql) => self.force_lane_index(),
+            ("in_queue_order", DbBackend::MySql) if self.floor.is_some() => {
+                self.force_pending_index()
+            }
+            // For reading undelivered events. Without the hint, MySQL might scan the primary key,
+            // and read all delivered events before it reaches the first pending one.
+            ("no_primary" | "in_queue_order", DbBackend::MySql) => {
+                Fragment::text(" IGNORE INDEX (PRIMARY)")
+            }
+            // For reading the start of the index of pending events. Statistics usually date from
+            // when nothing was pending, so PostgreSQL expects one row and would read the whole
+            // queue from the lane index and sort it. The joined `generate_series` returns one row,
+            // so the result is unchanged. PostgreSQL estimates it at 1,000 rows (`ROWS` in
+            // <https://www.postgresql.org/docs/current/sql-createfunction.html>), which makes the
+            // sort look expensive. Tested in `tests/it/relay/cost.rs`.
+            //
+            // The lane index needs the same hint. With a few entries in many pages it looks
+            // expensive, and PostgreSQL would sort a key's history from the index of previous
+            // events. Tested in `tests/it/subscriptions/plans.rs`.
+            ("in_queue_order" | "in_lane", DbBackend::Postgres) => {
+                Fragment::text(" CROSS JOIN generate_series(1, (SELECT 1)) AS once")
+            }
+            ("by_primary" | "no_primary" | "in_queue_order" | "in_lane", _) => Fragment::default(),
+            _ => return None,
+        })
+    }
+
+    /// Returns the hint for the index of pending events. Without it, MariaDB scans that index from
+    /// the first pending event, even if the search starts at a later sequence.
+    pub(in crate::store) fn force_pending_index(&self) -> Fragment {
+        self.force(match self.subscription {
+            Some(_) => Some(format!("{DELIVERY_TABLE}_pending")),
+            None => self.indexes.lock().pending.clone(),
+        })
+    }
+
+    /// Returns the hint for the *lane index*, which orders events by key and sequence.
+    fn force_lane_index(&self) -> Fragment {
+        self.force(match self.subscription {
+            Some(_) => Some(format!("{DELIVERY_TABLE}_lane")),
+            None => self.indexes.lock().lane.clone(),
+        })
+    }
+
+    fn force(&self, index: Option<String>) -> Fragment {
+        match index {
+            Some(index) => sql!(" FORCE INDEX ({index})", index = self.column(&index)),
+            None => Fragment::text(" IGNORE INDEX (PRIMARY)"),
+        }
+    }
+
+    /// Returns the outbox's value in the `outbox` column of `hare_subscription`, with `suffix`.
+    /// Table names are case-insensitive on SQLite, and can be on MySQL.
+    fn outbox_key(&self, suffix: &str) -> Fragment {
+        Fragment::value(match self.backend {
+            DbBackend::Postgres => self.name.clone() + suffix,
+            _ => self.name.to_lowercase() + suffix,
+        })
+    }
+
+    /// Returns the quoted name of `table` in the outbox's schema.
+    pub(in crate::store) fn sibling_name(&self, table: &str) -> String {
+        quoted(
+            self.backend,
+            table_ref(self.schema.clone(), table.to_owned()),
+        )
+    }
+
+    /// Returns an expression that is 1 if the outbox's schema has `table`, and otherwise 0.
+    pub(in crate::store) fn sibling_marker(&self, table: &'static str) -> Fragment {
+        let template = match self.backend {
+            DbBackend::Postgres => {
+                // The search path may find the table of another schema, whose outbox has the same
+                // name.
+                "(SELECT CASE WHEN to_regclass({name}) IS NULL THEN 0\
+                 \n    WHEN (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass({name}))\
+                 \n      = (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass({quoted_name})) THEN 1 ELSE 0 END)"
+            }
+            DbBackend::MySql => {
+                "(SELECT COUNT(*) FROM information_schema.tables\
+                 \n    WHERE table_schema = COALESCE({schema_name}, DATABASE()) AND table_name = '{sibling}')"
+            }
+            _ => "(SELECT COUNT(*) FROM {catalog} WHERE type = 'table' AND name = '{sibling}')",
+        };
+        table_sql!(
+            self,
+            template,
+            sibling = Fragment::text(table),
+            name = self.sibling_name(table),
+            catalog = self.sibling("sqlite_master"),
+        )
+    }
+
+    /// Returns the error for a `table` that the outbox's schema lacks. `method` creates it there.
+    pub(in crate::store) fn missing_sibling(&self, table: &str, method: &str) -> ConfigError {
+        let fix = match self.schema {
+            None => migration_hint(table).to_owned(),
+            Some(_) => format!("run a migration that calls `{method}`"),
+        };
+        let table = self.sibling_name(table);
+        ConfigError::new(format!(
+            "the table {table} was not found in the outbox's schema: {fix}"
+        ))
+    }
+
+    fn sibling(&self, table: &str) -> Fragment {
+        Fragment::text(self.sibling_name(table))
+    }
+
+    /// Returns the condition that a row belongs to the subscription, followed by `AND`. It is empty
+    /// for an outbox. `prefix` is a table alias with a dot, or empty.
+    pub(in crate::store) fn scope(&self, prefix: &str) -> Fragment {
+        if self.spans_subscriptions {
+            return table_sql!(
+                self,
+                "s.outbox = {outbox_key} AND {of}subscription_id = s.id AND ",
+                of = Fragment::text(prefix)
+            );
+        }
+        let Some(subscription) = &self.subscription else {
+            return Fragment::default();
+        };
+        let template = match self.backend {
+            // The subquery hides the value from the planner, so that all subscriptions share a
+            // plan.
+            DbBackend::Postgres => "{of}subscription_id = (SELECT {id}) AND ",
+            _ => "{of}subscription_id = {id} AND ",
+        };
+        sql!(template, of = Fragment::text(prefix), id = subscription.id)
+    }
+
+    /// Joins the subscription's row `o` to its event `x`, whose columns are null if it has been
+    /// deleted. It is empty for an outbox.
+    fn event_join(&self) -> Fragment {
+        let template = match self.backend {
+            _ if !self.has_delivery_rows() => "",
+            // The limit keeps PostgreSQL from reading the whole outbox for a hash join.
+            DbBackend::Postgres => {
+                " LEFT JOIN LATERAL (SELECT * FROM {outbox} AS x WHERE x.sequence = o.sequence LIMIT 1) AS x ON x.id = o.id"
+            }
+            DbBackend::MySql => {
+                " LEFT JOIN {outbox} AS x FORCE INDEX (PRIMARY) ON x.sequence = o.sequence AND x.id = o.id"
+            }
+            _ => " LEFT JOIN {outbox} AS x ON x.sequence = o.sequence AND +x.id = o.id",
+        };
+        sql!(template, outbox = Fragment::text(&self.table))
+    }
+
+    fn aliases<'a>(&self, alias: Option<&'a str>) -> Aliases<'a> {
+        Aliases {
+            queue: alias,
+            event: self.subscription.as_ref().map_or(alias, |_| Some("x")),
+        }
+    }
+
+    /// Returns the payload column of the row `o`.
+    pub(in crate::store) fn payload(&self) -> Fragment {
+        Fragment::text(match self.subscription {
+            Some(_) => "x.payload",
+            None => "o.payload",
+        })
+    }
+
+    /// Returns an expression for the time `duration` from now, which is `NULL` for `None`.
+    pub(in crate::store) fn after(&self, duration: Option<Duration>) -> Fragment {
+        let interval = Fragment::value(interval_value(self.backend, duration));
+        self.clock.now_plus(self.backend, Some(interval))
+    }
+
+    /// Returns an expression for the time `duration` ago.
+    pub(in crate::store) fn before(&self, duration: Duration) -> Fragment {
+        self.clock.before(self.backend, duration)
+    }
+
+    /// Returns `name` as a quoted identifier.
+    pub(crate) fn column(&self, name: &str) -> Fragment {
+        Fragment::text(render_after_select(
+            self.backend,
+            Query::select().column(Alias::new(name)),
+        ))
+    }
+
+    /// Returns the entity's [select list](select_list), qualified with the table alias if there is
+    /// one.
+    pub(crate) fn columns(&self, alias: Option<&str>) -> Fragment {
+        Fragment::text((self.columns)(self.backend, self.aliases(alias), &[]))
+    }
+
+    /// Returns the select list of the row `o` without its payload.
+    pub(in crate::store) fn columns_except_payload(&self) -> Fragment {
+        Fragment::text((self.columns)(
+            self.backend,
+            self.aliases(Some("o")),
+            &["payload"],
+        ))
+    }
+
+    /// Returns an expression for the uncompressed size of the payload of the row `o`, in bytes.
+    /// It is 0 if a subscription's event has been deleted from the outbox.
+    pub(in crate::store) fn payload_bytes(&self) -> Fragment {
+        let template = match self.backend {
+            // `pg_column_size` would be cheaper, but returns the compressed size.
+            DbBackend::Postgres => "CAST(octet_length(CAST({payload} AS text)) AS bigint)",
+            DbBackend::MySql => "CAST(LENGTH({payload}) AS SIGNED)",
+            _ => "length(CAST({payload} AS BLOB))",
+        };
+        let size = sql!(template, payload = self.payload());
+        match self.subscription {
+            Some(_) => sql!("COALESCE({size}, 0)", size),
+            None => size,
+        }
+    }
+
+    /// Returns the select list of the row `o`, with a null payload if that exceeds `max_bytes`.
+    /// The extra column `hare_payload_bytes` has the payload's size.
+    pub(in crate::store) fn columns_with_small_payload(&self, max_bytes: usize) -> Fragment {
+        sql!(
+            "{others},\
+             \n  CASE WHEN {size} <= {max} THEN {payload} END AS payload, {size} AS hare_payload_bytes",
+            others = Fragment::text((self.columns)(
+                self.backend,
+                self.aliases(Some("o")),
+                &["payload"]
+            )),
+            payload = self.payload(),
+            size = self.payload_bytes(),
+            max = number(max_bytes),
+        )
+    }
+}
+
+/// Builds a table reference from an optional schema and a name.
+pub(crate) fn table_ref(schema: Option<String>, name: String) -> TableRef {
+    match schema {
+        Some(schema) => (schema, name).into_table_ref(),
+        None => name.into_table_ref(),
+    }
+}
+
+/// Returns the unquoted schema and name of `table`. The name is empty for a reference that is not a
+/// table, such as a subquery.
+fn schema_and_name(table: &TableRef) -> (Option<String>, String) {
+    match table {
+        TableRef::Table(TableName(schema, name), _) => {
+            let schema = schema
+                .as_ref()
+                .map(|SchemaName(_, schema)| schema.to_string());
+            (schema, name.to_string())
+        }
+        _ => (None, String::new()),
+    }
+}
+
+/// Returns the quoted name of `table`, qualified with its schema if it has one.
+pub(crate) fn quoted(backend: DbBackend, table: TableRef) -> String {
+    let table = render_after_select(backend, Query::select().column(Asterisk).from(table));
+    table.strip_prefix("* FROM ").unwrap_or(&table).to_owned()
+}
+
+/// Returns a select list of the columns of `E` other than `omitted`, each aliased to its name and
+/// cast as SeaORM reads it (enums as text on PostgreSQL).
+fn select_list<E: OutboxEntity>(
+    backend: DbBackend,
+    aliases: Aliases<'_>,
+    omitted: &[&str],
+) -> String {
+    let mut select = Query::select();
+    for column in E::Column::iter().filter(|column| !omitted.contains(&column.as_str())) {
+        let alias = if DELIVERY_COLUMNS.contains(&column.as_str()) {
+            aliases.queue
+        } else {
+            aliases.event
+        };
+        let expr = match alias {
+            Some(alias) => Expr::col((Alias::new(alias), column)),
+            None => Expr::col(column),
+        };
+        select.expr_as(column.select_as(expr), Alias::new(column.as_str()));
+    }
+    render_after_select(backend, &select)
+}
+
+/// Renders `query` and returns the text after `SELECT`. Callers use it to have sea-query quote
+/// identifiers: `SELECT "topic"` yields `"topic"`. The query must not bind values.
+fn render_after_select(backend: DbBackend, query: &SelectStatement) -> String {
+    let text = backend.build(query).sql;
+    text.strip_prefix("SELECT ").unwrap_or(&text).to_owned()
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use sea_orm::{ConnectOptions, ConnectionTrait, Database, Statement};
+    use sea_orm_migration::{MigrationTrait, MigratorTrait};
+
+    use super::*;
+    use crate::outbox;
+    use crate::store::sql::{statement, table_sql};
+
+    #[test]
+    fn names_are_quoted_for_the_backend() {
+        let names = TableNames::of::<outbox::Entity>(DbBackend::Postgres);
+        assert_eq!(names.table, r#""hare_outbox""#);
+        let names = TableNames::of::<outbox::Entity>(DbBackend::MySql);
+        assert_eq!(names.table, "`hare_outbox`");
+        let names = names.in_table(("b`illing", "outbox").into_table_ref());
+        assert_eq!(names.table, "`b``illing`.`outbox`");
+    }
+
+    #[test]
+    fn every_listed_common_part_exists() {
+        // Only MySQL has all of them.
+        let names = TableNames::of::<outbox::Entity>(DbBackend::MySql);
+        for name in COMMON_PARTS {
+            assert!(names.common(name).is_some(), "{name}");
+        }
+        assert_eq!(names.common("oo_scope"), None);
+    }
+
+    #[test]
+    fn braces_in_names_are_not_placeholders() {
+        let names = TableNames::of::<outbox::Entity>(DbBackend::Postgres)
+            .in_table(("{now}", "out{box").into_table_ref());
+        let tables = table_sql!(names, "{table}, {delivery_table}");
+        let column = names.column("{x}");
+        assert_eq!(
+            statement!(names, "SELECT {column} FROM {tables}", column, tables).sql,
+            r#"SELECT "{x}" FROM "{now}"."out{box", "{now}"."hare_delivery""#
+        );
+    }
+
+    /// Returns the names of the built-in outbox after its indexes have been looked up.
+    pub(crate) fn example_names(backend: DbBackend) -> TableNames {
+        let names = TableNames::of::<outbox::Entity>(backend);
+        *names.indexes.lock() = IndexNames {
+            pending: Some("pending".to_owned()),
+            lane: Some("lane".to_owned()),
+        };
+        names
+    }
+
+    /// Returns the SQL of `statements` for the built-in outbox, separated by blank lines.
+    pub(crate) fn sql_of(
+        backend: DbBackend,
+        statements: fn(&TableNames) -> Vec<Statement>,
+    ) -> String {
+        let statements = statements(&example_names(backend));
+        Vec::from_iter(statements.into_iter().map(|statement| statement.sql)).join("\n\n")
+    }
+
+    /// Asserts that `statements` restrict every reference to `hare_delivery` to one subscription.
+    pub(crate) fn assert_scoped(statements: fn(&TableNames) -> Vec<Statement>) {
+        for backend in [DbBackend::Postgres, DbBackend::MySql, DbBackend::Sqlite] {
+            let mut names = TableNames::of::<outbox::Entity>(backend);
+            names.subscription = Some(SubscriptionRef {
+                id: 7,
+                name: "mail".into(),
+            });
+            let table = names.sibling_name(DELIVERY_TABLE);
+            for Statement { sql, .. } in statements(&names) {
+                let references = sql.matches(&table).count();
+                assert_eq!(
+                    references,
+                    sql.matches("subscription_id = ").count(),
+                    "{sql}"
+                );
+                assert!(!sql.contains("o.payload"), "{sql}");
+            }
+        }
+    }
+
+    struct Migrator;
+
+    impl MigratorTrait for Migrator {
+        fn migrations() -> Vec<Box<dyn MigrationTrait>> {
+            hare_seaorm_migration::migrations()
+        }
+    }
+
+    /// Asserts that SQLite plans each statement with an outbox index and without a table scan,
+    /// given statistics collected while one key had a large backlog. Scans of subquery results are
+    /// allowed.
+    pub(crate) async fn assert_indexes_are_used(
+        statements: impl FnOnce(&TableNames) -> Vec<Statement>,
+    ) {
+        let options = ConnectOptions::new("sqlite::memory:")
+            .max_connections(1)
+            .to_owned();
+        let db = Database::connect(options).await.unwrap();
+        Migrator::up(&db, None).await.unwrap();
+        db.execute_unprepared(
+            "WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 5000)
+             INSERT INTO hare_outbox (id, topic, payload, headers, ordering_key) SELECT randomblob(16), 't', '{}', '{}', 'k' FROM numbers;
+             ANALYZE",
+        )
+        .await
+        .unwrap();
+        let names = TableNames::of::<outbox::Entity>(DbBackend::Sqlite);
+        for mut statement in statements(&names) {
+            statement.sql.insert_str(0, "EXPLAIN QUERY PLAN ");
+            let plan = db.query_all_raw(statement.clone()).await.unwrap();
+            let steps: Vec<String> = plan
+                .iter()
+                .map(|step| step.try_get("", "detail").unwrap())
+                .collect();
+            let count = |prefix: &str| steps.iter().filter(|step| step.starts_with(prefix)).count();
+            // Count the scans of the table, whose alias is `o` or `e`. A subquery named `o` also
+            // shows up as `SCAN o`, so subtract one for each such subquery.
+            let scans =
+                count("SCAN o") + count("SCAN e") - count("CO-ROUTINE o") - count("MATERIALIZE o");
+            let uses_index = |step: &&String| step.contains("USING INDEX hare_outbox_");
+            assert!(steps.iter().any(|step| uses_index(&step)), "{steps:#?}");
+            // Building an automatic index or a Bloom filter reads the whole table.
+            let builds_index = ["AUTOMATIC", "BLOOM FILTER ON"]
+                .iter()
+                .any(|marker| steps.concat().contains(marker));
+            assert!(scans == 0 && !builds_index, "{steps:#?}");
+        }
+    }
+}
