@@ -51,42 +51,8 @@ use crate::store::layout::NeededIndex;
 /// Checks that the database has everything that the application's captured entities need.
 ///
 /// Call it at startup, after the migrations and after
-/// [`outbox::set_wakeup`](crate::outbox::set_wakeup). It checks that:
-///
-/// - each entity's table and columns exist;
-/// - each entity has a field for every column of its table;
-/// - events contain no column whose name suggests a secret, such as `password_hash`;
-/// - the library's own tables have no captured entity and no capture triggers;
-/// - SeaORM can decode each field from the type of its column, except for fields with `select_as`
-///   or a custom type (on SQLite, only floats and decimals are checked);
-/// - each outbox table exists and has the required columns, defaults, unique keys and indexes;
-/// - the types and collations of its columns preserve keys, payloads and times;
-/// - `hare_history` meets the same requirements, if an entity uses the `history` option;
-/// - each outbox's wakeup works with this database;
-/// - each outbox numbers its events in increasing order;
-/// - the database is not an untested engine, such as CockroachDB;
-/// - entities on Citus tables and TimescaleDB hypertables use the portable strategy;
-/// - on Citus, each outbox is on the coordinator and commits in two phases;
-/// - row-level security hides none of the library's rows from this role;
-/// - the library's tables are not open to a role that an entity's row-level security restricts;
-/// - entities of different tables that share an outbox have different names;
-/// - on a plain connection, no foreign key cascades from an uncaptured table into a captured one;
-/// - no trigger or rule can divert rows from a captured table;
-/// - no trigger, rule or `ON CONFLICT REPLACE` constraint changes captured rows;
-/// - [capture triggers](super::triggers) are installed, enabled and current;
-/// - no captured view hides a cascade;
-/// - no event is undelivered under the former label of a renamed entity;
-/// - no stored subscription has a misspelled topic;
-/// - `fields(...)` lists no `sensitive` field;
-/// - the oldest and newest 1,000 events of each table contain no field that their entity now omits
-///   (see [`erase_column`](crate::history::erase_column)).
-///
-/// Pass the connection that the application writes through, because some findings apply only to a
-/// plain SeaORM connection. A cause that affects several entities or columns produces one finding,
-/// which lists them all.
-///
-/// On PostgreSQL, the check reports a problem if an outbox's sequence is cached, descending, or
-/// behind the highest value in its table. The message includes the SQL that fixes the sequence.
+/// [`outbox::set_wakeup`](crate::outbox::set_wakeup). Pass the connection that the application
+/// writes through, because some findings apply only to a plain SeaORM connection.
 ///
 /// The check covers every captured entity that is linked into the program. If some entities are
 /// stored in another database, use [`check_only`].
@@ -99,6 +65,68 @@ use crate::store::layout::NeededIndex;
 /// # Ok(())
 /// # }
 /// ```
+///
+/// # Findings
+/// A cause that affects several entities or columns produces one finding, which lists them all.
+/// Most findings include their fix.
+///
+/// ## Problems
+/// - An entity's table or one of its columns is missing.
+/// - An entity's options are invalid, or `uncaptured_columns` lists a column that does not exist.
+/// - A profile's `Except` or `SENSITIVE` lists an entity that does not use the profile.
+/// - Entities of different tables write to one outbox under the same label.
+/// - An outbox table is missing, or lacks a required column, default or unique key. `hare_history`
+///   counts as an outbox if an entity uses the `history` option.
+/// - An outbox table is more than one format ahead of this version of the library.
+/// - An outbox's sequence is cached, descending, or behind the highest value in its table.
+/// - An outbox's wakeup does not work with this database.
+/// - [Capture triggers](super::triggers) are incomplete, disabled, stale or switched off in this
+///   session, or an entity on their table lacks the `triggers` option.
+/// - This crate's Cargo feature for the database is disabled.
+/// - `binlog_format` is `STATEMENT`.
+///
+/// ## Warnings about entities
+/// - An entity has no field for a column of its table.
+/// - Events contain a column whose name suggests a secret, such as `password_hash`, or a
+///   `sensitive` field that `fields(...)` lists.
+/// - The oldest or newest 1,000 events of a table contain a field that their entity now omits (see
+///   [`erase_column`](crate::history::erase_column)).
+/// - SeaORM cannot decode a field from the type of its column. Fields with `select_as` or a custom
+///   type are skipped. On SQLite, only floats and decimals are checked.
+/// - Several entities capture one table, or an entity is on one of the library's tables.
+/// - Events are undelivered under an entity's former label, or another entity now has that label.
+/// - A trigger, rule or `ON CONFLICT REPLACE` constraint can skip or change captured rows. The
+///   check reads their SQL text, so it misses hidden and dynamic SQL.
+/// - On a plain SQLite connection, a trigger's `RAISE(FAIL)` can keep a change without its event.
+/// - A cascade passes a captured view, or a table that this role cannot see.
+/// - On a plain connection, a foreign key cascades from an uncaptured table into a captured one.
+/// - Capture triggers are not installed, are no longer wanted or have written duplicate events, or
+///   another trigger or a rule writes their table during a write to it.
+///
+/// ## Warnings about outboxes and the database
+/// - An outbox table lacks an index, or is one format ahead of this version of the library.
+/// - A column's type or collation does not preserve keys, payloads or times.
+/// - Another of the library's tables lacks a default.
+/// - An outbox's sequence cycles, or `auto_increment_increment` suggests several writing nodes.
+/// - A stored subscription has a topic that looks misspelled.
+/// - Row-level security hides the library's rows from this role.
+/// - The library's tables are open to a role that an entity's row-level security restricts.
+/// - The database is an untested engine, such as CockroachDB.
+/// - An entity on a Citus table or a TimescaleDB hypertable does not use the portable strategy.
+/// - On Citus, an outbox is not on the coordinator or does not commit in two phases, an entity is
+///   on a view, or a cascade would be rejected.
+/// - `innodb_rollback_on_timeout` is on, and the connection is a plain one.
+/// - On SQLite, foreign keys are not enforced, or a plain pool has more than 32 connections.
+///
+/// ## Notes
+/// - On a plain connection, some kinds of write are rejected, uncaptured or not atomic.
+/// - A cascade can lack events because of raw SQL, row-level security, mismatched padding, or a
+///   foreign key that is added while the application writes.
+/// - A function writes a table that has capture triggers.
+/// - On Citus, a sink's write may need a two-phase commit.
+/// - On a plain SQLite pool, a relay can make transactions fail with "database is locked".
+/// - On PostgreSQL, the index for lookups by ordering key exceeds 1 MB and is unused.
+/// - A check was skipped, for example because the role lacks privileges.
 ///
 /// # Errors
 /// Returns [`Error::Database`] if the database's catalog cannot be read. Findings are not errors:
