@@ -1,9 +1,12 @@
-//! Invariant: every link resolves, and every Rust or Python block of a page appears verbatim in a
-//! source file that the tests run. Blocks that belong to an application have a comment above them
-//! instead, and `tests/newcomer` builds and runs those.
+//! Invariant: every page is in the index, and every Rust or Python block of a page appears verbatim
+//! in a source file that the tests run. Blocks that belong to an application have a comment above
+//! them instead, and `tests/newcomer` builds and runs those.
+//!
+//! `scripts/lint-docs` checks the links, and is tested here.
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 const CRATE_READMES: [&str; 3] = [
     "hare-seaorm/README.md",
@@ -95,16 +98,6 @@ fn every_block_of_code_is_in_a_source_that_is_run() {
     assert!(seen > 20, "{seen} blocks were found");
 }
 
-/// Returns the anchor that GitHub generates for a heading.
-fn anchor(heading: &str) -> String {
-    let name = heading.trim_start_matches('#').trim().to_lowercase();
-    let kept = name
-        .chars()
-        .filter(|letter| letter.is_alphanumeric() || " -_".contains(*letter));
-    kept.map(|letter| if letter == ' ' { '-' } else { letter })
-        .collect()
-}
-
 fn relative_links(page: &str) -> impl Iterator<Item = &str> {
     page.split("](")
         .skip(1)
@@ -113,54 +106,15 @@ fn relative_links(page: &str) -> impl Iterator<Item = &str> {
 }
 
 #[test]
-fn every_link_leads_to_a_file_and_a_heading() {
-    let root = root();
-    let mut pages = [
-        "README.md",
-        "ARCHITECTURE.md",
-        "CHANGELOG.md",
-        "CONTRIBUTING.md",
-        "SECURITY.md",
-        "tests/README.md",
-    ]
-    .map(|page| root.join(page))
-    .to_vec();
-    files(&root.join("docs"), &[".md"], &mut pages);
-    files(&root.join("examples"), &[".md"], &mut pages);
-    for page in pages {
-        let text = fs::read_to_string(&page).unwrap();
-        for link in relative_links(&text) {
-            let (file, heading) = link.split_once('#').unwrap_or((link, ""));
-            let target = if file.is_empty() {
-                page.clone()
-            } else {
-                page.with_file_name(file)
-            };
-            let shown = format!("{}: {link}", page.display());
-            assert!(target.exists(), "{shown}");
-            if !heading.is_empty() {
-                let target = fs::read_to_string(&target).unwrap();
-                let mut headings = target.lines().filter(|line| line.starts_with('#'));
-                assert!(headings.any(|line| anchor(line) == heading), "{shown}");
-            }
-        }
-    }
-}
-
-#[test]
 fn every_page_is_in_its_index() {
-    for (folder, index) in [
-        ("docs/guide", "README.md"),
-        ("docs/reference", "docs/reference/README.md"),
-    ] {
-        let index = root().join(index);
-        let text = fs::read_to_string(&index).unwrap();
-        let listed = Vec::from_iter(relative_links(&text).map(|link| index.with_file_name(link)));
-        let mut pages = Vec::new();
+    let index = fs::read_to_string(root().join("README.md")).unwrap();
+    let listed = Vec::from_iter(relative_links(&index).map(|link| root().join(link)));
+    let mut pages = Vec::new();
+    for folder in ["docs/guide", "docs/reference"] {
         files(&root().join(folder), &[".md"], &mut pages);
-        pages.retain(|page| *page != index && !listed.contains(page));
-        assert!(pages.is_empty(), "{pages:?}");
     }
+    pages.retain(|page| !listed.contains(page));
+    assert!(pages.is_empty(), "README.md lacks {pages:?}");
 }
 
 #[test]
@@ -184,26 +138,75 @@ fn the_readme_of_a_crate_has_no_link_that_needs_the_repository() {
     }
 }
 
+/// Runs `scripts/lint-docs` on a folder with these files, and returns its report and its problems.
+///
+/// `DOCS` stands for `docs`, so that the lint does not check these paths in this repository.
+fn lint_docs(files: &[(&str, &str)]) -> (String, Vec<String>) {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        let path = folder.path().join(name.replace("DOCS", "docs"));
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text.replace("DOCS", "docs")).unwrap();
+    }
+    let output = Command::new(root().join("scripts/lint-docs"))
+        .arg(folder.path())
+        .output()
+        .unwrap();
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).replace("docs", "DOCS");
+    let problems = Vec::from_iter(text(&output.stderr).lines().map(str::to_owned));
+    assert_eq!(output.status.success(), problems.is_empty(), "{output:?}");
+    (text(&output.stdout), problems)
+}
+
 #[test]
-fn every_page_that_a_message_or_comment_names_exists() {
-    let mut sources = Vec::new();
-    for folder in ["hare-seaorm", "hare-seaorm-derive", "hare-seaorm-migration"] {
-        files(&root().join(folder), &[".rs", ".md"], &mut sources);
-    }
-    let mut seen = 0;
-    for source in sources {
-        let text = fs::read_to_string(&source).unwrap();
-        let words =
-            text.split(|letter: char| !letter.is_alphanumeric() && !"/.-_".contains(letter));
-        for page in words.filter(|word| word.starts_with("docs/")) {
-            let page = page.trim_end_matches('.');
-            // The pages that rustdoc includes are in a second `docs` folder.
-            let exists = ["", "hare-seaorm/src"]
-                .iter()
-                .any(|base| root().join(base).join(page).exists());
-            assert!(exists, "{}: {page}", source.display());
-            seen += 1;
-        }
-    }
-    assert!(seen > 0);
+fn the_docs_lint_reports_exactly_the_broken_links_and_anchors() {
+    let page = "# The `a_b` option, again\n## Twice\n## Twice\n```sh\n# Comment\n```\n";
+    let readme = "\
+[a](DOCS/a.md#the-a_b-option-again) [b](DOCS/a.md#twice-1) [c](https://example.com/DOCS/b.md)
+`[code](gone.md)` <!-- [comment](gone.md) -->
+[a link that
+wraps](gone.md) ![image](gone.png)
+[a](DOCS/a.md#twice-2) [b](DOCS/a.md#comment) [c](#gone)
+[a][defined] [b][undefined]
+
+[defined]: DOCS/gone.md
+
+```text
+[block](gone.md)
+```
+";
+    let source = "// DOCS/a.md#twice, DOCS/logs.md\n// DOCS/a.md#gone and DOCS/gone.md.\n";
+    let (_, problems) = lint_docs(&[
+        ("DOCS/a.md", page),
+        ("README.md", readme),
+        ("hare-seaorm/src/DOCS/logs.md", ""),
+        ("src/lib.rs", source),
+        ("tests/released/old.md", "[old](gone.md)"),
+    ]);
+    let expected = [
+        "README.md:4: gone.md: no such file",
+        "README.md:4: gone.png: no such file",
+        "README.md:5: DOCS/a.md#twice-2: no such anchor",
+        "README.md:5: DOCS/a.md#comment: no such anchor",
+        "README.md:5: #gone: no such anchor",
+        "README.md:6: [undefined]: no such definition",
+        "README.md:8: DOCS/gone.md: no such file",
+        "src/lib.rs:2: DOCS/a.md#gone: no such anchor",
+        "src/lib.rs:2: DOCS/gone.md: no such file",
+    ];
+    assert_eq!(problems, expected);
+}
+
+#[test]
+fn the_docs_lint_limits_the_words_of_the_manual() {
+    let long = "word ".repeat(44_999);
+    let lint = |guide| lint_docs(&[("DOCS/guide/a.md", guide), ("DOCS/reference/b.md", &long)]);
+
+    let (report, problems) = lint("one");
+    assert!(report.contains("45000 words in the manual's 2 pages"));
+    assert!(problems.is_empty(), "{problems:?}");
+
+    let (_, problems) = lint("one two");
+    let expected = "the manual has 45001 words; shorten it to 45000";
+    assert_eq!(problems, [expected]);
 }
