@@ -148,6 +148,14 @@ pub enum Error {
     /// the error and continued.
     ///
     /// This error is retryable if the statement's error is.
+    ///
+    /// Detecting the rollback costs a round trip, so the library checks only after a failed or
+    /// cancelled statement, a stream, a write with a sink, or a use of the transaction as a
+    /// `&DatabaseTransaction`.
+    ///
+    /// The library cannot observe the errors of a plain `DatabaseTransaction`. If you pass one to
+    /// `Inbox::process_once` and the handler aborts it, the call fails on MySQL, MariaDB and SQLite
+    /// with the database's own error about a missing savepoint.
     #[error(
         "the transaction cannot commit: the database rolled it back after a statement failed; return that \
          statement's error instead of ignoring it"

@@ -294,7 +294,7 @@ async fn one_relay_per_tenant_keeps_working(t: Payroll) {
 
 #[on_backends(postgres)]
 async fn the_manuals_tenant_policies_let_tenants_share_a_subscription(t: Payroll) {
-    let page = include_str!("../../../docs/reference/row-level-security.md");
+    let page = include_str!("../../../docs/reference/privileges.md");
     let policies = page.rsplit("```").nth(1).unwrap();
     for table in ["hare_outbox", "hare_delivery", "hare_subscription"] {
         protect(&t, table, &[]).await;

@@ -7,6 +7,23 @@
 //! warns about hidden pauses, and about policies that divide the outbox between tenants. Tested in
 //! `tests/databases/row_security/`.
 //!
+//! | Hidden table | Effect |
+//! |---|---|
+//! | An outbox | Polls fail, so the relay is unhealthy. Admin calls, replays and feeds fail. |
+//! | `hare_subscription`, `hare_delivery` | Dispatches, cleanups, erasures and admin calls fail. |
+//! | `hare_subscription` | A direct relay delivers nothing. |
+//! | `hare_history` | Histories and erasures fail. |
+//! | `hare_operation` | Relays ignore pauses and operators' probes. Admin calls on pauses fail. |
+//! | `hare_horizon` | Histories and feeds assume that events may have been deleted. |
+//! | `hare_rate_limit` | The receiver gets no events, and its polls fail. |
+//! | `hare_schedule` | Cancelling and replacing fail. |
+//! | `hare_attempt` | Failed attempts are not listed. An erasure warns that their errors remain. |
+//! | `hare_inbox` | `has_missed` and `cleanup` fail. |
+//!
+//! Apart from an outbox and `hare_history`, a table that has never had a row is not reported,
+//! because it hides nothing. A running relay repeats its check every 30 s, and a step that could
+//! lose an event always checks first.
+//!
 //! [row-level security]: https://www.postgresql.org/docs/current/ddl-rowsecurity.html
 
 mod catalog;
