@@ -16,7 +16,7 @@ from pathlib import Path
 import schema
 import toolchain
 
-MANUAL = toolchain.ROOT / "docs/reference/generated-entities.md"
+MANUAL = toolchain.ROOT / "docs/reference/adopting.md"
 FORMATS = ["compact", "dense"]
 PARTS = ["recipe", "types"]
 

@@ -3,7 +3,7 @@ use hare_seaorm::capture::BypassDetector;
 use sea_orm::ConnectionTrait;
 
 #[tokio::test]
-async fn the_detector_fails_a_test_with_the_report_of_the_guide() {
+async fn the_detector_fails_a_test_with_the_report_of_the_manual() {
     let mut db = crate::database().await;
     db.execute_unprepared("CREATE TABLE loan (status text)")
         .await
@@ -18,8 +18,8 @@ async fn the_detector_fails_a_test_with_the_report_of_the_guide() {
             .await
     };
     assert!(tokio::spawn(test).await.unwrap_err().is_panic());
-    let guide = include_str!("../../docs/reference/existing-application.md");
+    let page = include_str!("../../docs/reference/adopting.md");
     for line in detector.report().lines() {
-        assert!(guide.contains(line), "{line}");
+        assert!(page.contains(line), "{line}");
     }
 }

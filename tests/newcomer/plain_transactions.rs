@@ -1,5 +1,5 @@
 //! Helpers that compile after adoption, but turn a capturing transaction into a plain one. The
-//! Clippy settings in `docs/reference/existing-application.md` must report the marked lines.
+//! Clippy settings in `docs/reference/adopting.md` must report the marked lines.
 #![allow(dead_code, reason = "only Clippy reads this file")]
 
 use sea_orm::*;

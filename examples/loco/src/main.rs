@@ -7,7 +7,7 @@
 //! curl localhost:5150/api/notes -H 'content-type: application/json' -d '{"title": "Dune"}'
 //! ```
 //!
-//! `docs/reference/loco.md` explains each part, and `scripts/loco` tests it.
+//! `docs/reference/adopting.md` explains the setup, and `scripts/loco` tests it.
 
 mod app;
 mod controllers;

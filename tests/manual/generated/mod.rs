@@ -12,7 +12,7 @@ use serde_json::json;
 
 use self::entity::{account, article, visit};
 
-const PAGE: &str = include_str!("../../../docs/reference/generated-entities.md");
+const PAGE: &str = include_str!("../../../docs/reference/adopting.md");
 
 /// Returns the text of the page from the first `start` to the next `end`.
 fn between(start: &str, end: &str) -> &'static str {

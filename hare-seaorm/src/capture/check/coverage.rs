@@ -143,7 +143,7 @@ impl Checker<'_> {
                 "`{label}` does not capture {} of the table `{table}`, so events omit these values \
                  and an undo cannot restore them: give each a field without `#[sea_orm(ignore)]`, \
                  or list it in `uncaptured_columns(...)` or the profile's `UNCAPTURED_COLUMNS` \
-                 (see docs/reference/generated-entities.md)",
+                 (see docs/reference/adopting.md)",
                 format_names(&uncaptured)
             );
             let case = Case::of(label).detail(format_names(uncaptured));

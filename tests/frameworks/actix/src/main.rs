@@ -1,6 +1,6 @@
 //! An entity-first actix-web service with a relay, a health check and the dashboard.
 //!
-//! `docs/reference/actix-web.md` explains each part, and `tests/service/` tests it.
+//! `docs/reference/adopting.md` explains the setup, and `tests/service/` tests it.
 #![deny(warnings)]
 
 use std::convert::Infallible;
