@@ -24,6 +24,24 @@
 //! [`install`](fn@install) creates or upgrades the same tables in one call. For other migration
 //! tools, `hare-outbox sql` prints the steps as SQL, and `sql_steps` (feature `sql`) returns them.
 //!
+//! # Moving to a `Migrator`
+//!
+//! List [`recommended_migrations`] in the `Migrator`, and run it in place of `install` or the SQL
+//! steps. It reruns the migrations and keeps your data. If you used `install`, then drop
+//! `hare_migration`.
+//!
+//! A rerun builds the indexes `hare_outbox_topic` and `hare_history_lane`, and drops them again. On
+//! PostgreSQL and SQLite, writes wait during the builds. The rerun also resets the `fillfactor`,
+//! and drops a topic index that you have restored. To avoid it, create `seaql_migrations` with
+//! `Migrator::install`, and insert the names of the applied steps. After `install`, copy them:
+//!
+//! ```sql
+//! INSERT INTO seaql_migrations SELECT version, applied_at FROM hare_migration;
+//! ```
+//!
+//! `install` causes the same rerun if it finds tables without records: after the SQL steps, or
+//! after a `Migrator` with a custom `migration_table_name`.
+//!
 //! # Older lists
 //!
 //! [`recommended_migrations`] replaces the other lists of this crate, which keep working.
@@ -91,7 +109,7 @@ pub use sql::{SqlDialect, SqlStep, sql_steps};
 /// - Once the tables of subscriptions exist, every relay needs `SELECT` on `hare_subscription`.
 ///   Cleanups and erasures need that too, and privileges on `hare_delivery`.
 ///
-/// `docs/reference/migrations.md` has the steps.
+/// The changelog has the steps, under "Older migration lists".
 #[doc(alias = "schema", alias = "setup")]
 #[must_use]
 pub fn recommended_migrations() -> Vec<Box<dyn MigrationTrait>> {

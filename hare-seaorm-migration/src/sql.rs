@@ -51,6 +51,10 @@ pub struct SqlStep {
 /// Apply each step once, in order. A released step never changes, and a later release only appends
 /// steps. Migrations that do nothing on this database are omitted.
 ///
+/// Unlike the migrations, the steps are not idempotent and do not adapt to the server. On MariaDB
+/// and MySQL, `innodb_default_row_format` must be `dynamic`. On PostgreSQL, they set
+/// `autovacuum_vacuum_scale_factor` even if the server's is lower.
+///
 /// This function needs the feature `sql`, and no database. `hare-outbox sql` prints its result.
 ///
 /// # Errors

@@ -327,7 +327,7 @@ fn expected(t: &TestDb, action: Action) -> Vec<&'static str> {
     }
 }
 
-/// Returns the privileges that `docs/reference/migrations.md` adds for the tables of subscriptions.
+/// Returns the privileges that `docs/reference/privileges.md` adds for the tables of subscriptions.
 fn on_subscription_tables(t: &TestDb, action: Action) -> Vec<&'static str> {
     match action {
         // MariaDB and MySQL hide the tables from a role that has no privilege on them.

@@ -29,10 +29,13 @@ use crate::recommended_migrations;
 /// ```
 ///
 /// It records each migration in the table `hare_migration`, and skips those that are recorded there
-/// or in `seaql_migrations`. If none is pending, it only reads these records. It ignores the
-/// records of a newer release, so it is safe after a rollback.
+/// or in `seaql_migrations`. If none is pending, it needs only `SELECT` on these tables. It ignores
+/// the records of a newer release, so it is safe after a rollback. To recreate a table that you
+/// have dropped, first delete the records of the migrations that create or alter it.
 ///
-/// Several processes can call it at the same time, and each needs only one connection.
+/// Several processes can call it at the same time. They wait for each other on a database lock, and
+/// each needs only one connection. On SQLite, `busy_timeout` limits the wait. On MariaDB and MySQL,
+/// the lock covers one server, so connect all processes to the same node of a cluster.
 ///
 /// # Errors
 ///

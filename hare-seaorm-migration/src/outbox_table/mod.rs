@@ -22,7 +22,14 @@ use crate::dialect::Dialect;
 ///
 /// Every step is idempotent, so an interrupted migration can be rerun. A step skips any table,
 /// column or index that has already been created or dropped. On PostgreSQL, it rebuilds an
-/// `INVALID` index. An existing table is compared by column names only, not by types.
+/// `INVALID` index. These checks have limits:
+///
+/// - They compare names, not column types, collations or index predicates.
+/// - They look only in the table's [`schema`](Self::schema), and ignore the rest of PostgreSQL's
+///   `search_path`.
+/// - A step that drops something succeeds if the table does not exist. On MariaDB and MySQL, it
+///   also succeeds if the user has no privileges at all on the table.
+/// - They take no lock, so run a `Migrator` from one process at a time.
 ///
 /// # Examples
 ///
@@ -139,6 +146,14 @@ impl OutboxTable {
     ///
     /// Every future version of this crate creates the same schema, so the behaviour of your
     /// migration never changes.
+    ///
+    /// If the table already exists with a type or collation that breaks a guarantee, the method
+    /// logs the warning `hare.existing_columns_inexact`, except on SQLite. A missing default is an
+    /// error, with two exceptions:
+    ///
+    /// - Except on SQLite, a table with an enabled `BEFORE INSERT` trigger needs no defaults.
+    /// - MariaDB and MySQL can hide triggers from a user without the `TRIGGER` privilege. If the
+    ///   table has a row, the method therefore only logs `hare.existing_defaults_missing` there.
     ///
     /// # Errors
     ///
@@ -271,6 +286,10 @@ impl OutboxTable {
     }
 
     /// Drops the index that [`index_previous`](Self::index_previous) creates.
+    ///
+    /// On PostgreSQL, `capture::check` and `hare-outbox check` add a note if the index exceeds 1 MB
+    /// and the server has counted no scan of it in about 20,000 writes. Scans on standbys are not
+    /// counted.
     ///
     /// On PostgreSQL, run the migration outside a transaction (return `Some(false)` from
     /// `use_transaction`). The index is then dropped with `CONCURRENTLY`, which waits for open
