@@ -8,8 +8,9 @@ use crate::contract::Contract;
 
 /// Asserts that the contract has no breaking changes compared with the AsyncAPI document at `path`.
 ///
-/// A failure lists the breaking changes. Compatible changes, such as a new column, are written to
-/// the file. Commit the file with your code.
+/// A change is breaking if it removes a topic or field, or if a field now allows values that it did
+/// not allow before. A failure lists these changes. Compatible changes, such as a new column, are
+/// written to the file. Commit the file with your code.
 ///
 /// ```no_run
 /// # use hare_seaorm::contract::Contract;
@@ -22,6 +23,16 @@ use crate::contract::Contract;
 ///
 /// A relative path starts at the directory of the package under test. If the file is missing, it is
 /// created. To accept a breaking change, update all consumers first and then delete the file.
+///
+/// Add each custom event to the contract with `Contract::custom_event`, which needs the `schemars`
+/// feature. [`Contract::custom_topic`] works without it, but detects no change to the payload.
+///
+/// # Changes that are not detected
+///
+/// This function and [`Contract::breaks`] ignore the bounds of non-integer numbers, `minLength`,
+/// `maxLength`, `minItems`, `maxItems` and the length of a tuple. If several parts of an `allOf`
+/// have an `enum`, they compare the union of the values instead of the intersection. Review the
+/// diff of the committed document for such changes.
 ///
 /// # Panics
 ///

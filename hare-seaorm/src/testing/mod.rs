@@ -3,7 +3,32 @@
 //! [`written`] returns the events that your code has written, with methods to assert on them. To
 //! test a relay, run it one poll at a time with [`poll_once`](crate::OutboxRelay::poll_once) and
 //! control its time with a [`TestClock`]. [`subscription`] returns the events that a subscription
-//! has received and those that it still awaits.
+//! has received and those that it still awaits. [`assert_contract_kept`] fails if a change to an
+//! entity would break consumers.
+//!
+//! # Relays and time
+//!
+//! `poll_once` returns the numbers of claimed, delivered and failed events, and counts an event
+//! once for each subscription. Like `flush`, it calls a batch handler immediately, whatever its
+//! `batch_wait` is.
+//!
+//! Advance a [`TestClock`] to make a retry or a scheduled event due. In a handler, a message's
+//! `delay` counts from the clock's time, so a weekly reminder runs once per week that you advance.
+//! Outside handlers, it counts from the real time.
+//!
+//! # Parallel tests
+//!
+//! Tests can run in parallel if each has its own database. For an in-memory database, use
+//! `sqlite::memory:` with a pool of one connection.
+//!
+//! All tests in a binary share the built-in outbox's wakeup. [`outbox::set_wakeup`] succeeds only
+//! once, and only before the first event is written or a relay starts.
+//! [`enable_transaction_ids`](crate::enable_transaction_ids) also applies to the whole process, and
+//! cannot be undone.
+//!
+//! # Custom deliveries and wakeups
+//!
+//! [`event`] builds an event to pass to a delivery, without a database.
 //!
 //! [`delivery_contract!`](crate::delivery_contract) and
 //! [`wakeup_contract!`](crate::wakeup_contract) generate a conformance test for each behaviour that
