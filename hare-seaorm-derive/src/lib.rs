@@ -90,9 +90,19 @@ mod template;
 /// or an array. If it is NULL, the event has the key `{label}:{pk}`. An update that changes it
 /// fails, unless the entity sets `ordering_key_may_change`.
 ///
+/// On PostgreSQL, a write that assigns such a field takes several statements, so that a refusal
+/// leaves your transaction usable. If a table trigger or a generated column changes the field, the
+/// refusal can abort the transaction.
+///
 /// The `topic_with` and `ordering_key_with` functions take a `&CapturedChange<Entity>`.
 /// `topic_with` returns a `String`, and `ordering_key_with` an `Option<String>`. Either can wrap
 /// its value in a `Result<_, hare_seaorm::Error>`.
+///
+/// A key from a function is not enforced, but a change logs `hare.ordering_key_changed` once. This
+/// needs the old row, from `"before_and_after"` or `skip_unchanged`. Until it has warned, the
+/// library calls the function a second time, with the two rows swapped, for each update in which a
+/// field differs and the primary key does not. `ordering_key_may_change` disables the call and the
+/// warning.
 ///
 /// ## Event contents
 ///
@@ -137,7 +147,17 @@ mod template;
 /// and the fields in `ordering_key` count too. To disregard other columns, list them in
 /// `skip_unchanged(ignore(updated_at))`.
 ///
-/// With `history`, a change of any column is still written to `hare_history`.
+/// The library compares the stored values, regardless of collations and `json_with`. A change of
+/// case or of trailing spaces counts, and NaN equals NaN. JSON columns are compared by their stored
+/// text, even if the field is a struct. A change of a key that the struct lacks therefore counts.
+/// So does writing a `HashSet` again in another order, which a `BTreeSet` avoids.
+///
+/// The event of a changed row is the same as without the option, so it contains the ignored
+/// columns. A skipped update does not reach `extend` or a sink. With `history`, a change of any
+/// column is still written to `hare_history`, and `extend` runs for it.
+///
+/// On PostgreSQL, the write remains a single statement, unless a compared column has a type that
+/// only Rust can encode, such as a struct that is stored as JSON.
 ///
 /// ## Destination and behaviour
 ///
@@ -155,7 +175,10 @@ mod template;
 /// | `strategy = "..."` | Selects how a write runs on PostgreSQL: `"auto"` or `"portable"`. | `"auto"` |
 ///
 /// Each target in `outbox_columns` must be a custom field of the outbox. It must have the type of
-/// its source, or be an `Option` of that type. A `sensitive` field cannot be a source.
+/// its source, or be an `Option` of that type, and cannot use `enum_name`. A `sensitive` field
+/// cannot be a source. The value comes from the row after an insert or update, or before a delete,
+/// and an `extend` function can override it. On PostgreSQL, the write remains a single statement,
+/// unless a copied field is JSON.
 ///
 /// With `on_pool = "non_atomic"`, the row and its event are written separately, so a crash between
 /// them loses the event.
@@ -163,6 +186,11 @@ mod template;
 /// With `strategy = "auto"`, the write and its events are a single statement where possible.
 /// `"portable"` selects the multi-statement strategy of the other databases, which reads the rows,
 /// writes them and inserts the events inside a transaction or savepoint.
+///
+/// An entity on one of the library's tables or on a custom outbox is never captured, because
+/// delivering an event would produce more events. It gets no triggers, and its backfill fails. An
+/// entity counts as an outbox if it has the columns `sequence`, `attempts`, `claims` and
+/// `releases_key`.
 ///
 /// ## History
 ///
@@ -355,6 +383,8 @@ pub fn outbox_event(arguments: TokenStream, item: TokenStream) -> TokenStream {
 /// fields, mark the connection with `#[hare(connection)]`. That field holds a `DatabaseConnection`,
 /// a `DatabaseTransaction`, a `DatabaseExecutor` or another wrapper, either directly or behind `&`,
 /// `Box` or `Arc`.
+///
+/// It cannot hold a `hare_seaorm::Connection`, so pass one of those to generic code separately.
 ///
 /// If `hare_seaorm` has another name, add `#[hare(crate = "path")]` to the type.
 #[proc_macro_derive(ConnectionWrapper, attributes(hare))]

@@ -258,8 +258,19 @@ pub async fn with_context<F: Future>(headers: ContextHeaders, work: F) -> F::Out
 /// connection, and the writes of your own triggers. To stop that too, call
 /// [`disable_for`](crate::capture::triggers::disable_for).
 ///
-/// A write fails with [`Error::Unsupported`] if the library cannot make the triggers skip it. An
-/// example is an insert on a plain pool from code that is generic over `ActiveModelTrait`.
+/// The library cannot make the triggers skip the following writes, so they fail with
+/// [`Error::Unsupported`]:
+///
+/// - an insert or delete on a plain pool from code that is generic over `ActiveModelTrait`, if the
+///   entity's triggers are installed;
+/// - a generic delete on a plain connection that can cascade to an entity whose triggers are
+///   installed, even if the row has no dependent rows;
+/// - a `WITH` clause or a streamed statement that writes captured rows.
+///
+/// For the first two, use a [`Connection`](crate::Connection) or the entity's own method.
+///
+/// To make the triggers skip an insert, the library adds the column `hare_mark` to its `RETURNING`
+/// clause. Statement logs and raw query results show that column.
 ///
 /// # Cancel safety
 ///

@@ -13,7 +13,7 @@ use crate::json::JsonText;
 /// string. See [`enable_transaction_ids`].
 ///
 /// The name is reserved. The library discards a header of this name that you set, in any letter
-/// case.
+/// case. Like the library's other headers, it passes a `forward_headers` list.
 pub const TRANSACTION_ID_HEADER: &str = "hare-outbox-transaction-id";
 
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
@@ -33,6 +33,12 @@ static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 ///
 /// On MariaDB, MySQL and SQLite, the library cannot identify a plain SeaORM transaction, so its
 /// events have no id. Use [`begin`](crate::begin) or a [`Connection`](crate::Connection) there.
+///
+/// SeaORM's own `begin` starts a plain transaction, even on the `&DatabaseTransaction` inside a
+/// [`Transaction`](crate::Transaction). So does the `save` of an `ActiveModelEx` on a plain pool.
+///
+/// Each batch of a backfill has its own id. With `on_pool = "non_atomic"`, a generic write inserts
+/// each event and each copy for `history` in its own transaction, so their ids differ.
 ///
 /// No event marks the end of a transaction. Its events are not delivered together, and only those
 /// with the same ordering key are delivered in order.

@@ -2,6 +2,26 @@
 //!
 //! JSON is serialised once and stays text until it reaches the consumer, so numbers never lose
 //! precision.
+//!
+//! # Decimals
+//!
+//! The trailing zeros of a captured decimal depend on the database. SQLite stores a float, which
+//! has no scale. On PostgreSQL, sqlx drops the scale of a zero, and reads a `BigDecimal` in groups
+//! of four digits, so `12.50` becomes `"12.5000"`. To get PostgreSQL's own text, use a `String`
+//! field with `select_as = "text", save_as = "numeric"`.
+//!
+//! # Exact values
+//!
+//! A captured event's `before` and `after` write both SQL `NULL` and JSON `null` as `null`, and
+//! truncate times to microseconds. If this loses information, the payload has the exact values in
+//! the additional key `hare_exact`, as in `{"before": {"details": null}}`.
+//!
+//! A `null` there means that a nullable JSON column holds the document `null`. A time there has
+//! more than six fractional digits, which only SQLite stores. Omitted columns and columns with
+//! `json_with` have no entries.
+//!
+//! History uses the key to restore rows exactly. Consumers can ignore it, and generated contracts
+//! do not list it.
 
 mod column;
 mod deserialize;

@@ -208,7 +208,8 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     /// must be at least `delay`.
     ///
     /// The key is also the [ordering key](Self::ordering_key), unless you set another. A retry
-    /// therefore never delivers an old value after a new one.
+    /// therefore never delivers an old value after a new one. A debounced message is never
+    /// [superseded](super::Enqueued::is_superseded).
     ///
     /// ```
     /// # use std::time::Duration;

@@ -46,6 +46,29 @@ use crate::wakeup::{OutboxWakeup, SignalBatch};
 ///
 /// The call waits for another transaction that has used the same key, but never for a delivery.
 ///
+/// On MariaDB and MySQL, the call starts the snapshot of a REPEATABLE READ transaction. If a relay
+/// has claimed the event since that snapshot, it cannot record its batch until your transaction
+/// ends. An open cancellation also delays the event with the same sequence in another outbox and,
+/// at SERIALIZABLE, the dispatch of other events. READ COMMITTED avoids this.
+///
+/// # Accuracy of the result
+///
+/// The result relies on the event's stored delivery state. If that state is lost, a due event can
+/// be reported as [`Cancelled`](Cancellation::Cancelled) although an attempt was made. That can
+/// follow:
+///
+/// - the removal of a subscription, one of its topics or its dead letter;
+/// - a catch-up, a switch to or from subscriptions, or a restore;
+/// - a PostgreSQL crash just after the claim of an event that was blocked by its ordering key.
+///
+/// A key keeps track of 32 undelivered events, which a paused subscription can exceed. It then
+/// forgets some, and logs `hare.schedule_key_overflow` unless they share an ordering key with the
+/// newest one.
+///
+/// The result stays [`TooLate`](Cancellation::TooLate) while a claimed event of the key is
+/// undelivered or a dead letter. In a PostgreSQL transaction above READ COMMITTED, it is also
+/// `TooLate` for a due event that a relay has dispatched since the snapshot.
+///
 /// # Errors
 ///
 /// - [`Error::Validation`] if the key is empty or longer than 255 characters.

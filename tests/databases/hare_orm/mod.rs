@@ -1,5 +1,5 @@
 //! The same writes produce the same events here and in the Python library hare-orm, except for the
-//! differences that `docs/reference/capturing.md` lists.
+//! differences that the rustdoc of `OperationFormat` lists.
 //!
 //! `write.py` creates the tables, makes its writes and leaves the tables empty. One strategy is
 //! enough here, because `tests/triggers/column_types.rs` compares both with the triggers.

@@ -149,7 +149,9 @@ impl<E: CapturedEntity> CapturedChange<E> {
 
     /// Returns the topic that the entity's template produces.
     ///
-    /// A topic longer than 255 characters is shortened.
+    /// Its `{operation}` is `inserted`, `updated`, `deleted` or `snapshot`, whereas
+    /// [`operation`](Self::operation) reports a snapshot as an insert. A topic longer than 255
+    /// characters is shortened.
     ///
     /// # Errors
     ///

@@ -147,7 +147,8 @@ pub trait CaptureProfile {
     /// is [`Entities::All`].
     ///
     /// The others behave as with an empty `operations()`. Their hooks run, and their cascades into
-    /// captured tables produce events.
+    /// captured tables produce events. They cannot be backfilled. If one already has capture
+    /// triggers, remove them.
     const ENTITIES: Entities = Entities::All;
 
     /// The columns to treat as `#[hare(sensitive)]`, such as `&[&user::Column::Password]`.

@@ -134,6 +134,23 @@ pub fn backfill<E: CapturedEntity>(db: &impl ConnectionTrait) -> Backfill<'_, E>
 type ProgressCallback<'c, E> = Box<dyn FnMut(&Progress<E>) + Send + 'c>;
 
 /// A builder for a [`backfill`]. The backfill runs when you await the builder.
+///
+/// [`resume_from`](Self::resume_from) and [`after`](Self::after) list the cases in which a resumed
+/// backfill starts over.
+///
+/// # Performance
+///
+/// A backfill reads rows in the order of the table's primary key, even if the entity's fields have
+/// another order, so its cost is linear. With [`on_progress`](Self::on_progress), such a table
+/// takes one extra scan. To avoid deadlocks with your writes, a backfill never waits for a row lock
+/// while it holds others.
+///
+/// Each batch can scan the whole table in two cases:
+///
+/// - The entity is a view of a table whose primary key has another order than the fields. Add an
+///   index in the order of the fields.
+/// - The primary key mixes `ASC` and `DESC` columns. Add an ascending index in the order of the
+///   primary key.
 #[must_use = "a backfill does nothing unless you `.await` it"]
 pub struct Backfill<'c, E: CapturedEntity> {
     conn: Conn<'c>,
@@ -212,6 +229,9 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     /// them. JSON documents and arrays count 32 times, because the model holds them in parsed form.
     /// The estimate does not include data that an `extend` function adds, or the growth of a row
     /// after it was measured.
+    ///
+    /// Measuring takes one extra query per `batch_size` rows, unless the backfill reads no
+    /// variable-length column.
     #[doc(alias = "max_bytes", alias = "memory limit")]
     pub fn memory_budget(mut self, bytes: usize) -> Self {
         self.scan.memory_budget = bytes;

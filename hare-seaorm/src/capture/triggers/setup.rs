@@ -20,6 +20,9 @@ use crate::error::{ConfigError, Error, is_retryable};
 ///
 /// First deploy the option to every process that writes these entities. The writes of a process
 /// without it get two events. Run it again whenever another entity gets the option.
+///
+/// It leaves current triggers unchanged. If no old process writes a table, as with a new one, you
+/// can install its triggers directly after the migration, with [`only`](Setup::only).
 pub fn install() -> Setup {
     Setup::new(Action::Install)
 }
@@ -30,6 +33,11 @@ pub fn install() -> Setup {
 /// It also restores triggers that were dropped or disabled, but installs none for an entity that
 /// never had them. It logs `hare.triggers_skipped` for each such entity, which needs [`install`].
 /// If the triggers are current, it blocks no write and needs no privilege.
+///
+/// The triggers never block `ALTER TABLE`. If a column of the entity is renamed, dropped or given
+/// another type, raw writes fail until the refresh. Any new type counts, even `text` for
+/// `varchar(80)`. A write of the library fails too if it makes one of your triggers or functions
+/// write that table.
 pub fn refresh() -> Setup {
     Setup::new(Action::Refresh)
 }
@@ -55,6 +63,12 @@ enum Action {
 /// notify a `ListenNotifyWakeup` too. The same applies to
 /// [`enable_transaction_ids`](crate::enable_transaction_ids). Triggers that write transaction ids
 /// keep doing so until you [`remove`] them, even if a process without that call refreshes them.
+///
+/// To stop writing ids, run [`remove`] and [`install`] in one transaction. A refresh from a process
+/// without the wakeup keeps the `NOTIFY`, unless the table's name or owner has changed.
+///
+/// Creating triggers briefly blocks writes to the table, and dropping them also blocks reads. A
+/// refresh normally replaces only their function, and blocks nothing.
 #[derive(Debug, Clone)]
 #[must_use = "nothing happens until you call `run` or `sql`"]
 pub struct Setup {

@@ -8,6 +8,49 @@
 //! statement. A write that takes several statements runs in its own transaction on a pool, and in a
 //! savepoint in a transaction.
 //!
+//! # Unsupported writes
+//!
+//! The library rejects a write if it cannot determine the affected rows.
+//!
+//! | Write | Rejected on |
+//! |---|---|
+//! | Update with a join | MySQL, MariaDB |
+//! | Update with a join, with `before_and_after` | SQLite, PostgreSQL (see below) |
+//! | Upsert whose update would cascade to captured rows | All databases |
+//! | Upsert that changes the primary key | MySQL, MariaDB, SQLite |
+//! | Upsert from a `SELECT` | MySQL, MariaDB |
+//! | Insert redirected with `insert.query().into_table(...)` | MySQL, MariaDB |
+//! | Primary key set by an expression | MySQL, MariaDB |
+//! | Primary key set by an expression, with `before_and_after` | SQLite |
+//! | Primary key set by an expression, if foreign keys cascade the change | All databases |
+//! | Write to a row with `0000-00-00` in its primary key | MySQL, MariaDB |
+//! | Write to two rows whose primary keys differ only in storage format | SQLite |
+//!
+//! The last case occurs, for example, when two rows have the same timestamp as their key, but only
+//! one stores the time zone. The restrictions for `before_and_after` also apply to entities with
+//! `skip_unchanged`, and to those that refuse a change of their ordering key.
+//!
+//! An assignment that cannot change a key is allowed:
+//!
+//! - `SET id = id`, which applications use to lock a row, and `id = LAST_INSERT_ID(id)` in an
+//!   upsert.
+//! - An upsert's `update_column` for a column that it conflicts on. On MySQL and MariaDB, every
+//!   unique index must contain the column. Equal values must be identical, as they are for integers
+//!   and UUIDs, but not in a collation that ignores case or trailing spaces, or for PostgreSQL's
+//!   `numeric`.
+//!
+//! PostgreSQL 18 and later support an update with a join under `before_and_after`. The exceptions
+//! are a plain SeaORM transaction, a table with `BEFORE UPDATE` triggers, and the multi-statement
+//! [strategy](crate::capture::Strategy).
+//!
+//! A [`Connection`](crate::Connection) or [`Transaction`](crate::Transaction) also rejects a
+//! sea-query statement that:
+//!
+//! - writes captured rows in a `WITH` clause, directly or through foreign keys, even if the main
+//!   statement is a `SELECT`;
+//! - writes captured rows and has its own `RETURNING` clause;
+//! - writes captured rows and is run with `stream`.
+//!
 //! # Cancel safety
 //!
 //! A cancelled single-statement write either takes effect together with its events or has no
