@@ -1,4 +1,4 @@
-//! The examples of `docs/reference/scheduling.md`.
+//! The examples of scheduled events in `docs/reference/custom-events.md`.
 
 use std::time::Duration;
 

@@ -53,7 +53,7 @@ async fn raw_sql_is_captured_unless_the_triggers_are_switched_off() -> Result<()
         .await?;
     txn.commit().await?;
 
-    let page = include_str!("../../docs/reference/triggers.md");
+    let page = include_str!("../../docs/reference/writes.md");
     let (_, sql) = page.split_once("```sql").unwrap();
     t.execute(sql.split_once("```").unwrap().0).await;
     assert_eq!(
