@@ -1,4 +1,4 @@
-//! The setup for Citus in `docs/reference/scaling.md`. `tests/extensions` runs it on a cluster.
+//! The setup for Citus in `docs/reference/databases.md`. `tests/extensions` runs it on a cluster.
 
 use hare_seaorm::capture::{CaptureProfile, Strategy};
 use sea_orm::DbErr;

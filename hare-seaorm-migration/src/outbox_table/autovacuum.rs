@@ -1,7 +1,7 @@
 //! The autovacuum parameters of a queue's table on PostgreSQL.
 //!
 //! A delivered event stays in the indexes of pending events until a vacuum, and each claim reads
-//! past the entries of its keys. `docs/reference/performance.md` has the measurements.
+//! past the entries of its keys. `docs/internals/benchmarks.md` has the measurements.
 
 use sea_orm_migration::prelude::*;
 

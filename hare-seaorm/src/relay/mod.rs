@@ -90,6 +90,12 @@ const NOT_FOR_SUBSCRIPTIONS: &str = "this relay has a delivery instead of subscr
 /// once, and events with the same ordering key are delivered strictly in order. A failed delivery
 /// is retried with exponential backoff and jitter, and blocks only its own key in the meantime.
 ///
+/// At its first start, flush or poll, a relay logs `hare.rule_never_matches` for each rule that
+/// other rules shadow, or that lies outside the topics of its relay, subscription or outer route.
+/// It checks routes, `dead_letter_policy`, `topic_retention`, `topics`, `exclude_topics` and
+/// `serve_subscriptions`. The routes of a run-time subscription are checked at its first event. A
+/// direct relay also logs this for `abandon_topics`, which applies only to subscriptions.
+///
 /// ```no_run
 /// # use hare_seaorm::{CallableDelivery, OutboxRelay, outbox};
 /// # async fn start(db: sea_orm::DatabaseConnection) -> Result<(), Box<dyn std::error::Error>> {

@@ -17,6 +17,21 @@ use crate::store::cleanup::{CleanupFilter, FinalState};
 /// Events for which no period is set are kept forever. Pass a `Retention` to
 /// [`OutboxRelay::retention`] or [`OutboxRelay::topic_retention`].
 ///
+/// # Deleted events and history
+///
+/// Before the library deletes events, it records the `created_at` of the newest one in the table
+/// `hare_horizon`, per outbox and topic. A [history](crate::history) may be incomplete before that
+/// time, so point-in-time queries for earlier times return an error. Cleanups and deleting dead
+/// letters are recorded too. The table keeps one row per topic permanently.
+///
+/// If the table is missing or the role lacks privileges on it, the library deletes the events
+/// anyway and logs `hare.horizon_not_recorded`. Any other failure to write the record prevents the
+/// deletion.
+///
+/// An outbox uses the `hare_horizon` in its own schema or database. If there is none, it uses the
+/// one in the connection's default schema. All relays and readers of the outbox must then have the
+/// same default schema.
+///
 /// [`OutboxRelay::retention`]: crate::relay::OutboxRelay::retention
 /// [`OutboxRelay::topic_retention`]: crate::relay::OutboxRelay::topic_retention
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
