@@ -58,6 +58,8 @@ pub struct ColumnErasureReport {
     pub remaining_extensions: BTreeSet<String>,
     /// The custom columns of the entity's outbox, `topic` if the entity uses `topic_with`, and
     /// `ordering_key` if it uses `ordering_key_with` or has the column in its `ordering_key`.
+    ///
+    /// It follows the entity's current options, so it omits places that only former options used.
     pub remaining_columns: BTreeSet<String>,
 }
 
@@ -81,7 +83,8 @@ impl ColumnErasureReport {
 ///
 /// The call scans the outbox and `hare_history`. On a pool, each transaction changes at most 256
 /// events. Undelivered events and dead letters keep the column, so call it again once they are
-/// delivered.
+/// delivered. While a new subscription is copying the retained events, all events of the outbox
+/// count as undelivered.
 ///
 /// ```
 /// # use hare_seaorm::{Error, capture::CapturedEntity, history};

@@ -45,6 +45,10 @@ use crate::store::subscriptions::erasure as deliveries;
 /// With `capture(history)`, both copies of each event are erased. So are the snapshots of the same
 /// rows from a [subscription's backfill](crate::Start::Backfill), which `hare_history` omits.
 ///
+/// The call logs `hare.erasure_incomplete` if the entity copies values to `outbox_columns`, its
+/// topic or its ordering key. In a PostgreSQL transaction above `READ COMMITTED`, it cannot see
+/// that a subscription has just queued an event, and logs `hare.erasure_unverified`.
+///
 /// # Errors
 ///
 /// - [`Error::Unsupported`] if several tenants share the outbox. Nothing is erased.

@@ -43,6 +43,10 @@ const MAX_WORDS: usize = 8;
 /// It scans the entity's outbox and its `hare_history`, once for the key and once for each earlier
 /// key of those rows. The result is unbounded.
 ///
+/// If an update that set the key is erased or has no `before`, the call cannot find the earlier key
+/// and logs `hare.history_incomplete`. Search for that key too. A spelling with other accents is
+/// never found.
+///
 /// # Errors
 ///
 /// - [`Error::Unsupported`] if the entity has a `sink`, if several tenants share the outbox, or if

@@ -87,6 +87,20 @@
 //! - After a change of the `ordering_key` template, only [`with_key`] finds a row's older events,
 //!   unless the entity has the `history` option.
 //!
+//! # Skipped updates
+//!
+//! With `skip_unchanged`, `hare_history` still records every update that changes a column of the
+//! model, even an ignored or excluded one. A history in an ordinary outbox lacks those updates:
+//!
+//! - [`History::at`] returns the ignored columns as `NotSet`, and [`History::differences`] omits
+//!   them. A change of these columns is not a gap.
+//! - An undo fails if a skipped update changed an ignored column after or between its changes.
+//! - An undo cannot detect a later update that changed only columns that `fields` or `exclude`
+//!   omit.
+//!
+//! These rules follow the entity's current options. If you remove a column from `ignore`, its
+//! earlier changes can appear as gaps.
+//!
 //! # Performance
 //!
 //! [`of`], [`of_id`] and [`with_header`] are unbounded: they hold all matching changes in memory.
@@ -97,8 +111,8 @@
 //! PostgreSQL and SQLite, a lookup or an erasure there scans the whole table, unless a migration
 //! has called `OutboxTable::index_previous`. Loading a history also queries the row itself.
 //!
-//! [`with_header`] scans the whole table. On PostgreSQL, you can avoid the scan with an index on
-//! the header:
+//! [`with_header`] scans `hare_history` and the outbox of every captured entity. On PostgreSQL, an
+//! index on the header avoids the scan of one table, so create it on each large one:
 //!
 //! ```sql
 //! CREATE INDEX hare_history_request ON hare_history ((headers ->> 'request'));

@@ -47,6 +47,18 @@ use crate::store::row_security::Command;
 /// The result is unbounded: it holds all of the row's changes in memory. To read a long history,
 /// use [`of_paged`](super::of_paged).
 ///
+/// The call also reads the row, to compare it with its last event. If the role may not read the
+/// table, the call fails in a transaction, and succeeds with a warning on a pool.
+///
+/// # Warnings
+///
+/// The call logs `hare.history_incomplete` once per process, entity and cause:
+///
+/// - The row cannot be read. [`History::at`] then assumes no change since the last event.
+/// - The entity lacks `history`, and its `ordering_key` template has changed. Only
+///   [`with_key`](super::with_key) finds the older events.
+/// - The row was updated to the key of an earlier row, which the history omits.
+///
 /// # Errors
 ///
 /// - [`Error::Unsupported`] if the entity has a `sink`, because no outbox stores its changes.
@@ -73,6 +85,9 @@ where
 ///
 /// A deleted row is found only by the exact spelling of its key. For an erasure request, use
 /// [`with_key`](super::with_key), which finds more events.
+///
+/// If the row's key was changed, pass the new key. The history of the old key ends at the last
+/// event before the change, and [`History::at`] fails for later times.
 ///
 /// The result is unbounded: it holds all of the row's changes in memory. To read a long history,
 /// use [`of_id_paged`](super::of_id_paged).

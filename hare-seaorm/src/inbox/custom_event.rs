@@ -17,6 +17,9 @@ use crate::outbox::{self, CustomEvent, OutboxEvent};
 /// A [typed handler](crate::Subscription::typed) that takes it subscribes to the topic of `T`. `M`
 /// is the model of the outbox.
 ///
+/// A payload that does not fit `T` is a failed attempt. The relay does not start if the topic
+/// contains `*` or `?`.
+///
 /// ```
 /// use hare_seaorm::{CustomEvent, ReceivedEvent, Subscription};
 ///

@@ -27,12 +27,21 @@ use crate::outbox::OutboxEvent;
 /// If a call fails, panics or times out, the relay calls the handler again with fewer events, until
 /// the failing ones are alone. Only those count an attempt. The handler must therefore tolerate
 /// events that it has partly processed. An [`unavailable`](crate::DeliveryError::unavailable) or
-/// [`throttled`](crate::DeliveryError::throttled) error applies to all events of the call.
+/// [`throttled`](crate::DeliveryError::throttled) error applies to all events of the call. After
+/// an outage, the first call has a single event. Beyond
+/// [`max_unavailable`](Self::max_unavailable), a throttled call is split too.
+///
+/// The relay logs each split as `hare.batch_split`, and splits even if the error is permanent. An
+/// event that cannot be decoded fails without a call.
 impl<M: OutboxEvent> Subscription<M> {
     /// Sets the maximum number of events in one call of a batch handler.
     ///
     /// The default is 100, whatever the relay's `batch_size` is. The range is 1 to 10,000. Events
     /// that a condition skips count towards it.
+    ///
+    /// A batch can be smaller to fit the relay's memory budget, and where the number of ordering
+    /// keys in a backlog changes. With a [`rate_limit`](Self::rate_limit), a call has at most
+    /// [`burst`](Self::burst) events, and waits up to a second for them to be allowed.
     #[doc(alias = "bulk", alias = "batch handler")]
     pub fn batch_size(self, events: usize) -> Self {
         self.for_batches("batch_size")
@@ -44,6 +53,9 @@ impl<M: OutboxEvent> Subscription<M> {
     /// The handler is called as soon as the batch is full, or its oldest event was written this
     /// long ago. The default is zero, so a call has the events that are pending at that moment. The
     /// maximum is one day. The wait counts as lag.
+    ///
+    /// The time from the write to its commit is part of the wait, so choose a wait that is longer
+    /// than your transactions.
     ///
     /// Retries, scheduled events, replays, [`flush`](crate::OutboxRelay::flush) and
     /// [`poll_once`](crate::OutboxRelay::poll_once) do not wait. A shutdown leaves the waiting

@@ -42,6 +42,13 @@ impl<M: OutboxEvent> Subscription<M> {
     /// [policy](Self::dead_letter_policy). If you retry it, it becomes a dead letter again unless
     /// you have raised the limit. The limit does not apply to a replay, or to an event that a
     /// condition skips.
+    ///
+    /// The writes of a [batch handler](Self::batch_size) continue the depth of the call's deepest
+    /// event, which can overstate the depth under steady load. With a limit, each call has events
+    /// of only one depth.
+    ///
+    /// An event that is due in the future has depth 0. A `not_before` that has already passed does
+    /// not restart the depth, so use `delay` if a handler can fall far behind.
     #[doc(
         alias = "loop",
         alias = "recursion",

@@ -103,6 +103,10 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// Store no other value in the column until every writer has the field. Otherwise the handler
     /// can get this value for a row that has another, and the relay logs `hare.field_substituted`.
+    ///
+    /// The warning is logged once per handler and field, if a substitute is newer than an event
+    /// with another value. A process compares only the events that it has read since it started, so
+    /// it can miss a case. It does not check the values that an [`upcast`](Self::upcast) adds.
     pub fn default_value(self, column: impl ColumnTrait, value: impl Into<Value>) -> Self {
         self.with_changes("default_value", |changes| {
             changes.default_value(column, value)

@@ -45,7 +45,19 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// Updates need `payload = "before_and_after"`. An older event that lacks a compared value is a
     /// failed attempt. A [`default_value`](Self::default_value) or an [`upcast`](Self::upcast) can
-    /// supply a missing field.
+    /// supply a missing field. Otherwise a replay stops at that event.
+    ///
+    /// Decimals are compared without their scale, timestamps without their offset, and JSON without
+    /// the order of keys or the notation of numbers. For a field with `select_as`, pass the value
+    /// as the cast returns it.
+    ///
+    /// The relay does not start in these cases:
+    ///
+    /// - The condition can get updates, and the entity lacks `payload = "before_and_after"`.
+    /// - The column is omitted from events, uses `json_with` or belongs to another entity.
+    /// - The value has another type than the field.
+    /// - An update of the column can write no event, because of `operations` or `skip_unchanged`.
+    /// - The subscription also has [`on_delete`](Self::on_delete).
     #[doc(alias = "transition", alias = "changed to")]
     pub fn when_becomes(self, column: impl ColumnTrait, value: impl Into<Value>) -> Self {
         self.with_changes("when_becomes", |changes| {

@@ -122,9 +122,22 @@ impl<M: OutboxEvent> Subscription<M> {
     /// [rename](crate::admin::OutboxAdmin::rename_subscription). They are kept forever, unless the
     /// relay has a [`Retention::inbox`](crate::Retention::inbox).
     ///
+    /// A run-time subscription's inbox is cleaned once the relay has had an event for it. If
+    /// another subscription keeps an event without an ordering key for longer than the ids, a
+    /// replay runs the function again.
+    ///
+    /// `once("billing", ...)` continues the ids of `Inbox::new("billing")`.
+    ///
     /// Each call holds a connection of `db`. Unless you set a [`concurrency`](Self::concurrency),
-    /// all `once` handlers of a pool together use at most half of it, or one connection. A call
-    /// that times out is rolled back, and its running statement is ended on the server.
+    /// all `once` handlers of a pool together use at most half of it, or one connection. The limit
+    /// covers every relay and replay of the process. One handler leaves a connection of that half
+    /// to the others, so it makes four calls at a time on a pool of ten. Waiting for a connection
+    /// of the half is not an attempt, and does not count towards the timeout.
+    ///
+    /// A call that times out is rolled back, and its running statement is ended on the server. If
+    /// that fails, the relay logs `hare.call_not_aborted` and waits up to a minute for the
+    /// statement. It cannot interrupt a SQLite statement, a commit on MariaDB or MySQL, or the wait
+    /// for a synchronous standby.
     ///
     /// A closure must be an async closure: `async |txn: &Transaction, event: outbox::Model| ...`.
     /// The relay does not start if the function takes a `Vec`.

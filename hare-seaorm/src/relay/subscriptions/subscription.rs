@@ -54,6 +54,10 @@ type Override = Box<dyn Fn(&mut RelayOptions) + Send + Sync>;
 /// `hare_seaorm_migration::recommended_migrations()`. It keeps collecting events while no relay
 /// serves it, until it is [removed](crate::admin::OutboxAdmin::remove_subscription).
 ///
+/// All subscriptions of a relay share its memory budget. A subscription's delivery cannot write to
+/// a report column (`store_reports_in`). It cannot be a [`Receiver`] either, so set the limits on
+/// the subscription.
+///
 /// The setters do not validate their arguments. All options are checked when the relay starts.
 #[doc(alias = "fan-out", alias = "consumer group", alias = "subscriber")]
 #[derive_where(Debug)]
@@ -118,6 +122,11 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// It has no effect if the subscription is already stored. To get the retained events of a
     /// topic that you add later, [catch up](crate::admin::OutboxAdmin::catch_up_subscription).
+    ///
+    /// [`Start::Backfill`] covers the entities of the process that runs it. If several have the
+    /// same table, label and topic, each row gets one snapshot, from the entity with the most
+    /// fields in its events. A missing table is skipped with a warning. If none exists, the
+    /// backfill fails and is retried. The snapshots reach neither the live feed nor `hare_history`.
     pub fn start_at(mut self, start: Start) -> Self {
         self.start = Some(start);
         self
