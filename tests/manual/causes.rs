@@ -1,4 +1,4 @@
-//! The examples of `docs/reference/causes.md`.
+//! The examples of "Causes and loops" in `docs/reference/handlers.md`.
 
 mod fine {
     use hare_seaorm::ChangeCapture;
