@@ -53,8 +53,14 @@ impl Sender {
 /// other topics or [catches up](crate::admin::OutboxAdmin::catch_up_subscription). The message id
 /// has at most 73 ASCII characters.
 ///
+/// A retried dead letter keeps its message id. A retry after a change of the suffix does not, so
+/// the broker stores it again.
+///
 /// **Call this function in the task in which the relay calls the delivery**, before you pass the
 /// event to another task. The subscription is not known elsewhere.
+///
+/// A wrapper must likewise call a broker's delivery in that task. If it sends one event to the same
+/// broker twice, the broker drops the second message, so use two subscriptions instead.
 ///
 /// Also send the [event id](OutboxEvent::id), which consumers use to deduplicate events.
 ///

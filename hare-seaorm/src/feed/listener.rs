@@ -23,6 +23,9 @@ use crate::store::Store;
 /// The stream continues after a notice and after database errors. It ends only if the feed's task
 /// panics or its runtime shuts down. Drop the listener to stop listening.
 ///
+/// After a database error, the feed logs `hare.feed_failed`, and catches up once the database is
+/// available again.
+///
 /// # Cancel safety
 ///
 /// Waiting for the next item is cancel safe.
@@ -92,6 +95,8 @@ impl<M: OutboxEvent> Listener<M> {
     /// It also advances past the events that the filter excludes. Send it to the client with each
     /// notice, and periodically. Otherwise the client of a quiet topic keeps a position that
     /// retention eventually invalidates.
+    ///
+    /// Give a server-sent event that carries the position some data, or Firefox ignores its id.
     pub fn position(&self) -> String {
         let mark = match &self.backlog {
             Some(backlog) => Some(backlog.position.clone()),

@@ -62,6 +62,9 @@
 //! Connect the feed to the server that the writers use. Other servers cannot see their open
 //! transactions.
 //!
+//! The feed needs `SELECT` on the outbox and on `hare_horizon`. Without the second privilege, it
+//! logs `hare.feed_horizon_unreadable`, and every resume causes [`MissedReason::Deleted`].
+//!
 //! # Exceptions
 //!
 //! A listener can miss an event without a notice in these cases:

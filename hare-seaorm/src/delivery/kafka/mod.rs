@@ -72,6 +72,18 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// All events of a batch are sent concurrently. A message that the brokers reject fails only its
 /// own event.
 ///
+/// # Error classification
+///
+/// | Condition | Classified as |
+/// |---|---|
+/// | No broker responds, or authentication fails | [Unavailable](DeliveryError::unavailable) |
+/// | The topic has no leader or too few replicas | Unavailable |
+/// | The producer may not write idempotently (`ClusterAuthorizationFailed`) | Unavailable |
+/// | The idempotent producer has lost its sequence state | Unavailable |
+/// | The message is too large or violates the topic's rules | [Failed](DeliveryError::failed) |
+/// | The topic does not exist, or the user may not write to it | Failed |
+/// | The message is not acknowledged in time, although its topic is available | Failed |
+///
 /// # Broker outages
 ///
 /// A topic is [unavailable](DeliveryError::unavailable) if none of its messages is acknowledged for
@@ -90,6 +102,10 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// relay's [`delivery_timeout`](crate::OutboxRelay::delivery_timeout). The remaining events are
 /// then retried, which can cause duplicates. Choose a `batch_size` that the quota lets through in a
 /// third of that time.
+///
+/// These events count as [throttled](DeliveryError::throttled), or as failed if another broker kept
+/// answering the producer. A connection that dies silently looks like a quota, so it is replaced
+/// only at `delivery_timeout`.
 ///
 /// # TLS, authentication and compression
 ///

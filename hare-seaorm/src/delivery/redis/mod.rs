@@ -88,8 +88,10 @@ use crate::outbox::OutboxEvent;
 ///
 /// The hosts are the Sentinels, and `name` is their name for the primary. The user and password are
 /// for the primary. For those of the Sentinels, append
-/// `?sentinel_username=...&sentinel_password=...`. Both users need permission for `ROLE`. With
-/// `rediss+sentinel://`, all connections use TLS.
+/// `?sentinel_username=...&sentinel_password=...`. Percent-encode both passwords. Both users need
+/// permission for `ROLE`, and that of the Sentinels also for `SENTINEL MASTERS`. With
+/// `rediss+sentinel://`, all connections use TLS. Redis is unavailable while no Sentinel names a
+/// working primary.
 ///
 /// **The old primary acknowledges entries until Sentinel demotes it, and then discards them.** This
 /// takes about ten seconds after `SENTINEL FAILOVER`, and longer in a network partition. To limit

@@ -439,6 +439,9 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     ///
     /// `count` must be at least 1, and defaults to 5. `pause` must be greater than zero and at most
     /// one hour, and defaults to 5 seconds. Keep it shorter than the relay's `retry_max`.
+    ///
+    /// After an operator's retry, requests pass until one fails. A retry does not end a pause that
+    /// the endpoint has requested with `Retry-After`.
     #[must_use]
     pub fn circuit_breaker(self, count: u32, pause: Duration) -> Self {
         self.update_options(|options| {
