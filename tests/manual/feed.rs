@@ -1,4 +1,4 @@
-//! The examples of `docs/reference/live-feed.md`.
+//! The examples of the live feed in `docs/reference/consumers.md`.
 
 use axum::extract::State;
 use axum::http::HeaderMap;

@@ -1,4 +1,5 @@
-//! The example in `docs/reference/brokers.md` that keeps a compacted Kafka topic equal to a table.
+//! The example in `docs/reference/deliveries.md` that keeps a compacted Kafka topic equal to a
+//! table.
 //!
 //! A broker compacts at a time of its choosing, so the test keeps each key's last value itself.
 
