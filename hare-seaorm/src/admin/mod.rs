@@ -20,6 +20,27 @@
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! # Methods and commands
+//!
+//! | `hare-outbox` command | Method |
+//! |---|---|
+//! | `status` | [`AllSubscriptions::status`], [`OutboxAdmin::audit_log_status`] |
+//! | `show`, `tail` | [`OutboxAdmin::show`], [`OutboxAdmin::tail`] |
+//! | `retry` | [`AllSubscriptions::retry_waiting`] |
+//! | `retrying list` | [`RetryingEvents::list`] |
+//! | `retrying dead-letter` | [`RetryingEvents::dead_letter`] |
+//! | `dead list` | [`AllSubscriptions::list_dead_letters`] |
+//! | `dead show` | [`AllSubscriptions::show_dead_letter`] |
+//! | `dead retry` | [`AllSubscriptions::retry_dead_letters`] |
+//! | `dead delete` | [`AllSubscriptions::remove_dead_letters`] |
+//! | `cancel` | [`OutboxAdmin::cancel_scheduled`] |
+//! | `pause`, `resume` | [`OutboxAdmin::pause`], [`OutboxAdmin::resume`] |
+//! | `paused` | [`AllSubscriptions::pauses`] |
+//! | `replay` | [`OutboxAdmin::relay_to`] |
+//! | `subscriptions list` | [`OutboxAdmin::subscriptions`] |
+//! | `cleanup` | [`OutboxAdmin::cleanup_published`], [`OutboxAdmin::cleanup_dead_lettered`] |
+//! | `check` | [`OutboxAdmin::check`] |
 
 mod all_subscriptions;
 mod audit_log;

@@ -86,7 +86,8 @@ impl OutboxAdmin {
     /// # Errors
     /// Awaiting the pause returns [`Error::Config`] if the pattern is invalid, the duration is
     /// zero, or the outbox table or `hare_operation` is missing. It returns [`Error::Database`] if
-    /// a statement fails.
+    /// a statement fails. On MariaDB and MySQL, a table counts as missing if the database user has
+    /// no privilege on it.
     #[doc(alias = "suspend")]
     pub fn pause(&self, topic: impl Into<String>) -> Pause<'_> {
         Pause {

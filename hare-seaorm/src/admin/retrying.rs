@@ -76,7 +76,8 @@ impl RetryingEvents<'_> {
     /// even without an [operator name](OutboxAdmin::operator). No relay's observer is notified.
     ///
     /// Each dead letter blocks its ordering key until you retry or delete it, whatever the relay's
-    /// [`DeadLetterPolicy`](crate::relay::DeadLetterPolicy) is.
+    /// [`DeadLetterPolicy`](crate::relay::DeadLetterPolicy) is. The retention of dead letters
+    /// applies to it.
     ///
     /// A relay whose lease has expired may still complete its send. If that succeeds, an event
     /// without an ordering key is recorded as delivered. Any other event stays a dead letter.

@@ -14,8 +14,8 @@
 //! # }
 //! ```
 //!
-//! The pages work without JavaScript and load nothing from other servers. The statistics on the
-//! overview page are cached and shared by all viewers.
+//! The pages work on a phone, follow the device's light or dark theme, and load nothing from other
+//! servers. JavaScript is optional: it only refreshes the numbers and adds *Select all*.
 //!
 //! # Security
 //!
@@ -27,6 +27,68 @@
 //!
 //! The dashboard logs `hare.dashboard_without_login` at the first request that has neither an
 //! `Authorization` nor a `Cookie` header, unless its host is `localhost`, `127.0.0.1` or `[::1]`.
+//! Ignore that warning if you authenticate in another way, such as with client certificates.
+//!
+//! # Alerts
+//!
+//! The overview shows an alert for each unavailable receiver, and if a relay has bypassed the
+//! subscriptions in the last 10 minutes. It also shows these conditions of a subscription, with the
+//! most urgent first:
+//!
+//! | Condition | Meaning |
+//! |---|---|
+//! | *Unserved* | No relay has served it for a minute |
+//! | *Start failed* | Its backfill or the copy of its retained events failed; see the relay's log |
+//! | *Unavailable* | The last send of a pending event found the receiver unavailable |
+//! | *Dead letters* | It has at least one dead letter |
+//! | *Lagging* | One of its events, or an undispatched one, has been due for a minute |
+//! | *Retrying* | A pending event has failed or was throttled |
+//! | *Paused* | Some or all of its topics are paused for this subscription |
+//! | *Starting* | It does not have all its retained events or its backfill yet |
+//!
+//! An outage counts no attempt, so its events are listed under *Pending*. They are under *Retrying*
+//! only if they had failed or were throttled before.
+//!
+//! # Filters and actions
+//!
+//! | Field on the *Events* page | Matches |
+//! |---|---|
+//! | *Search* | An event id, or part of a topic, ordering key or last error |
+//! | *Topic* | A topic name, or a prefix followed by `*` |
+//! | *Exact key* | One ordering key |
+//! | *Payload or headers* | Part of the payload or headers |
+//!
+//! To filter any page by subscription, add `?subscription=NAME`. Without that filter, counts and
+//! charts include an event once for each subscription. The parameter `exact_topic` selects a topic
+//! without treating `*` as a wildcard.
+//!
+//! A bulk action asks for confirmation, and skips a selected row whose status has changed since. In
+//! a script, a form without `subscription` affects only the outbox table. Add `select=all` to
+//! include the subscriptions.
+//!
+//! A pause of the whole outbox can be resumed only from the outbox's pages. A topic whose name
+//! contains `*` or `?` cannot be paused on its own, so the form suggests the narrowest pattern that
+//! includes it.
+//!
+//! # Large tables
+//!
+//! | Content | Shown | Where to find the rest |
+//! |---|---|---|
+//! | Topics of a subscription | 2,000 characters | `hare-outbox subscriptions list --json` |
+//! | Failed attempts of an event | The latest 50 | `hare-outbox show` |
+//! | Errors in lists and alerts | 500 characters | The event's page |
+//! | Changed fields and headers | 200 of each, 2,000 characters per value | `hare-outbox show` |
+//! | Audit log | The latest 100 actions | The table `hare_operation` |
+//! | The number of changes in `hare_history` | Up to 200,000 | `hare-outbox status` |
+//!
+//! An event's page lists the other events of its ordering key. That search has a time limit, so on
+//! a large outbox it lists only recent events and links to older ones. It is faster if a migration
+//! has called `OutboxTable::index_previous`.
+//!
+//! The statistics on the overview page are cached and shared by all viewers. The charts cover the
+//! retained events of the last hour. A subscription's charts and delivery rate count only the
+//! outbox's newest 100,000 events, so its rate is too low while it is further behind than that. The
+//! charts of all subscriptions count the newest 100,000 deliveries.
 
 mod cache;
 mod chart;

@@ -72,6 +72,8 @@ pub(crate) struct Arguments {
     #[arg(long, global = true, help_heading = GLOBAL_HEADING, value_name = "NAME")]
     pub(crate) subscription: Option<String>,
     /// Print one JSON object per line, with stable field names
+    ///
+    /// Progress, warnings and errors still go to standard error.
     #[arg(long, global = true, help_heading = GLOBAL_HEADING)]
     pub(crate) json: bool,
     /// Name to record in the audit log, instead of your user and host
@@ -85,9 +87,15 @@ pub(crate) struct Arguments {
 pub(crate) enum Command {
     /// Count pending events and dead letters, and list unavailable receivers
     ///
-    /// If the outbox has subscriptions, also count the events of each.
+    /// If the outbox has subscriptions, also count the events of each. The JSON object then has the
+    /// fields `undispatched`, `subscriptions` and `unsubscribed_topics`.
     ///
-    /// For the audit log (--table hare_history), count the recorded changes.
+    /// In JSON, `outages` lists the `subscription`, `topics`, `error` and `waiting_since` of each
+    /// unavailable receiver. The time is when its oldest failed event became due.
+    ///
+    /// For the audit log (--table hare_history), count the recorded changes, including erased ones.
+    /// This takes longer as the table grows. In JSON, `audit_log` is then true, and the result is
+    /// in `changes`, `oldest_change_at` and `newest_change_at`.
     Status {
         /// Add a row for each topic
         #[arg(long)]
@@ -96,12 +104,21 @@ pub(crate) enum Command {
         filter: TopicOptions,
     },
     /// Show an event and why it has not been delivered
+    ///
+    /// If the outbox has subscriptions, list the event's state in each. To see its failed attempts,
+    /// select a subscription.
     Show {
         /// Event ID
         #[arg(value_parser = parse_id)]
         id: Uuid,
     },
     /// List recent events and follow new ones
+    ///
+    /// If the outbox has subscriptions, a published event has the status `dispatched` instead of
+    /// `delivered`. Every event of the audit log has the status `recorded`.
+    ///
+    /// The command warns if it may have missed events, for example because they are deleted on
+    /// delivery.
     Tail {
         /// Number of recent events to list, at most 10000
         #[arg(
@@ -139,7 +156,10 @@ pub(crate) enum Command {
     },
     /// Send delivered events to a broker again
     ///
-    /// Only events that are still in the outbox table can be replayed. Erased events are skipped.
+    /// Only events that are still in the outbox table can be replayed. Erased events are skipped,
+    /// and counted separately.
+    ///
+    /// The command fails if a send fails 25 times.
     #[command(after_help = REPLAY_EXAMPLES)]
     Replay(ReplayOptions),
     /// Pause delivery of a topic on all relays
@@ -248,6 +268,8 @@ impl Command {
 #[derive(Subcommand)]
 pub(crate) enum SubscriptionCommand {
     /// List subscriptions with their state, backlog and topics
+    ///
+    /// The backlog includes only dispatched events.
     List,
     /// Create a subscription
     ///

@@ -51,11 +51,19 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// [Erased](crate::history::erase) events are skipped, because their payloads no longer match
     /// the contract. [`Progress::skipped`] and the log event `hare.replay_skipped` report their
     /// number. With [`previous_events`](Self::previous_events), the event after a skipped one names
-    /// the predecessor of the skipped one. Skipping an update or a delete can leave the consumer
-    /// with an outdated row, so the replay then logs the warning `hare.replay_incomplete`.
+    /// the predecessor of the skipped one. An erased event is still named as a predecessor if it is
+    /// outside the replay's range, or if its successor is a new event rather than a replayed one.
+    ///
+    /// Skipping an update or a delete can leave the consumer with an outdated row, so the replay
+    /// then logs the warning `hare.replay_incomplete`. An event from which only a column was erased
+    /// is sent without that field, which `hare_erased` names in the payload. The replay then logs
+    /// `hare.replay_lacks_fields`.
     ///
     /// If the outbox has subscriptions, a replay of the whole outbox leaves out their backfills. It
-    /// also leaves out an event that is not due yet, and the later events of its key.
+    /// also leaves out an event that is not due yet or can still be cancelled, and the later events
+    /// of its key, and logs `hare.replay_withheld`. A replay that starts in the middle first scans
+    /// the earlier events for such keys. Resuming does not go back to a withheld event, so replay
+    /// its key from the beginning once the event has been delivered.
     ///
     /// Use a replay to restore a receiver that lost its data, or to initialise a new one. Create a
     /// separate relay with that receiver's delivery, without starting it. The replay uses the
