@@ -335,9 +335,19 @@ impl DeliveryError {
     }
 
     /// Reclassifies the error as [`failed`](Self::failed), so that it counts as an attempt.
-    pub(crate) fn into_failed(mut self) -> Self {
+    pub(super) fn into_failed(mut self) -> Self {
         self.kind = Kind::Failed;
         self
+    }
+
+    /// Turns a [`busy`](Self::busy) error into a failure if its destination has accepted a later
+    /// send. The destination is then working, so the event itself caused the error.
+    pub(crate) fn resolve_busy(self, has_accepted_later: bool) -> Self {
+        if self.is_busy() && has_accepted_later {
+            self.into_failed()
+        } else {
+            self
+        }
     }
 
     /// Returns `true` if the error was created with [`not_started`](Self::not_started).

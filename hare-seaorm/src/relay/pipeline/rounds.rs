@@ -139,8 +139,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         }
     }
 
-    /// Turns a `busy` error into a failure if its destination accepted a later event of the round.
-    /// The destination is then working, so the event itself caused the error.
+    /// [Resolves](DeliveryError::resolve_busy) the `busy` errors of a round by its later events.
     fn blame_busy_events(&self, events: &[E::Model], results: Vec<SendResult>) -> Vec<SendResult> {
         if !results
             .iter()
@@ -155,10 +154,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             .collect();
         let blame = |(event, result): (&E::Model, SendResult)| {
             let last = last_accepted.get(&destination(event));
-            result.map_err(|error| match last {
-                Some(&last) if error.is_busy() && event.sequence() < last => error.into_failed(),
-                _ => error,
-            })
+            result.map_err(|error| error.resolve_busy(last > Some(&event.sequence())))
         };
         zip(events, results).map(blame).collect()
     }

@@ -107,12 +107,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             }
             tokens -= self.sends(&events);
             if let Some((event, error)) = busy.take() {
-                let error = if has_failure {
-                    error
-                } else {
-                    error.into_failed()
-                };
-                self.record_result(event, Err(error), false);
+                self.record_result(event, Err(error.resolve_busy(!has_failure)), false);
             }
             *busy = self.record_call(lanes, indexes, events, results);
             let unsent: usize = lanes.iter().map(|lane| lane.events.len()).sum();

@@ -1,6 +1,5 @@
-//! Decides whether a [`busy`](DeliveryError::busy) error is an outage, or was caused by its event.
-//!
-//! If the destination accepts a call that started later, it is working and the event has failed.
+//! Keeps the `busy` errors of individual calls until calls that started later can
+//! [resolve](DeliveryError::resolve_busy) them. The errors that remain are outages.
 
 use std::time::Duration;
 
@@ -24,16 +23,15 @@ pub(super) struct BusyCall<M> {
 impl<E: OutboxEntity> BatchSender<'_, E> {
     /// Removes and fails the `calls` whose destinations have accepted a later call.
     pub(super) fn blame_busy_calls(&mut self, calls: &mut Vec<BusyCall<E::Model>>) {
-        for call in std::mem::take(calls) {
+        let slots = &self.pipeline.slots;
+        for mut call in std::mem::take(calls) {
             let destination = self.control.destination(call.event.sequence());
-            if self
-                .pipeline
-                .slots
-                .has_accepted_after(destination, call.number)
-            {
-                self.record_result(call.event, Err(call.error.into_failed()), false);
-            } else {
+            let has_accepted_later = slots.has_accepted_after(destination, call.number);
+            call.error = call.error.resolve_busy(has_accepted_later);
+            if call.error.is_busy() {
                 calls.push(call);
+            } else {
+                self.record_result(call.event, Err(call.error), false);
             }
         }
     }
