@@ -1,8 +1,38 @@
-//! A task that does not outlive its batch.
+//! Runs the futures of batches, in the current task or in tasks that do not outlive their batch.
 
-use futures_util::FutureExt;
+use std::future::pending;
+
 use futures_util::future::BoxFuture;
+use futures_util::stream::{FuturesUnordered, Next};
+use futures_util::{FutureExt, StreamExt};
 use tokio::task::JoinHandle;
+
+/// A set of futures, with a hidden one that never ends.
+///
+/// A `FuturesUnordered` wakes its task again whenever it has polled all its futures. With a single
+/// future, that would double the wakeups of the relay.
+pub(in crate::relay) struct FutureSet<'a, T>(FuturesUnordered<BoxFuture<'a, T>>);
+
+impl<T: 'static> Default for FutureSet<'_, T> {
+    fn default() -> Self {
+        Self(FuturesUnordered::from_iter([pending().boxed()]))
+    }
+}
+
+impl<'a, T> FutureSet<'a, T> {
+    pub(in crate::relay) fn is_empty(&self) -> bool {
+        self.0.len() == 1
+    }
+
+    pub(in crate::relay) fn push(&mut self, future: BoxFuture<'a, T>) {
+        self.0.push(future);
+    }
+
+    /// Waits for a future to end, and never returns `None`. This method is cancel safe.
+    pub(in crate::relay) fn next(&mut self) -> Next<'_, FuturesUnordered<BoxFuture<'a, T>>> {
+        self.0.next()
+    }
+}
 
 /// A spawned task, which is aborted when this value is dropped.
 #[derive(Debug)]

@@ -4,17 +4,15 @@
 //! awaits [`InFlightBatches::next`] or [`InFlightBatches::drive_during`].
 
 use std::collections::BTreeSet;
-use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
-use futures_util::stream::FuturesUnordered;
-use futures_util::{FutureExt, StreamExt};
+use futures_util::FutureExt;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::error::Error;
+use crate::relay::batch::task::FutureSet;
 use crate::relay::pipeline::settle::Settled;
 use crate::relay::planner::Load;
 use crate::relay::shared::state::PipelineState;
@@ -86,18 +84,6 @@ impl FreedKeys {
     }
 }
 
-/// The futures of the batches, and one more that never ends.
-///
-/// A `FuturesUnordered` wakes its task again whenever it has polled all its futures. With a single
-/// batch, that would double the wakeups of the relay.
-struct BatchFutures<'a>(FuturesUnordered<BoxFuture<'a, (BatchSize, SettledPart)>>);
-
-impl Default for BatchFutures<'_> {
-    fn default() -> Self {
-        Self(FuturesUnordered::from_iter([pending().boxed()]))
-    }
-}
-
 /// Carries the parts that are settled before their batches end.
 struct EarlyParts {
     sender: mpsc::UnboundedSender<(BatchSize, SettledPart)>,
@@ -114,7 +100,7 @@ impl Default for EarlyParts {
 #[derive(Default)]
 pub(super) struct InFlightBatches<'a> {
     early_parts: EarlyParts,
-    batches: BatchFutures<'a>,
+    batches: FutureSet<'a, (BatchSize, SettledPart)>,
     load: Load,
     has_isolated_event: bool,
     /// Whether a batch, or a part of one, has ended since the flag was last cleared.
@@ -128,7 +114,7 @@ pub(super) struct InFlightBatches<'a> {
 
 impl<'a> InFlightBatches<'a> {
     pub(super) fn is_empty(&self) -> bool {
-        self.batches.0.len() == 1
+        self.batches.is_empty()
     }
 
     pub(super) fn has_isolated_event(&self) -> bool {
@@ -156,7 +142,7 @@ impl<'a> InFlightBatches<'a> {
             remaining: size,
             early_parts: self.early_parts.sender.clone(),
         };
-        self.batches.0.push(batch(occupancy).boxed());
+        self.batches.push(batch(occupancy).boxed());
     }
 
     /// Waits for a batch, or a part of one, to end. Returns `false` at once if there is no batch.
@@ -170,7 +156,7 @@ impl<'a> InFlightBatches<'a> {
         tokio::select! {
             biased;
             Some((size, part)) = self.early_parts.receiver.recv() => self.end_part(size, part),
-            Some((size, part)) = self.batches.0.next() => {
+            Some((size, part)) = self.batches.next() => {
                 while let Ok((size, part)) = self.early_parts.receiver.try_recv() {
                     self.end_part(size, part);
                 }

@@ -2,40 +2,38 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use futures_util::stream::FuturesUnordered;
-use futures_util::{FutureExt, StreamExt};
 
 use super::blocking::Blocking;
-use crate::relay::batch::task::{OwnedTask, share_newest_task};
+use crate::relay::batch::task::{FutureSet, OwnedTask, share_newest_task};
 
 /// The running workers. Dropping this value cancels them.
 pub(super) struct Workers {
     spawns: bool,
-    /// Also has a future that never ends, so that the set does not wake its task after each poll.
-    running: FuturesUnordered<BoxFuture<'static, ()>>,
+    running: FutureSet<'static, ()>,
 }
 
 impl Workers {
     pub(super) fn new(spawns: bool) -> Self {
-        let running = FuturesUnordered::from_iter([std::future::pending().boxed()]);
+        let running = FutureSet::default();
         Self { spawns, running }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.running.len() == 1
+        self.running.is_empty()
     }
 
     pub(super) fn start(&mut self, workers: Vec<BoxFuture<'static, ()>>, blocking: &Arc<Blocking>) {
-        if !self.spawns {
-            return self.running.extend(workers);
-        }
         let is_single = workers.len() == 1;
-        for worker in workers {
-            let worker = Arc::clone(blocking).run(worker).boxed();
-            self.running.push(OwnedTask::spawn(worker).join().boxed());
+        for mut worker in workers {
+            if self.spawns {
+                let task = OwnedTask::spawn(Arc::clone(blocking).run(worker).boxed());
+                worker = task.join().boxed();
+            }
+            self.running.push(worker);
         }
-        if is_single {
+        if self.spawns && is_single {
             share_newest_task();
         }
     }
