@@ -146,9 +146,9 @@ impl<T: Topology> Campaign<T> {
             (self.consumers == Consumers::Subscriptions).then(|| Cleaner::start(self.t.db.clone()));
         let round = round::<T>();
         let mut remaining = Vec::new();
-        let mut faults = 0;
         let mut overtime_started_at = None;
         loop {
+            let faults = self.timeline.len();
             if faults >= round.len() && self.started_at.elapsed() >= self.length {
                 let overtime = overtime_started_at.get_or_insert_with(Instant::now);
                 if overtime.elapsed() > MAX_OVERTIME || self.is_covered().await {
@@ -173,7 +173,6 @@ impl<T: Topology> Campaign<T> {
             let end = self.started_at.elapsed();
             self.timeline
                 .push(format!("{start:.3?} to {end:.3?}: {fault:?}"));
-            faults += 1;
             self.pause(500).await;
             self.relays.check();
             self.relays.thaw(Instant::now());

@@ -6,6 +6,7 @@ use hare_seaorm::delivery::OutboxDelivery;
 use hare_seaorm::{InProcessWakeup, OutboxRelay, Subscription};
 use hare_seaorm_tests::TestDb;
 use hare_seaorm_tests::waiting::eventually;
+use sea_orm::DatabaseConnection;
 
 use super::bench::{MINUTE, message, relay, write_and_wake};
 use crate::subscriptions::fixtures::empty_relay;
@@ -13,8 +14,8 @@ use crate::subscriptions::fixtures::empty_relay;
 pub(super) const LEASED: &str = "lease_token IS NOT NULL";
 pub(super) const PUBLISHED: &str = "published_at IS NOT NULL";
 
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Mode {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
     Direct,
     Subscription,
 }
@@ -22,6 +23,18 @@ pub(super) enum Mode {
 impl Mode {
     /// In this order, because a subscription stops direct relays.
     pub(super) const ALL: [Self; 2] = [Self::Direct, Self::Subscription];
+
+    /// Returns a direct relay, or one that serves the subscription `mail`.
+    pub(crate) fn relay(
+        self,
+        db: &DatabaseConnection,
+        delivery: impl OutboxDelivery,
+    ) -> OutboxRelay {
+        match self {
+            Self::Direct => relay(db, delivery),
+            Self::Subscription => empty_relay(db).subscribe(Subscription::new("mail", delivery)),
+        }
+    }
 
     /// Empties the outbox, and prints the mode so that the output of a failed test shows it.
     pub(super) async fn queue(self, t: &TestDb) -> Queue<'_> {
@@ -45,13 +58,8 @@ pub(super) struct Queue<'t> {
 impl Queue<'_> {
     /// Returns a relay that [`write`](Self::write) wakes. None of its timers expires during a test.
     pub(super) fn relay(&self, delivery: impl OutboxDelivery) -> OutboxRelay {
-        let relay = match self.mode {
-            Mode::Direct => relay(&self.t.db, delivery),
-            Mode::Subscription => {
-                empty_relay(&self.t.db).subscribe(Subscription::new("mail", delivery))
-            }
-        };
-        relay
+        self.mode
+            .relay(&self.t.db, delivery)
             .wakeup(self.wakeup.clone())
             .lease(60 * MINUTE)
             .retry_base(60 * MINUTE)

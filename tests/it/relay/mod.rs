@@ -13,7 +13,7 @@ mod cancel;
 mod claim;
 mod cleanup;
 mod concurrency;
-mod consumers;
+pub(crate) mod consumers;
 pub(crate) mod cost;
 mod crash;
 mod dead_letters;

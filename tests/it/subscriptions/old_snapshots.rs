@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use hare_seaorm::relay::{DeadLetterFilter, RelayHandle};
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{InProcessWakeup, MemoryDelivery, Subscription, outbox};
+use hare_seaorm::{InProcessWakeup, MemoryDelivery, outbox};
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 use sea_orm::{
@@ -13,18 +13,13 @@ use sea_orm::{
     Value,
 };
 
-use super::fixtures::{HOUR, admin, empty_relay, flush, relay_for, taken, write_bulk};
-use crate::relay::bench::{SECOND, at, is_for, message, relay, set, write_and_wake, write_keys};
+use super::fixtures::{HOUR, admin, flush, relay_for, taken, write_bulk};
+use crate::relay::bench::{SECOND, at, is_for, message, set, write_and_wake, write_keys};
+use crate::relay::consumers::Mode;
 use crate::relay::cost::read_so_far;
 
 /// The number of delivered events that the snapshot keeps alive. Each has its own key.
 const DEAD_ROWS: usize = 30_000;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Mode {
-    Direct,
-    Subscription,
-}
 
 /// Opens a snapshot, and lets [`DEAD_ROWS`] events pass the outbox and all subscriptions.
 async fn hold_snapshot(t: &TestDb) -> DatabaseTransaction {
@@ -83,14 +78,9 @@ impl<'t> Running<'t> {
             }
         });
         let delivery = MemoryDelivery::new();
-        let relay = match mode {
-            Mode::Direct => relay(&db, delivery.clone()),
-            Mode::Subscription => {
-                empty_relay(&db).subscribe(Subscription::new("mail", delivery.clone()))
-            }
-        };
         let (clock, wakeup) = (TestClock::new(), Arc::new(InProcessWakeup::new()));
-        let relay = relay
+        let relay = mode
+            .relay(&db, delivery.clone())
             .lease(HOUR)
             .clock(clock.clone())
             .wakeup(wakeup.clone());
