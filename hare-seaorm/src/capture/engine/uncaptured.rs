@@ -188,8 +188,7 @@ fn where_condition(conn: Conn<'_>, table: &TableName, write: &Write) -> Result<C
             RowFilter::of_delete(statement, &unconditional, backend)
         }
     };
-    let has_only_where = |filter: &RowFilter| filter.order.is_none() && filter.limit.is_none();
-    let Some(filter) = filter.filter(has_only_where) else {
+    let Some(filter) = filter.filter(|filter| !filter.has_order_or_limit()) else {
         return Err(Error::unsupported(
             format!(
                 "a statement with a join, WITH, ORDER BY or LIMIT on `{table}`, which captured \

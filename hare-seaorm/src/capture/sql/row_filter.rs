@@ -47,6 +47,11 @@ impl RowFilter {
         )
     }
 
+    /// Returns true if the statement has an `ORDER BY` or a `LIMIT`.
+    pub(crate) fn has_order_or_limit(&self) -> bool {
+        self.order.is_some() || self.limit.is_some()
+    }
+
     /// Returns the `WHERE` condition for use in another statement. Without a `WHERE` clause,
     /// returns an empty condition, which matches every row.
     pub(crate) fn to_condition(&self, backend: DbBackend) -> Condition {

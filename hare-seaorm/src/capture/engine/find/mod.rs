@@ -42,6 +42,7 @@ use crate::capture::data::key::Key;
 use crate::capture::schema::citus::{self, known_layout};
 use crate::capture::sql::{RowFilter, SqlFragment};
 use crate::connection::Conn;
+use crate::error::Error;
 use crate::store::write::insert::bind_limit;
 
 /// The rows that an UPDATE or DELETE matches, locked until the transaction ends.
@@ -68,8 +69,20 @@ pub(super) async fn find(
         reader,
         lock_for,
         chunk_size: keys_per_chunk(entity),
-        has_order_or_limit: filter.order.is_some() || filter.limit.is_some(),
+        has_order_or_limit: filter.has_order_or_limit(),
     };
+    // PostgreSQL rejects such a write, but would accept the SELECT and the write by keys that
+    // replace it. On Citus, that SELECT would not pin its shard.
+    if locker.has_order_or_limit && backend == DbBackend::Postgres {
+        return Err(Error::unsupported(
+            format!(
+                "an update or delete with ORDER BY or LIMIT on `{}`",
+                entity.label
+            ),
+            "PostgreSQL has no such statement; select the primary keys in a subquery instead",
+        )
+        .into());
+    }
     // Detect first, so that even the first write by key knows the layout.
     citus::detect(conn).await?;
     let conditions = if locker.has_order_or_limit {

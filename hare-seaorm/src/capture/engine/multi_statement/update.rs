@@ -164,8 +164,7 @@ impl<'s> Update<'s> {
     /// read first. The key must not change, so that the same condition finds the row afterwards.
     fn can_run_on_one_row(&self, filter: &RowFilter) -> bool {
         let Writer { conn, entity, .. } = *self.writer;
-        filter.order.is_none()
-            && filter.limit.is_none()
+        !filter.has_order_or_limit()
             && !self.changes_key()
             && !self.needs_before_images
             && is_key_condition(entity, filter.condition.as_ref(), conn.backend())

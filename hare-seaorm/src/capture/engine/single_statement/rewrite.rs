@@ -280,8 +280,9 @@ impl UpsertBeforeImage {
 ///
 /// The old rows come from the CTE `hare_locked`, which selects and locks them before the update. A
 /// statement with a `FROM`, a join or a `WITH` cannot use that CTE, and uses `RETURNING old.*`
-/// instead. Returns `None` if `RETURNING old.*` is needed but not available, or if
-/// `skip_unchanged` compares a column that can only be encoded in Rust.
+/// instead. Returns `None` if `RETURNING old.*` is needed but not available, if the CTE would drop
+/// an `ORDER BY` or `LIMIT`, or if `skip_unchanged` compares a column that can only be encoded in
+/// Rust.
 fn rewrite_update<'e>(
     request: &Request<'_>,
     shape: &StatementShape,
@@ -308,6 +309,10 @@ fn rewrite_update<'e>(
     let filter = RowFilter::of_update(statement, &unfiltered, POSTGRES);
 
     if needs_before && let Some(filter) = filter {
+        // The rewrite keeps only the condition, so it would update every matching row.
+        if filter.has_order_or_limit() {
+            return None;
+        }
         // The UPDATE finds the locked rows by key, and can miss one whose key another transaction
         // has just changed. This cannot happen if the caller's condition is on the primary key, as
         // in `id = 7`: the changed row no longer matches, and is not locked.
