@@ -157,6 +157,7 @@ mod layers;
 pub mod logs;
 pub mod outbox;
 pub mod relay;
+mod sql;
 mod store;
 #[cfg(feature = "taskiq")]
 pub mod taskiq;

@@ -15,6 +15,7 @@ use super::catalog::CatalogScope;
 use super::conn::Conn;
 use super::identifier::backticked;
 use crate::error::{is_denied, is_unknown_table};
+use crate::sql::{Token, TokenCursor, Tokenizer};
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct MysqlIndex {
@@ -134,120 +135,52 @@ impl Conn<'_> {
 /// Returns whether the output of `SHOW CREATE TABLE` declares `column` as `AUTO_INCREMENT`, or
 /// `None` if it does not declare the column.
 fn parse_auto_increment(definition: &str, column: &str) -> Option<bool> {
-    if !definition.split(' ').take(3).any(|word| word == "TABLE") {
+    let tokens: Vec<Token<'_>> = Tokenizer::of_mysql_definition(definition).collect();
+    if !tokens.iter().take(3).any(|token| token.is_keyword("table")) {
         return None;
     }
-    let mut items = split_parenthesized_list(definition)
-        .into_iter()
-        .map(split_identifier);
-    let (_, attributes) = items.find(|(name, _)| name.to_lowercase() == column.to_lowercase())?;
-    let mut words = attributes.split(' ').take_while(|word| *word != "COMMENT");
-    Some(words.any(|word| word == "AUTO_INCREMENT"))
+    let items = TokenCursor::new(&tokens, DbBackend::MySql).take_first_list();
+    items.into_iter().find_map(|mut item| {
+        let is_column = item.take_identifier()?.to_lowercase() == column.to_lowercase();
+        is_column.then(|| item.skip_past("auto_increment"))
+    })
 }
 
 /// Extracts the indexes from the output of `SHOW CREATE TABLE`.
 fn parse_indexes(definition: &str) -> Vec<MysqlIndex> {
-    split_parenthesized_list(definition)
-        .into_iter()
-        .filter_map(parse_index)
-        .collect()
+    let tokens: Vec<Token<'_>> = Tokenizer::of_mysql_definition(definition).collect();
+    let items = TokenCursor::new(&tokens, DbBackend::MySql).take_first_list();
+    items.into_iter().filter_map(parse_index).collect()
 }
 
 /// Parses one item of a table definition, such as `UNIQUE KEY u (a, b)`.
 ///
 /// Returns `None` for columns, constraints, and `FULLTEXT` or `SPATIAL` indexes.
-fn parse_index(item: &str) -> Option<MysqlIndex> {
-    let (name, is_unique) = if item.starts_with("PRIMARY KEY ") {
-        ("PRIMARY".to_owned(), true)
-    } else if let Some(rest) = item.strip_prefix("UNIQUE KEY ") {
-        (split_identifier(rest).0, true)
+fn parse_index(mut item: TokenCursor<'_, '_>) -> Option<MysqlIndex> {
+    let is_primary = item.eat("primary");
+    let is_unique = is_primary || item.eat("unique");
+    if !item.eat("key") {
+        return None;
+    }
+    let name = if is_primary {
+        "PRIMARY".to_owned()
     } else {
-        (split_identifier(item.strip_prefix("KEY ")?).0, false)
+        item.take_identifier()?
     };
-    let parts = split_parenthesized_list(item)
-        .into_iter()
-        .map(parse_index_part)
-        .collect();
+    let parts = item.take_first_list().into_iter().map(parse_index_part);
     Some(MysqlIndex {
         name,
         is_unique,
-        parts,
+        parts: parts.collect(),
     })
 }
 
 /// Parses `column`, `column(prefix_length)` or `(expression)`.
-fn parse_index_part(text: &str) -> IndexPart {
-    let is_expression = text.starts_with('(');
-    let (column, rest) = split_identifier(text);
-    let prefix = rest
-        .strip_prefix('(')
-        .and_then(|rest| rest.split_once(')'))
-        .and_then(|(length, _)| length.parse().ok());
-    IndexPart {
-        column: (!is_expression).then_some(column),
-        prefix,
-    }
-}
-
-/// Returns the unquoted identifier at the start of `text`, and the rest of the text.
-///
-/// Depending on the session's settings, an identifier is in backticks, in double quotes or bare.
-fn split_identifier(text: &str) -> (String, &str) {
-    let Some(quote) = text
-        .chars()
-        .next()
-        .filter(|first| matches!(first, '`' | '"'))
-    else {
-        let (name, rest) = text.split_at(text.find([' ', '(']).unwrap_or(text.len()));
-        return (name.to_owned(), rest);
-    };
-    let mut pieces = Vec::new();
-    let mut rest = text;
-    // A quote inside a name is doubled, so `"a""b"` is the name `a"b`. Read it as the adjacent
-    // quoted pieces `"a"` and `"b"`, and join the pieces with one quote.
-    while let Some((piece, after)) = rest
-        .strip_prefix(quote)
-        .and_then(|open| open.split_once(quote))
-    {
-        pieces.push(piece);
-        rest = after;
-    }
-    (pieces.join(&quote.to_string()), rest)
-}
-
-/// Returns the comma-separated items in the first parentheses that are not inside quotes.
-fn split_parenthesized_list(text: &str) -> Vec<&str> {
-    let mut items = Vec::new();
-    let mut item_start = 0;
-    let mut depth = 0;
-    let mut open_quote = None;
-    let mut characters = text.char_indices();
-    while let Some((offset, character)) = characters.next() {
-        match (open_quote, character) {
-            // In a string literal, a backslash escapes the next character.
-            (Some('\''), '\\') => {
-                characters.next();
-            }
-            (Some(quote), _) if character == quote => open_quote = None,
-            (None, '\'' | '"' | '`') => open_quote = Some(character),
-            (None, ',' | ')') if depth == 1 => {
-                items.push(text[item_start..offset].trim());
-                if character == ')' {
-                    break;
-                }
-                item_start = offset + 1;
-            }
-            (None, ')') => depth -= 1,
-            (None, '(') => {
-                if depth == 0 {
-                    item_start = offset + 1;
-                }
-                depth += 1;
-            }
-            _ => {}
-        }
-    }
-    items
+fn parse_index_part(mut part: TokenCursor<'_, '_>) -> IndexPart {
+    let column = part.take_identifier();
+    let length = part.take_parenthesized().filter(|_| column.is_some());
+    let prefix = length.and_then(|mut length| length.take_identifier()?.parse().ok());
+    IndexPart { column, prefix }
 }
 
 #[cfg(test)]
@@ -302,6 +235,25 @@ mod tests {
         ] {
             assert_eq!(summary(table), [r#"u true [(Some("a"), Some(3))]"#]);
         }
+    }
+
+    #[test]
+    fn names_that_resemble_literals_are_read() {
+        let bare = "CREATE TABLE t ($a$ int, 1st text, UNIQUE KEY 2nd (1st(3),$a$))";
+        let expected = r#"2nd true [(Some("1st"), Some(3)), (Some("$a$"), None)]"#;
+        assert_eq!(summary(bare), [expected]);
+        let quoted = r#"CREATE TABLE "t" ("a\" int, UNIQUE KEY "u" ("a\"))"#;
+        assert_eq!(summary(quoted), [r#"u true [(Some("a\\"), None)]"#]);
+    }
+
+    #[test]
+    fn auto_increment_is_found_only_as_an_attribute() {
+        let definition = "CREATE TABLE `t` (`Id` int(11) NOT NULL AUTO_INCREMENT, \
+            `n` int COMMENT 'no AUTO_INCREMENT here', PRIMARY KEY (`Id`)) AUTO_INCREMENT=7";
+        let found = ["id", "n", "other"].map(|column| parse_auto_increment(definition, column));
+        assert_eq!(found, [Some(true), Some(false), None]);
+        let view = "CREATE VIEW `v` AS select (`id`) from `t`";
+        assert_eq!(parse_auto_increment(view, "id"), None);
     }
 
     #[test]

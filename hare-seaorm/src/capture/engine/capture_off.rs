@@ -22,8 +22,9 @@ use crate::capture::data::table_name::TableName;
 #[cfg(feature = "rbac")]
 use crate::capture::data::{operation::Operation, table_name::table_ref};
 use crate::capture::schema::registry;
-use crate::capture::sql::{InsertParts, returning_clause};
+use crate::capture::sql::InsertParts;
 use crate::connection::{Conn, DataStatement};
+use crate::sql::returning_clause;
 
 /// Runs a write of `entity` without events. Returns `None` if the caller has to run it unchanged.
 pub(super) async fn run_for_entity(

@@ -7,8 +7,9 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, Value}
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::schema::foreign_keys::ParentChange;
-use crate::capture::sql::{SqlFragment, may_change};
+use crate::capture::sql::may_change;
 use crate::connection::{Conn, DataStatement};
+use crate::sql::Fragment;
 
 /// An INSERT, UPDATE or DELETE statement.
 #[derive(Debug, Clone)]
@@ -59,11 +60,11 @@ impl Write {
     }
 
     /// Renders the statement as SQL text with its bound values.
-    pub(super) fn render(&self, backend: DbBackend) -> SqlFragment {
+    pub(super) fn render(&self, backend: DbBackend) -> Fragment {
         match self {
-            Self::Insert(insert) => SqlFragment::of(insert, backend),
-            Self::Update(update) => SqlFragment::of(update, backend),
-            Self::Delete(delete) => SqlFragment::of(delete, backend),
+            Self::Insert(insert) => Fragment::of(insert, backend),
+            Self::Update(update) => Fragment::of(update, backend),
+            Self::Delete(delete) => Fragment::of(delete, backend),
         }
     }
 

@@ -12,9 +12,10 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, Value};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
-use crate::capture::sql::{InsertParts, SqlFragment};
+use crate::capture::sql::InsertParts;
 use crate::connection::Conn;
 use crate::error::Error;
+use crate::sql::Fragment;
 
 /// What the server does with a key of 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,7 +51,7 @@ impl ZeroKey {
     }
 
     /// Returns true if the server treats `value` as NULL.
-    pub(super) fn is_like_null(self, value: &SqlFragment) -> bool {
+    pub(super) fn is_like_null(self, value: &Fragment) -> bool {
         value.is_null() || (self == Self::Generated && value.as_value().is_some_and(is_zero))
     }
 }

@@ -3,10 +3,8 @@
 use sea_orm::DbBackend;
 use sea_orm::sea_query::{Expr, Query, UpdateStatement};
 
-use super::sql_fragment::SqlFragment;
-use super::token_cursor::{QualifiedName, TokenCursor};
-use super::tokens::{Token, Tokenizer};
 use crate::capture::data::table_name::same_name;
+use crate::sql::{Fragment, QualifiedName, Token, TokenCursor, Tokenizer};
 
 /// Words that, without quotes, stand for a value even if a column has the same name.
 const VALUE_KEYWORDS: &[&str] = &[
@@ -104,13 +102,9 @@ pub(crate) fn may_change(statement: &UpdateStatement, column: &str, backend: DbB
         if !matches!(expr, Expr::Column(_) | Expr::Custom(_)) {
             return false;
         }
-        let table = table_after(
-            "update",
-            SqlFragment::of(statement, backend).text(),
-            backend,
-        );
-        let select = SqlFragment::of(Query::select().expr(expr.clone()), backend);
-        select.text().strip_prefix("SELECT ").is_some_and(|expr| {
+        let table = table_after("update", Fragment::of(statement, backend).as_str(), backend);
+        let select = Fragment::of(Query::select().expr(expr.clone()), backend);
+        select.as_str().strip_prefix("SELECT ").is_some_and(|expr| {
             AssignedValue::of(&table, column, expr, backend) == AssignedValue::Existing
         })
     };

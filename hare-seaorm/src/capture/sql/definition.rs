@@ -3,11 +3,10 @@
 use itertools::Itertools;
 use sea_orm::DbBackend;
 
-use super::token_cursor::TokenCursor;
-use super::tokens::{Token, Tokenizer};
 use super::written_table::{WrittenTable, parse_statement, parse_table_references, to_table_name};
 use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
 use crate::capture::data::table_name::TableName;
+use crate::sql::{Token, TokenCursor, Tokenizer};
 
 const SQLITE: DbBackend = DbBackend::Sqlite;
 
@@ -24,14 +23,8 @@ pub(crate) fn column_collation(create_table: &str, position: u32) -> Option<Stri
             },
         )
         .collect_vec();
-    let mut cursor = TokenCursor::new(&tokens, SQLITE);
-    cursor.take_until(|token| token == Token::Symbol('('));
-    let mut columns = cursor.take_parenthesized()?;
-    for _ in 0..position {
-        columns.take_until(|token| token == Token::Symbol(','));
-        columns.advance();
-    }
-    let mut column = columns.take_until(|token| token == Token::Symbol(','));
+    let columns = TokenCursor::new(&tokens, SQLITE).take_first_list();
+    let mut column = columns.into_iter().nth(position as usize)?;
     let mut last = None;
     while column.skip_past("collate") {
         last = column.take_identifier();

@@ -4,7 +4,7 @@ use sea_orm::DbBackend;
 use sea_orm::sea_query::InsertStatement;
 
 use super::assigned_value::{AssignedValue, table_after};
-use super::sql_fragment::{SqlFragment, starts_with_keyword};
+use crate::sql::{Fragment, starts_with_keyword};
 
 /// The parts of an INSERT statement.
 #[derive(Debug, Clone, PartialEq)]
@@ -13,7 +13,7 @@ pub(crate) struct InsertParts {
     pub(crate) columns: Vec<String>,
     /// The rows of the `VALUES` clause, each with one expression per column. `None` if the rows
     /// come from a SELECT, or if the statement inserts only default values.
-    pub(crate) rows: Option<Vec<Vec<SqlFragment>>>,
+    pub(crate) rows: Option<Vec<Vec<Fragment>>>,
     pub(crate) conflict: Conflict,
     /// The columns to which an upsert assigns anything other than their own value.
     pub(crate) changed_columns: Vec<String>,
@@ -23,7 +23,7 @@ pub(crate) struct InsertParts {
     /// The `changed_columns` that get their own value, converted to an integer.
     pub(crate) converted_columns: Vec<String>,
     /// The query of an `INSERT ... SELECT`.
-    pub(crate) select: Option<SqlFragment>,
+    pub(crate) select: Option<Fragment>,
 }
 
 impl InsertParts {
@@ -32,9 +32,9 @@ impl InsertParts {
     /// Returns `None` if the statement does not start with `INSERT`, or if one of its parts has an
     /// unexpected shape.
     pub(crate) fn of(statement: &InsertStatement, backend: DbBackend) -> Option<Self> {
-        let sql = SqlFragment::of(statement, backend);
+        let sql = Fragment::of(statement, backend);
         // Reject REPLACE, which deletes rows. sea-query represents it as an `InsertStatement` too.
-        if !starts_with_keyword(sql.text(), "INSERT") {
+        if !starts_with_keyword(sql.as_str(), "INSERT") {
             return None;
         }
         let (sql, _returning) = sql.split_at_keyword(&["RETURNING"]);
@@ -42,7 +42,7 @@ impl InsertParts {
         let conflict = Conflict::parse(&conflict_clause, backend)?;
         let (head, source) = insert.split_at_keyword(&["VALUES", "SELECT", "DEFAULT VALUES"]);
         let columns = parse_column_list(&head)?;
-        let is_select = starts_with_keyword(source.text(), "SELECT");
+        let is_select = starts_with_keyword(source.as_str(), "SELECT");
         // There are no rows to parse in an `INSERT ... SELECT`, or in an insert without columns,
         // such as `VALUES ()` or `DEFAULT VALUES`.
         let rows = if columns.is_empty() || is_select {
@@ -69,18 +69,18 @@ impl InsertParts {
     /// Fills `changed_columns` and its subsets. `head` is the text before the rows.
     fn classify_assignments(
         &mut self,
-        head: &SqlFragment,
-        conflict_clause: &SqlFragment,
+        head: &Fragment,
+        conflict_clause: &Fragment,
         backend: DbBackend,
     ) {
         let Conflict::Updates(assignments) = &self.conflict else {
             return;
         };
-        let table = table_after("into", head.text(), backend);
+        let table = table_after("into", head.as_str(), backend);
         let (target, _) = conflict_clause.split_at_keyword(&["WHERE", "DO UPDATE"]);
         let target = parse_column_list(&target).unwrap_or_default();
         for Assignment { column, expr } in assignments {
-            match AssignedValue::of(&table, column, expr.text(), backend) {
+            match AssignedValue::of(&table, column, expr.as_str(), backend) {
                 AssignedValue::Existing => continue,
                 // The database decides which of several assignments wins.
                 _ if assignments
@@ -133,7 +133,7 @@ pub(crate) enum Conflict {
 impl Conflict {
     /// Parses an `ON CONFLICT` or `ON DUPLICATE KEY` clause. `clause` is empty if the statement has
     /// none. Returns `None` if the clause has an unexpected shape.
-    fn parse(clause: &SqlFragment, backend: DbBackend) -> Option<Self> {
+    fn parse(clause: &Fragment, backend: DbBackend) -> Option<Self> {
         const UPDATE_PREFIXES: [&str; 2] = ["DO UPDATE SET ", "UPDATE "];
         if clause.is_empty() {
             return Some(Self::Fails);
@@ -167,21 +167,21 @@ impl Conflict {
 pub(crate) struct Assignment {
     /// The unquoted name of the column.
     pub(crate) column: String,
-    pub(crate) expr: SqlFragment,
+    pub(crate) expr: Fragment,
 }
 
 impl Assignment {
     /// Parses `"column" = expr`. Returns `None` for any other shape, such as an unquoted column.
-    pub(super) fn parse(sql: &SqlFragment) -> Option<Self> {
-        let (column, rest) = split_quoted_name(sql.text())?;
-        let expr_offset = sql.text().len() - rest.strip_prefix(" = ")?.len();
+    pub(super) fn parse(sql: &Fragment) -> Option<Self> {
+        let (column, rest) = split_quoted_name(sql.as_str())?;
+        let expr_offset = sql.as_str().len() - rest.strip_prefix(" = ")?.len();
         let (_, expr) = sql.split_at(expr_offset);
         Some(Self { column, expr })
     }
 
     /// Returns true if the column is assigned to itself.
     pub(super) fn is_noop(&self) -> bool {
-        split_quoted_name(self.expr.text())
+        split_quoted_name(self.expr.as_str())
             .is_some_and(|(name, rest)| name == self.column && rest.trim().is_empty())
     }
 }
@@ -190,7 +190,7 @@ impl Assignment {
 ///
 /// Returns an empty `Vec` if the statement's column list is empty or absent. Returns `None` if a
 /// name is not quoted.
-fn parse_column_list(head: &SqlFragment) -> Option<Vec<String>> {
+fn parse_column_list(head: &Fragment) -> Option<Vec<String>> {
     let list = head
         .top_level_suffixes()
         .find_map(|(_, suffix)| suffix.strip_prefix('('));
@@ -208,11 +208,11 @@ fn parse_column_list(head: &SqlFragment) -> Option<Vec<String>> {
 }
 
 /// Splits `(a, b), (c, d)` into rows of expressions. Returns `None` if a row is not parenthesized.
-fn parse_rows(values: SqlFragment) -> Option<Vec<Vec<SqlFragment>>> {
+fn parse_rows(values: Fragment) -> Option<Vec<Vec<Fragment>>> {
     values
         .split_at_commas()
         .into_iter()
-        .map(|row| row.strip_parentheses().map(SqlFragment::split_at_commas))
+        .map(|row| row.strip_parentheses().map(Fragment::split_at_commas))
         .collect()
 }
 
@@ -267,7 +267,7 @@ mod tests {
             assert_eq!(rows.len(), 2);
             assert_eq!(rows[0][1].as_value(), Some(&Value::from("x), (")));
             assert_eq!(rows[1][0].as_value(), Some(&Value::from(2)));
-            assert_eq!(rows[1][1].text().trim(), "coalesce(null, ',)')");
+            assert_eq!(rows[1][1].as_str().trim(), "coalesce(null, ',)')");
         }
     }
 
@@ -312,7 +312,7 @@ mod tests {
             upsert.values_panic([Expr::val(3), Expr::cust(value)]);
             let parts = InsertParts::of(&upsert, backend).expect(value);
             assert!(parts.may_update(), "{value}");
-            assert_eq!(parts.rows.unwrap()[2][1].text().trim(), value.trim());
+            assert_eq!(parts.rows.unwrap()[2][1].as_str().trim(), value.trim());
         }
     }
 

@@ -2,7 +2,8 @@
 //!
 //! sea-query does not expose most parts of a statement, such as its condition, its rows or its
 //! conflict clause. [`RowFilter`] and [`InsertParts`] recover them from the rendered statement, a
-//! [`SqlFragment`]. They return `None` for a statement of an unexpected shape and never guess.
+//! [`Fragment`](crate::sql::Fragment). They return `None` for a statement of an unexpected shape
+//! and never guess.
 //!
 //! [`written_tables`] and [`redact_literals`] accept any SQL text, including raw SQL from the
 //! application.
@@ -15,9 +16,6 @@ mod quote;
 mod redact;
 mod rewrite;
 mod row_filter;
-mod sql_fragment;
-mod token_cursor;
-mod tokens;
 mod written_table;
 
 pub(crate) use assigned_value::may_change;
@@ -26,6 +24,5 @@ pub(crate) use placeholders::numbered_statement;
 pub(crate) use quote::{MAX_IDENTIFIER_LEN, literal, quoted, quoted_table, regclass};
 pub(crate) use redact::redact_literals;
 pub(crate) use row_filter::RowFilter;
-pub(crate) use sql_fragment::{PARAMETER_MARKER, SqlFragment, is_select, returning_clause};
 pub use written_table::BypassKind;
 pub(crate) use written_table::{WrittenTable, assigned_columns, written_tables};

@@ -8,7 +8,7 @@
 
 use sea_orm::{DbBackend, Statement, Value};
 
-use super::tokens::{Token, Tokenizer};
+use crate::sql::{Token, Tokenizer};
 
 /// Like [`Statement::from_sql_and_values`]. On SQLite, it replaces each `?N` with `?` and binds the
 /// `N`th of `values` there. A statement with a bare `?`, or without any `?N`, stays unchanged.

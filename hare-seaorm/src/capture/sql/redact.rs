@@ -2,7 +2,7 @@
 
 use sea_orm::DbBackend;
 
-use super::tokens::{Token, Tokenizer};
+use crate::sql::{Token, Tokenizer};
 
 /// The length in bytes at which a redacted statement is truncated.
 const MAX_REDACTED_LEN: usize = 1_000;

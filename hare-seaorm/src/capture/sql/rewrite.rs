@@ -3,10 +3,10 @@
 use sea_orm::Value;
 
 use super::insert_parts::Assignment;
-use super::sql_fragment::{PARAMETER_MARKER, SqlFragment};
 use crate::connection::backticked;
+use crate::sql::Fragment;
 
-impl SqlFragment {
+impl Fragment {
     /// Adds `condition` to the `DO UPDATE` clause of a PostgreSQL upsert, so that a conflicting row
     /// is only updated if `condition` is true. If the clause already has a condition, the two are
     /// joined by `AND`.
@@ -58,17 +58,17 @@ impl SqlFragment {
             && assignments.iter().all(is_noop)
         {
             let column = backticked(noop_column);
-            assignments = vec![Self::from_text(format!("{column} = {column}"))];
+            assignments = vec![Self::text(format!("{column} = {column}"))];
         }
         let mut assignments = assignments.into_iter();
         let first = assignments.next()?;
         let value = Assignment::parse(&first)?.expr;
-        let column_and_equals = &first.text()[..first.text().len() - value.text().len()];
+        let column_and_equals = &first.as_str()[..first.as_str().len() - value.as_str().len()];
         upsert.push(&format!("{CLAUSE_PREFIX}{column_and_equals}IF({probe}, "));
         upsert.append(if value.parameters().is_empty() {
-            Self::from_text("NULL")
+            Self::text("NULL")
         } else {
-            Self::from_parts(PARAMETER_MARKER.to_string(), vec![Value::String(None)])
+            Self::value(Value::String(None))
         });
         upsert.push(", ");
         upsert.append(value);
@@ -87,7 +87,7 @@ impl SqlFragment {
         if from_set.is_empty() {
             return None;
         }
-        let hint = Self::from_text(format!("FORCE INDEX (`{index}`) "));
+        let hint = Self::text(format!("FORCE INDEX (`{index}`) "));
         Some(head.followed_by(hint).followed_by(from_set))
     }
 }
@@ -113,12 +113,12 @@ mod tests {
     #[test]
     fn a_condition_or_probe_is_added_to_the_conflict_clause() {
         let rewritten_clause = |backend, on_conflict: &OnConflict| {
-            let rendered = SqlFragment::of(&upsert(on_conflict), backend);
+            let rendered = Fragment::of(&upsert(on_conflict), backend);
             let rewritten = match backend {
                 DbBackend::Postgres => rendered.with_update_condition("x"),
                 _ => rendered.with_conflict_probe("x", Some("i")).unwrap(),
             };
-            let text = rewritten.text();
+            let text = rewritten.as_str();
             text[text.find("ON ").unwrap()..].to_owned()
         };
         let mut updating = OnConflict::column("b").update_column("b").to_owned();

@@ -3,17 +3,17 @@
 use sea_orm::sea_query::{DeleteStatement, UpdateStatement};
 use sea_orm::{Condition, DbBackend};
 
-use super::sql_fragment::SqlFragment;
+use crate::sql::Fragment;
 
 /// The clauses that select the rows of an UPDATE or DELETE.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct RowFilter {
     /// The `WHERE` condition, without the keyword. `None` matches every row.
-    pub(crate) condition: Option<SqlFragment>,
+    pub(crate) condition: Option<Fragment>,
     /// MySQL's `ORDER BY` clause, including the keywords.
-    pub(crate) order: Option<SqlFragment>,
+    pub(crate) order: Option<Fragment>,
     /// MySQL's `LIMIT` clause, including the keyword.
-    pub(crate) limit: Option<SqlFragment>,
+    pub(crate) limit: Option<Fragment>,
 }
 
 impl RowFilter {
@@ -28,8 +28,8 @@ impl RowFilter {
         backend: DbBackend,
     ) -> Option<Self> {
         Self::parse(
-            &SqlFragment::of(statement, backend),
-            &SqlFragment::of(unfiltered, backend),
+            &Fragment::of(statement, backend),
+            &Fragment::of(unfiltered, backend),
         )
     }
 
@@ -42,8 +42,8 @@ impl RowFilter {
         backend: DbBackend,
     ) -> Option<Self> {
         Self::parse(
-            &SqlFragment::of(statement, backend),
-            &SqlFragment::of(unfiltered, backend),
+            &Fragment::of(statement, backend),
+            &Fragment::of(unfiltered, backend),
         )
     }
 
@@ -66,7 +66,7 @@ impl RowFilter {
     ///
     /// Returns `None` if `statement` does not start with that text. Returns `None` too if the next
     /// clause is not `WHERE`, `ORDER BY`, `LIMIT` or `RETURNING`.
-    fn parse(statement: &SqlFragment, unfiltered: &SqlFragment) -> Option<Self> {
+    fn parse(statement: &Fragment, unfiltered: &Fragment) -> Option<Self> {
         let clauses = statement.strip_prefix_fragment(unfiltered)?;
         let (clauses, _returning) = clauses.split_at_keyword(&["RETURNING"]);
         let (clauses, limit) = clauses.split_at_keyword(&["LIMIT"]);
@@ -76,7 +76,7 @@ impl RowFilter {
         } else {
             Some(where_clause.strip_prefix(" WHERE ")?.trim_end())
         };
-        let non_empty = |clause: SqlFragment| (!clause.is_empty()).then_some(clause);
+        let non_empty = |clause: Fragment| (!clause.is_empty()).then_some(clause);
         Some(Self {
             condition,
             order: non_empty(order),
@@ -122,7 +122,7 @@ mod tests {
                 .from("t")
                 .and_where(condition.clone().into_expr(backend))
                 .take();
-            let rendered = SqlFragment::of(&select, backend);
+            let rendered = Fragment::of(&select, backend);
             let (_, where_clause) = rendered.split_at_keyword(&["WHERE"]);
             assert_eq!(where_clause.strip_prefix("WHERE ").unwrap(), condition);
         }
@@ -136,8 +136,8 @@ mod tests {
             .order_by("b", Order::Desc)
             .limit(3);
         let filter = RowFilter::of_update(&update, &unfiltered_update(), DbBackend::MySql).unwrap();
-        assert_eq!(filter.condition.unwrap().text(), "`b` = \u{0}");
-        assert_eq!(filter.order.unwrap().text().trim(), "ORDER BY `b` DESC");
+        assert_eq!(filter.condition.unwrap().as_str(), "`b` = \u{0}");
+        assert_eq!(filter.order.unwrap().as_str().trim(), "ORDER BY `b` DESC");
         assert_eq!(filter.limit.unwrap().parameters(), [Value::from(3_u64)]);
 
         let mut limit_only = unfiltered_update();

@@ -9,10 +9,9 @@ use std::fmt;
 use itertools::Itertools;
 use sea_orm::DbBackend;
 
-use super::token_cursor::{QualifiedName, TokenCursor};
-use super::tokens::{Token, Tokenizer};
 use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
 use crate::capture::data::table_name::TableName;
+use crate::sql::{QualifiedName, Token, TokenCursor, Tokenizer};
 
 /// The keywords that start the optional last clauses of an UPDATE or DELETE.
 const TRAILING_CLAUSES: &[&str] = &["where", "order", "limit", "returning"];

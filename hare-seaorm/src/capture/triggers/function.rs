@@ -17,8 +17,9 @@ use crate::capture::data::options::OnPool;
 use crate::capture::engine::mark::{ANNOUNCED_ROWS, MARK, STATEMENT_ID};
 use crate::capture::engine::postgres::json::{is_encodable, utc_date_time};
 use crate::capture::engine::trigger_event::{CLOUD_EVENT_PAYLOAD, KeyChecks, Target, insert_event};
-use crate::capture::sql::{is_select, literal, quoted};
+use crate::capture::sql::{literal, quoted};
 use crate::event::transaction;
+use crate::sql::is_select;
 use crate::store::write::transaction_id::{HEADERS_END_SQL, headers_start};
 
 /// Declares the variables that [`prepare_row`] and [`insert_event`] use.

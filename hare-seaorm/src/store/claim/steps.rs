@@ -303,7 +303,7 @@ async fn choose(
 fn lanes_per_statement(parts: &Parts<'_>) -> usize {
     const MAX_LANES: usize = 64;
     const MAX_BOUND_VALUES: usize = 32_000;
-    let values_per_lane = 3 + parts.claimable("e").value_count();
+    let values_per_lane = 3 + parts.claimable("e").parameters().len();
     1 << (MAX_BOUND_VALUES / values_per_lane)
         .clamp(1, MAX_LANES)
         .ilog2()

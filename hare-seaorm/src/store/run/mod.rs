@@ -1,10 +1,11 @@
 //! [`Store`] runs the statements of relays and operators: on a pooled connection, to completion,
-//! and in READ COMMITTED.
+//! and in READ COMMITTED. [`deadline`] bounds how long a relay waits for a statement, and [`pool`]
+//! reserves a SQLite pool for each write.
 //!
 //! At a stricter isolation level PostgreSQL tracks what a relay reads from the outbox, and aborts
 //! writers that insert conflicting events with a serialisation failure
-//! (<https://www.postgresql.org/docs/current/transaction-iso.html#XACT-SERIALIZABLE>). The `claim`
-//! module explains why READ COMMITTED is sufficient for a relay.
+//! (<https://www.postgresql.org/docs/current/transaction-iso.html#XACT-SERIALIZABLE>). The module
+//! `store::claim` explains why READ COMMITTED is sufficient for a relay.
 //!
 //! Invariant: a relay never makes a *writer* (a transaction that inserts events) fail. On SQLite,
 //! this holds for a deferred transaction only while the relay can

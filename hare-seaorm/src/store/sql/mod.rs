@@ -1,4 +1,15 @@
-//! SQL templates with bound values, and helpers for common conditions.
+//! Builds the store's statements. This file has the templates, and helpers for common conditions.
+//!
+//! | Module | Job |
+//! |---|---|
+//! | [`table`] | The quoted names of an outbox's tables, and the parts that its statements share |
+//! | [`layout`] | The indexes that the statements rely on |
+//! | [`conventions`] | The values that give a column a second meaning |
+//! | [`clock`] | Expressions for the database's clock |
+//! | [`topics`], [`routes`] | Conditions for topic filters and route filters |
+//! | [`floor`] | Lets a search skip the index entries that an old snapshot keeps alive |
+//! | [`charset`] | Escapes free text for MariaDB and MySQL |
+//! | [`returning`] | The result columns of a `RETURNING` clause |
 //!
 //! sea-query cannot express much of what a claim needs (`FOR UPDATE` inside a `WITH`,
 //! `MATERIALIZED`, `FORCE INDEX`), so the statements are written as text. Values are never
@@ -23,7 +34,9 @@ pub(crate) mod table;
 pub(crate) mod topics;
 
 use itertools::Itertools;
-use sea_orm::{DbBackend, Statement, Value};
+use sea_orm::{DbBackend, Value};
+
+pub(crate) use crate::sql::Fragment;
 
 /// Builds a [`Fragment`] from a template and its [parts](Part). Parts are named like the arguments
 /// of `format!`, but must all be listed: `sql!("id = {id} AND {b}", id, b = inline_number(1))`.
@@ -47,7 +60,7 @@ macro_rules! table_sql {
     ($names:expr, $($arguments:tt)*) => { $crate::store::sql::sql!(@with $crate::store::sql::COMMON_PARTS, &|name| $names.common(name), $($arguments)*) };
 }
 
-/// Like `table_sql!`, but returns a [`Statement`] for the table's backend.
+/// Like `table_sql!`, but returns a [`sea_orm::Statement`] for the table's backend.
 macro_rules! statement {
     ($names:expr, $($arguments:tt)*) => { $crate::store::sql::table_sql!($names, $($arguments)*).into_statement($names.backend) };
 }
@@ -130,7 +143,7 @@ pub(crate) trait Part {
 
 impl Part for Fragment {
     fn append_to(&self, output: &mut Fragment) {
-        output.push(&self.text, self.values.iter().cloned());
+        output.append_copy(self);
     }
 }
 
@@ -142,62 +155,11 @@ impl Part for &Fragment {
 
 impl<V: Into<Value> + Clone> Part for V {
     fn append_to(&self, output: &mut Fragment) {
-        output.push("", [(0, self.clone().into())]);
+        output.push_value(self.clone().into());
     }
-}
-
-/// A piece of SQL and the values it binds, in order.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct Fragment {
-    text: String,
-    /// The bound values, each with the byte offset in `text` where its placeholder belongs.
-    values: Vec<(usize, Value)>,
 }
 
 impl Fragment {
-    /// Creates a fragment without bound values.
-    ///
-    /// `text` is not escaped. Pass only SQL written in this crate and identifiers that are already
-    /// quoted, such as those of [`TableNames`](super::sql::table::TableNames).
-    pub(crate) fn text(text: impl Into<String>) -> Self {
-        Self {
-            text: text.into(),
-            values: Vec::new(),
-        }
-    }
-
-    /// Creates a fragment that consists of one bound value.
-    pub(crate) fn value(value: impl Into<Value>) -> Self {
-        Self {
-            text: String::new(),
-            values: vec![(0, value.into())],
-        }
-    }
-
-    /// Appends `text` and its values, whose offsets are relative to the start of `text`.
-    fn push(&mut self, text: &str, values: impl IntoIterator<Item = (usize, Value)>) {
-        let shifted = |(offset, value)| (self.text.len() + offset, value);
-        self.values.extend(values.into_iter().map(shifted));
-        self.text.push_str(text);
-    }
-
-    /// Returns a comma-separated list of bound values.
-    pub(crate) fn list(values: impl IntoIterator<Item = impl Into<Value>>) -> Self {
-        Self::joined(", ", values.into_iter().map(Self::value))
-    }
-
-    /// Concatenates `parts` with the SQL text `separator` between them.
-    pub(crate) fn joined(separator: &str, parts: impl IntoIterator<Item = Self>) -> Self {
-        let mut output = Self::default();
-        for (index, part) in parts.into_iter().enumerate() {
-            if index > 0 {
-                output.text.push_str(separator);
-            }
-            output.push(&part.text, part.values);
-        }
-        output
-    }
-
     /// Replaces each `{name}` in `template` with the part of that name. Names that are not in
     /// `parts` are looked up with `common`.
     ///
@@ -217,7 +179,7 @@ impl Fragment {
             let Some((name, following)) = after.split_once('}') else {
                 panic!("the SQL template has an unclosed placeholder: {template}");
             };
-            output.text.push_str(before);
+            output.push(before);
             if let Some((_, part)) = parts.iter().find(|(part_name, _)| *part_name == name) {
                 part.append_to(&mut output);
             } else if let Some(part) = common(name) {
@@ -227,36 +189,8 @@ impl Fragment {
             }
             rest = following;
         }
-        output.text.push_str(rest);
+        output.push(rest);
         output
-    }
-
-    /// Returns the number of bound values.
-    pub(crate) fn value_count(&self) -> usize {
-        self.values.len()
-    }
-
-    /// Converts the fragment into a statement with the placeholders of `backend` (`$1` or `?`).
-    pub(crate) fn into_statement(self, backend: DbBackend) -> Statement {
-        self.into_statement_after(backend, Vec::new())
-    }
-
-    /// Like [`into_statement`](Self::into_statement), for PostgreSQL text that already has the
-    /// placeholders of the `first` values.
-    pub(super) fn into_statement_after(self, backend: DbBackend, first: Vec<Value>) -> Statement {
-        let mut sql = String::with_capacity(self.text.len());
-        let mut copied_bytes = 0;
-        for (number, (offset, _)) in (first.len() + 1..).zip(&self.values) {
-            sql.push_str(&self.text[copied_bytes..*offset]);
-            copied_bytes = *offset;
-            match backend {
-                DbBackend::Postgres => sql.extend(["$", &number.to_string()]),
-                _ => sql.push('?'),
-            }
-        }
-        sql.push_str(&self.text[copied_bytes..]);
-        let values = self.values.into_iter().map(|(_, value)| value);
-        Statement::from_sql_and_values(backend, sql, first.into_iter().chain(values))
     }
 }
 

@@ -57,7 +57,7 @@ fn case(backend: DbBackend, topic: &Fragment, column: &Fragment, list: &Decision
             .filter(|&(name, name_verdict)| *name_verdict == verdict && is_storable(backend, name))
             .map(|(name, _)| name.as_str());
         let names = Fragment::list(names);
-        if names.value_count() > 0 {
+        if !names.parameters().is_empty() {
             rules.push((sql!("{topic} IN ({names})", topic, names), verdict));
         }
     }

@@ -7,8 +7,9 @@ use sea_orm::{Condition, DbBackend, Value};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
-use crate::capture::sql::{RowFilter, SqlFragment};
+use crate::capture::sql::RowFilter;
 use crate::error::Error;
+use crate::sql::Fragment;
 use crate::store::write::insert::BIND_LIMIT;
 
 /// The maximum number of rows that are held in memory, or matched by key in one statement.
@@ -105,7 +106,7 @@ fn has_non_ascii_text(expr: &Expr) -> bool {
 /// Builds a sample of SeaORM's condition and compares the two SQL texts. Bound values are ignored.
 pub(crate) fn is_key_condition(
     entity: &AnyEntity,
-    condition: Option<&SqlFragment>,
+    condition: Option<&Fragment>,
     backend: DbBackend,
 ) -> bool {
     let unconditional = Query::delete().from_table(entity.table_ref.clone()).take();

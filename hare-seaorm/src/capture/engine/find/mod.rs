@@ -40,9 +40,10 @@ pub(crate) use self::reader::{Reader, RowOrKey};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::schema::citus::{self, known_layout};
-use crate::capture::sql::{RowFilter, SqlFragment};
+use crate::capture::sql::RowFilter;
 use crate::connection::Conn;
 use crate::error::Error;
+use crate::sql::Fragment;
 use crate::store::write::insert::bind_limit;
 
 /// The rows that an UPDATE or DELETE matches, locked until the transaction ends.
@@ -267,8 +268,8 @@ fn condition_with_order_and_limit(filter: &RowFilter, backend: DbBackend) -> Exp
     let mut sql = filter
         .condition
         .clone()
-        .map(SqlFragment::parenthesized)
-        .unwrap_or_else(|| SqlFragment::from_text("TRUE"));
+        .map(Fragment::parenthesized)
+        .unwrap_or_else(|| Fragment::text("TRUE"));
     for clause in filter.order.iter().chain(&filter.limit) {
         sql.push(" ");
         sql.append(clause.clone());

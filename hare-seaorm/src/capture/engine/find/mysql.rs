@@ -21,8 +21,8 @@ use super::keys::order_by_key;
 use super::reader::{Reader, RowOrKey};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::row::select_rows;
-use crate::capture::sql::SqlFragment;
 use crate::error::is_unknown_index;
+use crate::sql::Fragment;
 
 /// The maximum number of single-key SELECTs in one `UNION ALL`.
 const MAX_SELECTS_PER_UNION: usize = 100;
@@ -116,13 +116,13 @@ impl Reader<'_> {
 }
 
 /// Joins `selects` with `UNION ALL`. Each is parenthesised so that it keeps its locking clause.
-fn union_all(selects: impl Iterator<Item = SelectStatement>) -> SqlFragment {
-    let mut union = SqlFragment::default();
+fn union_all(selects: impl Iterator<Item = SelectStatement>) -> Fragment {
+    let mut union = Fragment::default();
     for (position, select) in selects.enumerate() {
         if position > 0 {
             union.push(" UNION ALL ");
         }
-        union.append(SqlFragment::of(&select, DbBackend::MySql).parenthesized());
+        union.append(Fragment::of(&select, DbBackend::MySql).parenthesized());
     }
     union
 }

@@ -21,8 +21,9 @@ use crate::capture::engine::find::keys::matches_keys;
 use crate::capture::engine::find::{LockedRows, RowOrKey};
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::{ResultMode, Write};
-use crate::capture::sql::{RowFilter, SqlFragment};
+use crate::capture::sql::RowFilter;
 use crate::error::Error;
+use crate::sql::Fragment;
 use crate::transaction::Written;
 
 /// Runs a delete and emits its events. `locked` holds the rows to delete, if the caller has already
@@ -170,7 +171,7 @@ impl BatchDelete {
         if conn.backend() != DbBackend::MySql {
             return Self::without_fallback(by_keys);
         }
-        if let Some((expr, order)) = filter.order.as_ref().and_then(SqlFragment::as_order) {
+        if let Some((expr, order)) = filter.order.as_ref().and_then(Fragment::as_order) {
             // Keep the caller's `ORDER BY`. MySQL checks foreign keys row by row, so the caller may
             // rely on the order to delete a child before its parent.
             by_keys.order_by_expr(expr, order);

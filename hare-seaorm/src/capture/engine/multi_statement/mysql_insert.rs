@@ -12,9 +12,10 @@ use crate::capture::engine::find::{Reader, RowOrKey};
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::ResultMode;
 use crate::capture::engine::zero_key::{ZeroKey, reject_replaced_zero};
-use crate::capture::sql::{InsertParts, SqlFragment};
+use crate::capture::sql::InsertParts;
 use crate::connection::backticked;
 use crate::error::Error;
+use crate::sql::Fragment;
 
 /// The maximum number of generated keys in one read. Each key adds an expression to the condition.
 const MAX_GENERATED_KEYS_PER_READ: usize = 500;
@@ -72,7 +73,7 @@ impl InsertedRows {
 /// Adjacent rows of an insert whose primary keys are all explicit or all generated.
 pub(super) struct RowGroup<'r> {
     /// Empty if the statement lists no values: it inserts from a SELECT, or only defaults.
-    rows: &'r [Vec<SqlFragment>],
+    rows: &'r [Vec<Fragment>],
     pub(super) key_source: KeySource,
 }
 
@@ -138,7 +139,7 @@ pub(super) async fn insert_and_read(
 pub(super) fn build_insert(
     entity: &AnyEntity,
     columns: &[String],
-    rows: &[Vec<SqlFragment>],
+    rows: &[Vec<Fragment>],
 ) -> InsertStatement {
     let mut insert = Query::insert();
     insert
@@ -161,7 +162,7 @@ pub(super) fn build_insert(
 pub(super) fn group_by_key_source<'r>(
     entity: &AnyEntity,
     parts: &InsertParts,
-    rows: &'r [Vec<SqlFragment>],
+    rows: &'r [Vec<Fragment>],
     zero: ZeroKey,
 ) -> Result<Vec<RowGroup<'r>>, Error> {
     // The position of each key column in a row, or `None` if the insert omits the column.
@@ -169,13 +170,13 @@ pub(super) fn group_by_key_source<'r>(
         .key()
         .map(|column| parts.position(column.name))
         .collect();
-    let has_generated_key = |row: &[SqlFragment]| match key_positions.as_slice() {
+    let has_generated_key = |row: &[Fragment]| match key_positions.as_slice() {
         [position] if entity.generates_keys => {
             position.is_none_or(|position| zero.is_like_null(&row[position]))
         }
         _ => false,
     };
-    let explicit_key = |row: &Vec<SqlFragment>| {
+    let explicit_key = |row: &Vec<Fragment>| {
         key_positions
             .iter()
             .map(|position| row.get((*position)?)?.as_value().cloned())
@@ -212,7 +213,7 @@ pub(super) async fn check_explicit_keys(
 async fn read_selected_keys(
     reader: &Reader<'_>,
     parts: &InsertParts,
-    select: &SqlFragment,
+    select: &Fragment,
 ) -> Result<Vec<Key>, DbErr> {
     let Reader { conn, entity, .. } = *reader;
     if entity
@@ -234,7 +235,7 @@ async fn read_selected_keys(
         .key()
         .map(|column| backticked(column.name))
         .join(", ");
-    let mut query = SqlFragment::from_text(format!("WITH `hare_rows` ({columns}) AS ("));
+    let mut query = Fragment::text(format!("WITH `hare_rows` ({columns}) AS ("));
     query.append(select.clone());
     query.push(&format!(
         " LOCK IN SHARE MODE) SELECT {key} FROM `hare_rows`"

@@ -11,8 +11,9 @@ use crate::capture::engine::assignments::{lock_for, without_condition};
 use crate::capture::engine::find::keys::keys_per_chunk;
 use crate::capture::engine::find::{LockFor, LockedRows, Reader, RowOrKey, find};
 use crate::capture::engine::write::ResultMode;
-use crate::capture::sql::{RowFilter, SqlFragment};
+use crate::capture::sql::RowFilter;
 use crate::connection::Conn;
+use crate::sql::Fragment;
 use crate::store::write::insert::bind_limit;
 
 /// The rows that an UPDATE or DELETE matches, and how to lock and read them.
@@ -185,7 +186,7 @@ where
 {
     let mut statement = statement.clone();
     statement.cond_where(filter.to_condition(DbBackend::MySql));
-    let bind_count = SqlFragment::of(&statement, DbBackend::MySql)
+    let bind_count = Fragment::of(&statement, DbBackend::MySql)
         .parameters()
         .len();
     (bind_count <= bind_limit(DbBackend::MySql)).then_some(statement)

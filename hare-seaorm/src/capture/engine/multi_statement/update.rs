@@ -32,8 +32,9 @@ use crate::capture::engine::find::{
 use crate::capture::engine::mark;
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::{ResultMode, Write, known_value};
-use crate::capture::sql::{RowFilter, SqlFragment, may_change};
+use crate::capture::sql::{RowFilter, may_change};
 use crate::error::{Error, is_unknown_index};
+use crate::sql::Fragment;
 use crate::transaction::Written;
 
 /// Runs an update and emits its events. `locked` holds the rows to update, if the caller has
@@ -311,7 +312,7 @@ impl<'s> Update<'s> {
         let Writer { conn, entity, .. } = *self.writer;
         let statement = self.statement_for_keys(filter, keys)?;
         if let Some(with_hint) =
-            SqlFragment::of(&statement, DbBackend::MySql).with_forced_index("PRIMARY")
+            Fragment::of(&statement, DbBackend::MySql).with_forced_index("PRIMARY")
         {
             match conn
                 .execute_raw(with_hint.into_statement(DbBackend::MySql))

@@ -98,7 +98,7 @@ fn value_after_update(table: &str, column: &Column, assignments: &[Assignment]) 
         return Some(format!("{table}.{name}"));
     };
     let excluded = format!("\"excluded\".{name}");
-    (assignment.expr.text().trim() == excluded).then_some(excluded)
+    (assignment.expr.as_str().trim() == excluded).then_some(excluded)
 }
 
 /// Returns the quoted name by which the expressions of an upsert refer to its target table.

@@ -8,11 +8,11 @@ use sea_orm::{DbBackend, Statement, Value};
 use super::cached_statement::CachedStatement;
 use super::template::EventMetadata;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::sql::{SqlFragment, is_select};
 use crate::connection::{Conn, Kind};
 use crate::context;
 use crate::error::Error;
 use crate::outbox::reject_nul_in;
+use crate::sql::{Fragment, is_select};
 use crate::store::write::insert::bind_limit;
 use crate::wakeup::SignalBatch;
 
@@ -86,7 +86,7 @@ pub(super) fn assemble(
 }
 
 /// Appends a `WHERE` clause that requires all `conditions`, or nothing if there are none.
-fn push_where<'c>(sql: &mut SqlFragment, conditions: impl Iterator<Item = &'c str>) {
+fn push_where<'c>(sql: &mut Fragment, conditions: impl Iterator<Item = &'c str>) {
     for (index, condition) in conditions.enumerate() {
         sql.push(if index == 0 { " WHERE " } else { " AND " });
         sql.push(condition);
@@ -97,7 +97,7 @@ fn push_where<'c>(sql: &mut SqlFragment, conditions: impl Iterator<Item = &'c st
 /// one, and `body`, which holds the other CTEs and the main query.
 ///
 /// The notification comes first because its placeholders are already numbered from `$1`.
-fn into_statement(notification: Option<Statement>, body: SqlFragment) -> Statement {
+fn into_statement(notification: Option<Statement>, body: Fragment) -> Statement {
     let mut notify_cte = String::new();
     let mut values = Vec::new();
     if let Some(notification) = notification {

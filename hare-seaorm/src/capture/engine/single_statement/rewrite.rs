@@ -26,8 +26,9 @@ use crate::capture::engine::find::keys::is_key_condition;
 use crate::capture::engine::postgres::json::json_of;
 use crate::capture::engine::postgres::old_row::{self, OldRowSql, PLACEHOLDER_IMAGE, upsert_table};
 use crate::capture::engine::write::Write;
-use crate::capture::sql::{InsertParts, RowFilter, SqlFragment, may_change};
+use crate::capture::sql::{InsertParts, RowFilter, may_change};
 use crate::capture::sql::{quoted, quoted_table};
+use crate::sql::Fragment;
 
 /// The name of a setting that does not exist. An UPDATE reads it to raise a recognisable error if
 /// another transaction changed the key of a matching row. See [`missed_row_check`].
@@ -59,7 +60,7 @@ pub(super) struct RewrittenWrite<'e> {
 
 impl<'e> RewrittenWrite<'e> {
     /// Returns a write that needs no other CTE and performs the same operation on every row.
-    fn new(sql: &SqlFragment, returned: ReturnedColumns<'e>, event: EventSpec) -> Self {
+    fn new(sql: &Fragment, returned: ReturnedColumns<'e>, event: EventSpec) -> Self {
         Self {
             leading_ctes: Template::default(),
             sql: Template::from_caller_sql(sql, 0),
@@ -99,7 +100,7 @@ fn rewrite_delete<'e>(
     delete.and_where_option(guard::for_update_or_delete(request, shape));
     delete.returning(returned.returning_clause(returning_written, returning_old, None));
     let event = EventSpec::for_all_rows(Operation::Delete);
-    RewrittenWrite::new(&SqlFragment::of(&delete, POSTGRES), returned, event)
+    RewrittenWrite::new(&Fragment::of(&delete, POSTGRES), returned, event)
 }
 
 /// Adds a `RETURNING` clause to an INSERT, or rewrites it as an upsert if it has `DO UPDATE`.
@@ -113,7 +114,7 @@ fn rewrite_insert<'e>(
     let returned = ReturnedColumns::new(request.entity, shape.mode);
     let mut insert = statement.clone();
     insert.returning(returned.returning_clause(returning_written, returning_old, None));
-    let sql = SqlFragment::of(&insert, POSTGRES);
+    let sql = Fragment::of(&insert, POSTGRES);
     if sql.has_keyword("ON CONFLICT") {
         let parts = InsertParts::of(statement, POSTGRES)?;
         if parts.may_update() {
@@ -206,7 +207,7 @@ fn rewrite_upsert<'e>(
         Some(guard) => format!("{guard} AND {}", old_row.condition),
         None => old_row.condition,
     };
-    let sql = SqlFragment::of(&upsert, POSTGRES).with_update_condition(&condition);
+    let sql = Fragment::of(&upsert, POSTGRES).with_update_condition(&condition);
 
     let inserted = EventSpec {
         operation: Operation::Insert,
@@ -337,7 +338,7 @@ fn rewrite_update<'e>(
     let mut update = statement.clone();
     update.and_where_option(guard);
     update.returning(returned.returning_clause(Column::select_expr, returning_old, None));
-    let sql = SqlFragment::of(&update, POSTGRES);
+    let sql = Fragment::of(&update, POSTGRES);
     Some(RewrittenWrite {
         postconditions,
         ..RewrittenWrite::new(&sql, returned, event)
@@ -355,7 +356,7 @@ fn select_and_lock(
     filter: RowFilter,
     guard: Option<Expr>,
     returned: &ReturnedColumns<'_>,
-) -> Option<SqlFragment> {
+) -> Option<Fragment> {
     let table = quoted(&entity.table.table);
     let mut select = Query::select();
     select
@@ -369,7 +370,7 @@ fn select_and_lock(
         select.cond_where(Condition::all().add(condition.parenthesized().into_expr(POSTGRES)));
     }
     select.and_where_option(guard);
-    Some(SqlFragment::of(&select, POSTGRES))
+    Some(Fragment::of(&select, POSTGRES))
 }
 
 /// Returns the CTE `hare_locked`, followed by a comma. `select` comes from [`select_and_lock`].
@@ -396,7 +397,7 @@ fn update_locked_rows(
     entity: &AnyEntity,
     mut update: UpdateStatement,
     returned: &ReturnedColumns<'_>,
-) -> SqlFragment {
+) -> Fragment {
     update.from("hare_locked");
     for (index, column) in entity.key().enumerate() {
         let locked_key = Expr::col(("hare_locked", locked_key_alias(index)));
@@ -404,7 +405,7 @@ fn update_locked_rows(
     }
     let locked_old = |index, _: &Column| Expr::col(("hare_locked", locked_old_alias(index)));
     update.returning(returned.returning_clause(Column::select_expr, locked_old, None));
-    SqlFragment::of(&update, POSTGRES)
+    Fragment::of(&update, POSTGRES)
 }
 
 /// Returns the name in `hare_locked` of the primary key column at `index`.

@@ -4,10 +4,11 @@ use sea_orm::Value;
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
-use crate::capture::sql::{PARAMETER_MARKER, SqlFragment, literal};
+use crate::capture::sql::literal;
 use crate::error::Error;
 use crate::event::transaction;
 use crate::json::write_value;
+use crate::sql::{Fragment, PARAMETER_MARKER};
 use crate::store::write::transaction_id::{HEADERS_END_SQL, headers_start};
 
 /// The highest random bit in the low half of a UUID. Each event ID is a base UUID plus a row
@@ -43,9 +44,9 @@ impl Template {
     ///
     /// The parameters of `sql` must be consecutive parameters of the caller's statement, starting
     /// at `first_index`. Their current values are not stored.
-    pub(super) fn from_caller_sql(sql: &SqlFragment, first_index: usize) -> Self {
+    pub(super) fn from_caller_sql(sql: &Fragment, first_index: usize) -> Self {
         Self {
-            text: sql.text().to_owned(),
+            text: sql.as_str().to_owned(),
             slots: (first_index..first_index + sql.parameters().len())
                 .map(Slot::CallerParameter)
                 .collect(),
@@ -138,7 +139,7 @@ impl Template {
 
     /// Returns the SQL with a value for each placeholder. `parameters` are all values of the
     /// caller's statement.
-    pub(super) fn bind(&self, parameters: &[Value], metadata: &EventMetadata) -> SqlFragment {
+    pub(super) fn bind(&self, parameters: &[Value], metadata: &EventMetadata) -> Fragment {
         let value = |slot: &Slot| match slot {
             Slot::CallerParameter(index) => parameters[*index].clone(),
             Slot::Constant(text) => text.as_str().into(),
@@ -154,7 +155,7 @@ impl Template {
         } else {
             self.text.clone()
         };
-        SqlFragment::from_parts(text, self.slots.iter().map(value).collect())
+        Fragment::from_parts(text, self.slots.iter().map(value).collect())
     }
 
     /// Returns the text with SQL that completes the headers. It is not part of the template, which
@@ -218,10 +219,7 @@ mod tests {
         }
         template.push_headers();
         template.push(", ");
-        template.append(Template::from_caller_sql(
-            &SqlFragment::from_parts(PARAMETER_MARKER.to_string(), vec![7.into()]),
-            1,
-        ));
+        template.append(Template::from_caller_sql(&Fragment::value(7), 1));
         let metadata = EventMetadata {
             occurred_at: "1".to_owned(),
             headers: "{}".to_owned(),

@@ -14,10 +14,10 @@ use crate::capture::engine::uncaptured::{self, StatementOutput};
 use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::engine::written_tables::{check_written_tables, tables_of};
 use crate::capture::schema::registry::resolve_table;
-use crate::capture::sql::returning_clause;
 use crate::connection::{Conn, DataStatement};
 use crate::context::is_capture_off;
 use crate::error::Error;
+use crate::sql::returning_clause;
 
 /// A connection wrapper that captures inserts, updates and deletes, and passes all other statements
 /// through.

@@ -18,7 +18,8 @@ use crate::capture::engine::postgres::json::decodable_json_of;
 use crate::capture::engine::postgres::old_row::{
     OldRowSql, PLACEHOLDER_IMAGE, image, upsert_table,
 };
-use crate::capture::sql::{Assignment, SqlFragment};
+use crate::capture::sql::Assignment;
+use crate::sql::Fragment;
 use crate::transaction::Written;
 
 /// Runs an `INSERT ... ON CONFLICT DO UPDATE` and emits its events.
@@ -37,7 +38,7 @@ pub(crate) async fn run(
     let mut statement = statement.clone();
     statement.returning(Query::returning().exprs(columns));
     let sql =
-        SqlFragment::of(&statement, DbBackend::Postgres).with_update_condition(&old_row.condition);
+        Fragment::of(&statement, DbBackend::Postgres).with_update_condition(&old_row.condition);
     let returned = conn
         .query_all_raw(sql.into_statement(DbBackend::Postgres))
         .await?;

@@ -17,10 +17,11 @@ use serde_json::value::RawValue;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::engine::multi_statement::errors::unsupported_statement;
-use crate::capture::sql::{InsertParts, SqlFragment};
+use crate::capture::sql::InsertParts;
 use crate::connection::{Conn, backticked};
 use crate::error::{Error, is_too_large};
 use crate::json::mysql_json_object;
+use crate::sql::Fragment;
 
 /// The length above which `@hare_last` is flushed to `@hare_rows`.
 const MAX_BUFFER_BYTES: usize = 16_000;
@@ -89,7 +90,7 @@ fn add_recording(
     statement: &InsertStatement,
     parts: &InsertParts,
     has_explicit_keys: bool,
-) -> Option<SqlFragment> {
+) -> Option<Fragment> {
     let row_columns = entity
         .model_columns()
         .filter(|column| column.is_key || entity.needs_row_values());
@@ -108,7 +109,7 @@ fn add_recording(
          OR (LENGTH(@hare_last) > {MAX_BUFFER_BYTES} AND (@hare_rows := CONCAT(@hare_rows, @hare_last)) IS NOT NULL \
          AND (@hare_last := SUBSTRING(@hare_last, LENGTH(@hare_last) + 1)) IS NULL)"
     );
-    SqlFragment::of(statement, DbBackend::MySql)
+    Fragment::of(statement, DbBackend::MySql)
         .with_conflict_probe(&record, no_op_column(entity, parts))
 }
 
@@ -167,7 +168,7 @@ fn no_op_column(entity: &AnyEntity, parts: &InsertParts) -> Option<&'static str>
 /// to record its conflicts. Without the hint, MySQL does not merge a view into such a statement,
 /// and an unmerged view is not insertable (error 1471). See
 /// <https://dev.mysql.com/doc/refman/8.4/en/derived-table-optimization.html>.
-fn add_merge_hint(entity: &AnyEntity, upsert: SqlFragment) -> Statement {
+fn add_merge_hint(entity: &AnyEntity, upsert: Fragment) -> Statement {
     let mut statement = upsert.into_statement(DbBackend::MySql);
     let table = backticked(&entity.table.table);
     // A `*/` in the table's name would end the hint early.

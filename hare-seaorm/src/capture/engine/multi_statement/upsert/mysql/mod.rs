@@ -32,8 +32,9 @@ use crate::capture::engine::multi_statement::writer::Writer;
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::ResultMode;
 use crate::capture::engine::zero_key::ZeroKey;
-use crate::capture::sql::{Assignment, Conflict, InsertParts, SqlFragment};
+use crate::capture::sql::{Assignment, Conflict, InsertParts};
 use crate::error::Error;
+use crate::sql::Fragment;
 use crate::transaction::Written;
 
 /// Runs an `INSERT ... ON DUPLICATE KEY UPDATE` and emits its events.
@@ -102,7 +103,7 @@ impl Upsert<'_> {
     /// This is always true for one row. Several rows must meet two conditions. First, they can be
     /// looked up: all primary keys are explicit, or every row has values for a unique key. Second,
     /// they do not conflict with each other.
-    fn can_run_as_one_statement(&self, rows: &[Vec<SqlFragment>]) -> Result<bool, Error> {
+    fn can_run_as_one_statement(&self, rows: &[Vec<Fragment>]) -> Result<bool, Error> {
         if rows.len() < 2 {
             return Ok(true);
         }
@@ -114,7 +115,7 @@ impl Upsert<'_> {
     }
 
     /// Determines whether the primary keys of `rows` are all explicit, all generated, or mixed.
-    fn proposed_keys(&self, rows: &[Vec<SqlFragment>]) -> Result<ProposedKeys, Error> {
+    fn proposed_keys(&self, rows: &[Vec<Fragment>]) -> Result<ProposedKeys, Error> {
         let mut groups = group_by_key_source(self.reader.entity, self.parts, rows, self.zero)?;
         Ok(match groups.pop() {
             Some(group) if groups.is_empty() => match group.key_source {
@@ -127,7 +128,7 @@ impl Upsert<'_> {
 
     /// Finds the first unique key for which `row` has all values. Returns its index in
     /// `unique_keys`, and the condition that matches the row by that key.
-    fn first_unique_key(&self, row: &[SqlFragment]) -> Option<(usize, Condition)> {
+    fn first_unique_key(&self, row: &[Fragment]) -> Option<(usize, Condition)> {
         self.unique_keys
             .iter()
             .enumerate()
@@ -138,7 +139,7 @@ impl Upsert<'_> {
     }
 
     /// Builds an upsert of only `rows`, which handles conflicts as the caller's statement does.
-    fn statement_for(&self, rows: &[Vec<SqlFragment>]) -> InsertStatement {
+    fn statement_for(&self, rows: &[Vec<Fragment>]) -> InsertStatement {
         let mut statement = build_insert(self.reader.entity, &self.parts.columns, rows);
         statement.on_conflict(match &self.parts.conflict {
             Conflict::Updates(assignments) => {
@@ -160,7 +161,7 @@ impl Upsert<'_> {
     async fn execute(
         &self,
         statement: &InsertStatement,
-        rows: &[Vec<SqlFragment>],
+        rows: &[Vec<Fragment>],
         written: &mut WrittenRows,
     ) -> Result<(), DbErr> {
         let Reader { conn, entity, .. } = self.reader;
@@ -191,7 +192,7 @@ impl Upsert<'_> {
     /// Fails if the number of rows found is not `rows.len()` minus the number of conflicts.
     async fn read_inserted_rows(
         &self,
-        rows: &[Vec<SqlFragment>],
+        rows: &[Vec<Fragment>],
         proposed_keys: ProposedKeys,
         result: &ExecResult,
         conflicts: &[ConflictingRow],
@@ -250,7 +251,7 @@ impl Upsert<'_> {
     }
 
     /// Reads the stored row for each of `rows`, by its [first unique key](Self::first_unique_key).
-    async fn read_by_unique_keys(&self, rows: &[Vec<SqlFragment>]) -> Result<Vec<RowOrKey>, DbErr> {
+    async fn read_by_unique_keys(&self, rows: &[Vec<Fragment>]) -> Result<Vec<RowOrKey>, DbErr> {
         let mut conditions_by_key = vec![Vec::new(); self.unique_keys.len()];
         for (index, condition) in rows.iter().filter_map(|row| self.first_unique_key(row)) {
             conditions_by_key[index].push(condition);

@@ -8,9 +8,10 @@ use sea_orm::{Condition, DbBackend};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::zero_key::ZeroKey;
-use crate::capture::sql::{InsertParts, SqlFragment};
+use crate::capture::sql::InsertParts;
 use crate::connection::MysqlIndex;
 use crate::error::Error;
+use crate::sql::Fragment;
 
 /// The primary key or a unique index of a table.
 pub(super) struct UniqueKey {
@@ -80,7 +81,7 @@ impl UniqueKey {
         &self,
         entity: &AnyEntity,
         parts: &InsertParts,
-        row: &[SqlFragment],
+        row: &[Fragment],
     ) -> Option<Condition> {
         let mut condition = Condition::all();
         for key_column in &self.columns {
@@ -105,11 +106,7 @@ impl UniqueKey {
     ///
     /// Values are compared as text, ignoring case. This can miss a conflict, because the database
     /// may treat different texts as equal.
-    pub(super) fn may_conflict_among(
-        &self,
-        parts: &InsertParts,
-        rows: &[Vec<SqlFragment>],
-    ) -> bool {
+    pub(super) fn may_conflict_among(&self, parts: &InsertParts, rows: &[Vec<Fragment>]) -> bool {
         let positions = self
             .columns
             .iter()

@@ -5,34 +5,34 @@ use sea_orm::DbBackend;
 use super::tokens::Token;
 
 /// The unquoted parts of a dotted name: `["schema", "table"]` for `schema.table`.
-pub(super) type QualifiedName = Vec<String>;
+pub(crate) type QualifiedName = Vec<String>;
 
 /// Consumes a slice of tokens from the front.
 ///
 /// Keywords match without regard to ASCII case. A token is *top-level* if it is outside all
 /// parentheses that open at or after the cursor's position.
 #[derive(Debug, Clone)]
-pub(super) struct TokenCursor<'t, 'a> {
+pub(crate) struct TokenCursor<'t, 'a> {
     /// The tokens that have not been consumed yet.
     tokens: &'t [Token<'a>],
     backend: DbBackend,
 }
 
 impl<'t, 'a> TokenCursor<'t, 'a> {
-    pub(super) fn new(tokens: &'t [Token<'a>], backend: DbBackend) -> Self {
+    pub(crate) fn new(tokens: &'t [Token<'a>], backend: DbBackend) -> Self {
         Self { tokens, backend }
     }
 
-    pub(super) fn backend(&self) -> DbBackend {
+    pub(crate) fn backend(&self) -> DbBackend {
         self.backend
     }
 
     /// Returns the tokens that have not been consumed yet.
-    pub(super) fn remaining(&self) -> &'t [Token<'a>] {
+    pub(crate) fn remaining(&self) -> &'t [Token<'a>] {
         self.tokens
     }
 
-    pub(super) fn is_at_end(&self) -> bool {
+    pub(crate) fn is_at_end(&self) -> bool {
         self.tokens.is_empty()
     }
 
@@ -41,22 +41,22 @@ impl<'t, 'a> TokenCursor<'t, 'a> {
     }
 
     /// Returns true if the next token is `keyword`.
-    pub(super) fn is_at(&self, keyword: &str) -> bool {
+    pub(crate) fn is_at(&self, keyword: &str) -> bool {
         self.peek().is_some_and(|next| next.is_keyword(keyword))
     }
 
     /// Returns true if the next token is one of `keywords`.
-    pub(super) fn is_at_any(&self, keywords: &[&str]) -> bool {
+    pub(crate) fn is_at_any(&self, keywords: &[&str]) -> bool {
         keywords.iter().any(|keyword| self.is_at(keyword))
     }
 
     /// Consumes the next token, if there is one.
-    pub(super) fn advance(&mut self) {
+    pub(crate) fn advance(&mut self) {
         self.tokens = self.tokens.get(1..).unwrap_or_default();
     }
 
     /// Consumes the next token if it is `keyword`. Returns true if it was.
-    pub(super) fn eat(&mut self, keyword: &str) -> bool {
+    pub(crate) fn eat(&mut self, keyword: &str) -> bool {
         let is_next = self.is_at(keyword);
         if is_next {
             self.advance();
@@ -65,7 +65,7 @@ impl<'t, 'a> TokenCursor<'t, 'a> {
     }
 
     /// Consumes the next token if it is `symbol`. Returns true if it was.
-    pub(super) fn eat_symbol(&mut self, symbol: char) -> bool {
+    pub(crate) fn eat_symbol(&mut self, symbol: char) -> bool {
         let is_next = self.peek() == Some(Token::Symbol(symbol));
         if is_next {
             self.advance();
@@ -74,7 +74,7 @@ impl<'t, 'a> TokenCursor<'t, 'a> {
     }
 
     /// Consumes tokens for as long as they are among `keywords`.
-    pub(super) fn skip_keywords(&mut self, keywords: &[&str]) {
+    pub(crate) fn skip_keywords(&mut self, keywords: &[&str]) {
         while self.is_at_any(keywords) {
             self.advance();
         }
@@ -82,7 +82,7 @@ impl<'t, 'a> TokenCursor<'t, 'a> {
 
     /// Consumes the tokens before the first top-level token that matches `is_end`, and returns a
     /// cursor over the consumed tokens. Consumes all tokens if none matches.
-    pub(super) fn take_until(&mut self, is_end: impl Fn(Token<'_>) -> bool) -> Self {
+    pub(crate) fn take_until(&mut self, is_end: impl Fn(Token<'_>) -> bool) -> Self {
         let mut depth = 0_usize;
         let end = self.tokens.iter().position(|token| {
             let is_top_level = depth == 0;
@@ -99,20 +99,20 @@ impl<'t, 'a> TokenCursor<'t, 'a> {
     }
 
     /// Like [`take_until`](Self::take_until), but stops before any of `keywords`.
-    pub(super) fn take_until_keyword(&mut self, keywords: &[&str]) -> Self {
+    pub(crate) fn take_until_keyword(&mut self, keywords: &[&str]) -> Self {
         self.take_until(|token| keywords.iter().any(|keyword| token.is_keyword(keyword)))
     }
 
     /// Consumes the tokens up to and including the first top-level `keyword`. If there is none,
     /// consumes all tokens and returns false.
-    pub(super) fn skip_past(&mut self, keyword: &str) -> bool {
+    pub(crate) fn skip_past(&mut self, keyword: &str) -> bool {
         self.take_until_keyword(&[keyword]);
         self.eat(keyword)
     }
 
     /// Consumes a group in parentheses and returns a cursor over its content. Returns `None` if the
     /// next token is not `(`.
-    pub(super) fn take_parenthesized(&mut self) -> Option<Self> {
+    pub(crate) fn take_parenthesized(&mut self) -> Option<Self> {
         if !self.eat_symbol('(') {
             return None;
         }
@@ -121,9 +121,23 @@ impl<'t, 'a> TokenCursor<'t, 'a> {
         Some(inner)
     }
 
+    /// Consumes the tokens up to the end of the first group in parentheses, and returns a cursor
+    /// over each of its comma-separated items. There are none without such a group.
+    pub(crate) fn take_first_list(&mut self) -> Vec<Self> {
+        self.take_until(|token| token == Token::Symbol('('));
+        let mut items = Vec::new();
+        if let Some(mut list) = self.take_parenthesized() {
+            while !list.is_at_end() {
+                items.push(list.take_until(|token| token == Token::Symbol(',')));
+                list.advance();
+            }
+        }
+        items
+    }
+
     /// Consumes an identifier and returns it without quotes. Returns `None` if the next token is
     /// not a word or a quoted name.
-    pub(super) fn take_identifier(&mut self) -> Option<String> {
+    pub(crate) fn take_identifier(&mut self) -> Option<String> {
         let identifier = match self.peek()? {
             // PostgreSQL folds unquoted identifiers to lower case.
             Token::Word(word) if self.backend == DbBackend::Postgres => word.to_lowercase(),
@@ -141,7 +155,7 @@ impl<'t, 'a> TokenCursor<'t, 'a> {
     /// Consumes a name such as `a`, `b.a` or `c.b.a`. Returns `None` if an identifier is missing.
     ///
     /// A trailing `.*`, which MySQL allows in a multi-table DELETE, is consumed and ignored.
-    pub(super) fn take_qualified_name(&mut self) -> Option<QualifiedName> {
+    pub(crate) fn take_qualified_name(&mut self) -> Option<QualifiedName> {
         let mut name = vec![self.take_identifier()?];
         while self.eat_symbol('.') && !self.eat_symbol('*') {
             name.push(self.take_identifier()?);

@@ -14,17 +14,17 @@ use sea_orm::{DbBackend, Statement, Value};
 
 use super::tokens::top_level_offsets;
 
-/// Marks the position of a bound parameter in the text of a [`SqlFragment`].
+/// Marks the position of a bound parameter in the text of a [`Fragment`].
 ///
 /// NUL is used because SQL text does not contain it: PostgreSQL rejects it even inside a literal.
 pub(crate) const PARAMETER_MARKER: char = '\u{0}';
 
-/// A rendered statement or a part of one, with its bound parameters.
+/// A statement or a part of one, with its bound parameters.
 ///
 /// Placeholders are only numbered when the fragment is converted to a statement or an expression,
 /// so fragments can be split and joined freely.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct SqlFragment {
+pub(crate) struct Fragment {
     /// The SQL, with one [`PARAMETER_MARKER`] for each element of `parameters`.
     text: String,
     parameters: Vec<Value>,
@@ -33,7 +33,7 @@ pub(crate) struct SqlFragment {
     dialect: Option<DbBackend>,
 }
 
-impl SqlFragment {
+impl Fragment {
     /// Renders a sea-query statement for `backend`.
     pub(crate) fn of<S: QueryStatementWriter>(statement: &S, backend: DbBackend) -> Self {
         let mut rendered = Self::default();
@@ -59,8 +59,33 @@ impl SqlFragment {
     }
 
     /// Creates a fragment without parameters.
-    pub(crate) fn from_text(text: impl Into<String>) -> Self {
+    ///
+    /// `text` is not escaped. Pass only SQL written in this crate, and identifiers and literals
+    /// that are already quoted.
+    pub(crate) fn text(text: impl Into<String>) -> Self {
         Self::from_parts(text.into(), Vec::new())
+    }
+
+    /// Creates a fragment that consists of one parameter.
+    pub(crate) fn value(value: impl Into<Value>) -> Self {
+        Self::from_parts(PARAMETER_MARKER.to_string(), vec![value.into()])
+    }
+
+    /// Returns a comma-separated list of parameters.
+    pub(crate) fn list(values: impl IntoIterator<Item = impl Into<Value>>) -> Self {
+        Self::joined(", ", values.into_iter().map(Self::value))
+    }
+
+    /// Concatenates `parts` with the SQL text `separator` between them.
+    pub(crate) fn joined(separator: &str, parts: impl IntoIterator<Item = Self>) -> Self {
+        let mut output = Self::default();
+        for (index, part) in parts.into_iter().enumerate() {
+            if index > 0 {
+                output.push(separator);
+            }
+            output.append(part);
+        }
+        output
     }
 
     /// Creates a fragment from text that has one [`PARAMETER_MARKER`] for each of `parameters`.
@@ -73,7 +98,7 @@ impl SqlFragment {
     }
 
     /// Returns the text, which has a [`PARAMETER_MARKER`] in place of each parameter.
-    pub(crate) fn text(&self) -> &str {
+    pub(crate) fn as_str(&self) -> &str {
         &self.text
     }
 
@@ -138,7 +163,7 @@ impl SqlFragment {
         Some((Expr::cust(expr.to_owned()), order))
     }
 
-    /// Returns the [`text`](Self::text) and the parameters.
+    /// Returns the [text](Self::as_str) and the parameters.
     pub(crate) fn into_parts(self) -> (String, Vec<Value>) {
         (self.text, self.parameters)
     }
@@ -155,6 +180,13 @@ impl SqlFragment {
     /// Converts the fragment to a statement that can be executed.
     pub(crate) fn into_statement(self, backend: DbBackend) -> Statement {
         Statement::from_sql_and_values(backend, self.with_placeholders(backend, 0), self.parameters)
+    }
+
+    /// Like [`into_statement`](Self::into_statement), for PostgreSQL text that already has the
+    /// placeholders of the `first` values.
+    pub(crate) fn into_statement_after(self, backend: DbBackend, first: Vec<Value>) -> Statement {
+        let sql = self.with_placeholders(backend, first.len());
+        Statement::from_sql_and_values(backend, sql, first.into_iter().chain(self.parameters))
     }
 
     /// Returns the text with a placeholder for each parameter: `$n` on PostgreSQL, `?` elsewhere.
@@ -186,8 +218,20 @@ impl SqlFragment {
         self.parameters.extend(other.parameters);
     }
 
+    /// Like [`append`](Self::append), for a borrowed fragment.
+    pub(crate) fn append_copy(&mut self, other: &Self) {
+        self.text.push_str(&other.text);
+        self.parameters.extend_from_slice(&other.parameters);
+    }
+
+    /// Appends one parameter.
+    pub(crate) fn push_value(&mut self, value: Value) {
+        self.text.push(PARAMETER_MARKER);
+        self.parameters.push(value);
+    }
+
     /// Returns the concatenation of this fragment and `other`.
-    pub(super) fn followed_by(mut self, other: Self) -> Self {
+    pub(crate) fn followed_by(mut self, other: Self) -> Self {
         self.append(other);
         self
     }
@@ -201,34 +245,34 @@ impl SqlFragment {
 
     /// Removes a leading `(` and a trailing `)`, and any whitespace outside them. Returns `None` if
     /// either is missing.
-    pub(super) fn strip_parentheses(self) -> Option<Self> {
+    pub(crate) fn strip_parentheses(self) -> Option<Self> {
         let inner = self.text.trim().strip_prefix('(')?.strip_suffix(')')?;
         let text = inner.to_owned();
         Some(Self { text, ..self })
     }
 
     /// Removes trailing whitespace.
-    pub(super) fn trim_end(mut self) -> Self {
+    pub(crate) fn trim_end(mut self) -> Self {
         self.text.truncate(self.text.trim_end().len());
         self
     }
 
     /// Returns the rest of the fragment after `prefix`, or `None` if it does not start with
     /// `prefix`. The prefix must not contain a parameter.
-    pub(super) fn strip_prefix(&self, prefix: &str) -> Option<Self> {
+    pub(crate) fn strip_prefix(&self, prefix: &str) -> Option<Self> {
         Some(self.subfragment(self.text.strip_prefix(prefix)?, self.parameters.clone()))
     }
 
     /// Returns the rest of the fragment after the text and the parameters of `prefix`. Returns
     /// `None` if the fragment does not start with the text of `prefix`. Parameter values are not
     /// compared.
-    pub(super) fn strip_prefix_fragment(&self, prefix: &Self) -> Option<Self> {
+    pub(crate) fn strip_prefix_fragment(&self, prefix: &Self) -> Option<Self> {
         let parameters = self.parameters.get(prefix.parameters.len()..)?.to_vec();
         Some(self.subfragment(self.text.strip_prefix(&prefix.text)?, parameters))
     }
 
     /// Splits the fragment at a byte offset. Each half keeps the parameters that occur in its text.
-    pub(super) fn split_at(&self, offset: usize) -> (Self, Self) {
+    pub(crate) fn split_at(&self, offset: usize) -> (Self, Self) {
         let (head, tail) = self.text.split_at(offset);
         let markers_in_head = head.matches(PARAMETER_MARKER).count();
         let (head_parameters, tail_parameters) = self
@@ -243,7 +287,7 @@ impl SqlFragment {
     /// Splits the fragment before the first top-level occurrence of any of `keywords`.
     ///
     /// The second half starts with the keyword. It is empty if no keyword occurs.
-    pub(super) fn split_at_keyword(&self, keywords: &[&str]) -> (Self, Self) {
+    pub(crate) fn split_at_keyword(&self, keywords: &[&str]) -> (Self, Self) {
         let found = self.top_level_suffixes().find(|(offset, suffix)| {
             // Require a separator before the keyword, so that a qualified name such as `t.limit`
             // does not match.
@@ -258,7 +302,7 @@ impl SqlFragment {
     }
 
     /// Splits the fragment at every top-level comma. The parts keep their whitespace.
-    pub(super) fn split_at_commas(mut self) -> Vec<Self> {
+    pub(crate) fn split_at_commas(mut self) -> Vec<Self> {
         let mut parameters = std::mem::take(&mut self.parameters).into_iter();
         let comma_offsets = self
             .top_level_suffixes()
@@ -277,7 +321,7 @@ impl SqlFragment {
 
     /// Returns the byte offset of each top-level token, with the text from that offset to the end.
     /// The outermost brackets count as top-level tokens.
-    pub(super) fn top_level_suffixes(&self) -> impl Iterator<Item = (usize, &str)> {
+    pub(crate) fn top_level_suffixes(&self) -> impl Iterator<Item = (usize, &str)> {
         top_level_offsets(&self.text, self.dialect.unwrap_or(DbBackend::Postgres))
             .map(|offset| (offset, &self.text[offset..]))
     }
@@ -292,23 +336,22 @@ impl SqlFragment {
     }
 }
 
-impl Write for SqlFragment {
+impl Write for Fragment {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         self.text.push_str(text);
         Ok(())
     }
 }
 
-impl fmt::Display for SqlFragment {
+impl fmt::Display for Fragment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)
     }
 }
 
-impl SqlWriter for SqlFragment {
+impl SqlWriter for Fragment {
     fn push_param<T: QueryBuilder>(&mut self, value: Value, _query_builder: &T) {
-        self.text.push(PARAMETER_MARKER);
-        self.parameters.push(value);
+        self.push_value(value);
     }
 
     fn as_writer(&mut self) -> &mut dyn Write {
@@ -321,13 +364,13 @@ impl SqlWriter for SqlFragment {
 pub(crate) fn returning_clause<S: QueryStatementWriter>(
     statement: &S,
     backend: DbBackend,
-) -> SqlFragment {
-    let (_, returning) = SqlFragment::of(statement, backend).split_at_keyword(&["RETURNING"]);
+) -> Fragment {
+    let (_, returning) = Fragment::of(statement, backend).split_at_keyword(&["RETURNING"]);
     returning.trim_end()
 }
 
 /// Returns true if `text` starts with `keyword` as a whole word, ignoring ASCII case.
-pub(super) fn starts_with_keyword(text: &str, keyword: &str) -> bool {
+pub(crate) fn starts_with_keyword(text: &str, keyword: &str) -> bool {
     text.get(..keyword.len())
         .is_some_and(|start| start.eq_ignore_ascii_case(keyword))
         && !text[keyword.len()..].starts_with(|next: char| next.is_alphanumeric() || next == '_')

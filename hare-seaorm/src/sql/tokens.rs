@@ -1,8 +1,9 @@
 //! A minimal SQL tokenizer that follows each database's syntax for quotes and comments.
 //!
 //! It distinguishes only what is needed to split a statement into clauses, find the tables that it
-//! writes and redact its values. Comments are skipped, and the content of literals is discarded.
-//! Tokenizing never fails: an unterminated quote or comment extends to the end of the text.
+//! writes, redact its values and read a table's definition. Comments are skipped, and the content
+//! of literals is discarded. Tokenizing never fails: an unterminated quote or comment extends to
+//! the end of the text.
 //!
 //! All offsets and lengths are in bytes.
 
@@ -11,7 +12,7 @@ use std::ops::Range;
 use sea_orm::DbBackend;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Token<'a> {
+pub(crate) enum Token<'a> {
     /// A keyword or an unquoted identifier.
     Word(&'a str),
     /// A quoted identifier: the text between the quotes, still escaped, and the opening quote. On
@@ -25,34 +26,48 @@ pub(super) enum Token<'a> {
 
 impl Token<'_> {
     /// Returns true if the token is the unquoted word `keyword`, ignoring ASCII case.
-    pub(super) fn is_keyword(self, keyword: &str) -> bool {
+    pub(crate) fn is_keyword(self, keyword: &str) -> bool {
         matches!(self, Self::Word(word) if word.eq_ignore_ascii_case(keyword))
     }
 }
 
 /// An iterator over the tokens of SQL text.
 #[derive(Debug, Clone)]
-pub(super) struct Tokenizer<'a> {
+pub(crate) struct Tokenizer<'a> {
     sql: &'a str,
     /// The start of the text that has not been read yet.
     offset: usize,
     backend: DbBackend,
     /// Whether `offset` is inside `/*! ... */`, a comment whose content MySQL executes.
     in_executable_comment: bool,
+    /// Whether the text is the output of `SHOW CREATE TABLE`.
+    is_definition: bool,
 }
 
 impl<'a> Tokenizer<'a> {
-    pub(super) fn new(sql: &'a str, backend: DbBackend) -> Self {
+    pub(crate) fn new(sql: &'a str, backend: DbBackend) -> Self {
         Self {
             sql,
             offset: 0,
             backend,
             in_executable_comment: false,
+            is_definition: false,
+        }
+    }
+
+    /// Tokenizes the output of `SHOW CREATE TABLE` on MariaDB or MySQL.
+    ///
+    /// There, double quotes always enclose an identifier, in which a backslash escapes nothing. An
+    /// unquoted identifier can start with a digit or `$`, so numbers are words too.
+    pub(crate) fn of_mysql_definition(sql: &'a str) -> Self {
+        Self {
+            is_definition: true,
+            ..Self::new(sql, DbBackend::MySql)
         }
     }
 
     /// Returns the next token and its range in the text, or `None` at the end.
-    pub(super) fn next_with_span(&mut self) -> Option<(Token<'a>, Range<usize>)> {
+    pub(crate) fn next_with_span(&mut self) -> Option<(Token<'a>, Range<usize>)> {
         self.skip_whitespace_and_comments();
         let start = self.offset;
         let rest = self.rest();
@@ -60,9 +75,10 @@ impl<'a> Tokenizer<'a> {
         let backslash_escapes = self.backend == DbBackend::MySql;
         let (token, len) = match first {
             '\'' => (Token::Literal, quoted_len(rest, '\'', backslash_escapes)),
-            '"' => scan_quoted(rest, '"', '"', backslash_escapes),
+            '"' => scan_quoted(rest, '"', '"', backslash_escapes && !self.is_definition),
             '`' => scan_quoted(rest, '`', '`', false),
             '[' if self.backend == DbBackend::Sqlite => scan_quoted(rest, '[', ']', false),
+            '$' | '0'..='9' if self.is_definition => self.scan_word(rest),
             '$' => scan_dollar(rest),
             '?' => (Token::Symbol('?'), 1 + count_leading_digits(&rest[1..])),
             _ if first.is_ascii_digit() => (Token::Literal, number_len(rest)),
@@ -178,7 +194,7 @@ pub(super) fn top_level_offsets(sql: &str, backend: DbBackend) -> impl Iterator<
         loop {
             if depth > 0 {
                 // Fast path for the long `VALUES` lists of a multi-row INSERT: skip commas, spaces
-                // and NUL bytes without tokenizing them. `SqlFragment` writes a NUL for each bound
+                // and NUL bytes without tokenizing them. `Fragment` writes a NUL for each bound
                 // parameter. None of these bytes changes the depth.
                 let is_skippable = |byte: &u8| matches!(byte, 0 | b',' | b' ');
                 tokenizer.offset += tokenizer.rest().bytes().take_while(is_skippable).count();
