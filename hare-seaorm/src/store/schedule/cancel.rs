@@ -5,8 +5,8 @@ use std::collections::HashSet;
 use sea_orm::DbErr;
 use uuid::Uuid;
 
-use super::delete::LockedRows;
 use super::key::{Caller, Cancellation, Key};
+use super::lock::LockedRows;
 use super::transaction::Schedule;
 
 /// The result of a cancellation.

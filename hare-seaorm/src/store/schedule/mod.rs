@@ -9,7 +9,8 @@
 //! | `transaction` | Runs statements in the caller's transaction, and repeats a call |
 //! | `keys` | Locks, stores and removes keys |
 //! | `inspect` | Reads the state of their events |
-//! | `delete` | Locks and deletes the events that no relay has claimed |
+//! | `lock` | Locks those events and their deliveries on MySQL |
+//! | `delete` | Deletes the events that no relay has claimed |
 //! | `cancel`, `replace` | The steps of a cancellation and of a replacement |
 //! | `lookup` | Finds keys and their events, for operators and replays |
 //! | `pruning` | Removes the keys whose events a cleanup has deleted |
@@ -22,6 +23,7 @@ mod delete;
 mod inspect;
 mod key;
 mod keys;
+mod lock;
 mod lookup;
 mod pruning;
 mod replace;
