@@ -401,12 +401,11 @@ async fn main() -> Result<(), DbErr> {
     check_supported(arguments.scenario, server.get_database_backend())?;
     postgres::require_autovacuum(&server).await?;
     let db = match arguments.scenario {
-        Scenario::Citus => Database::connect(&arguments.url).await?,
-        // These scenarios create the database themselves, once for each measurement.
-        Scenario::Ageing | Scenario::Wal => Database::connect(&arguments.url).await?,
-        _ => prepare_database(&arguments, &server).await?,
+        // These scenarios create their own schema or database.
+        Scenario::Citus | Scenario::Ageing | Scenario::Wal => None,
+        _ => Some(prepare_database(&arguments, &server).await?),
     };
-    let comparisons = run_scenario(&db, &arguments).await?;
+    let comparisons = run_scenario(db.as_ref().unwrap_or(&server), &arguments).await?;
     for comparison in &comparisons {
         if arguments.json {
             comparison.print_json();
@@ -414,7 +413,9 @@ async fn main() -> Result<(), DbErr> {
             comparison.print();
         }
     }
-    db.close().await?;
+    if let Some(db) = db {
+        db.close().await?;
+    }
     drop_database(&server).await?;
     match &arguments.only {
         Some(only) if comparisons.iter().all(Comparison::is_empty) => Err(DbErr::Custom(format!(
