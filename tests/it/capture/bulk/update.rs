@@ -538,17 +538,17 @@ async fn an_update_with_order_and_limit_emits_events_for_exactly_the_updated_row
     assert_eq!(low.iter().map(|row| row.size).collect::<Vec<_>>(), [3, 1]);
 }
 
-/// PostgreSQL has no such statement, so capture must not rewrite it into one that runs.
+/// PostgreSQL has no such statement, but capture replaces it with statements that run.
 #[on_backends(postgres)]
-async fn an_update_with_a_limit_is_rejected_and_writes_no_row(t: Shop) {
+async fn an_update_with_a_limit_writes_no_more_rows_than_that(t: Shop) {
     insert_widgets!(t, both, [5, 3]);
     let mut update = Entity::update_many().col_expr(Column::Note, Expr::val("low"));
     QueryTrait::query(&mut update).limit(1);
-    let error = update.exec(&t.db).await.unwrap_err();
-    assert!(error.to_string().contains("ORDER BY or LIMIT"), "{error}");
+    assert_eq!(update.exec(&t.db).await.unwrap().rows_affected, 1);
     let low = Entity::find().filter(Column::Note.eq("low"));
-    assert!(low.all(&t.db).await.unwrap().is_empty());
-    assert!(t.take_events().await.is_empty());
+    let low = low.all(&t.db).await.unwrap();
+    assert_eq!(low.len(), 1);
+    assert_eq!(keys(&t.take_events().await), [json!(low[0].id)]);
 }
 
 /// Inserts a row of an uncaptured entity.

@@ -42,7 +42,6 @@ use crate::capture::data::key::Key;
 use crate::capture::schema::citus::{self, known_layout};
 use crate::capture::sql::RowFilter;
 use crate::connection::Conn;
-use crate::error::Error;
 use crate::sql::Fragment;
 use crate::store::write::insert::bind_limit;
 
@@ -72,21 +71,10 @@ pub(super) async fn find(
         chunk_size: keys_per_chunk(entity),
         has_order_or_limit: filter.has_order_or_limit(),
     };
-    // PostgreSQL rejects such a write, but would accept the SELECT and the write by keys that
-    // replace it. On Citus, that SELECT would not pin its shard.
-    if locker.has_order_or_limit && backend == DbBackend::Postgres {
-        return Err(Error::unsupported(
-            format!(
-                "an update or delete with ORDER BY or LIMIT on `{}`",
-                entity.label
-            ),
-            "PostgreSQL has no such statement; select the primary keys in a subquery instead",
-        )
-        .into());
-    }
     // Detect first, so that even the first write by key knows the layout.
     citus::detect(conn).await?;
     let conditions = if locker.has_order_or_limit {
+        shards::reject_order_or_limit(conn, entity).await?;
         vec![Condition::all().add(condition_with_order_and_limit(filter, backend))]
     } else if known_layout(conn, &entity.table).is_some()
         && is_key_condition(entity, filter.condition.as_ref(), backend)

@@ -66,6 +66,19 @@ pub(crate) async fn split_for_keys(
     }
 }
 
+/// Fails if the table of `entity` is distributed. An `ORDER BY` or `LIMIT` applies to all shards
+/// together, so a write that has one cannot be split, and its shards cannot be pinned.
+pub(super) async fn reject_order_or_limit(conn: Conn<'_>, entity: &AnyEntity) -> Result<(), DbErr> {
+    match current_layout(conn, &entity.table).await? {
+        None | Some(Layout::Reference | Layout::Local) => Ok(()),
+        Some(Layout::SingleShard { .. } | Layout::Distributed { .. }) => Err(Error::unsupported(
+            format!("a write with ORDER BY or LIMIT on `{}`", entity.label),
+            "Citus distributes its table; select the primary keys first, and write those rows",
+        )
+        .into()),
+    }
+}
+
 /// Implements [`split`]. `is_fixed` returns true if `condition` allows only one value of a column.
 async fn split_unless_fixed(
     conn: Conn<'_>,
