@@ -40,8 +40,9 @@ pub(crate) use self::reader::{Reader, RowOrKey};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::schema::citus::{self, known_layout};
-use crate::capture::sql::{RowFilter, SqlFragment};
+use crate::capture::sql::RowFilter;
 use crate::connection::Conn;
+use crate::sql::Fragment;
 use crate::store::write::insert::bind_limit;
 
 /// The rows that an UPDATE or DELETE matches, locked until the transaction ends.
@@ -68,11 +69,12 @@ pub(super) async fn find(
         reader,
         lock_for,
         chunk_size: keys_per_chunk(entity),
-        has_order_or_limit: filter.order.is_some() || filter.limit.is_some(),
+        has_order_or_limit: filter.has_order_or_limit(),
     };
     // Detect first, so that even the first write by key knows the layout.
     citus::detect(conn).await?;
     let conditions = if locker.has_order_or_limit {
+        shards::reject_order_or_limit(conn, entity).await?;
         vec![Condition::all().add(condition_with_order_and_limit(filter, backend))]
     } else if known_layout(conn, &entity.table).is_some()
         && is_key_condition(entity, filter.condition.as_ref(), backend)
@@ -254,8 +256,8 @@ fn condition_with_order_and_limit(filter: &RowFilter, backend: DbBackend) -> Exp
     let mut sql = filter
         .condition
         .clone()
-        .map(SqlFragment::parenthesized)
-        .unwrap_or_else(|| SqlFragment::from_text("TRUE"));
+        .map(Fragment::parenthesized)
+        .unwrap_or_else(|| Fragment::text("TRUE"));
     for clause in filter.order.iter().chain(&filter.limit) {
         sql.push(" ");
         sql.append(clause.clone());
