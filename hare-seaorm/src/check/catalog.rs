@@ -61,37 +61,6 @@ impl Index {
     }
 }
 
-/// Returns the column names of a table or view. The list is empty if the table does not exist.
-pub(crate) async fn columns(conn: Conn<'_>, table: &TableName) -> Result<Vec<String>, DbErr> {
-    let sql = match conn.backend() {
-        DbBackend::Postgres => {
-            "SELECT a.attname::text FROM pg_catalog.pg_attribute a \
-             JOIN pg_catalog.pg_class c ON c.oid = a.attrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace \
-             WHERE c.relname = $1 AND c.relkind IN ('r', 'p', 'v', 'f') AND a.attnum > 0 AND NOT a.attisdropped \
-             AND CASE WHEN $2::text IS NULL THEN pg_catalog.pg_table_is_visible(c.oid) ELSE n.nspname = $2 END \
-             ORDER BY a.attnum"
-        }
-        DbBackend::MySql => {
-            "SELECT column_name FROM information_schema.columns \
-             WHERE table_name = ? AND table_schema = COALESCE(?, DATABASE()) ORDER BY ordinal_position"
-        }
-        // Unlike `table_info`, `table_xinfo` includes generated columns.
-        _ => "SELECT name FROM pragma_table_xinfo(?1, ?2) ORDER BY cid",
-    };
-    let rows = conn
-        .query_catalog(table_query(conn, sql, table), CatalogScope::OneTable)
-        .await?;
-    rows.iter().map(|row| row.try_get_by_index(0)).collect()
-}
-
-/// Returns true if the database `name` is attached to this SQLite connection.
-pub(super) async fn sqlite_has_database(conn: Conn<'_>, name: &str) -> Result<bool, DbErr> {
-    let sql = "SELECT COUNT(*) FROM pragma_database_list WHERE name = ? COLLATE NOCASE";
-    let statement = Statement::from_sql_and_values(conn.backend(), sql, [name.into()]);
-    let row = conn.query_one_raw(statement).await?;
-    row.map_or(Ok(false), |row| Ok(row.try_get_by_index::<i64>(0)? > 0))
-}
-
 /// Returns the indexes of a table, including the primary key if the database lists it as an index.
 pub(super) async fn indexes(conn: Conn<'_>, table: &TableName) -> Result<Vec<Index>, DbErr> {
     let sql = match conn.backend() {

@@ -3,13 +3,15 @@
 use std::fmt;
 
 use itertools::Itertools;
-use sea_orm::{DbBackend, DbErr};
+use sea_orm::DbErr;
 
-use super::catalog;
 use super::causes::{Case, Causes};
 use super::report::{Level, Report};
-use crate::capture::data::table_name::{TableName, same_name};
+use crate::capture::data::table_name::{TableName, same_name, table_ref};
 use crate::connection::Conn;
+use crate::outbox;
+use crate::store::catalog::{column_names, is_detached};
+use crate::store::sql::table::TableNames;
 
 /// Runs checks on one connection and collects their findings.
 ///
@@ -39,20 +41,15 @@ impl<'a> Checker<'a> {
 
     /// Returns the column names of a table. The list is empty if the table does not exist.
     pub(super) async fn existing_columns(&self, table: &TableName) -> Result<Vec<String>, DbErr> {
-        if self.is_detached(table.schema.as_deref()).await? {
+        if is_detached(self.conn, table.schema.as_deref()).await? {
             return Ok(Vec::new());
         }
-        catalog::columns(self.conn, table).await
+        column_names(self.conn, &self.names_of(table)).await
     }
 
-    /// Returns true if `schema` is a SQLite database that is not attached. Queries on it fail.
-    pub(super) async fn is_detached(&self, schema: Option<&str>) -> Result<bool, DbErr> {
-        match schema {
-            Some(schema) if self.conn.backend() == DbBackend::Sqlite => {
-                Ok(!catalog::sqlite_has_database(self.conn, schema).await?)
-            }
-            _ => Ok(false),
-        }
+    /// Returns the names with which the statements of `store` refer to `table`.
+    pub(super) fn names_of(&self, table: &TableName) -> TableNames {
+        TableNames::of::<outbox::Entity>(self.conn.backend()).in_table(table_ref(table))
     }
 
     /// Returns the `required` columns that are not among the `existing` ones.

@@ -4,7 +4,7 @@
 //! and only reads. This file has the entry points. The individual checks are in [`entities`],
 //! [`outbox`], [`deploys`] and [`settings`]. [`causes`] merges the findings that repeat.
 
-pub(crate) mod catalog;
+mod catalog;
 mod causes;
 mod checker;
 pub(crate) mod deploys;

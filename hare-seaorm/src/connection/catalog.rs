@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, TryGetableMany};
 use tokio::time::{Instant, sleep};
 
 use super::conn::Conn;
@@ -35,6 +35,25 @@ pub(crate) enum CatalogScope {
 }
 
 impl Conn<'_> {
+    /// Runs a [catalog query](Self::query_catalog), and decodes each row by position. `T` is a
+    /// tuple, or the type of the first column.
+    pub(crate) async fn catalog_rows<T: TryGetableMany>(
+        self,
+        query: Statement,
+        scope: CatalogScope,
+    ) -> Result<Vec<T>, DbErr> {
+        let rows = self.query_catalog(query, scope).await?;
+        rows.iter()
+            .map(|row| row.try_get_many_by_index::<T>())
+            .collect()
+    }
+
+    /// Returns true if a [catalog query](Self::query_catalog) on one table finds a row.
+    pub(crate) async fn catalog_has_row(self, query: Statement) -> Result<bool, DbErr> {
+        let rows = self.query_catalog(query, CatalogScope::OneTable).await?;
+        Ok(!rows.is_empty())
+    }
+
     /// Runs a catalog query and returns its rows. Retries with backoff while MariaDB omits a table.
     ///
     /// # Errors

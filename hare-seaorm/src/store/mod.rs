@@ -7,6 +7,7 @@
 //! |---|---|
 //! | [`sql`] | builds statements: templates, table names, the clock and topic conditions |
 //! | [`run`] | runs the statements of a [`Store`] |
+//! | [`catalog`] | looks up tables, their columns and the role's privileges on them |
 //! | [`mod@write`] | inserts events and inbox rows |
 //! | [`queue`], [`claim`] | decide which events a relay delivers, and record the outcomes |
 //! | [`subscriptions`], [`schedule`], [`feed`], [`history`] | serve the features of these names |
@@ -57,6 +58,7 @@ macro_rules! reviewed_queue_sql {
     };
 }
 
+pub(crate) mod catalog;
 pub(crate) mod check;
 pub(crate) mod claim;
 pub(crate) mod feed;

@@ -20,6 +20,7 @@ use crate::check::catalog::{self, Definition};
 use crate::check::causes::Case;
 use crate::check::checker::Checker;
 use crate::check::report::Level;
+use crate::store::catalog::is_detached;
 
 impl Checker<'_> {
     /// Returns the triggers, rules and SQLite tables in the schemas of `entities`.
@@ -30,7 +31,7 @@ impl Checker<'_> {
         let schemas = entities.iter().map(|entity| entity.table.schema.clone());
         let mut definitions = Vec::new();
         for schema in schemas.unique().collect_vec() {
-            if !self.is_detached(schema.as_deref()).await? {
+            if !is_detached(self.conn, schema.as_deref()).await? {
                 definitions.extend(catalog::definitions(self.conn, schema.as_deref()).await?);
             }
         }
@@ -191,7 +192,7 @@ impl Checker<'_> {
         let AnyEntity {
             label, table: view, ..
         } = entity;
-        if self.is_detached(view.schema.as_deref()).await? {
+        if is_detached(self.conn, view.schema.as_deref()).await? {
             return Ok(());
         }
         let (mut pending, mut seen) = (vec![view.clone()], Vec::new());

@@ -23,7 +23,6 @@ use crate::store::row_security::{self, Finding};
 use crate::store::sql::layout::{
     NeededIndex, PARTIAL_LANE_COLUMNS, PREVIOUS_COLUMNS, needed_indexes,
 };
-use crate::store::sql::table::{TableNames, table_ref};
 
 /// The suggested fix for an outbox table that is incomplete.
 const MIGRATE_HINT: &str = "run `hare_seaorm_migration::recommended_migrations()` (for a custom \
@@ -242,11 +241,6 @@ impl Checker<'_> {
             }
         }
         Ok(())
-    }
-
-    fn names_of(&self, table: &TableName) -> TableNames {
-        let table = table_ref(table.schema.clone(), table.table.clone());
-        TableNames::of::<outbox::Entity>(self.conn.backend()).in_table(table)
     }
 
     /// Checks that the database assigns the table's `sequence` values in increasing order, and

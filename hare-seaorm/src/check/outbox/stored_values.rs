@@ -12,15 +12,14 @@ use serde_json::value::RawValue;
 use super::required_columns;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
-use crate::capture::data::table_name::{TableName, table_ref};
+use crate::capture::data::table_name::TableName;
 use crate::check::causes::Case;
 use crate::check::checker::Checker;
 use crate::check::report::Level;
 use crate::error::is_undecodable;
-use crate::outbox;
+use crate::store::catalog::would_be_denied;
 use crate::store::check::sample;
 use crate::store::history::Direction;
-use crate::store::sql::table::TableNames;
 
 impl Checker<'_> {
     /// Samples each table that stores the events of an entity with omitted fields.
@@ -63,9 +62,8 @@ impl Checker<'_> {
         table: &TableName,
         entities: &[&AnyEntity],
     ) -> Result<(), DbErr> {
-        let names =
-            TableNames::of::<outbox::Entity>(self.conn.backend()).in_table(table_ref(table));
-        if sample::would_be_denied(self.conn, &names, &table.table).await? {
+        let names = self.names_of(table);
+        if would_be_denied(self.conn, &names, &table.table).await? {
             self.note_not_sampled(table, "the role lacks SELECT on it");
             return Ok(());
         }

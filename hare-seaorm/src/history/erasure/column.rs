@@ -25,6 +25,7 @@ use crate::history::entity::Entity;
 use crate::history::renames::labels_of;
 use crate::history::scanner::Scanner;
 use crate::history::source::{check_erasable, check_readable, check_source, table_names};
+use crate::store::catalog::table_exists;
 use crate::store::history::{
     self as store, Direction, ErasedEvent, EventFilter, EventSearch, ReadMode, StoredEvent,
 };
@@ -135,7 +136,7 @@ async fn erase_on(
     let mut tables = entity.outboxes().map(|outbox| &outbox.table).collect_vec();
     // The entity may have had the `history` option earlier.
     if !tables.contains(&&history)
-        && store::table_exists(conn, &table_names(conn, &history))
+        && table_exists(conn, &table_names(conn, &history))
             .await
             .map_err(erase_error)?
     {

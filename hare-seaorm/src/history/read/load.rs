@@ -36,6 +36,7 @@ use crate::history::source::{
 };
 use crate::history::warnings::{EARLIER_OWNER, FORMER_TEMPLATE, UNREADABLE_ROW, warn_incomplete};
 use crate::json::JsonText;
+use crate::store::catalog::table_exists;
 use crate::store::history::horizon::{self, Horizon};
 use crate::store::history::{self as store, EventKey, ReadMode};
 use crate::store::row_security::Command;
@@ -183,7 +184,7 @@ pub(super) async fn event_tables(conn: Conn<'_>) -> Result<Vec<&'static TableNam
     for table in declared {
         check_readable(conn, table)?;
         // Skip a missing table. Some of the program's entities may be in another database.
-        if store::table_exists(conn, &table_names(conn, table))
+        if table_exists(conn, &table_names(conn, table))
             .await
             .map_err(read_error)?
         {

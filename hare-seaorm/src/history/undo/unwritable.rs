@@ -9,12 +9,11 @@ use sea_orm::{DbBackend, DbErr};
 
 use super::step::column_named;
 use crate::capture::{AnyEntity, Column};
-use crate::check::catalog::columns as table_columns;
 use crate::connection::Conn;
 use crate::history::change::Change;
 use crate::history::source::table_names;
 use crate::json::has_time_of_day;
-use crate::store::history as store;
+use crate::store::catalog;
 
 /// The names of the columns that an undo cannot write, by entity.
 #[derive(Default)]
@@ -38,13 +37,13 @@ impl UnwritableColumns {
         let mut columns = Self::default();
         for entity in entities {
             let names = table_names(conn, &entity.table);
-            let generated = store::generated_columns(conn, &names).await?;
-            let mut unmapped = table_columns(conn, &entity.table).await?;
+            let generated = catalog::generated_columns(conn, &names).await?;
+            let mut unmapped = catalog::column_names(conn, &names).await?;
             unmapped.retain(|name| {
                 !generated.contains(name) && column_named(entity, name, conn.backend()).is_none()
             });
             if conn.backend() == DbBackend::Sqlite && entity.model_columns().any(has_own_format) {
-                let names = store::sqlite_foreign_formats(conn, &names).await?;
+                let names = catalog::sqlite_foreign_formats(conn, &names).await?;
                 let found = names
                     .iter()
                     .filter_map(|name| column_named(entity, name, conn.backend()));

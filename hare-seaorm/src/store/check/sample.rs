@@ -1,6 +1,6 @@
 //! Reads a bounded sample of an outbox for the startup check, on the caller's connection.
 
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
+use sea_orm::{DbErr, Statement};
 
 use crate::connection::Conn;
 use crate::store::history::{Direction, EventSize, StoredEvent, events_at, text_condition};
@@ -13,29 +13,6 @@ const MAX_INSPECTED_EVENTS: usize = 1_000;
 
 /// The maximum total size of a sample's payloads.
 const MAX_SAMPLE_BYTES: i64 = 4 * 1024 * 1024;
-
-/// Returns true if PostgreSQL would deny a read of `table` in the outbox's schema, which aborts a
-/// transaction.
-pub(crate) async fn would_be_denied(
-    conn: Conn<'_>,
-    names: &TableNames,
-    table: &str,
-) -> Result<bool, DbErr> {
-    match denied_statement(names, table) {
-        Some(statement) => Ok(conn.query_one_raw(statement).await?.is_some()),
-        None => Ok(false),
-    }
-}
-
-fn denied_statement(names: &TableNames, table: &str) -> Option<Statement> {
-    (names.backend == DbBackend::Postgres).then(|| {
-        statement!(
-            names,
-            "SELECT 1 AS denied WHERE NOT has_table_privilege(to_regclass({name}), 'SELECT')",
-            name = names.sibling_name(table),
-        )
-    })
-}
 
 /// Returns the events at one end of the table whose payloads mention one of `labels`, which must
 /// not be empty. Events that do not fit in [`MAX_SAMPLE_BYTES`] are skipped.
@@ -88,9 +65,7 @@ mod tests {
 
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         let labels = ["library.Loan".to_owned()];
-        let mut statements = vec![sizes_statement(names, &labels, Direction::NewestFirst)];
-        statements.extend(denied_statement(names, &names.name));
-        statements
+        vec![sizes_statement(names, &labels, Direction::NewestFirst)]
     }
 
     reviewed_sql!(every_statement);

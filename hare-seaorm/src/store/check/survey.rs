@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
-use super::sample::would_be_denied;
 use crate::connection::Conn;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionSet;
+use crate::store::catalog::would_be_denied;
 use crate::store::run::{Store, count};
 use crate::store::sql::table::{DELIVERY_TABLE, SUBSCRIPTION_TABLE, TableNames};
 use crate::store::sql::{Fragment, inline_number, sql, statement, table_sql};

@@ -31,6 +31,7 @@ use sea_orm::{DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
 use crate::error::{Error, is_denied, is_unknown_table};
+use crate::store::catalog::{denied_statement, if_usable};
 use crate::store::run::{Store, model};
 use crate::store::sql::charset::Charset;
 use crate::store::sql::conventions::operation::{
@@ -38,7 +39,7 @@ use crate::store::sql::conventions::operation::{
     parse_subscription_name, subscription_name,
 };
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{Fragment, if_usable, number, sql, statement};
+use crate::store::sql::{Fragment, number, sql, statement};
 
 const LOOKING_FOR_PAUSES: &str = "looking for paused topics";
 const RECORDING: &str = "recording an operation";
@@ -166,18 +167,11 @@ impl Store {
     /// Returns whether the role lacks the privilege to read `hare_operation`. MariaDB and MySQL
     /// deny such a role whether or not the table exists.
     pub(crate) async fn is_denied_operations(&self) -> Result<bool, Error> {
-        let probe = |text: &str| {
-            self.exists(
-                LOOKING_FOR_PAUSES,
-                Statement::from_string(self.backend(), text),
-            )
-        };
+        let probe = |statement: Statement| self.exists(LOOKING_FOR_PAUSES, statement);
+        let read = Statement::from_string(self.backend(), "SELECT 1 FROM hare_operation LIMIT 1");
         match self.backend() {
-            DbBackend::Postgres => {
-                let text = "SELECT 1 WHERE NOT has_table_privilege(to_regclass('hare_operation'), 'SELECT')";
-                probe(text).await
-            }
-            DbBackend::MySql => match probe("SELECT 1 FROM hare_operation LIMIT 1").await {
+            DbBackend::Postgres => probe(denied_statement("hare_operation", "SELECT")).await,
+            DbBackend::MySql => match probe(read).await {
                 Err(Error::Database { source, .. }) if is_denied(&source) => Ok(true),
                 Err(Error::Database { source, .. }) if is_unknown_table(&source) => Ok(false),
                 result => result.map(|_| false),

@@ -9,15 +9,14 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
-use crate::connection::{CatalogScope, Conn};
+use crate::connection::Conn;
 use crate::error::{Error, is_denied};
+use crate::store::catalog::{denied_statement, if_usable};
 use crate::store::run::Store;
 use crate::store::sql::charset::Charset;
 use crate::store::sql::conventions::attempt::{relay_column, relay_name};
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{
-    Fragment, MAX_CHUNK_ROWS, if_usable, number, padded, sql, statement, table_sql,
-};
+use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, number, padded, sql, statement, table_sql};
 
 /// How long failed attempts are kept.
 const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -176,14 +175,9 @@ pub(crate) async fn remove(conn: Conn<'_>, event_ids: &[Uuid]) -> Result<(), DbE
         return Ok(());
     }
     let statement = table_exists_statement(conn.backend(), "DELETE");
-    let is_usable = !conn
-        .query_catalog(statement, CatalogScope::OneTable)
-        .await?
-        .is_empty();
-    if !is_usable {
-        if conn.backend() == DbBackend::Postgres
-            && conn.query_one_raw(denied_statement()).await?.is_some()
-        {
+    if !conn.catalog_has_row(statement).await? {
+        let denied = denied_statement("hare_attempt", "DELETE");
+        if conn.backend() == DbBackend::Postgres && conn.catalog_has_row(denied).await? {
             tracing::warn!(
                 name: "hare.attempts_not_erased",
                 target: "hare_seaorm::store::attempts",
@@ -198,11 +192,6 @@ pub(crate) async fn remove(conn: Conn<'_>, event_ids: &[Uuid]) -> Result<(), DbE
             .await?;
     }
     Ok(())
-}
-
-fn denied_statement() -> Statement {
-    Fragment::text("SELECT 1 WHERE NOT has_table_privilege(to_regclass('hare_attempt'), 'DELETE')")
-        .into_statement(DbBackend::Postgres)
 }
 
 fn remove_statement(backend: DbBackend, event_ids: &[Uuid]) -> Statement {

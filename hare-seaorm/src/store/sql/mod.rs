@@ -441,24 +441,6 @@ pub(crate) fn inline_number(number: usize) -> Fragment {
     Fragment::text(number.to_string())
 }
 
-/// Returns the clauses to put after a select list so that the query yields a row only if `table`
-/// exists. On PostgreSQL the current role must also have `privilege` on the table.
-pub(crate) fn if_usable(
-    backend: DbBackend,
-    table: &'static str,
-    privilege: &'static str,
-) -> Fragment {
-    Fragment::text(match backend {
-        DbBackend::Postgres => {
-            format!("WHERE has_table_privilege(to_regclass('{table}'), '{privilege}')")
-        }
-        DbBackend::MySql => format!(
-            "FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = '{table}'"
-        ),
-        _ => format!("FROM sqlite_master WHERE type = 'table' AND name = '{table}'"),
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

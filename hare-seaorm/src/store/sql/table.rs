@@ -306,31 +306,6 @@ impl TableNames {
         )
     }
 
-    /// Returns an expression that is 1 if the outbox's schema has `table`, and otherwise 0.
-    pub(in crate::store) fn sibling_marker(&self, table: &'static str) -> Fragment {
-        let template = match self.backend {
-            DbBackend::Postgres => {
-                // The search path may find the table of another schema, whose outbox has the same
-                // name.
-                "(SELECT CASE WHEN to_regclass({name}) IS NULL THEN 0\
-                 \n    WHEN (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass({name}))\
-                 \n      = (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass({quoted_name})) THEN 1 ELSE 0 END)"
-            }
-            DbBackend::MySql => {
-                "(SELECT COUNT(*) FROM information_schema.tables\
-                 \n    WHERE table_schema = COALESCE({schema_name}, DATABASE()) AND table_name = '{sibling}')"
-            }
-            _ => "(SELECT COUNT(*) FROM {catalog} WHERE type = 'table' AND name = '{sibling}')",
-        };
-        table_sql!(
-            self,
-            template,
-            sibling = Fragment::text(table),
-            name = self.sibling_name(table),
-            catalog = self.sibling("sqlite_master"),
-        )
-    }
-
     /// Returns the error for a `table` that the outbox's schema lacks. `method` creates it there.
     pub(in crate::store) fn missing_sibling(&self, table: &str, method: &str) -> ConfigError {
         let fix = match self.schema {

@@ -35,13 +35,8 @@ pub(crate) async fn has_tables(conn: Conn<'_>, names: &TableNames) -> Result<boo
     if conn.is_mock() {
         return Ok(false);
     }
-    let rows = conn
-        .query_catalog(marker_statement(names), CatalogScope::ManyTables)
-        .await?;
-    match rows.first() {
-        Some(row) => Ok(row.try_get::<i32>("", "found")? == 1),
-        None => Ok(false),
-    }
+    let marker = conn.catalog_rows::<i32>(marker_statement(names), CatalogScope::ManyTables);
+    Ok(marker.await?.first() == Some(&1))
 }
 
 /// Fails if [`has_tables`] may have missed the tables, because the role cannot see them.

@@ -1,0 +1,367 @@
+//! Reads and searches recorded events. Reads take no locks, except with
+//! [`ReadMode::LatestCommitted`] on MySQL.
+
+use std::collections::HashSet;
+
+use sea_orm::prelude::DateTimeUtc;
+use sea_orm::sea_query::{Expr, PostgresQueryBuilder, Query};
+use sea_orm::{DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
+use uuid::Uuid;
+
+use crate::connection::Conn;
+use crate::json::{JsonText, write_string};
+use crate::store::run::{all, model};
+use crate::store::sql::table::TableNames;
+use crate::store::sql::{
+    Fragment, MAX_CHUNK_ROWS, in_sequences, number, padded, sql, statement, table_sql,
+};
+
+/// The columns of an event that are needed to reconstruct a captured change.
+#[derive(Debug, FromQueryResult)]
+pub(crate) struct StoredEvent {
+    pub(crate) sequence: i64,
+    pub(crate) id: Uuid,
+    pub(crate) ordering_key: Option<String>,
+    pub(crate) created_at: DateTimeUtc,
+    pub(crate) payload: JsonText,
+    pub(crate) headers: JsonText,
+}
+
+pub(in crate::store) const STORED_EVENT_COLUMNS: &str =
+    "o.sequence, o.id, o.ordering_key, o.created_at, o.payload, o.headers";
+
+/// A row of [`oldest_keys`]. That of a mock may have only the ordering key.
+#[derive(Debug, FromQueryResult)]
+pub(crate) struct EventKey {
+    pub(crate) sequence: Option<i64>,
+    pub(crate) topic: Option<String>,
+    pub(crate) ordering_key: Option<String>,
+}
+
+/// Returns the topics and ordering keys of the table's first `limit` events.
+pub(crate) async fn oldest_keys(
+    conn: Conn<'_>,
+    names: &TableNames,
+    limit: u64,
+) -> Result<Vec<EventKey>, DbErr> {
+    all(&conn, oldest_keys_statement(names, limit), model).await
+}
+
+fn oldest_keys_statement(names: &TableNames, limit: u64) -> Statement {
+    statement!(
+        names,
+        "SELECT o.sequence, o.topic, o.ordering_key FROM {table} AS o ORDER BY o.sequence LIMIT {limit}",
+        limit = number(limit)
+    )
+}
+
+/// Whether a read in a MySQL transaction sees later commits. It has no effect on other databases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ReadMode {
+    /// A plain read, which sees the transaction's snapshot.
+    Snapshot,
+    /// A read with shared locks, which also sees events committed after the snapshot was taken.
+    LatestCommitted,
+}
+
+/// Returns the events of these ordering keys with a sequence above `after`. The events of each key
+/// are in sequence order, but the list as a whole may not be.
+pub(crate) async fn events_of_keys(
+    conn: Conn<'_>,
+    names: &TableNames,
+    keys: &[String],
+    after: i64,
+    mode: ReadMode,
+) -> Result<Vec<StoredEvent>, DbErr> {
+    let mut events = Vec::new();
+    for chunk in keys.chunks(MAX_CHUNK_ROWS) {
+        let statement = events_of_keys_statement(names, chunk, after, mode);
+        events.extend(all(&conn, statement, model::<StoredEvent>).await?);
+    }
+    Ok(events)
+}
+
+fn events_of_keys_statement(
+    names: &TableNames,
+    keys: &[String],
+    after: i64,
+    mode: ReadMode,
+) -> Statement {
+    let lock = match names.backend {
+        DbBackend::MySql if mode == ReadMode::LatestCommitted => "\nLOCK IN SHARE MODE",
+        _ => "",
+    };
+    statement!(
+        names,
+        "SELECT {columns} FROM {table} AS o{no_primary}\
+         \nWHERE o.ordering_key IN ({keys}) AND o.sequence > {after}\
+         \nORDER BY o.sequence{lock}",
+        lock = Fragment::text(lock),
+        columns = Fragment::text(STORED_EVENT_COLUMNS),
+        keys = padded(keys),
+        after,
+    )
+}
+
+/// Returns the events whose header `name` has the JSON `value`, in sequence order. The result can
+/// contain false positives, which the caller must filter out.
+///
+/// This scans the whole table, unless it has a PostgreSQL index on `(headers ->> 'name')`.
+pub(crate) async fn events_with_header(
+    conn: Conn<'_>,
+    names: &TableNames,
+    name: &str,
+    value: &JsonText,
+) -> Result<Vec<StoredEvent>, DbErr> {
+    all(&conn, with_header_statement(names, name, value), model).await
+}
+
+fn with_header_statement(names: &TableNames, name: &str, value: &JsonText) -> Statement {
+    statement!(
+        names,
+        "SELECT {columns} FROM {table} AS o WHERE {condition} ORDER BY o.sequence",
+        columns = Fragment::text(STORED_EVENT_COLUMNS),
+        condition = header_condition(names.backend, name, value),
+    )
+}
+
+/// Returns a condition that is true if the header `name` of the event `o` may have this value.
+fn header_condition(backend: DbBackend, name: &str, value: &JsonText) -> Fragment {
+    match backend {
+        DbBackend::Postgres => {
+            // `->>` returns a JSON string without its quotes.
+            let text = value
+                .parse::<String>()
+                .unwrap_or_else(|_| value.as_str().to_owned());
+            // The name must be a literal: with a bound parameter, the expression index is not used.
+            let name = Fragment::text(postgres_literal(name));
+            sql!("o.headers ->> {name} = {text}", name, text)
+        }
+        _ => {
+            // Search for the substring `"name":value`, exactly as this library serialises it. This
+            // can match too much: `"user":1` also finds `"user":17`.
+            let mut header = String::new();
+            write_string(&mut header, name);
+            header.extend([":", value.as_str()]);
+            sql!("INSTR(o.headers, {header}) > 0", header)
+        }
+    }
+}
+
+/// Returns the condition of [`EventFilter::Text`] for the event `o`.
+pub(in crate::store) fn text_condition(
+    backend: DbBackend,
+    labels: &[String],
+    words: &[String],
+) -> Fragment {
+    let (has_label, and_has_word) = match backend {
+        // Under a Turkish collation, the lower case of `I` would not be `i`.
+        DbBackend::Postgres => (
+            "strpos(CAST(o.payload AS text), {json}) > 0",
+            " AND strpos(lower(CAST(o.payload AS text) COLLATE \"C\"), {word}) > 0",
+        ),
+        _ => (
+            "INSTR(o.payload, {json}) > 0",
+            " AND INSTR(LOWER(o.payload), {word}) > 0",
+        ),
+    };
+    let labels = labels.iter().map(|label| {
+        let mut json = String::new();
+        write_string(&mut json, label);
+        sql!(has_label, json)
+    });
+    let words = words
+        .iter()
+        .map(|word| sql!(and_has_word, word = word.as_str()));
+    sql!(
+        "({labels}){words}",
+        labels = Fragment::joined(" OR ", labels),
+        words = Fragment::joined("", words),
+    )
+}
+
+/// Returns `text` as a quoted and escaped PostgreSQL string literal.
+fn postgres_literal(text: &str) -> String {
+    let select = Query::select()
+        .expr(Expr::val(text))
+        .to_string(PostgresQueryBuilder);
+    select.strip_prefix("SELECT ").unwrap_or(&select).to_owned()
+}
+
+/// A search for events, which [`event_sizes`] runs one part at a time.
+#[derive(Debug, Clone)]
+pub(crate) struct EventSearch {
+    pub(crate) filter: EventFilter,
+    /// The exclusive lower bound of the sequences.
+    pub(crate) after: i64,
+    /// The exclusive upper bound of the sequences.
+    pub(crate) before: i64,
+    pub(crate) direction: Direction,
+}
+
+/// The events that a search matches.
+#[derive(Debug, Clone)]
+pub(crate) enum EventFilter {
+    /// The events with one of these ordering keys. The list must not be empty.
+    Keys(Vec<String>),
+    /// The events of [`events_with_header`], including its false positives.
+    Header { name: String, value: JsonText },
+    /// The events whose payload contains one of `labels` as a JSON string, and all of `words` in
+    /// any case. The words must be lower-case ASCII. This scans the table.
+    Text {
+        labels: Vec<String>,
+        words: Vec<String>,
+    },
+}
+
+/// The order of a search, by sequence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Direction {
+    OldestFirst,
+    NewestFirst,
+}
+
+/// A row of [`event_sizes`].
+#[derive(Debug, FromQueryResult)]
+pub(crate) struct EventSize {
+    pub(crate) sequence: i64,
+    pub(crate) payload_bytes: i64,
+}
+
+/// Returns the payload sizes of the first `limit` events of a search, in its order.
+pub(crate) async fn event_sizes(
+    conn: Conn<'_>,
+    names: &TableNames,
+    search: &EventSearch,
+    limit: usize,
+) -> Result<Vec<EventSize>, DbErr> {
+    all(&conn, event_sizes_statement(names, search, limit), model).await
+}
+
+/// Builds the query for [`event_sizes`]. The payloads are measured outside the subquery that has
+/// the `LIMIT`. Inside it, a plan with a sort would measure every matching event.
+fn event_sizes_statement(names: &TableNames, search: &EventSearch, limit: usize) -> Statement {
+    let matching = match &search.filter {
+        EventFilter::Keys(keys) => table_sql!(
+            names,
+            "{table} AS o{no_primary} WHERE o.ordering_key IN ({keys})",
+            keys = padded(keys),
+        ),
+        EventFilter::Header { name, value } => table_sql!(
+            names,
+            "{table} AS o WHERE {condition}",
+            condition = header_condition(names.backend, name, value),
+        ),
+        EventFilter::Text { labels, words } => table_sql!(
+            names,
+            "{table} AS o WHERE {condition}",
+            condition = text_condition(names.backend, labels, words),
+        ),
+    };
+    let direction = match search.direction {
+        Direction::OldestFirst => "",
+        Direction::NewestFirst => " DESC",
+    };
+    statement!(
+        names,
+        "SELECT p.sequence,\
+         \n  (SELECT {size} FROM {table} AS o WHERE o.sequence = p.sequence) AS payload_bytes\
+         \nFROM (SELECT o.sequence FROM {matching}\
+         \n  AND o.sequence > {after} AND o.sequence < {before}\
+         \n  ORDER BY o.sequence{direction} LIMIT {limit}) AS p\
+         \nORDER BY p.sequence{direction}",
+        size = names.payload_bytes(),
+        matching,
+        after = search.after,
+        before = search.before,
+        direction = Fragment::text(direction),
+        limit = number(limit),
+    )
+}
+
+/// Returns the events with these sequences, in any order. Events that no longer exist are omitted.
+/// `sequences` must not be empty or longer than
+/// [`max_list_len`](crate::store::sql::max_list_len).
+pub(crate) async fn events_at(
+    conn: Conn<'_>,
+    names: &TableNames,
+    sequences: &[i64],
+) -> Result<Vec<StoredEvent>, DbErr> {
+    all(&conn, events_at_statement(names, sequences), model).await
+}
+
+fn events_at_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+    statement!(
+        names,
+        "SELECT {columns} FROM {table} AS o WHERE {condition}",
+        columns = Fragment::text(STORED_EVENT_COLUMNS),
+        condition = in_sequences(names.backend, "o.sequence", sequences),
+    )
+}
+
+/// Returns those of `ids` for which the table has an event.
+pub(crate) async fn existing_ids(
+    conn: Conn<'_>,
+    names: &TableNames,
+    ids: &[Uuid],
+) -> Result<HashSet<Uuid>, DbErr> {
+    let read = |row: &QueryResult| row.try_get::<Uuid>("", "id");
+    let mut existing = HashSet::new();
+    for chunk in ids.chunks(MAX_CHUNK_ROWS) {
+        existing.extend(all(&conn, existing_ids_statement(names, chunk), read).await?);
+    }
+    Ok(existing)
+}
+
+fn existing_ids_statement(names: &TableNames, ids: &[Uuid]) -> Statement {
+    statement!(
+        names,
+        "SELECT o.id FROM {table} AS o WHERE o.id IN ({ids})",
+        ids = padded(ids),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history;
+
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let names = &TableNames::of::<history::Entity>(names.backend);
+        let keys = ["library.Loan:7".to_owned()];
+        let by_key = EventSearch {
+            filter: EventFilter::Keys(keys.to_vec()),
+            after: 0,
+            before: i64::MAX,
+            direction: Direction::NewestFirst,
+        };
+        let by_header = EventSearch {
+            filter: EventFilter::Header {
+                name: "user".to_owned(),
+                value: JsonText::of(&17).unwrap(),
+            },
+            direction: Direction::OldestFirst,
+            ..by_key.clone()
+        };
+        let by_text = EventSearch {
+            filter: EventFilter::Text {
+                labels: vec!["library.Loan".to_owned()],
+                words: vec!["7".to_owned()],
+            },
+            ..by_key.clone()
+        };
+        vec![
+            events_of_keys_statement(names, &keys, 0, ReadMode::LatestCommitted),
+            with_header_statement(names, "user's", &JsonText::of("Zoë").unwrap()),
+            with_header_statement(names, "user", &JsonText::of(&17).unwrap()),
+            event_sizes_statement(names, &by_key, 16),
+            event_sizes_statement(names, &by_header, 16),
+            event_sizes_statement(names, &by_text, 16),
+            events_at_statement(names, &[1, 3]),
+            existing_ids_statement(names, &[Uuid::nil(); 2]),
+            oldest_keys_statement(names, 1000),
+        ]
+    }
+
+    reviewed_sql!(every_statement);
+}
