@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, TryGetableMany, Value};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::{Operation, Operations};
@@ -18,6 +18,8 @@ use crate::store::sql::layout::NeededIndex;
 /// An index that exists in the database.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Index {
+    /// The OID on PostgreSQL, and otherwise the name.
+    pub(super) id: String,
     /// The key columns in order. `None` stands for an expression or a MySQL column prefix.
     pub(super) columns: Vec<Option<String>>,
     pub(super) is_unique: bool,
@@ -88,15 +90,16 @@ pub(super) async fn indexes(conn: Conn<'_>, table: &TableName) -> Result<Vec<Ind
         .query_catalog(table_query(conn, sql, table), CatalogScope::OneTable)
         .await?;
     // Each row is one column of one index.
-    let mut by_name: BTreeMap<String, Index> = BTreeMap::new();
+    let mut by_id: BTreeMap<String, Index> = BTreeMap::new();
     for row in &rows {
-        let (name, column) = row.try_get_many_by_index()?;
-        let index = by_name.entry(name).or_default();
+        let (id, column): (String, _) = row.try_get_many_by_index()?;
+        let index = by_id.entry(id.clone()).or_default();
+        index.id = id;
         index.columns.push(column);
         index.is_unique = read_bool(row, 2)?;
         index.is_partial = read_bool(row, 3)?;
     }
-    Ok(by_name.into_values().collect())
+    Ok(by_id.into_values().collect())
 }
 
 /// A trigger or rule that may divert a write: it can skip the row, and possibly write other rows
@@ -165,15 +168,14 @@ async fn postgres_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Di
          WHERE r.is_instead AND r.ev_enabled <> 'D' AND r.ev_type <> '1'
          AND NOT (r.ev_qual::text = '<>' AND pg_catalog.pg_get_ruledef(r.oid) ~* '\mreturning\M')
          ORDER BY 1, 2";
-    let rows = conn.query_all_raw(table_query(conn, sql, table)).await?;
-    let read_diversion = |row: &QueryResult| {
-        let (is_rule, name, table, insert, update, delete) = row.try_get_many_by_index()?;
+    let rows = table_rows(conn, sql, table).await?;
+    let diversion = |(is_rule, name, table, insert, update, delete)| {
         let kind = if is_rule {
             DiversionKind::InsteadRule
         } else {
             DiversionKind::ReturnNullTrigger
         };
-        Ok(Diversion {
+        Diversion {
             kind,
             name,
             table,
@@ -182,9 +184,9 @@ async fn postgres_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Di
                 update,
                 delete,
             },
-        })
+        }
     };
-    rows.iter().map(read_diversion).collect()
+    Ok(rows.into_iter().map(diversion).collect())
 }
 
 /// Returns the triggers on a SQLite table that contain `RAISE(IGNORE)`.
@@ -267,18 +269,17 @@ pub(super) async fn definitions(
             Statement::from_string(backend, sql)
         }
     };
-    let rows = conn.query_catalog(query, CatalogScope::ManyTables).await?;
-    let read = |row: &QueryResult| {
-        let (kind, name, table, sql): (_, _, _, Option<String>) = row.try_get_many_by_index()?;
+    let rows = conn.catalog_rows(query, CatalogScope::ManyTables).await?;
+    let definition = |(kind, name, table, sql): (_, _, _, Option<String>)| {
         let schema = schema.map(str::to_owned);
-        Ok(Definition {
+        Definition {
             kind,
             name,
             table: TableName { schema, table },
             sql: sql.unwrap_or_default(),
-        })
+        }
     };
-    rows.iter().map(read).collect()
+    Ok(rows.into_iter().map(definition).collect())
 }
 
 /// Returns true if row-level security is enabled on the entity's PostgreSQL table.
@@ -286,7 +287,7 @@ pub(super) async fn has_row_security(conn: Conn<'_>, entity: &AnyEntity) -> Resu
     let table = regclass(entity);
     let sql = format!("SELECT FROM pg_catalog.pg_class WHERE oid = {table} AND relrowsecurity");
     let query = Statement::from_string(DbBackend::Postgres, sql);
-    Ok(conn.query_one_raw(query).await?.is_some())
+    conn.catalog_has_row(query).await
 }
 
 /// Returns the SQL text of a view, or `None` if `name` is not a view. The text is empty if a
@@ -316,8 +317,8 @@ pub(super) async fn view_definition(
             Statement::from_sql_and_values(backend, sql, [name.table.clone().into()])
         }
     };
-    let rows = conn.query_catalog(query, CatalogScope::OneTable).await?;
-    rows.first().map_or(Ok(None), |row| row.try_get_by_index(0))
+    let rows: Vec<Option<String>> = conn.catalog_rows(query, CatalogScope::OneTable).await?;
+    Ok(rows.into_iter().next().flatten())
 }
 
 /// Returns the name of each MariaDB or MySQL column that the role can see, with its type if its
@@ -330,9 +331,7 @@ pub(super) async fn no_pad_types(
             OR collation_name LIKE '%0900%' THEN data_type END AS CHAR) \
         FROM information_schema.columns \
         WHERE table_name = ? AND table_schema = COALESCE(?, DATABASE())";
-    let query = table_query(conn, sql, table);
-    let rows = conn.query_catalog(query, CatalogScope::OneTable).await?;
-    rows.iter().map(|row| row.try_get_many_by_index()).collect()
+    table_rows(conn, sql, table).await
 }
 
 /// Returns true if an SQL condition on the session's settings holds.
@@ -371,8 +370,18 @@ pub(super) async fn uses_statement_binlog(conn: Conn<'_>) -> Result<bool, DbErr>
     Ok(has_value("ON") && has_value("STATEMENT"))
 }
 
+/// Runs a [`table_query`], and decodes each row by position.
+pub(super) async fn table_rows<T: TryGetableMany>(
+    conn: Conn<'_>,
+    sql: &str,
+    table: &TableName,
+) -> Result<Vec<T>, DbErr> {
+    let query = table_query(conn, sql, table);
+    conn.catalog_rows(query, CatalogScope::OneTable).await
+}
+
 /// Builds a statement with two parameters: the table's name and its schema, which may be null.
-pub(super) fn table_query(conn: Conn<'_>, sql: &str, table: &TableName) -> Statement {
+fn table_query(conn: Conn<'_>, sql: &str, table: &TableName) -> Statement {
     let values: [Value; 2] = [table.table.clone().into(), table.schema.clone().into()];
     numbered_statement(conn.backend(), sql, &values)
 }

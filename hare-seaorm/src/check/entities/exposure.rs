@@ -9,12 +9,12 @@ use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::table_name::{TableName, table_ref};
 use crate::capture::sql::{literal, regclass};
 use crate::check::catalog;
 use crate::check::checker::{Checker, format_names};
 use crate::error::library_tables;
-use crate::store::sql::table::{quoted, table_ref};
+use crate::store::sql::table::quoted;
 
 /// Returns a row for each table and grantee through which a restricted role has too much access.
 ///
@@ -79,8 +79,7 @@ fn warning(grants: &[(&AnyEntity, OpenGrant)]) -> String {
 
 fn open_grants_query(entity: &AnyEntity) -> Statement {
     let outbox = |table: &TableName| {
-        let table = table_ref(table.schema.clone(), table.table.clone());
-        let name = literal(&quoted(DbBackend::Postgres, table));
+        let name = literal(&quoted(DbBackend::Postgres, table_ref(table)));
         format!("to_regclass({name})")
     };
     let outboxes = entity.outboxes().map(|it| outbox(&it.table)).join(", ");

@@ -12,11 +12,10 @@ use sea_orm::{DbBackend, DbErr};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::value_kind::ValueKind;
-use crate::check::catalog::table_query;
+use crate::check::catalog::table_rows;
 use crate::check::causes::Case;
 use crate::check::checker::Checker;
 use crate::check::report::Level;
-use crate::connection::CatalogScope;
 
 /// Evaluates to true if the field has a built-in type, and sqlx refuses to decode that from the SQL
 /// type `$info`. `$extra` lists the types that SeaORM passes to sqlx only for the database `$db`.
@@ -67,7 +66,6 @@ impl Checker<'_> {
     /// which would abort the caller's transaction.
     #[cfg(feature = "sqlx-postgres")]
     async fn check_postgres_fields(&mut self, entity: &AnyEntity) -> Result<(), DbErr> {
-        use sea_orm::TryGetableMany;
         use sea_orm::sqlx::postgres::types::Oid;
         use sea_orm::sqlx::postgres::{PgTypeInfo, Postgres};
 
@@ -86,15 +84,8 @@ impl Checker<'_> {
             SELECT c.name, t.oid, t.typname::text, t.typcategory = 'S', c.is_array \
             FROM types c JOIN pg_catalog.pg_type t ON t.oid = c.type \
             WHERE t.typtype <> 'd' AND t.typcategory <> 'A'";
-        let query = table_query(self.conn, sql, &entity.table);
-        let rows = self
-            .conn
-            .query_catalog(query, CatalogScope::OneTable)
-            .await?;
-        let types = rows
-            .iter()
-            .map(<(String, u32, String, bool, bool)>::try_get_many_by_index)
-            .collect::<Result<Vec<_>, _>>()?;
+        let types: Vec<(String, u32, String, bool, bool)> =
+            table_rows(self.conn, sql, &entity.table).await?;
         for (column, kind) in plain_fields(entity) {
             let stored = types.iter().find(|(name, ..)| name == column.name);
             let Some((_, oid, element, is_text, is_array)) = stored else {
@@ -187,13 +178,7 @@ impl Checker<'_> {
             upper(type) IN ('', 'ANY') OR type LIKE '%char%' OR type LIKE '%clob%' \
             OR type LIKE '%text%' OR type LIKE '%blob%' \
             OR type LIKE '%real%' OR type LIKE '%floa%' OR type LIKE '%doub%')";
-        let query = table_query(self.conn, sql, &entity.table);
-        for row in self
-            .conn
-            .query_catalog(query, CatalogScope::OneTable)
-            .await?
-        {
-            let name: String = row.try_get_by_index(0)?;
+        for name in table_rows::<String>(self.conn, sql, &entity.table).await? {
             for (column, kind) in plain_fields(entity) {
                 if column.name.eq_ignore_ascii_case(&name) && is_float_on_sqlite(kind) {
                     let fix = "add `#[sea_orm(select_as = \"real\")]`";

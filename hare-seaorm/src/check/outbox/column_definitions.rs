@@ -11,12 +11,12 @@ use itertools::Itertools;
 use sea_orm::sea_query::IntoTableRef;
 use sea_orm::{DbBackend, DbErr, QueryResult, Statement, Value};
 
-use crate::capture::data::table_name::{TableName, same_name};
+use crate::capture::data::table_name::{TableName, same_name, table_ref};
 use crate::capture::sql::literal;
 use crate::check::catalog::{self, Index};
 use crate::check::checker::{Checker, format_names};
 use crate::connection::{CatalogScope, Conn};
-use crate::store::sql::table::{quoted, table_ref};
+use crate::store::sql::table::quoted;
 
 /// The value that the database must give a column, because the library's inserts omit it.
 #[derive(Clone, Copy)]
@@ -362,8 +362,7 @@ impl<'a> Definitions<'a> {
     }
 
     fn quoted_table(&self) -> String {
-        let table = table_ref(self.table.schema.clone(), self.table.table.clone());
-        quoted(self.backend, table)
+        quoted(self.backend, table_ref(self.table))
     }
 }
 

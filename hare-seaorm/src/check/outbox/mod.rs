@@ -20,9 +20,7 @@ use crate::error::migration_hint;
 use crate::outbox;
 use crate::store::check::{citus, format, sequence};
 use crate::store::row_security::{self, Finding};
-use crate::store::sql::layout::{
-    NeededIndex, PARTIAL_LANE_COLUMNS, PREVIOUS_COLUMNS, needed_indexes,
-};
+use crate::store::sql::layout::{NeededIndex, PARTIAL_LANE_COLUMNS, needed_indexes};
 
 /// The suggested fix for an outbox table that is incomplete.
 const MIGRATE_HINT: &str = "run `hare_seaorm_migration::recommended_migrations()` (for a custom \
@@ -202,14 +200,7 @@ impl Checker<'_> {
                 self.report_missing_index(table, &needed);
             }
         }
-        let is_previous = |index: &Index| {
-            let columns = index.columns.iter().map(Option::as_deref);
-            columns.eq(PREVIOUS_COLUMNS.map(Some))
-        };
-        // Histories are read through that index, however rarely.
-        if !table.is_history() && indexes.iter().any(is_previous) {
-            self.note_unused_index(table).await?;
-        }
+        self.note_unused_indexes(table, &indexes).await?;
         Ok(indexes)
     }
 
