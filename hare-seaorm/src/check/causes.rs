@@ -44,15 +44,13 @@ pub(super) struct Causes(Vec<Cause>);
 struct Cause {
     level: Level,
     key: String,
-    /// The position of the finding among those of its level.
-    index: usize,
     /// The description of `cases[0]`.
     message: String,
     cases: Vec<Case>,
 }
 
 impl Causes {
-    /// Adds `message` to `report`, or lists `case` in the finding that has the same `key`.
+    /// Records `case`. Adds `message` to `report` if this is the first case of the cause `key`.
     pub(super) fn add(
         &mut self,
         report: &mut Report,
@@ -61,24 +59,30 @@ impl Causes {
         case: Case,
         message: String,
     ) {
-        let findings = report.findings_mut(level);
-        let is_same = |cause: &Cause| cause.level == level && cause.key == key;
-        let Some(position) = self.0.iter().position(is_same) else {
-            self.0.push(Cause {
-                level,
-                key: key.to_owned(),
-                index: findings.len(),
-                message: message.clone(),
-                cases: vec![case],
-            });
-            findings.push(message);
-            return;
-        };
-        let cause = &mut self.0[position];
-        if !cause.cases.contains(&case) {
-            cause.cases.push(case);
-            let others = format_cases(&cause.cases[1..]);
-            findings[cause.index] = format!("{}; the same applies to {others}", cause.message);
+        let mut causes = self.0.iter_mut();
+        match causes.find(|cause| cause.level == level && cause.key == key) {
+            Some(cause) if cause.cases.contains(&case) => {}
+            Some(cause) => cause.cases.push(case),
+            None => {
+                report.findings_mut(level).push(message.clone());
+                self.0.push(Cause {
+                    level,
+                    key: key.to_owned(),
+                    message,
+                    cases: vec![case],
+                });
+            }
+        }
+    }
+
+    /// Appends the further cases of each cause to its finding in `report`.
+    pub(super) fn list_other_cases(self, report: &mut Report) {
+        for cause in self.0.iter().filter(|cause| cause.cases.len() > 1) {
+            let mut findings = report.findings_mut(cause.level).iter_mut();
+            if let Some(finding) = findings.find(|finding| **finding == cause.message) {
+                finding.push_str("; the same applies to ");
+                finding.push_str(&format_cases(&cause.cases[1..]));
+            }
         }
     }
 }
@@ -117,6 +121,7 @@ mod tests {
             let message = format!("{name}.{part} is {key}");
             causes.add(&mut report, level, key, Case::of(name).part(part), message);
         }
+        causes.list_other_cases(&mut report);
         let merged = "A.x is odd; the same applies to `B` (`x`, `y`), `C` (`x`)";
         assert_eq!(report.warnings(), ["unrelated", merged, "A.x is old"]);
         assert_eq!(report.notes(), ["B.x is odd"]);

@@ -8,7 +8,7 @@ use sea_orm::DbErr;
 use super::causes::{Case, Causes};
 use super::report::{Level, Report};
 use crate::capture::data::table_name::{TableName, same_name, table_ref};
-use crate::connection::Conn;
+use crate::connection::{Conn, Extension};
 use crate::outbox;
 use crate::store::catalog::{column_names, is_detached};
 use crate::store::sql::table::TableNames;
@@ -21,6 +21,8 @@ pub(super) struct Checker<'a> {
     pub(super) conn: Conn<'a>,
     pub(super) report: Report,
     causes: Causes,
+    /// `None` until a check asks for the [extensions](Self::extensions).
+    extensions: Option<Vec<Extension>>,
 }
 
 impl<'a> Checker<'a> {
@@ -29,7 +31,26 @@ impl<'a> Checker<'a> {
             conn,
             report: Report::default(),
             causes: Causes::default(),
+            extensions: None,
         }
+    }
+
+    /// Returns the complete report. Until then, `report` has only the first case of each cause.
+    pub(super) fn finish(mut self) -> Report {
+        self.causes.list_other_cases(&mut self.report);
+        self.report
+    }
+
+    /// Returns the installed PostgreSQL extensions. Only the first call queries the database.
+    pub(super) async fn extensions(&mut self) -> Result<Vec<Extension>, DbErr> {
+        if self.extensions.is_none() {
+            self.extensions = Some(Extension::installed(self.conn).await?);
+        }
+        Ok(self.extensions.clone().unwrap_or_default())
+    }
+
+    pub(super) async fn has_citus(&mut self) -> Result<bool, DbErr> {
+        Ok(self.extensions().await?.contains(&Extension::Citus))
     }
 
     /// Reports a finding that can repeat for each entity, table or column. `message` describes this

@@ -156,7 +156,7 @@ pub async fn check_only<C: ConnectionTrait>(
         )),
         result => result.map_err(catalog_error)?,
     }
-    Ok(checker.report)
+    Ok(checker.finish())
 }
 
 /// Checks an outbox table by name, without its entity type. Additional columns in the table are
@@ -172,7 +172,7 @@ pub(crate) async fn check_outbox(
         .check_outbox_by_name(table)
         .await
         .map_err(catalog_error)?;
-    Ok(checker.report)
+    Ok(checker.finish())
 }
 
 /// Fails unless the table of the outbox `E` exists, has all of the entity's columns and has a
@@ -198,7 +198,7 @@ async fn require_columns(
     let report = store.run("reading the outbox table's columns", async move {
         let mut checker = Checker::new(Conn::new(&db));
         checker.check_outbox_columns(&table, &columns, None).await?;
-        Ok(checker.report)
+        Ok(checker.finish())
     });
     report.await?.into_result()
 }

@@ -68,7 +68,6 @@ impl Report {
         }
     }
 
-    /// Returns the findings of `level`. Callers must keep the position of each finding.
     pub(super) fn findings_mut(&mut self, level: Level) -> &mut Vec<String> {
         match level {
             Level::Problem => &mut self.problems,

@@ -112,7 +112,13 @@ pub(crate) async fn read_layout(
 
 /// Reads and remembers the layouts of all tables that Citus manages. There are none without Citus.
 pub(crate) async fn read_layouts(conn: Conn<'_>) -> Result<Layouts, DbErr> {
-    let layouts = if Extension::Citus.is_installed(conn).await? {
+    let has_citus = Extension::Citus.is_installed(conn).await?;
+    read_layouts_if(conn, has_citus).await
+}
+
+/// Like [`read_layouts`], for a caller that has just checked whether Citus is installed.
+pub(crate) async fn read_layouts_if(conn: Conn<'_>, has_citus: bool) -> Result<Layouts, DbErr> {
+    let layouts = if has_citus {
         read(conn, "", Vec::new()).await?
     } else {
         Layouts::new()

@@ -24,7 +24,7 @@ impl Checker<'_> {
         &mut self,
         entities: &[&AnyEntity],
     ) -> Result<(), DbErr> {
-        for extension in Extension::installed(self.conn).await? {
+        for extension in self.extensions().await? {
             for entity in entities {
                 let AnyEntity { table, label, .. } = entity;
                 let name = quoted_table(entity);
@@ -69,7 +69,8 @@ impl Checker<'_> {
         &mut self,
         keys: &ForeignKeys,
     ) -> Result<(), DbErr> {
-        let layouts = citus::read_layouts(self.conn).await?;
+        let has_citus = self.has_citus().await?;
+        let layouts = citus::read_layouts_if(self.conn, has_citus).await?;
         for key in layouts.keys().flat_map(|table| keys.referencing(table)) {
             let changes = [
                 ParentChange::Delete,

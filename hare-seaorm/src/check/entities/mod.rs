@@ -1,18 +1,18 @@
-//! Checks captured entities: their declarations, their tables, and the triggers, rules and foreign
-//! keys that can change rows without an event.
+//! The checks of captured entities.
 //!
-//! An entity's *label* is its name in events, such as `library.Loan`.
+//! This file checks an entity's declaration, its table and the foreign keys that cascade to it.
+//! Each submodule adds the checks of one further subject.
 
-pub(super) mod coverage;
-pub(super) mod exposure;
-pub(super) mod extensions;
-pub(super) mod field_types;
-pub(super) mod mysql_keys;
-pub(super) mod nested_writes;
-pub(super) mod plain_connection;
-pub(super) mod secret_names;
-pub(super) mod server_writes;
-pub(super) mod triggers;
+mod coverage;
+mod exposure;
+mod extensions;
+mod field_types;
+mod mysql_keys;
+mod nested_writes;
+mod plain_connection;
+mod secret_names;
+mod server_writes;
+mod triggers;
 
 use sea_orm::{DbBackend, DbErr};
 

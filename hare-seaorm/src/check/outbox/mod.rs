@@ -1,12 +1,11 @@
-//! Checks outbox tables: their columns, format, indexes, sequence and policies, and their wakeups.
+//! The checks of outbox tables, including `hare_history`, which has the same layout.
 //!
-//! A table's *format* is its schema version. An outbox's *wakeup* notifies relays of new events.
-//!
-//! `hare_history` has the layout of an outbox table and is checked in the same way.
+//! This file checks a table's columns, *format* (schema version), indexes, sequence, policies and
+//! wakeup. Each submodule adds one further check.
 
-pub(super) mod column_definitions;
-pub(super) mod stored_values;
-pub(super) mod unused_index;
+mod column_definitions;
+mod stored_values;
+mod unused_index;
 
 use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbErr};
@@ -240,12 +239,15 @@ impl Checker<'_> {
         let conn = self.conn;
         let names = self.names_of(table);
         let query = |statement| async move { conn.query_all_raw(statement).await };
-        let findings = sequence::inspect(&names, query).await?;
+        let mut findings = sequence::inspect(&names, query).await?;
         for problem in findings.problems {
             self.report.add_problem(problem);
         }
-        let on_citus = citus::warnings(conn, &names).await?;
-        for warning in findings.warnings.into_iter().chain(on_citus) {
+        if self.has_citus().await? {
+            let on_citus = citus::warnings(conn, &names).await?;
+            findings.warnings.extend(on_citus);
+        }
+        for warning in findings.warnings {
             self.report.add_warning(warning);
         }
         for note in findings.notes {

@@ -11,7 +11,7 @@ use std::collections::HashSet;
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 
-use crate::connection::{Conn, Extension};
+use crate::connection::Conn;
 use crate::store::run::model;
 use crate::store::sql::statement;
 use crate::store::sql::table::TableNames;
@@ -28,13 +28,10 @@ struct Setup {
     one_phase_tables: Option<String>,
 }
 
-/// Returns a warning for each part of the setup that can lose or reorder events. There are none
-/// without Citus.
+/// Returns a warning for each part of the setup that can lose or reorder events. Citus must be
+/// installed.
 pub(crate) async fn warnings(conn: Conn<'_>, names: &TableNames) -> Result<Vec<String>, DbErr> {
     let mut warnings = Vec::new();
-    if !Extension::Citus.is_installed(conn).await? {
-        return Ok(warnings);
-    }
     let Some(row) = conn.query_one_raw(setup_statement(names)).await? else {
         return Ok(warnings);
     };

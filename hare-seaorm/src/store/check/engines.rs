@@ -6,7 +6,7 @@ use futures_util::FutureExt;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
 use super::citus;
-use crate::connection::Conn;
+use crate::connection::{Conn, Extension};
 use crate::error::Error;
 use crate::store::run::Store;
 
@@ -45,9 +45,12 @@ impl Store {
         let (db, names) = (self.db().clone(), self.names.clone());
         let query = async move {
             let conn = Conn::new(&db);
-            match warning(conn).await? {
-                Some(warning) => Ok(vec![warning]),
-                None => citus::warnings(conn, &names).await,
+            if let Some(warning) = warning(conn).await? {
+                Ok(vec![warning])
+            } else if Extension::Citus.is_installed(conn).await? {
+                citus::warnings(conn, &names).await
+            } else {
+                Ok(Vec::new())
             }
         };
         self.run("identifying the database", query.boxed()).await
