@@ -1,12 +1,11 @@
-//! Checks outbox tables: their columns, format, indexes, sequence and policies, and their wakeups.
+//! The checks of outbox tables, including `hare_history`, which has the same layout.
 //!
-//! A table's *format* is its schema version. An outbox's *wakeup* notifies relays of new events.
-//!
-//! `hare_history` has the layout of an outbox table and is checked in the same way.
+//! This file checks a table's columns, *format* (schema version), indexes, sequence, policies and
+//! wakeup. Each submodule adds one further check.
 
-pub(super) mod column_definitions;
-pub(super) mod stored_values;
-pub(super) mod unused_index;
+mod column_definitions;
+mod stored_values;
+mod unused_index;
 
 use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbErr};
@@ -20,10 +19,7 @@ use crate::error::migration_hint;
 use crate::outbox;
 use crate::store::check::{citus, format, sequence};
 use crate::store::row_security::{self, Finding};
-use crate::store::sql::layout::{
-    NeededIndex, PARTIAL_LANE_COLUMNS, PREVIOUS_COLUMNS, needed_indexes,
-};
-use crate::store::sql::table::{TableNames, table_ref};
+use crate::store::sql::layout::{NeededIndex, PARTIAL_LANE_COLUMNS, needed_indexes};
 
 /// The suggested fix for an outbox table that is incomplete.
 const MIGRATE_HINT: &str = "run `hare_seaorm_migration::recommended_migrations()` (for a custom \
@@ -203,14 +199,7 @@ impl Checker<'_> {
                 self.report_missing_index(table, &needed);
             }
         }
-        let is_previous = |index: &Index| {
-            let columns = index.columns.iter().map(Option::as_deref);
-            columns.eq(PREVIOUS_COLUMNS.map(Some))
-        };
-        // Histories are read through that index, however rarely.
-        if !table.is_history() && indexes.iter().any(is_previous) {
-            self.note_unused_index(table).await?;
-        }
+        self.note_unused_indexes(table, &indexes).await?;
         Ok(indexes)
     }
 
@@ -244,23 +233,21 @@ impl Checker<'_> {
         Ok(())
     }
 
-    fn names_of(&self, table: &TableName) -> TableNames {
-        let table = table_ref(table.schema.clone(), table.table.clone());
-        TableNames::of::<outbox::Entity>(self.conn.backend()).in_table(table)
-    }
-
     /// Checks that the database assigns the table's `sequence` values in increasing order, and
     /// its setup on Citus.
     async fn check_sequence(&mut self, table: &TableName) -> Result<(), DbErr> {
         let conn = self.conn;
         let names = self.names_of(table);
         let query = |statement| async move { conn.query_all_raw(statement).await };
-        let findings = sequence::inspect(&names, query).await?;
+        let mut findings = sequence::inspect(&names, query).await?;
         for problem in findings.problems {
             self.report.add_problem(problem);
         }
-        let on_citus = citus::warnings(conn, &names).await?;
-        for warning in findings.warnings.into_iter().chain(on_citus) {
+        if self.has_citus().await? {
+            let on_citus = citus::warnings(conn, &names).await?;
+            findings.warnings.extend(on_citus);
+        }
+        for warning in findings.warnings {
             self.report.add_warning(warning);
         }
         for note in findings.notes {
