@@ -5,7 +5,7 @@ use sea_orm::DbErr;
 
 use super::change::Change;
 use super::entity::Entity;
-use crate::capture::{self, AnyEntity, TableName, table_ref};
+use crate::capture::{self, AnyEntity, Code, TableName, table_ref};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::outbox;
@@ -27,6 +27,16 @@ pub(super) fn history_table(entity: &AnyEntity) -> &TableName {
 /// Returns the identifiers with which the statements in `store` refer to `table`.
 pub(super) fn table_names(conn: Conn<'_>, table: &TableName) -> TableNames {
     TableNames::of::<outbox::Entity>(conn.backend()).in_table(table_ref(table))
+}
+
+/// Fails if no table stores the entity's changes.
+pub(super) fn check_stored(entity: &AnyEntity) -> Result<(), Error> {
+    if entity.code == Code::Sink {
+        let action = format!("load the history of `{}`", entity.label);
+        let reason = "the entity sends its changes to a `sink`, so no outbox stores them";
+        return Err(Error::cannot(action, reason));
+    }
+    Ok(())
 }
 
 /// Fails if `conn` is restricted to an RBAC user who may not read this table.

@@ -10,19 +10,18 @@ use itertools::{Itertools, izip};
 use sea_orm::sea_query::{Expr, IntoValueTuple, OptionEnum, Query, UnionType};
 use sea_orm::{ConnectionTrait, PrimaryKeyTrait, Value};
 
-use super::load::{
-    check_stored, check_undeclared_rename, keep_times_monotonic_per_row, previous_key,
-};
+use super::key_path::{KeyChange, KeyScan, previous_key};
+use super::load::{check_undeclared_rename, keep_times_monotonic_per_row};
 use super::timeline::RowState;
-use crate::capture::{AnyEntity, CapturedEntity, Key, Operation, TableName};
+use crate::capture::{AnyEntity, CapturedEntity, Key, TableName};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::history::change::Change;
-use crate::history::change::keys::{is_respelling, key_from_pk, key_text, key_text_from_pk};
+use crate::history::change::keys::{is_respelling, key_from_pk, key_text};
 use crate::history::change::order::sort_changes;
 use crate::history::renames::{labels_of, oldest_events};
 use crate::history::scanner::Scanner;
-use crate::history::source::{check_readable, check_source, read_error};
+use crate::history::source::{check_readable, check_source, check_stored, read_error};
 use crate::history::warnings::{UNKNOWN_FORMER_KEY, warn_incomplete};
 use crate::store::history::{Direction, EventFilter, EventSearch};
 
@@ -108,8 +107,12 @@ impl<'c> KeySearch<'c> {
             if !visited.insert(change.event_id) {
                 continue;
             }
-            if let Some(old_key) = previous_key(self.entity, &change) {
-                unvisited.extend(self.changes_before(&change, &old_key).await?);
+            if let Some(key_change) = KeyChange::of(self.entity, &change) {
+                let old_key = &key_change.old_key;
+                let scanner = self.scan(old_key, key_change.sequence);
+                let mut scan =
+                    KeyScan::new(self.entity, old_key, Some(&key_change), Some(scanner))?;
+                scan.walk_back(|earlier| unvisited.push(earlier)).await?;
             } else if change.before.is_none() && self.sets_key(&change) {
                 warn_incomplete(self.entity, UNKNOWN_FORMER_KEY);
             }
@@ -142,36 +145,6 @@ impl<'c> KeySearch<'c> {
                     has_key |= self.is_same_key(key, &other, &mut spellings).await?;
                 }
                 changes.extend(has_key.then_some(change));
-            }
-        }
-        Ok(changes)
-    }
-
-    /// Returns the changes that the row of `key_change` had under `old_key`. The rules are those of
-    /// `load_row_changes` in `read.rs`.
-    async fn changes_before(
-        &self,
-        key_change: &Change,
-        old_key: &Key,
-    ) -> Result<Vec<Change>, Error> {
-        let text = Some(key_text(self.entity, old_key.clone())?);
-        let mut changes = Vec::new();
-        let mut scanner = self.scan(old_key, key_change.location.sequence);
-        while let Some(mut found) = scanner.next_changes().await.map_err(read_error)? {
-            found.retain(|change| {
-                change.model == self.entity.label
-                    && change.location.written_at != key_change.location.written_at
-                    && key_text_from_pk(self.entity, &change.pk) == text
-            });
-            for change in found {
-                if change.operation == Operation::Delete {
-                    return Ok(changes);
-                }
-                let is_first = change.creates_row() || previous_key(self.entity, &change).is_some();
-                changes.push(change);
-                if is_first {
-                    return Ok(changes);
-                }
             }
         }
         Ok(changes)

@@ -1,8 +1,5 @@
 //! Loads the history of a row, and the changes that have a given header.
 //!
-//! An event is stored under the primary key that its row had after the change. A row whose key was
-//! changed therefore has events under both keys, and no event under the old key records the move.
-//!
 //! A *label* is an entity's name in its events, such as `library.Loan`.
 
 use std::collections::{BTreeSet, HashMap};
@@ -15,29 +12,30 @@ use sea_orm::{ConnectionTrait, DbErr, ModelTrait, PrimaryKeyTrait, QueryResult};
 use serde::Serialize;
 use serde_json::value::RawValue;
 
+use super::key_path::load_row_changes;
 use super::timeline::{History, RowState};
 use crate::capture::{
-    self, AnyEntity, CapturedEntity, Code, Key, Operation, Row, TableName, history_key,
-    matches_keys, resolve_stored_keys, select_rows,
+    self, AnyEntity, CapturedEntity, Code, Key, Row, TableName, matches_keys, resolve_stored_keys,
+    select_rows,
 };
 use crate::connection::{Conn, Kind};
 use crate::error::Error;
 use crate::history::change::Change;
 use crate::history::change::image::{json_eq, parse_object};
-use crate::history::change::keys::{key_from_image, key_from_pk, key_text, key_text_from_pk};
+use crate::history::change::keys::key_text;
 use crate::history::change::order::sort_changes;
 use crate::history::change::recorded::RecordedRow;
 use crate::history::renames::{
-    find_undeclared_label, has_former_template, labels_of, oldest_events, topics_of,
+    find_undeclared_label, has_former_template, oldest_events, topics_of,
 };
 use crate::history::source::{
     check_readable, check_source, check_sources, check_visible, history_table, read_error,
     table_names,
 };
-use crate::history::warnings::{EARLIER_OWNER, FORMER_TEMPLATE, UNREADABLE_ROW, warn_incomplete};
+use crate::history::warnings::{FORMER_TEMPLATE, UNREADABLE_ROW, warn_incomplete};
 use crate::json::JsonText;
 use crate::store::history::horizon::{self, Horizon};
-use crate::store::history::{self as store, EventKey, ReadMode};
+use crate::store::history::{self as store, EventKey};
 use crate::store::row_security::Command;
 
 /// Loads the history of a row from the events that are still stored.
@@ -353,152 +351,6 @@ pub(super) async fn load_horizon(
     horizon::read(conn, &names, topics.as_deref())
         .await
         .map_err(read_error)
-}
-
-/// Returns the changes of the row that has this key or had it last, oldest first.
-///
-/// It walks back through the changes under `key`. When it reaches a change of the primary key, it
-/// continues under the row's old key. Under an old key, it omits the changes of other rows that had
-/// that key earlier or later. Under `key` itself, it keeps the changes of earlier rows, such as one
-/// that was deleted and inserted again.
-///
-/// Paged reads apply the same rules in `paging/key_path.rs`.
-async fn load_row_changes(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    key: &Key,
-) -> Result<Vec<Change>, Error> {
-    let mut newest_first: Vec<Change> = Vec::new();
-    // The changes that were loaded but not yet visited, by key text. They are kept because the walk
-    // can return to a key, for example if the row's key went from 1 to 2 and back to 1.
-    let mut unvisited: HashMap<String, Vec<Change>> = HashMap::new();
-    let mut next_key = Some(key.clone());
-    // The last event under `key` before the row took that key.
-    let mut preceding_id = None;
-    while let Some(key) = next_key.take() {
-        let text = key_text(entity, key.clone())?;
-        let mut under_key = match unvisited.remove(&text) {
-            Some(changes) => changes,
-            None => load_changes_under_key(conn, entity, &key).await?,
-        };
-        // Every pass after the first is for an old key. The last entry of `newest_first` is then
-        // the change that moved the row away from that key.
-        let is_old_key = !newest_first.is_empty();
-        if let Some(key_change) = newest_first.last() {
-            // Keep only the changes before `key_change`. Also drop the changes made by the same
-            // statement as `key_change`, which share its `written_at`. A statement writes each row
-            // only once, so they belong to another row that took over the old key.
-            under_key.retain(|change| {
-                change.location.sequence < key_change.location.sequence
-                    && change.location.written_at != key_change.location.written_at
-            });
-        }
-        while let Some(change) = under_key.pop() {
-            // Stop at a delete under an old key. The row being traced still existed when its key
-            // changed, so the delete belongs to an earlier row that had the same key.
-            if is_old_key && change.operation == Operation::Delete {
-                break;
-            }
-            next_key = previous_key(entity, &change);
-            let is_first_under_key = next_key.is_some() || (is_old_key && change.creates_row());
-            newest_first.push(change);
-            if is_first_under_key {
-                break;
-            }
-        }
-        if !is_old_key {
-            preceding_id = under_key.last().map(|change| change.event_id);
-        }
-        unvisited.insert(text, under_key);
-    }
-    if preceding_id.is_some_and(|id| newest_first.iter().all(|change| change.event_id != id)) {
-        warn_incomplete(entity, EARLIER_OWNER);
-    }
-    newest_first.reverse();
-    Ok(newest_first)
-}
-
-/// Returns the row's old primary key if `change` changed it. Returns `None` if the key stayed the
-/// same, or if the event does not show the old key.
-pub(super) fn previous_key(entity: &'static AnyEntity, change: &Change) -> Option<Key> {
-    let old_key = key_from_image(entity, &parse_object(change.before.as_ref()))?;
-    let new_key = key_from_pk(entity, &change.pk)?;
-    let has_changed = key_text(entity, old_key.clone()).ok() != key_text(entity, new_key).ok();
-    has_changed.then_some(old_key)
-}
-
-/// Returns the entity's changes whose `pk` is `key`, oldest first. They can belong to several rows
-/// that had this key at different times.
-async fn load_changes_under_key(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    key: &Key,
-) -> Result<Vec<Change>, Error> {
-    let outbox = history_table(entity);
-    check_readable(conn, outbox)?;
-    let ordering_keys = ordering_keys(entity, key)?;
-    let names = table_names(conn, outbox);
-    let events = store::events_of_keys(conn, &names, &ordering_keys, 0, ReadMode::Snapshot)
-        .await
-        .map_err(read_error)?;
-    let text = key_text(entity, key.clone())?;
-    // Check each event's label and `pk`, because other rows and other entities can have the same
-    // ordering key.
-    let has_key = |change: &Change| {
-        change.model == entity.label && key_text_from_pk(entity, &change.pk).as_ref() == Some(&text)
-    };
-    Ok(events
-        .into_iter()
-        .filter_map(|event| Change::from_stored(outbox, event))
-        .filter(has_key)
-        .collect())
-}
-
-/// Returns the ordering keys of a row's events: one for each label that its entity has had. Fails
-/// if the entity's events cannot be looked up by row.
-pub(in crate::history) fn ordering_keys(
-    entity: &'static AnyEntity,
-    key: &Key,
-) -> Result<Vec<String>, Error> {
-    let cannot_load = |reason: &str| {
-        let reason = format!(
-            "{reason}; add `history` to its capture options, or use `history::with_header` to \
-             find changes by user or request"
-        );
-        Error::cannot(
-            format!("load the history of a row of `{}`", entity.label),
-            reason,
-        )
-    };
-    check_stored(entity)?;
-    if entity.ordering_key_with.is_some() && entity.history.is_none() {
-        return Err(cannot_load(
-            "the entity uses `ordering_key_with`, so the events of one row can have different \
-             ordering keys",
-        ));
-    }
-    if entity.template_needs_row() && entity.history.is_none() {
-        return Err(cannot_load(
-            "the entity's `ordering_key` has a column outside the primary key, so only \
-             `history::with_key` finds a row's events, by a scan",
-        ));
-    }
-    let ordering_key = |label| {
-        history_key(entity, label, key.clone())?.ok_or_else(|| {
-            cannot_load("the entity is `unordered`, so its events have no ordering key")
-        })
-    };
-    labels_of(entity).map(ordering_key).collect()
-}
-
-/// Fails if no table stores the entity's changes.
-pub(super) fn check_stored(entity: &AnyEntity) -> Result<(), Error> {
-    if entity.code == Code::Sink {
-        let action = format!("load the history of `{}`", entity.label);
-        let reason = "the entity sends its changes to a `sink`, so no outbox stores them";
-        return Err(Error::cannot(action, reason));
-    }
-    Ok(())
 }
 
 /// The result of reading a row from its table.

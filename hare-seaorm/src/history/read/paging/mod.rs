@@ -1,7 +1,7 @@
-//! Paged reads, which return the same changes as `read.rs` in bounded memory.
+//! Paged reads, which return the same changes as `load.rs` in bounded memory.
 //!
 //! - [`options`] has the limits of a page, and [`cursor`] the position at which it starts.
-//! - [`row`] reads a page of one row's history, along the keys that [`key_path`] finds.
+//! - [`row`] reads a page of one row's history, along the keys that `key_path.rs` finds.
 //! - [`header`] reads a page of the changes that have a given header.
 //!
 //! Invariant: if nothing is written or deleted in between, the pages of a read concatenate to the
@@ -10,7 +10,6 @@
 
 mod cursor;
 mod header;
-mod key_path;
 mod options;
 mod row;
 

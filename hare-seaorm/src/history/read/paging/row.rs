@@ -13,13 +13,13 @@ use sea_orm::sea_query::IntoValueTuple;
 use sea_orm::{ConnectionTrait, EntityTrait, ModelTrait, PrimaryKeyTrait};
 
 use super::cursor::{Cursor, Position, RowPosition, fingerprint, mismatch_error};
-use super::key_path::KeyPath;
 use super::options::{PageBuffer, PageOptions};
 use crate::capture::{AnyEntity, CapturedEntity, Key};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::history::change::Change;
 use crate::history::change::keys::key_text;
+use crate::history::read::key_path::KeyPath;
 use crate::history::read::load::{
     check_earlier_events, keep_time_monotonic, load_current_row, load_horizon,
 };
@@ -322,19 +322,18 @@ async fn first_path(
 async fn resumed_path(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
-    key: Key,
+    mut key: Key,
     position: &RowPosition,
 ) -> Result<KeyPath, Error> {
-    if query_of(entity, &key)? == position.query {
-        return KeyPath::resume(conn, entity, key, position).await;
+    if query_of(entity, &key)? != position.query {
+        // The first page may have switched to the table's spelling of the key.
+        let row = load_current_row(conn, entity, &key, false).await?;
+        key = row.stored_key.ok_or_else(mismatch_error)?;
+        if query_of(entity, &key)? != position.query {
+            return Err(mismatch_error());
+        }
     }
-    // The first page may have switched to the table's spelling of the key.
-    let row = load_current_row(conn, entity, &key, false).await?;
-    let stored_key = row.stored_key.ok_or_else(mismatch_error)?;
-    if query_of(entity, &stored_key)? != position.query {
-        return Err(mismatch_error());
-    }
-    KeyPath::resume(conn, entity, stored_key, position).await
+    KeyPath::resume(conn, entity, key, position.after, &position.key_changes).await
 }
 
 /// Returns the state of the row whose key is spelled exactly like `key`.
