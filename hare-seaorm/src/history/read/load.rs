@@ -223,15 +223,25 @@ pub(super) fn keep_time_monotonic(change: &mut Change, latest: &mut DateTimeUtc)
 
 /// Loads the history of the row with this primary key.
 async fn load<E: CapturedEntity>(key: Key, conn: Conn<'_>) -> Result<History<E>, Error> {
-    let entity = E::captured();
-    let (changes, current) = load_changes_and_state(conn, entity, &key).boxed().await?;
+    let (changes, current) = load_changes_and_state(conn, E::captured(), &key)
+        .boxed()
+        .await?;
+    with_horizon(conn, changes, current).await
+}
+
+/// Reads the horizon, and returns the history that consists of `changes` and `current`.
+pub(super) async fn with_horizon<E: CapturedEntity>(
+    conn: Conn<'_>,
+    changes: Vec<Change>,
+    current: RowState,
+) -> Result<History<E>, Error> {
     Ok(History {
         changes,
         current,
         // The horizon is the time up to which events may have been deleted. Read it after the
         // events: a cleanup raises the horizon before it deletes, so this horizon covers every
         // deleted event that is missing from `changes`.
-        horizon: load_horizon(conn, entity).boxed().await?,
+        horizon: load_horizon(conn, E::captured()).boxed().await?,
         loaded_at: chrono::Utc::now(),
         entity: PhantomData,
     })
@@ -245,33 +255,19 @@ async fn load_changes_and_state(
 ) -> Result<(Vec<Change>, RowState), Error> {
     let mut changes = load_row_changes(conn, entity, key).await?;
     check_source(conn, entity, history_table(entity)).await?;
-    let CurrentRow {
-        mut state,
-        stored_key,
-    } = load_current_row(conn, entity, key, !changes.is_empty()).await?;
-    // `key` can match a row whose `stored_key` is spelled differently: under a case-insensitive
-    // collation, `"ada"` finds the row `"Ada"`. Events are looked up by exact spelling, so switch
-    // to `stored_key` if `key` has no events.
+    let row = load_current_row(conn, entity, key, !changes.is_empty()).await?;
+    // Events are looked up by exact spelling, so switch to the table's spelling if `key` has no
+    // events. If it has some, return that history.
     let mut key = key;
-    if let Some(stored_key) = &stored_key
-        && key_text(entity, stored_key.clone())? != key_text(entity, key.clone())?
+    if changes.is_empty()
+        && let Some(stored_key) = row.other_spelling(entity, key)?
     {
-        if changes.is_empty() {
-            key = stored_key;
-            changes = load_row_changes(conn, entity, key).await?;
-        } else {
-            // `key` has events of its own, so return that history. Report the row as absent,
-            // because the table has no row that is spelled exactly like `key`.
-            state = RowState::Absent;
-        }
+        key = stored_key;
+        changes = load_row_changes(conn, entity, key).await?;
     }
-    let last = changes.last();
-    if last.is_none_or(|last| RowState::after(last).contradicts(&state, entity)) {
-        // There are no events, or the last event disagrees with the row in the table. A write may
-        // have committed between reading the events and reading the row, so read the events again.
-        // If a new event has appeared, discard `state`: the row may have been read before or after
-        // that event's write.
-        let last_id = last.map(|last| last.event_id);
+    let mut state = row.state_under(entity, key)?;
+    if may_lack_last_change(entity, &changes, &state) {
+        let last_id = changes.last().map(|last| last.event_id);
         changes = load_row_changes(conn, entity, key).await?;
         if changes.last().map(|last| last.event_id) != last_id {
             state = RowState::Unknown;
@@ -281,25 +277,36 @@ async fn load_changes_and_state(
     for change in &mut changes {
         keep_time_monotonic(change, &mut latest);
     }
-    // If the history does not start with the insert, the entity may have been renamed without
-    // `renamed_from`. Fail if the row has earlier events under such an old name.
-    if !changes.first().is_some_and(Change::creates_row) {
-        let earliest = changes
-            .first()
-            .map_or_else(|| state.clone(), RowState::before);
-        check_earlier_events(conn, entity, key, earliest).await?;
-    }
+    check_earlier_events(conn, entity, key, changes.first(), &state).await?;
     Ok((changes, state))
 }
 
-/// Looks for the reason why a history does not start with the row's insert. Fails for an undeclared
-/// rename, and warns about a former ordering key template.
+/// Returns true if there are no changes, or if the last one disagrees with the `current` row.
+///
+/// A write may then have committed between reading the events and reading the row, so the caller
+/// reads the events again. If a new one has appeared, it must discard `current`, which may have
+/// been read before or after that write.
+pub(super) fn may_lack_last_change(
+    entity: &AnyEntity,
+    changes: &[Change],
+    current: &RowState,
+) -> bool {
+    let last = changes.last();
+    last.is_none_or(|last| RowState::after(last).contradicts(current, entity))
+}
+
+/// Looks for the reason if a history's `first` change is not the row's insert. Fails for an
+/// undeclared rename, and warns about a former ordering key template.
 pub(super) async fn check_earlier_events(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
     key: &Key,
-    earliest: RowState,
+    first: Option<&Change>,
+    current: &RowState,
 ) -> Result<(), Error> {
+    if first.is_some_and(Change::creates_row) {
+        return Ok(());
+    }
     let sample = oldest_events(conn, entity).await.map_err(read_error)?;
     if has_former_template(conn, entity, &sample)
         .await
@@ -307,6 +314,7 @@ pub(super) async fn check_earlier_events(
     {
         warn_incomplete(entity, FORMER_TEMPLATE);
     }
+    let earliest = first.map_or_else(|| current.clone(), RowState::before);
     check_undeclared_rename(conn, entity, key, earliest, &sample).await
 }
 
@@ -339,10 +347,7 @@ pub(super) async fn check_undeclared_rename(
 }
 
 /// Returns the entity's horizon: the time up to which its events may have been deleted.
-pub(super) async fn load_horizon(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-) -> Result<Horizon, Error> {
+async fn load_horizon(conn: Conn<'_>, entity: &'static AnyEntity) -> Result<Horizon, Error> {
     // Horizons are recorded per topic, so list the entity's topics. `topics` is `None` if a
     // function chooses them at run time. `horizon::read` then returns the latest horizon of any
     // topic.
@@ -355,12 +360,34 @@ pub(super) async fn load_horizon(
 
 /// The result of reading a row from its table.
 pub(super) struct CurrentRow {
-    pub(super) state: RowState,
+    state: RowState,
     /// The primary key as the table spells it. `None` unless the row was found and decoded.
     pub(super) stored_key: Option<Key>,
 }
 
 impl CurrentRow {
+    /// Returns the row's key if the table spells it differently from `key`. Under a
+    /// case-insensitive collation, for example, `"ada"` finds the row `"Ada"`.
+    fn other_spelling(&self, entity: &'static AnyEntity, key: &Key) -> Result<Option<&Key>, Error> {
+        let Some(stored_key) = &self.stored_key else {
+            return Ok(None);
+        };
+        let differs = key_text(entity, stored_key.clone())? != key_text(entity, key.clone())?;
+        Ok(differs.then_some(stored_key))
+    }
+
+    /// Returns the state of the row whose key is spelled exactly like `key`.
+    pub(super) fn state_under(
+        &self,
+        entity: &'static AnyEntity,
+        key: &Key,
+    ) -> Result<RowState, Error> {
+        Ok(match self.other_spelling(entity, key)? {
+            Some(_) => RowState::Absent,
+            None => self.state.clone(),
+        })
+    }
+
     fn decode(entity: &'static AnyEntity, result: &QueryResult) -> Result<Self, Error> {
         let row = Row::read(entity, result).map_err(read_error)?;
         Ok(Self {

@@ -1,6 +1,6 @@
 //! Reads one page of the changes that have a given header.
 //!
-//! Each table is scanned in sequence order, and the scans are merged as in `change_order.rs`.
+//! Each table is scanned in sequence order, and the scans are merged as in `change/order.rs`.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -4,8 +4,6 @@
 //! time. A page therefore keeps the change that follows it, and delegates to a [`History`] of the
 //! neighbouring changes.
 
-use std::marker::PhantomData;
-
 use derive_where::derive_where;
 use futures_util::FutureExt;
 use sea_orm::prelude::DateTimeUtc;
@@ -21,7 +19,7 @@ use crate::history::change::Change;
 use crate::history::change::keys::key_text;
 use crate::history::read::key_path::KeyPath;
 use crate::history::read::load::{
-    check_earlier_events, keep_time_monotonic, load_current_row, load_horizon,
+    check_earlier_events, keep_time_monotonic, load_current_row, may_lack_last_change, with_horizon,
 };
 use crate::history::read::timeline::{History, RowState};
 use crate::history::source::{check_readable, check_source, history_table};
@@ -166,21 +164,12 @@ async fn load<E: CapturedEntity>(
     let window = read_window(conn, entity, key, position, &options)
         .boxed()
         .await?;
-    // Read the horizon after the events. A cleanup raises the horizon before it deletes, so this
-    // horizon covers every deleted event that is missing from the page.
-    let horizon = load_horizon(conn, entity).boxed().await?;
-    let mut history = History::<E> {
-        changes: window.changes,
-        current: window.current,
-        horizon,
-        loaded_at: chrono::Utc::now(),
-        entity: PhantomData,
-    };
+    let mut history = with_horizon::<E>(conn, window.changes, window.current).await?;
 
     let previous_since = position
         .and_then(|position| position.known_since)
         .map(DateTimeUtc::from_timestamp_nanos);
-    let known_since = if position.is_some() && horizon == Horizon::None {
+    let known_since = if position.is_some() && history.horizon == Horizon::None {
         // Nothing was deleted, so the result depends only on the first page.
         previous_since
     } else {
@@ -245,11 +234,9 @@ async fn read_window(
     if following.is_none() {
         let page_len = page.changes.len();
         let has_events = page_len > 0 || position.is_some();
-        current = current_state(conn, entity, path.key(), has_events).await?;
-        let last = page.changes.last();
-        if last.is_none_or(|last| RowState::after(last).contradicts(&current, entity)) {
-            // A write may have committed between reading the events and reading the row. If it
-            // did, the row may have been read before or after that write.
+        let row = load_current_row(conn, entity, path.key(), has_events).await?;
+        current = row.state_under(entity, path.key())?;
+        if may_lack_last_change(entity, &page.changes, &current) {
             following = fill(conn, &mut page, &mut path, options).await?;
             if following.is_some() || page.changes.len() > page_len {
                 current = RowState::Unknown;
@@ -266,11 +253,8 @@ async fn read_window(
     for change in &mut changes {
         keep_time_monotonic(change, &mut latest);
     }
-    if position.is_none() && !changes.first().is_some_and(Change::creates_row) {
-        let earliest = changes
-            .first()
-            .map_or_else(|| current.clone(), RowState::before);
-        check_earlier_events(conn, entity, path.key(), earliest).await?;
+    if position.is_none() {
+        check_earlier_events(conn, entity, path.key(), changes.first(), &current).await?;
     }
     Ok(Window {
         changes,
@@ -334,22 +318,6 @@ async fn resumed_path(
         }
     }
     KeyPath::resume(conn, entity, key, position.after, &position.key_changes).await
-}
-
-/// Returns the state of the row whose key is spelled exactly like `key`.
-async fn current_state(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    key: &Key,
-    has_events: bool,
-) -> Result<RowState, Error> {
-    let row = load_current_row(conn, entity, key, has_events).await?;
-    if let Some(stored_key) = &row.stored_key
-        && key_text(entity, stored_key.clone())? != key_text(entity, key.clone())?
-    {
-        return Ok(RowState::Absent);
-    }
-    Ok(row.state)
 }
 
 /// Returns the value by which a cursor identifies this row.
