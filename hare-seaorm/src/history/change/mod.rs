@@ -1,4 +1,5 @@
-//! [`Change`], one entry of a row's history, and how it is read from an event.
+//! [`Change`], one entry of a row's history, and how it is read from an event. The submodules parse
+//! its images and keys, compare rows, and order the changes of several outboxes.
 //!
 //! An *image* is the JSON object in which an event records a row, before or after the change.
 
@@ -18,9 +19,9 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
-use super::change::difference::{Difference, differences};
-use super::change::image::{Image, parse_object, to_json_text};
-use super::change::recorded::RecordedRow;
+use self::difference::{Difference, differences};
+use self::image::{Image, parse_object, to_json_text};
+use self::recorded::RecordedRow;
 use crate::capture::triggers::ORIGIN_HEADER;
 use crate::capture::{self, AnyEntity, EXACT, Operation, TableName};
 use crate::error::Error;

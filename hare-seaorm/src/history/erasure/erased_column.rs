@@ -18,14 +18,14 @@ const IMAGES: [&str; 2] = ["before", "after"];
 /// The current and former names of a field and of its entity.
 #[derive(Clone)]
 pub(super) struct ErasedColumn {
-    pub(in crate::history) labels: Vec<String>,
+    pub(super) labels: Vec<String>,
     pub(super) fields: Vec<&'static str>,
 }
 
 /// The result of [`ErasedColumn::remove_from`].
 pub(super) struct Removal {
     /// The new payload, or `None` if the field was already erased.
-    pub(in crate::history) payload: Option<String>,
+    pub(super) payload: Option<String>,
     /// The envelope keys that an `extend` function added.
     pub(super) extensions: Vec<String>,
 }

@@ -27,7 +27,7 @@ use crate::transaction::{Written, atomic};
 /// An outbox or `hare_history`.
 #[derive(Clone)]
 pub(super) struct ErasedTable {
-    pub(in crate::history) names: TableNames,
+    pub(super) names: TableNames,
     /// False for `hare_history`, whose events are never delivered.
     pub(super) is_outbox: bool,
     /// Whether the events may have rows in `hare_delivery`.
@@ -44,7 +44,7 @@ pub(super) struct LockedEvents {
 
 impl ErasedTable {
     /// Returns the table as if it had no subscriptions. See [`Self::find_deliveries`].
-    pub(in crate::history) fn new(conn: Conn<'_>, table: &TableName) -> Self {
+    pub(super) fn new(conn: Conn<'_>, table: &TableName) -> Self {
         Self {
             names: table_names(conn, table),
             is_outbox: *table != TableName::of::<Entity>(),
@@ -94,7 +94,7 @@ impl ErasedTable {
 
     /// Locks 1 to [`store::MAX_LOCKED_EVENTS`] events until the transaction ends, and reads them
     /// again. A rewrite of their earlier contents would restore what another erasure has removed.
-    pub(in crate::history) async fn lock(
+    pub(super) async fn lock(
         &self,
         conn: Conn<'_>,
         events: &[EventRef],

@@ -1,4 +1,7 @@
 //! Removes personal data from stored events, for erasure requests (GDPR).
+//!
+//! This file erases the values of given changes. `column.rs` removes one column from all events of
+//! an entity. Both rewrite events under the locks of [`erased_table`].
 
 pub(super) mod column;
 mod erased_column;
@@ -14,12 +17,12 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, IdenStatic, Iterable};
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
+use self::erased_table::ErasedTable;
+use self::options::{EraseOptions, ErasureReport};
+use self::subscriptions::{check_received, unlisted_snapshots};
 use super::change::Change;
 use super::change::image::{Image, parse_object, to_json_text};
 use super::entity::{Column, Entity};
-use super::erasure::erased_table::ErasedTable;
-use super::erasure::options::{EraseOptions, ErasureReport};
-use super::erasure::subscriptions::{check_received, unlisted_snapshots};
 use super::scanner::Scanner;
 use super::source::{check_erasable, check_sources};
 use super::warnings::warn_if_values_remain;

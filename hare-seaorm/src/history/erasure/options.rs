@@ -13,8 +13,8 @@ use crate::store::sql::conventions::backfill::BACKFILL_HEADER;
 #[derive(Debug, Clone, Default)]
 #[must_use]
 pub struct EraseOptions {
-    pub(in crate::history) headers: BTreeSet<String>,
-    pub(in crate::history) columns: BTreeMap<TableName, CustomColumns>,
+    pub(super) headers: BTreeSet<String>,
+    pub(super) columns: BTreeMap<TableName, CustomColumns>,
     pub(super) erases_keys: bool,
     pub(super) keeps_values: bool,
 }

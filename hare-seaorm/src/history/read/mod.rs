@@ -1,4 +1,9 @@
-//! Reads histories: of a row, of a primary key, of a header or of a transaction.
+//! Reads the changes of a row, a primary key, a header or a transaction.
+//!
+//! - [`load`] reads a whole history or all changes with a header, and [`paging`] one page of them.
+//! - [`key_path`] follows a row through its primary keys, for both of these and for [`key_search`].
+//! - [`key_search`] and [`transaction_search`] scan for the changes of a key and of a transaction.
+//! - [`timeline`] reconstructs a row at a given time, or reports a gap.
 
 mod key_path;
 pub(super) mod key_search;

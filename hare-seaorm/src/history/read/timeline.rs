@@ -33,9 +33,9 @@ pub struct History<E: EntityTrait> {
     #[derive_where(skip(Debug))]
     pub(super) loaded_at: DateTimeUtc,
     #[derive_where(skip(Debug))]
-    pub(in crate::history) horizon: Horizon,
+    pub(super) horizon: Horizon,
     #[derive_where(skip(Debug))]
-    pub(in crate::history) entity: PhantomData<fn() -> E>,
+    pub(super) entity: PhantomData<fn() -> E>,
 }
 
 impl<E: CapturedEntity> History<E> {
@@ -319,7 +319,7 @@ pub(super) enum RowState {
 impl RowState {
     /// Returns the row's state just before a change. A backfill's snapshot only records an existing
     /// row, so the state before it is the same as the state after it.
-    pub(in crate::history) fn before(change: &Change) -> Self {
+    pub(super) fn before(change: &Change) -> Self {
         match change.operation {
             _ if change.is_snapshot => Self::after(change),
             Operation::Insert => Self::Absent,
@@ -330,7 +330,7 @@ impl RowState {
     }
 
     /// Returns the row's state just after a change.
-    pub(in crate::history) fn after(change: &Change) -> Self {
+    pub(super) fn after(change: &Change) -> Self {
         match change.operation {
             Operation::Delete => Self::Absent,
             _ => change

@@ -33,16 +33,16 @@ use crate::store::history::{self as store, ReadMode};
 /// The state that a row must have before the undo. If the row's primary key was changed, there is
 /// one `ExpectedRow` for each key that has undone changes.
 pub(super) struct ExpectedRow {
-    pub(in crate::history) entity: &'static AnyEntity,
+    pub(super) entity: &'static AnyEntity,
     /// The oldest undone change under this key.
     pub(super) oldest_change: Arc<Change>,
     /// The newest undone change under this key.
     pub(super) newest_change: Arc<Change>,
-    pub(in crate::history) key: Key,
+    pub(super) key: Key,
     /// `key` in the form in which events record it.
-    pub(in crate::history) key_text: String,
+    pub(super) key_text: String,
     /// The row's values after `newest_change`. `None` if that change deleted the row.
-    pub(in crate::history) row: Option<RecordedRow>,
+    pub(super) row: Option<RecordedRow>,
     /// The sequence of an undone change that later gave the row another primary key. If it is set,
     /// the row is not expected under this key, and only the key's events are checked.
     pub(super) moved_at_sequence: Option<i64>,
@@ -54,20 +54,20 @@ pub(super) struct ExpectedRow {
 /// conflict unless all of its columns are [stamps](super::stamps).
 pub(super) struct Gap {
     /// The older of the two changes.
-    pub(in crate::history) change: Arc<Change>,
+    pub(super) change: Arc<Change>,
     /// The row after `change`.
-    pub(in crate::history) row: RecordedRow,
-    pub(in crate::history) columns: Vec<&'static Column>,
+    pub(super) row: RecordedRow,
+    pub(super) columns: Vec<&'static Column>,
 }
 
 /// The state that a row must have after the undo.
 pub(super) struct RestoredRow {
-    pub(in crate::history) entity: &'static AnyEntity,
+    pub(super) entity: &'static AnyEntity,
     /// The oldest undone change that involves this key.
-    pub(in crate::history) change: Arc<Change>,
-    pub(in crate::history) key: Key,
+    pub(super) change: Arc<Change>,
+    pub(super) key: Key,
     /// The restored values. `None` if no row has this key after the undo.
-    pub(in crate::history) row: Option<RecordedRow>,
+    pub(super) row: Option<RecordedRow>,
 }
 
 /// The number of events that one query loads from `hare_history`.

@@ -11,24 +11,24 @@ use crate::history::change::recorded::RecordedRow;
 
 /// A change with its entity looked up, and its keys and images parsed. An *image* is the JSON
 /// object in which an event records the row before or after the change.
-pub(in crate::history) struct DecodedChange {
-    pub(in crate::history) entity: &'static AnyEntity,
-    pub(in crate::history) change: Arc<Change>,
+pub(super) struct DecodedChange {
+    pub(super) entity: &'static AnyEntity,
+    pub(super) change: Arc<Change>,
     /// The row's primary key after the change. For a delete, the key that the row had.
-    pub(in crate::history) key: Key,
+    pub(super) key: Key,
     /// The row's primary key before the change. It equals `key` unless the before image has a
     /// different key.
-    pub(in crate::history) old_key: Key,
+    pub(super) old_key: Key,
     /// The row before the change. `None` for an insert.
-    pub(in crate::history) before: Option<RecordedRow>,
+    pub(super) before: Option<RecordedRow>,
     /// The row after the change. `None` for a delete.
-    pub(in crate::history) after: Option<RecordedRow>,
+    pub(super) after: Option<RecordedRow>,
 }
 
 impl DecodedChange {
     /// Decodes a change. Fails if its entity is unknown, its event lacks an image that the undo
     /// needs, or its key does not fit the entity's primary key.
-    pub(in crate::history) fn new(change: Change) -> Result<Self, Error> {
+    pub(super) fn new(change: Change) -> Result<Self, Error> {
         let entity = change.entity().ok_or_else(|| {
             change.cannot_undo(
                 "this program has no captured entity with that label; if it was renamed, declare \

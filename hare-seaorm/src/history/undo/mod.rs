@@ -1,10 +1,14 @@
 //! Plans and runs an undo. The plan consists of *steps*. Each step is a write that reverses one
 //! change.
 //!
+//! - [`step`] builds the steps, and [`step_order`] and [`cascade_order`] sort them.
+//! - [`conflicts`] checks the rows before and after the undo.
+//! - [`apply`] runs the steps, and retries those that violate a constraint.
+//!
 //! Invariant: a row is written only if it is still in the state in which the newest undone change
-//! left it, apart from its [stamps](super::undo::stamps). All rows are locked and checked before the
-//! first is restored, and the whole undo is one transaction.
-//! Tested in `tests/history/undo.rs` and `tests/history/random/`.
+//! left it, apart from its [`stamps`]. All rows are locked and checked before the first is
+//! restored, and the whole undo is one transaction. Tested in `tests/history/undo.rs` and
+//! `tests/history/random/`.
 
 mod apply;
 mod cascade_order;
@@ -26,22 +30,22 @@ use futures_util::FutureExt;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 use uuid::Uuid;
 
+use self::apply::apply_steps;
+use self::cascade_order::undo_causes_first;
+use self::conflicts::{
+    ExpectedRow, Gap, RestoredRow, check_restored, lock_and_check, rows_agree, use_history_copies,
+};
+use self::decoded_change::DecodedChange;
+use self::errors::undo_error;
+use self::stamps::may_be_stamp;
+use self::step::Step;
+use self::unwritable::UnwritableColumns;
 use self::warnings::UndoWarnings;
 use super::change::Change;
 use super::change::keys::key_text;
 use super::change::order::sort_changes;
 use super::change::recorded::RecordedRow;
 use super::source::check_sources;
-use super::undo::apply::apply_steps;
-use super::undo::cascade_order::undo_causes_first;
-use super::undo::conflicts::{
-    ExpectedRow, Gap, RestoredRow, check_restored, lock_and_check, rows_agree, use_history_copies,
-};
-use super::undo::decoded_change::DecodedChange;
-use super::undo::errors::undo_error;
-use super::undo::stamps::may_be_stamp;
-use super::undo::step::Step;
-use super::undo::unwritable::UnwritableColumns;
 use crate::capture::{Key, adapt_to_citus, all_foreign_keys, check_capture, route};
 use crate::connection::{Conn, Kind, begin, log_rollback_failure};
 use crate::error::Error;

@@ -64,8 +64,8 @@ impl StampValue {
 
 /// A column whose value has changed since an event recorded it.
 pub(super) struct Candidate<'a> {
-    pub(in crate::history) column: &'static Column,
-    pub(in crate::history) recorded: &'a RecordedRow,
+    pub(super) column: &'static Column,
+    pub(super) recorded: &'a RecordedRow,
 }
 
 impl Candidate<'_> {

@@ -19,23 +19,23 @@ use crate::history::change::recorded::{RecordedRow, is_known_field};
 
 /// The write that reverses one change.
 #[derive(Clone)]
-pub(in crate::history) struct Step {
-    pub(in crate::history) entity: &'static AnyEntity,
+pub(super) struct Step {
+    pub(super) entity: &'static AnyEntity,
     /// The change that this step reverses.
-    pub(in crate::history) change: Arc<Change>,
+    pub(super) change: Arc<Change>,
     /// The row's primary key after the change. If the change altered the key, the old key follows.
     /// The row can have either key when the step runs, because a key column may reference a parent.
     /// An earlier step that reverts the parent then restores the old key through
     /// `ON UPDATE CASCADE`.
-    pub(in crate::history) keys: Vec<Key>,
+    pub(super) keys: Vec<Key>,
     /// The operation of this step, such as a delete if the change was an insert.
-    pub(in crate::history) operation: Operation,
+    pub(super) operation: Operation,
     /// The values to write. Empty for a delete.
     values: Vec<Assignment>,
     /// The row before this step. Empty for an insert.
-    pub(in crate::history) from: Arc<RecordedRow>,
+    pub(super) from: Arc<RecordedRow>,
     /// The row after this step. Empty for a delete.
-    pub(in crate::history) to: Arc<RecordedRow>,
+    pub(super) to: Arc<RecordedRow>,
 }
 
 /// A column's name in the database, and the value to write to it.
@@ -43,7 +43,7 @@ type Assignment = (&'static str, Expr);
 
 /// Two steps that together have the effect of one. See [`Step::split`].
 pub(super) struct SplitStep {
-    pub(in crate::history) first: Step,
+    pub(super) first: Step,
     pub(super) second: Step,
 }
 
@@ -122,7 +122,7 @@ impl Step {
     }
 
     /// Returns the names of the columns that this step writes.
-    pub(in crate::history) fn columns(&self) -> impl Iterator<Item = &'static str> {
+    pub(super) fn columns(&self) -> impl Iterator<Item = &'static str> {
         self.values.iter().map(|(name, _)| *name)
     }
 
@@ -141,7 +141,7 @@ impl Step {
     /// [placeholders](placeholder_values): `NULL`, or a reference to the row itself. `foreign_keys`
     /// are all foreign keys of the database. Returns `None` for an update, or if no column can take
     /// a placeholder.
-    pub(in crate::history) fn split(
+    pub(super) fn split(
         &self,
         detached_keys: &[&ForeignKey],
         foreign_keys: &[ForeignKey],

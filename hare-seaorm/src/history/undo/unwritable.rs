@@ -26,10 +26,7 @@ pub(super) struct UnwritableColumns {
 
 impl UnwritableColumns {
     /// Reads the columns of the changed tables from the catalog.
-    pub(in crate::history) async fn load(
-        conn: Conn<'_>,
-        changes: &[Change],
-    ) -> Result<Self, DbErr> {
+    pub(super) async fn load(conn: Conn<'_>, changes: &[Change]) -> Result<Self, DbErr> {
         let entities = changes
             .iter()
             .filter_map(Change::entity)
