@@ -97,7 +97,7 @@ async fn subscriptions_get_raw_and_captured_changes_in_order(t: TestDb) {
     };
     let filtered = MemoryDelivery::new();
     let relay = OutboxRelay::with_subscriptions(t.db.clone())
-        .subscribe(Subscription::for_changes::<loan::Entity>("typed", typed))
+        .subscribe(Subscription::typed("typed", typed))
         .subscribe(Subscription::new("filtered", filtered.clone()).forward_headers(["user"]));
     relay.register_subscriptions().await.unwrap();
     // `serde_json::Value` can hold neither of these headers.

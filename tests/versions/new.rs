@@ -14,77 +14,77 @@ pub(crate) enum Status {
 program::cases! {
     add_option::order in "orders" (app = "add_option") {
         note: [Option<String>] = Some("gift".into())
-    }.strict();
+    };
     add_column::order in "orders" (app = "add_column") {
         #[sea_orm(default_value = "plain")] note: [String] = "gift".into()
-    }.strict();
+    };
     add_with_default::order in "orders" (app = "add_with_default") {
         #[sea_orm(default_value = "plain")] note: [String] = "gift".into()
-    }.strict().default_value(Column::Note, "none");
-    remove_column::order in "orders" (app = "remove_column") {}.strict();
+    }.default_value(Column::Note, "none");
+    remove_column::order in "orders" (app = "remove_column") {};
     rename_column::order in "orders" (app = "rename_column") {
         #[sea_orm(column_name = "note")] remark: [Option<String>] = None
-    }.strict();
+    };
     rename_declared::order in "orders" (app = "rename_declared") {
         #[sea_orm(column_name = "note")] #[hare(renamed_from("note"))]
         remark: [String] = "new".into()
-    }.strict().default_value(Column::Remark, "unused");
+    }.default_value(Column::Remark, "unused");
     rename_sea_orm::order in "orders" (app = "rename_sea_orm") {
         #[sea_orm(column_name = "note", renamed_from = "label")] remark: [String] = "new".into()
-    }.strict();
+    };
     convert_sea_orm::order in "orders" (app = "convert_sea_orm") {
         #[sea_orm(column_name = "amount", renamed_from = "cents")] euros: [i32] = 9,
         #[sea_orm(column_name = "note", renamed_from = "label")] remark: [String] = "new".into()
-    }.strict().upcast(crate::cents_as_euros);
+    }.upcast(crate::cents_as_euros);
     null_sea_orm::order in "orders" (app = "null_sea_orm") {
         #[sea_orm(column_name = "note", renamed_from = "label")] remark: [String] = "new".into()
-    }.strict().upcast(crate::label_as_null);
+    }.upcast(crate::label_as_null);
     retype_column::order in "orders" (app = "retype_column") {
         #[sea_orm(column_name = "note")] amount: [String] = "a few".into()
-    }.strict();
+    };
     retype_with_upcast::order in "orders" (app = "retype_with_upcast") {
         #[sea_orm(column_name = "note")] amount: [String] = "a few".into()
-    }.strict().upcast(crate::amount_as_text);
+    }.upcast(crate::amount_as_text);
     add_variant::order in "orders" (app = "add_variant") {
         status: [crate::Status] = crate::Status::Cancelled
-    }.strict();
+    };
     remove_variant::order in "orders" (app = "remove_variant") {
         status: [crate::Status] = crate::Status::Open
-    }.strict();
+    };
     variant_with_upcast::order in "orders" (app = "variant_with_upcast") {
         status: [crate::Status] = crate::Status::Open
-    }.strict().upcast(crate::void_as_cancelled);
-    module_with_name::purchase in "orders" (app = "module_with_name", name = "Order") {}.strict();
-    module_and_topics::purchase in "orders" (app = "module_and_topics") {}.strict();
+    }.upcast(crate::void_as_cancelled);
+    module_with_name::purchase in "orders" (app = "module_with_name", name = "Order") {};
+    module_and_topics::purchase in "orders" (app = "module_and_topics") {};
     module_declared::purchase in "orders" (
         app = "module_declared",
         renamed_from("Order")
-    ) {}.strict();
+    ) {};
     module_lenient::purchase in "orders" (
         app = "module_lenient",
         topic = "module_lenient.order.{operation}"
-    ) {};
+    ) {}.skip_unknown_labels();
     module_strict::purchase in "orders" (
         app = "module_strict",
         topic = "module_strict.order.{operation}"
-    ) {}.strict();
+    ) {};
     label_lenient::purchase in "orders" (
         app = "label_lenient",
         topic = "label_lenient.order.{operation}",
         renamed_from("Order")
-    ) {};
-    rename_table::order in "purchases" (app = "rename_table") {}.strict();
+    ) {}.skip_unknown_labels();
+    rename_table::order in "purchases" (app = "rename_table") {};
     table_in_topic::order in "purchases" (
         app = "table_in_topic",
         topic = "table_in_topic.{table}"
-    ) {}.strict();
-    rename_app::order in "orders" (app = "store") {}.strict();
+    ) {};
+    rename_app::order in "orders" (app = "store") {};
     app_declared::order in "orders" (
         app = "market",
         topic = "app_declared.order.{operation}",
         ordering_key = "{pk}/{label}",
         renamed_from("app_declared.Order")
-    ) {}.strict();
+    ) {};
 }
 
 fn amount_as_text(row: &mut Json) {

@@ -12,69 +12,69 @@ pub(crate) enum Status {
 }
 
 program::cases! {
-    add_option::order in "orders" (app = "add_option") {}.strict();
-    add_column::order in "orders" (app = "add_column") {}.strict();
-    add_with_default::order in "orders" (app = "add_with_default") {}.strict();
+    add_option::order in "orders" (app = "add_option") {};
+    add_column::order in "orders" (app = "add_column") {};
+    add_with_default::order in "orders" (app = "add_with_default") {};
     remove_column::order in "orders" (app = "remove_column") {
         note: [String] = "gift".into()
-    }.strict();
+    };
     rename_column::order in "orders" (app = "rename_column") {
         note: [String] = "gift".into()
-    }.strict();
+    };
     rename_declared::order in "orders" (app = "rename_declared") {
         note: [String] = "gift".into()
-    }.strict();
+    };
     rename_sea_orm::order in "orders" (app = "rename_sea_orm") {
         #[sea_orm(column_name = "note")] label: [String] = "gift".into()
-    }.strict();
+    };
     convert_sea_orm::order in "orders" (app = "convert_sea_orm") {
         #[sea_orm(column_name = "amount")] cents: [i32] = 700,
         #[sea_orm(column_name = "note")] label: [String] = "gift".into()
-    }.strict();
+    };
     null_sea_orm::order in "orders" (app = "null_sea_orm") {
         #[sea_orm(column_name = "note")] label: [String] = "gift".into()
-    }.strict();
+    };
     retype_column::order in "orders" (app = "retype_column") {
         amount: [i32] = 7
-    }.strict();
+    };
     retype_with_upcast::order in "orders" (app = "retype_with_upcast") {
         amount: [i32] = 7
-    }.strict();
+    };
     add_variant::order in "orders" (app = "add_variant") {
         status: [crate::Status] = crate::Status::Open
-    }.strict();
+    };
     remove_variant::order in "orders" (app = "remove_variant") {
         status: [crate::Status] = crate::Status::Void
-    }.strict();
+    };
     variant_with_upcast::order in "orders" (app = "variant_with_upcast") {
         status: [crate::Status] = crate::Status::Void
-    }.strict();
-    module_with_name::order in "orders" (app = "module_with_name") {}.strict();
-    module_and_topics::order in "orders" (app = "module_and_topics") {}.strict();
-    module_declared::order in "orders" (app = "module_declared") {}.strict();
+    };
+    module_with_name::order in "orders" (app = "module_with_name") {};
+    module_and_topics::order in "orders" (app = "module_and_topics") {};
+    module_declared::order in "orders" (app = "module_declared") {};
     module_lenient::order in "orders" (
         app = "module_lenient",
         topic = "module_lenient.order.{operation}"
-    ) {};
+    ) {}.skip_unknown_labels();
     module_strict::order in "orders" (
         app = "module_strict",
         topic = "module_strict.order.{operation}"
-    ) {}.strict();
+    ) {};
     label_lenient::order in "orders" (
         app = "label_lenient",
         topic = "label_lenient.order.{operation}"
-    ) {};
-    rename_table::order in "orders" (app = "rename_table") {}.strict();
+    ) {}.skip_unknown_labels();
+    rename_table::order in "orders" (app = "rename_table") {};
     table_in_topic::order in "orders" (
         app = "table_in_topic",
         topic = "table_in_topic.{table}"
-    ) {}.strict();
-    rename_app::order in "orders" (app = "rename_app") {}.strict();
+    ) {};
+    rename_app::order in "orders" (app = "rename_app") {};
     app_declared::order in "orders" (
         app = "app_declared",
         topic = "app_declared.order.{operation}",
         ordering_key = "{pk}/{label}"
-    ) {}.strict();
+    ) {};
 }
 
 #[tokio::main]

@@ -63,7 +63,7 @@ macro_rules! cases {
             pub(crate) const CASE: crate::program::Case = crate::program::Case {
                 name: stringify!($case),
                 subscription: || {
-                    Subscription::for_changes::<Entity>(stringify!($case), handle)
+                    Subscription::typed(stringify!($case), handle)
                         $(.$method $arguments)*
                 },
                 write: |db, id| Box::pin(write(db, id)),

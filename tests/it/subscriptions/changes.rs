@@ -34,6 +34,7 @@ async fn update_event(t: &TestDb, model: &str, pk: Json, after: Json) -> outbox:
 async fn a_handler_receives_the_models_of_its_entity(t: Notebook) {
     insert_uncaptured(&t, 1).await;
     let (sender, mut received) = mpsc::unbounded_channel();
+    #[expect(deprecated, reason = "`for_changes` must keep working")]
     let search = Subscription::for_changes::<note::Entity>(
         "search",
         move |change: EntityChange<note::Entity>| {
@@ -173,7 +174,7 @@ async fn composite_keys_and_key_only_payloads_are_decoded(t: Notebook) {
 #[on_backends(sqlite)]
 async fn an_entity_with_a_sensitive_field_is_rejected_at_the_start(t: Notebook) {
     let handler = |_: EntityChange<customer::Entity>| async { Ok::<_, io::Error>(()) };
-    let subscription = Subscription::for_changes::<customer::Entity>("crm", handler);
+    let subscription = Subscription::typed("crm", handler);
     let relay = OutboxRelay::with_subscriptions(t.db.clone()).subscribe(subscription);
     let error = relay.poll_once().await.unwrap_err().to_string();
     assert!(
@@ -204,7 +205,7 @@ async fn a_handler_receives_the_events_of_a_custom_outbox(t: Notebook) {
     t.create_outboxes().await;
     t.create_table(widget::billed::Entity).await;
     let (sender, mut received) = mpsc::unbounded_channel();
-    let subscription = Subscription::for_changes::<widget::billed::Entity>(
+    let subscription = Subscription::typed(
         "till",
         move |change: EntityChange<widget::billed::Entity>| {
             let is_sent = sender
@@ -341,7 +342,7 @@ async fn an_erased_field_gets_neither_null_nor_a_default(t: Notebook) {
 #[on_backends(sqlite)]
 async fn invalid_decoding_options_are_rejected_at_the_start(t: Notebook) {
     let handler = |_: EntityChange<note::Entity>| async { Ok::<_, io::Error>(()) };
-    let typed = Subscription::for_changes::<note::Entity>("search", handler)
+    let typed = Subscription::typed("search", handler)
         .default_value(note::Column::Text, 7)
         .default_value(line::Column::Product, "nut");
     let untyped = Subscription::new("mail", MemoryDelivery::new()).upcast(|_| {});

@@ -1,4 +1,4 @@
-//! A subscription to the decoded changes of one entity, and the options for decoding events.
+//! The options for decoding events, and the deprecated `Subscription::for_changes`.
 
 use sea_orm::{ColumnTrait, EntityTrait, TryIntoModel, Value};
 
@@ -9,56 +9,14 @@ use crate::inbox::{ChangeDelivery, ChangeHandler};
 use crate::outbox::OutboxEvent;
 
 impl<M: OutboxEvent> Subscription<M> {
-    /// Creates a subscription that calls `handler` with each change of the entity `E`, as an
-    /// [`EntityChange`](crate::inbox::EntityChange).
-    ///
-    /// Prefer [`typed`](Self::typed), which also takes other arguments and is strict by default.
-    ///
-    /// ```no_run
-    /// # mod ticket {
-    /// # use hare_seaorm::ChangeCapture;
-    /// # use sea_orm::entity::prelude::*;
-    /// # #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
-    /// # #[sea_orm(table_name = "ticket")]
-    /// # #[hare(capture(app = "desk"))]
-    /// # pub struct Model {
-    /// #     #[sea_orm(primary_key)]
-    /// #     pub id: i32,
-    /// #     pub title: String,
-    /// # }
-    /// # #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
-    /// # pub enum Relation {}
-    /// # }
-    /// use hare_seaorm::inbox::EntityChange;
-    /// use hare_seaorm::{OutboxRelay, Start, Subscription};
-    ///
-    /// # async fn start(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
-    /// let search = Subscription::for_changes::<ticket::Entity>(
-    ///     "search",
-    ///     |change: EntityChange<ticket::Entity>| async move {
-    ///         match change.after() {
-    ///             Some(ticket) => println!("index {}: {}", ticket.id, ticket.title),
-    ///             None => println!("remove {}", change.key()),
-    ///         }
-    ///         Ok::<_, std::io::Error>(())
-    ///     },
-    /// );
-    /// let relay = OutboxRelay::with_subscriptions(db)
-    ///     .subscribe(search.strict().start_at(Start::Backfill))
-    ///     .start()?;
-    /// # relay.stop().await;
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// The subscription has the entity's topics, including those of snapshots and of former labels.
-    /// If the entity computes its topics with `topic_with`, the subscription has all topics, which
-    /// you can restrict with [`topics`](Self::topics). Custom events and the changes of other
-    /// entities on these topics are skipped. Call [`strict`](Self::strict), unless another service
-    /// writes changes to the same topics.
-    ///
-    /// See [`ChangeDelivery`] for how errors are treated.
-    #[doc(alias = "typed handler")]
+    /// Deprecated form of [`typed`](Self::typed) with
+    /// [`skip_unknown_labels`](Self::skip_unknown_labels), for the changes of the entity `E`.
+    #[deprecated(
+        since = "0.1.7",
+        note = "by default it skips changes with an unknown label, such as those of a renamed \
+                entity; use `Subscription::typed`, and add `skip_unknown_labels()` only if another \
+                service writes changes to the same topics"
+    )]
     pub fn for_changes<E>(name: impl Into<String>, handler: impl ChangeHandler<E>) -> Self
     where
         E: CapturedEntity,
@@ -70,7 +28,7 @@ impl<M: OutboxEvent> Subscription<M> {
     }
 
     /// Fails each change whose label, such as `shop.Order`, no entity of this process declares.
-    /// This is the default for every handler except that of [`for_changes`](Self::for_changes).
+    /// This is the default for every handler except that of the deprecated `for_changes`.
     ///
     /// Another version of the application may have written the change under an earlier or later
     /// name of the entity. The event is retried, so that a process that can read it gets it. This

@@ -175,6 +175,7 @@ async fn for_changes_takes_conditions_and_an_insert_needs_no_before(t: Club) {
     let handler = move |change: EntityChange<widget::after::Entity>| {
         record(state.clone(), change.try_row().unwrap().size)
     };
+    #[expect(deprecated, reason = "`for_changes` must keep working")]
     let subscription = Subscription::for_changes::<widget::after::Entity>("big", handler)
         .on_insert()
         .when_becomes(widget::after::Column::Size, 2);
