@@ -44,9 +44,9 @@
 //!
 //! # Older lists
 //!
-//! [`recommended_migrations`] replaces the other lists of this crate, which keep working.
-//! [`all_migrations`] also builds an index that few applications need. Each of the others creates
-//! only some of the tables.
+//! [`recommended_migrations`] replaces `all_migrations`, `migrations` and the lists of single
+//! features, such as `history_migrations`. These are hidden from this documentation, and keep
+//! working. A service that only consumes events can use [`inbox_migrations`] instead.
 //!
 //! # Compatibility
 //!
@@ -101,8 +101,9 @@ pub use sql::{SqlDialect, SqlStep, sql_steps};
 ///
 /// # Existing databases
 ///
-/// This list replaces any combination of the other lists: SeaORM runs only the migrations that are
-/// missing. Do not concatenate it with them, because SeaORM cannot record a migration twice.
+/// This list replaces any combination of the [older lists](crate#older-lists) and
+/// [`inbox_migrations`]: SeaORM runs only the migrations that are missing. Do not concatenate it
+/// with them, because SeaORM cannot record a migration twice.
 ///
 /// - An existing `hare_outbox_previous` stays until you
 ///   [drop it](OutboxTable::drop_previous_index).
@@ -131,6 +132,7 @@ pub fn recommended_migrations() -> Vec<Box<dyn MigrationTrait>> {
 ///
 /// Both lists record the same names, so switching from [`recommended_migrations`] to this list does
 /// not build the index. Call [`OutboxTable::index_previous`] instead.
+#[doc(hidden)]
 #[must_use]
 pub fn all_migrations() -> Vec<Box<dyn MigrationTrait>> {
     // Do not sort by name. Both migrations of `hare_horizon` would then be reverted while
@@ -151,6 +153,7 @@ pub fn all_migrations() -> Vec<Box<dyn MigrationTrait>> {
 ///
 /// The list includes [`operation_migrations`]. Put it before your application's migrations. Most
 /// applications should use [`recommended_migrations`] instead.
+#[doc(hidden)]
 #[must_use]
 pub fn migrations() -> Vec<Box<dyn MigrationTrait>> {
     let mut migrations: Vec<Box<dyn MigrationTrait>> = vec![
@@ -173,6 +176,7 @@ pub fn migrations() -> Vec<Box<dyn MigrationTrait>> {
 ///
 /// [`migrations`] already includes these migrations. Add them separately only if your application
 /// uses custom outboxes without the built-in one.
+#[doc(hidden)]
 #[must_use]
 pub fn operation_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![
@@ -186,6 +190,7 @@ pub fn operation_migrations() -> Vec<Box<dyn MigrationTrait>> {
 ///
 /// Prefer [`OutboxTable::index_previous`]. This list goes after [`migrations`], and cannot be
 /// combined with [`recommended_migrations`], which has a migration of the same name.
+#[doc(hidden)]
 #[must_use]
 pub fn previous_event_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![Box::new(m20261222_000001_hare_index_previous::Migration)]
@@ -198,7 +203,7 @@ pub fn previous_event_migrations() -> Vec<Box<dyn MigrationTrait>> {
 ///
 /// The list also creates `hare_horizon` if it is missing. You can combine it with [`migrations`]
 /// or [`operation_migrations`] in any order.
-#[doc(alias = "audit log")]
+#[doc(hidden)]
 #[must_use]
 pub fn history_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![
@@ -211,7 +216,8 @@ pub fn history_migrations() -> Vec<Box<dyn MigrationTrait>> {
 /// Returns the migrations for the inbox table, `hare_inbox`, oldest first.
 ///
 /// `hare_seaorm::inbox::Inbox` stores the ids of processed events in this table to deduplicate
-/// them. Only consumers need it.
+/// them. [`recommended_migrations`] includes this list, so use it only in a service without an
+/// outbox.
 ///
 /// ```
 /// use sea_orm_migration::prelude::*;
@@ -237,7 +243,7 @@ pub fn inbox_migrations() -> Vec<Box<dyn MigrationTrait>> {
 /// Relays share the rate limits of their receivers through this table, which has one row per
 /// receiver name. It is needed only if a `hare_seaorm::Receiver` has a `rate_limit`, so
 /// [`migrations`] does not include it.
-#[doc(alias = "throttle", alias = "token bucket")]
+#[doc(hidden)]
 #[must_use]
 pub fn rate_limit_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![Box::new(m20261227_000001_hare_create_rate_limit::Migration)]
@@ -249,7 +255,7 @@ pub fn rate_limit_migrations() -> Vec<Box<dyn MigrationTrait>> {
 /// in each subscription. Only applications with a `hare_seaorm::Subscription` need them, so
 /// [`migrations`] does not include them. A subscription with a rate limit also needs
 /// [`rate_limit_migrations`].
-#[doc(alias = "fan-out", alias = "consumer group")]
+#[doc(hidden)]
 #[must_use]
 pub fn subscription_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![
@@ -262,7 +268,7 @@ pub fn subscription_migrations() -> Vec<Box<dyn MigrationTrait>> {
 ///
 /// It stores the schedule keys of all outboxes in the default schema. Only applications that cancel
 /// or replace scheduled events need it, so [`migrations`] does not include it.
-#[doc(alias = "reminder", alias = "debounce")]
+#[doc(hidden)]
 #[must_use]
 pub fn schedule_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![

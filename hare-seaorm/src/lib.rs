@@ -72,10 +72,10 @@
 //! | Stream events to every process, for server-sent events and caches | [`LiveFeed`], [`feed`] |
 //! | Consume events: verify signatures, parse changes, deduplicate | [`inbox`] |
 //! | Publish JSON Schemas and AsyncAPI documents for consumers | [`contract`] |
-//! | Manage dead letters, retention and the backlog | [`OutboxRelay::dead_letters`], [`OutboxRelay::retention`], [`OutboxRelay::backlog`] |
+//! | Delete old events, or send delivered ones again | [`OutboxRelay::retention`], [`OutboxRelay::replay`] |
 //! | Group events by database transaction | [`enable_transaction_ids`] |
 //! | Keep an audit log and undo changes | [`history`] |
-//! | Inspect an outbox, pause topics or build admin tools | [`admin`] |
+//! | Inspect the backlog, retry dead letters, pause topics or build admin tools | [`admin`] |
 //! | Serve a web UI for operators | `dashboard` |
 //! | Set up metrics, alerts and logs | [`telemetry`], [`relay::RelayObserver`], [`logs`] |
 //! | Capture writes at the connection level, including those of generic code | [`Connection`] |

@@ -225,6 +225,7 @@ impl OutboxTable {
     /// # Errors
     ///
     /// Returns the database error if a statement fails.
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `set_fillfactor`")]
     pub async fn leave_room(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
         self.set_fillfactor(manager).await
@@ -256,6 +257,7 @@ impl OutboxTable {
     /// # Errors
     ///
     /// Returns the database error if a statement fails.
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `reset_fillfactor`")]
     pub async fn leave_no_room(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
         self.reset_fillfactor(manager).await

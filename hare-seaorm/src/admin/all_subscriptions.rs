@@ -256,7 +256,7 @@ impl AllSubscriptions {
     }
 
     /// Skips the backoff of all events that are waiting for a retry, and returns their number.
-    /// Relays also [probe](crate::OutboxRelay::retry_waiting) the receivers that are unavailable.
+    /// Relays also [probe](OutboxAdmin::retry_waiting) the receivers that are unavailable.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if a topic pattern is invalid.

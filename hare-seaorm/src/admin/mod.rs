@@ -233,24 +233,68 @@ impl OutboxAdmin {
     }
 
     /// Skips the backoff of all events that are waiting for a retry, and returns their number.
-    /// Relays also [probe](OutboxRelay::retry_waiting) the receivers that are unavailable.
+    ///
+    /// Call this method after you have fixed the cause of the failures, because the next attempt
+    /// may be hours away. It does not reset attempt counts. It wakes the relays that share this
+    /// handle's [`wakeup`](Self::wakeup).
+    ///
+    /// Every relay also probes its unavailable receivers of this handle's [`topics`](Self::topics)
+    /// within a poll, even before their `Retry-After` has ended. Relays learn of the retry from
+    /// `hare_operation`. The events of an outage are due already, so the result does not count
+    /// them.
     ///
     /// If the outbox has subscriptions, use [`all_subscriptions`](Self::all_subscriptions) or
     /// [select one](Self::subscription). Otherwise only the undispatched events are covered, and
     /// the handle logs the warning `hare.subscriptions_not_covered` once.
     ///
+    /// ```no_run
+    /// # use hare_seaorm::admin::OutboxAdmin;
+    /// # async fn retry(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
+    /// let retried = OutboxAdmin::new(db).topics(["billing.*"]).retry_waiting().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
-    /// See [`OutboxRelay::retry_waiting`].
+    /// Returns [`Error::Config`] if a topic pattern or the wakeup is invalid.
+    ///
+    /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. Some events may
+    /// already be due. Call the method again to process the rest.
     ///
     /// # Cancel safety
-    /// See [`OutboxRelay::retry_waiting`].
+    /// If cancelled, some events may already be due. Relays find them at their next poll.
+    #[doc(alias = "retry now", alias = "skip backoff")]
     pub async fn retry_waiting(&self) -> Result<u64, Error> {
         Ok(self.outbox.retry_waiting().await?.events)
     }
 
     /// Returns a cleanup that deletes the events published more than `older_than` ago.
     ///
-    /// See [`OutboxRelay::cleanup_published`].
+    /// Awaiting it returns their number. It applies only to this handle's [`topics`](Self::topics)
+    /// and uses the database's clock. After an event is deleted, its idempotency key can be used
+    /// again. To delete old events automatically, set [`OutboxRelay::retention`].
+    ///
+    /// Events are deleted in batches, and each batch commits on its own. The cleanup does not wait
+    /// for writers, except on MySQL if a writer has locked a row that is to be deleted.
+    ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use hare_seaorm::admin::OutboxAdmin;
+    /// # async fn clean(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
+    /// const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+    /// let admin = OutboxAdmin::new(db);
+    /// let deleted = admin.cleanup_published(WEEK).await?;
+    /// let deleted_in_small_batches = admin.cleanup_published(WEEK).batch_size(100).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// The cleanup returns [`Error::Config`] if a topic pattern or the batch size is invalid, or if
+    /// this handle is for one [subscription](Self::subscription).
+    ///
+    /// It returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. Some events may
+    /// already be deleted. Run the cleanup again to delete the rest.
     #[doc(alias = "purge", alias = "prune")]
     pub fn cleanup_published(&self, older_than: Duration) -> Cleanup<'_, outbox::Entity> {
         self.outbox.cleanup(FinalState::Published, older_than)
@@ -258,7 +302,9 @@ impl OutboxAdmin {
 
     /// Returns a cleanup that deletes the events dead-lettered more than `older_than` ago.
     ///
-    /// See [`OutboxRelay::cleanup_dead_lettered`].
+    /// It works like [`cleanup_published`](Self::cleanup_published), but also accepts a handle for
+    /// one subscription. It unblocks the later events of the affected ordering keys, and wakes
+    /// relays to deliver them.
     pub fn cleanup_dead_lettered(&self, older_than: Duration) -> Cleanup<'_, outbox::Entity> {
         self.outbox.cleanup(FinalState::DeadLettered, older_than)
     }

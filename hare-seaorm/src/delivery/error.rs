@@ -133,6 +133,7 @@ impl DeliveryError {
     }
 
     /// Deprecated name of [`not_started`](Self::not_started).
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `not_started`")]
     pub fn not_begun() -> Self {
         Self::not_started()
@@ -254,6 +255,7 @@ impl DeliveryError {
 
     /// Deprecated name of [`permanent`](Self::permanent).
     #[must_use]
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `permanent`")]
     pub fn for_good(self) -> Self {
         self.permanent()
@@ -294,6 +296,7 @@ impl DeliveryError {
     }
 
     /// Deprecated name of [`is_permanent`](Self::is_permanent).
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `is_permanent`")]
     pub fn is_for_good(&self) -> bool {
         self.is_permanent()
@@ -346,6 +349,7 @@ impl DeliveryError {
     }
 
     /// Deprecated name of [`is_not_started`](Self::is_not_started).
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `is_not_started`")]
     pub fn is_not_begun(&self) -> bool {
         self.is_not_started()

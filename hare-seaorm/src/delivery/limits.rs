@@ -164,6 +164,7 @@ impl BatchLimits {
     }
 
     /// Deprecated name of [`may_start`](Self::may_start).
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `may_start`")]
     pub fn may_begin(&self, event: &impl OutboxEvent) -> bool {
         self.may_start(event)

@@ -2,20 +2,14 @@
 
 use std::time::Duration;
 
-/// A snapshot of the undelivered events in an outbox.
+/// The subset of [`Counts`] that the hidden `OutboxRelay::backlog` returns.
+#[doc(hidden)]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Backlog {
-    /// The number of events still to be delivered, excluding dead letters.
-    ///
-    /// It includes events that are in flight, delayed, waiting for a retry, or blocked by an
-    /// earlier event of their key.
+    /// See [`Counts::pending`].
     pub pending: u64,
-    /// How long the first pending event, by sequence, has been due.
-    ///
-    /// The age is measured from when the event was written or, for a delayed event, from its
-    /// scheduled time. It is `None` if no event is pending, and zero if all pending events are
-    /// scheduled for the future.
+    /// See [`Counts::oldest_pending_age`].
     pub oldest_pending_age: Option<Duration>,
     /// The number of dead letters.
     pub dead_lettered: u64,
@@ -25,7 +19,10 @@ pub struct Backlog {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Counts {
-    /// The number of events still to be delivered, as in [`Backlog::pending`].
+    /// The number of events still to be delivered, excluding dead letters.
+    ///
+    /// It includes events that are in flight, delayed, waiting for a retry, or blocked by an
+    /// earlier event of their key.
     pub pending: u64,
     /// The number of pending events that a relay is delivering.
     pub leased: u64,
@@ -40,7 +37,11 @@ pub struct Counts {
     /// The number of pending events that are blocked by a dead letter or a retrying event of their
     /// ordering key.
     pub held_back: u64,
-    /// How long the first pending event has been due, as in [`Backlog::oldest_pending_age`].
+    /// How long the first pending event, by sequence, has been due.
+    ///
+    /// The age is measured from when the event was written or, for a delayed event, from its
+    /// scheduled time. It is `None` if no event is pending, and zero if all pending events are
+    /// scheduled for the future.
     pub oldest_pending_age: Option<Duration>,
     /// The number of dead letters.
     pub dead_lettered: u64,

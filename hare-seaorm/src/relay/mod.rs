@@ -1,9 +1,9 @@
 //! The relay, which delivers events from the outbox at least once and in order per ordering key.
 //!
-//! Start with [`OutboxRelay`]. It also provides the operator tasks: managing [dead
-//! letters](DeadLetters), [deleting old events](OutboxRelay::cleanup_published), [replaying
-//! events](OutboxRelay::replay) and measuring the [backlog](OutboxRelay::backlog). To run your own
-//! code after each delivery outcome, implement [`RelayObserver`].
+//! Start with [`OutboxRelay`]. It can also [delete old events](OutboxRelay::retention) and
+//! [replay](OutboxRelay::replay) delivered ones. To run your own code after each delivery outcome,
+//! implement [`RelayObserver`]. To measure the backlog or manage dead letters, use
+//! [`OutboxAdmin`](crate::admin::OutboxAdmin).
 //!
 //! To deliver each event to several consumers, use [`Subscription`]s.
 //!
@@ -365,23 +365,13 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         Ok(total)
     }
 
-    /// Counts the undelivered events of this relay's topics, for a gauge or a health check.
-    ///
-    /// The method reads the whole backlog. Call it periodically, not on every request.
+    /// Like the total of [`OutboxAdmin::status`](crate::admin::OutboxAdmin::status), for this
+    /// relay's topics.
     ///
     /// With [subscriptions](Subscription), an event counts once for each subscription that still
     /// needs it. The age is then the highest among the subscriptions. A direct relay does not count
     /// their events, and logs `hare.subscriptions_not_covered` if its outbox has subscriptions.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Config`] if the options are invalid, and [`Error::Database`] if the query
-    /// fails.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. It only reads.
-    #[doc(alias = "lag", alias = "queue depth")]
+    #[doc(hidden)]
     pub async fn backlog(&self) -> Result<Backlog, Error> {
         self.check_options([])?;
         let (store, topics) = self.outbox.checked_store()?;

@@ -138,9 +138,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
     /// Returns a handle for one of the stored subscriptions that this relay serves.
     ///
-    /// The handle's [`dead_letters`](Self::dead_letters), [`retry_waiting`](Self::retry_waiting),
-    /// [`replay`](Self::replay) and [`backlog`](Self::backlog) apply to that subscription only. A
-    /// replay goes to the subscription's delivery. The handle cannot be started or polled.
+    /// The handle's [`replay`](Self::replay) applies to that subscription only, and goes to its
+    /// delivery. The handle cannot be started or polled. For the subscription's backlog and dead
+    /// letters, use [`OutboxAdmin::subscription`](crate::admin::OutboxAdmin::subscription).
     ///
     /// # Errors
     /// Returns [`Error::Config`] if the options are invalid, or if the subscription is not stored

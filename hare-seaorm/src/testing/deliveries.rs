@@ -384,24 +384,28 @@ pub async fn a_closed_delivery_can_be_reused(tested: impl TestedDelivery) {
 }
 
 /// Deprecated name of [`a_payload_arrives_unchanged`].
+#[doc(hidden)]
 #[deprecated(note = "renamed to `a_payload_arrives_unchanged`")]
 pub async fn a_payload_arrives_to_the_letter(tested: impl TestedDelivery) {
     a_payload_arrives_unchanged(tested).await;
 }
 
 /// Deprecated name of [`headers_arrive_and_cannot_override_reserved_ones`].
+#[doc(hidden)]
 #[deprecated(note = "renamed to `headers_arrive_and_cannot_override_reserved_ones`")]
 pub async fn headers_arrive_as_texts_and_the_librarys_win(tested: impl TestedDelivery) {
     headers_arrive_and_cannot_override_reserved_ones(tested).await;
 }
 
 /// Deprecated name of [`a_batch_returns_one_result_per_event`].
+#[doc(hidden)]
 #[deprecated(note = "renamed to `a_batch_returns_one_result_per_event`")]
 pub async fn a_batch_arrives_whole_and_is_answered_in_place(tested: impl TestedDelivery) {
     a_batch_returns_one_result_per_event(tested).await;
 }
 
 /// Deprecated name of [`a_closed_delivery_can_be_reused`].
+#[doc(hidden)]
 #[deprecated(note = "renamed to `a_closed_delivery_can_be_reused`")]
 pub async fn closed_it_is_opened_by_its_next_use(tested: impl TestedDelivery) {
     a_closed_delivery_can_be_reused(tested).await;

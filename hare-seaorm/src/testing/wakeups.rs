@@ -172,6 +172,7 @@ pub async fn a_closed_wakeup_can_be_reused(tested: TestedWakeup) {
 }
 
 /// Deprecated name of [`a_closed_wakeup_can_be_reused`].
+#[doc(hidden)]
 #[deprecated(note = "renamed to `a_closed_wakeup_can_be_reused`")]
 pub async fn closed_it_is_opened_by_its_next_use(tested: TestedWakeup) {
     a_closed_wakeup_can_be_reused(tested).await;

@@ -213,6 +213,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     }
 
     /// Deprecated name of [`batch_size`](Self::batch_size).
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `batch_size`")]
     pub fn rows_at_once(self, rows: usize) -> Self {
         self.batch_size(rows)

@@ -347,6 +347,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
 
     /// Deprecated name of [`max_payload_size`](Self::max_payload_size).
     #[must_use]
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `max_payload_size`")]
     pub fn longest_payload(self, bytes: usize) -> Self {
         self.max_payload_size(bytes)
@@ -373,6 +374,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
 
     /// Deprecated name of [`url_policy`](Self::url_policy).
     #[must_use]
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `url_policy`")]
     pub fn allows_url(self, policy: impl UrlPolicy) -> Self {
         self.url_policy(policy)
@@ -396,6 +398,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
 
     /// Deprecated name of [`store_reports_in`](Self::store_reports_in).
     #[must_use]
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `store_reports_in`")]
     pub fn reports_to(self, column: impl Into<String>) -> Self {
         self.store_reports_in(column)
@@ -452,6 +455,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
 
     /// Deprecated name of [`circuit_breaker`](Self::circuit_breaker).
     #[must_use]
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `circuit_breaker`")]
     pub fn silences(self, count: u32, pause: Duration) -> Self {
         self.circuit_breaker(count, pause)

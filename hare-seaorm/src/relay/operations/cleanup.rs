@@ -21,7 +21,8 @@ type ProgressCallback<'r> = Box<dyn FnMut(u64) + Send + Sync + 'r>;
 
 /// A cleanup that deletes old events when it is awaited.
 ///
-/// Created by [`OutboxRelay::cleanup_published`] and [`OutboxRelay::cleanup_dead_lettered`].
+/// Created by [`OutboxAdmin::cleanup_published`](crate::admin::OutboxAdmin::cleanup_published) and
+/// [`OutboxAdmin::cleanup_dead_lettered`](crate::admin::OutboxAdmin::cleanup_dead_lettered).
 #[must_use = "a cleanup does nothing until it is awaited"]
 pub struct Cleanup<'r, E: OutboxEntity> {
     outbox: &'r OutboxHandle<E>,
@@ -42,47 +43,15 @@ impl<E: OutboxEntity> std::fmt::Debug for Cleanup<'_, E> {
 }
 
 impl<E: OutboxEntity> OutboxRelay<E> {
-    /// Deletes events that were published more than `older_than` ago, and returns their number.
-    ///
-    /// The cleanup applies only to this relay's topics and uses the database's clock. After an
-    /// event is deleted, its idempotency key can be used again. The relay does not need to be
-    /// running.
-    ///
-    /// Events are deleted in batches, and each batch commits on its own. The cleanup does not wait
-    /// for writers, except on MySQL if a writer has locked a row that is to be deleted.
-    ///
-    /// ```no_run
-    /// # use std::time::Duration;
-    /// # use hare_seaorm::{MemoryDelivery, OutboxRelay};
-    /// # async fn clean(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
-    /// # let relay = OutboxRelay::new(db, MemoryDelivery::new());
-    /// const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
-    /// let deleted = relay.cleanup_published(WEEK).await?;
-    /// let deleted_in_small_batches = relay.cleanup_published(WEEK).batch_size(100).await?;
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Config`] if the options or the batch size are invalid.
-    ///
-    /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. Some events may
-    /// already be deleted. Run the cleanup again to delete the rest.
-    #[doc(alias = "purge")]
+    /// Like [`OutboxAdmin::cleanup_published`](crate::admin::OutboxAdmin::cleanup_published),
+    /// for this relay's topics.
+    #[doc(hidden)]
     pub fn cleanup_published(&self, older_than: Duration) -> Cleanup<'_, E> {
         self.outbox.cleanup(FinalState::Published, older_than)
     }
 
-    /// Deletes events that became dead letters more than `older_than` ago, and returns their
-    /// number.
-    ///
-    /// This method works like [`cleanup_published`](Self::cleanup_published). It also unblocks the
-    /// later events of the affected ordering keys, and wakes relays to deliver them.
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as [`cleanup_published`](Self::cleanup_published).
+    /// Like [`cleanup_published`](Self::cleanup_published), but deletes dead letters.
+    #[doc(hidden)]
     pub fn cleanup_dead_lettered(&self, older_than: Duration) -> Cleanup<'_, E> {
         self.outbox.cleanup(FinalState::DeadLettered, older_than)
     }

@@ -45,7 +45,7 @@ pub struct DeadLetterFilter {
 }
 
 impl DeadLetterFilter {
-    /// Creates a filter that matches every dead letter of the relay's topics.
+    /// Creates a filter that matches every dead letter of the handle's topics.
     pub fn all() -> Self {
         Self::default()
     }
@@ -72,18 +72,18 @@ impl DeadLetterFilter {
     }
 }
 
-/// Lists, retries and deletes the dead letters of a relay's outbox and topics.
+/// Lists, retries and deletes the dead letters of an outbox or a subscription.
 ///
 /// A dead letter is an event that has failed its last attempt. It stays in the outbox table, so
-/// there is no separate dead letter queue (DLQ). Get this type from [`OutboxRelay::dead_letters`].
+/// there is no separate dead letter queue (DLQ). Get this type from
+/// [`OutboxAdmin::dead_letters`](crate::admin::OutboxAdmin::dead_letters).
 ///
 /// ```no_run
-/// # use hare_seaorm::{MemoryDelivery, OutboxRelay};
+/// # use hare_seaorm::admin::OutboxAdmin;
 /// # use hare_seaorm::relay::DeadLetterFilter;
 /// # async fn inspect(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
-/// # let delivery = MemoryDelivery::new();
-/// let relay = OutboxRelay::new(db, delivery);
-/// let dead = relay.dead_letters();
+/// let admin = OutboxAdmin::new(db);
+/// let dead = admin.dead_letters();
 /// for letter in dead.list(&DeadLetterFilter::all(), 100, None).await? {
 ///     println!("{} {} {:?}", letter.id, letter.topic, letter.last_error);
 /// }
@@ -106,53 +106,22 @@ impl<E: OutboxEntity> std::fmt::Debug for DeadLetters<'_, E> {
 }
 
 impl<E: OutboxEntity> OutboxRelay<E> {
-    /// Returns a handle to list, retry and delete the dead letters of this relay's topics.
-    ///
-    /// The relay does not need to be running.
+    /// Like [`OutboxAdmin::dead_letters`](crate::admin::OutboxAdmin::dead_letters),
+    /// for this relay's topics.
     ///
     /// On a relay with subscriptions, first select one with [`subscription`](Self::subscription).
-    /// Otherwise the operation fails with [`Error::Config`]. To cover them all, use
-    /// [`OutboxAdmin::all_subscriptions`](crate::admin::OutboxAdmin::all_subscriptions).
+    /// Otherwise the operation fails with [`Error::Config`].
+    #[doc(hidden)]
     pub fn dead_letters(&self) -> DeadLetters<'_, E> {
         self.outbox.dead_letters()
     }
 
-    /// Makes all events that are in backoff due immediately, and returns their number.
-    ///
-    /// Call this method after you have fixed the cause of the failures, because the next attempt
-    /// may be hours away. It applies only to this relay's topics and does not reset attempt counts.
-    /// It wakes this relay and all relays that share its wakeup. The relay does not need to be
-    /// running.
-    ///
-    /// Every relay also probes its unavailable receivers of these topics within a poll, even before
-    /// their `Retry-After` has ended. Relays learn of the retry from `hare_operation`. The events
-    /// of an outage are due already, so the result does not count them.
+    /// Like [`OutboxAdmin::retry_waiting`](crate::admin::OutboxAdmin::retry_waiting),
+    /// for this relay's topics.
     ///
     /// On a relay with subscriptions, first select one with [`subscription`](Self::subscription).
-    /// Otherwise the operation fails with [`Error::Config`]. To cover them all, use
-    /// [`OutboxAdmin::all_subscriptions`](crate::admin::OutboxAdmin::all_subscriptions).
-    ///
-    /// ```no_run
-    /// # use hare_seaorm::{MemoryDelivery, OutboxRelay};
-    /// # async fn retry(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
-    /// # let delivery = MemoryDelivery::new();
-    /// let retried = OutboxRelay::new(db, delivery).topics(["billing.*"]).retry_waiting().await?;
-    /// # let _ = retried;
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Config`] if the options are invalid.
-    ///
-    /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. Some events may
-    /// already be due. Call the method again to process the rest.
-    ///
-    /// # Cancel safety
-    ///
-    /// If cancelled, some events may already be due. Relays find them at their next poll.
-    #[doc(alias = "retry now", alias = "skip backoff")]
+    /// Otherwise the operation fails with [`Error::Config`].
+    #[doc(hidden)]
     pub async fn retry_waiting(&self) -> Result<u64, Error> {
         Ok(self.outbox.retry_waiting().await?.events)
     }
@@ -163,7 +132,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         DeadLetters { outbox: self }
     }
 
-    /// See [`OutboxRelay::retry_waiting`].
+    /// See [`OutboxAdmin::retry_waiting`](crate::admin::OutboxAdmin::retry_waiting).
     pub(crate) async fn retry_waiting(&self) -> Result<Retried, Error> {
         self.options.check(self.single_queue_problem())?;
         let selection = FailedEventFilter {
@@ -340,7 +309,7 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
         Ok(page)
     }
 
-    /// Returns the complete dead letter with this id, or `None` if the relay's topics have no such
+    /// Returns the complete dead letter with this id, or `None` if the handle's topics have no such
     /// dead letter.
     ///
     /// # Errors
@@ -367,7 +336,7 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
     /// Makes the matching dead letters pending again, and returns their number.
     ///
     /// Each event is due immediately, with its attempt count reset to zero. Its `last_error` is
-    /// kept. The method wakes this relay and all relays that share its wakeup.
+    /// kept. The method wakes the relays that share the handle's wakeup.
     ///
     /// # Ordering
     ///

@@ -327,6 +327,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     }
 
     /// Deprecated name of [`retry_jitter`](Self::retry_jitter).
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `retry_jitter`")]
     pub fn retry_spread(self, fraction: f64) -> Self {
         self.retry_jitter(fraction)
@@ -407,9 +408,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// pattern `*` matches every topic. Matching is case-sensitive. By default, the relay handles
     /// all topics. The list must not be empty.
     ///
-    /// The filter applies to claims, wakeups, [`backlog`](Self::backlog),
-    /// [`dead_letters`](Self::dead_letters), replays and cleanups. An undelivered event of another
-    /// topic still blocks the later events of its ordering key.
+    /// The filter applies to claims, wakeups, the backlog metrics, replays and retention. An
+    /// undelivered event of another topic still blocks the later events of its ordering key.
     ///
     /// Each call replaces the patterns of the previous call, so pass them all at once.
     #[doc(alias = "filter")]
@@ -480,7 +480,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// After an event is deleted, its idempotency key can be used again.
     ///
     /// [`poll_once`](Self::poll_once) and [`flush`](Self::flush) do not run this background
-    /// cleanup. If you use them, call [`cleanup_published`](Self::cleanup_published).
+    /// cleanup. If you use them, call
+    /// [`OutboxAdmin::cleanup_published`](crate::admin::OutboxAdmin::cleanup_published).
     ///
     /// Each call replaces the previous one, so set both periods on one [`Retention`].
     ///

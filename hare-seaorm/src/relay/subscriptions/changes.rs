@@ -11,6 +11,7 @@ use crate::outbox::OutboxEvent;
 impl<M: OutboxEvent> Subscription<M> {
     /// Deprecated form of [`typed`](Self::typed) with
     /// [`skip_unknown_labels`](Self::skip_unknown_labels), for the changes of the entity `E`.
+    #[doc(hidden)]
     #[deprecated(
         since = "0.1.7",
         note = "by default it skips changes with an unknown label, such as those of a renamed \

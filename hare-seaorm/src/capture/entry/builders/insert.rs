@@ -104,6 +104,7 @@ macro_rules! shared_methods {
         }
 
         /// Deprecated name of [`try_insert`](Self::try_insert).
+        #[doc(hidden)]
         #[deprecated(
             note = "use `try_insert` or the `on_conflict_do_nothing*` methods, as in SeaORM"
         )]
@@ -112,6 +113,7 @@ macro_rules! shared_methods {
         }
 
         /// Deprecated name of [`try_insert`](Self::try_insert).
+        #[doc(hidden)]
         #[deprecated(
             note = "use `try_insert` or the `on_conflict_do_nothing*` methods, as in SeaORM"
         )]
@@ -235,6 +237,7 @@ where
 
     delegate_exec! {
         /// Deprecated name of [`exec_with_returning`](Self::exec_with_returning).
+        #[doc(hidden)]
         #[deprecated(note = "use `exec_with_returning`, as in SeaORM")]
         exec_with_returning_many as exec_with_returning -> Vec<ModelOf<A>>
     }
