@@ -1,7 +1,9 @@
 #![doc = include_str!("docs/logs.md")]
 
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -26,6 +28,55 @@ impl WarningLimit {
             *warned_at = Some(now);
         }
         is_due
+    }
+}
+
+/// Limits a warning to one for as long as the latch lives. It takes no lock.
+#[derive(Debug, Default)]
+pub(crate) struct WarningLatch(AtomicBool);
+
+impl WarningLatch {
+    pub(crate) const fn new() -> Self {
+        Self(AtomicBool::new(false))
+    }
+
+    /// Returns whether the caller may warn, and closes the latch. Call it after all other
+    /// conditions of the warning.
+    pub(crate) fn allows(&self) -> bool {
+        !self.0.swap(true, Ordering::Relaxed)
+    }
+
+    /// Returns true if no warning is allowed, so that the caller can skip an expensive check.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Closes the latch without a warning.
+    pub(crate) fn close(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    /// Allows one more warning.
+    pub(crate) fn reopen(&self) {
+        self.0.store(false, Ordering::Relaxed);
+    }
+}
+
+/// Limits a warning to one per key, for the first `MAX_KEYS` keys. Later keys get none.
+///
+/// The latch stores each key, so set `MAX_KEYS` if the keys come from events.
+#[derive(Debug, Default)]
+pub(crate) struct KeyedWarningLatch<K, const MAX_KEYS: usize = { usize::MAX }>(Mutex<BTreeSet<K>>);
+
+impl<K: Ord, const MAX_KEYS: usize> KeyedWarningLatch<K, MAX_KEYS> {
+    pub(crate) const fn new() -> Self {
+        Self(Mutex::new(BTreeSet::new()))
+    }
+
+    /// Returns whether the caller may warn about `key`, and closes the latch for that key.
+    pub(crate) fn allows(&self, key: K) -> bool {
+        let mut keys = self.0.lock();
+        keys.len() < MAX_KEYS && keys.insert(key)
     }
 }
 
@@ -54,11 +105,42 @@ impl fmt::Display for Chain<'_> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
     use std::path::{Path, PathBuf};
 
     use super::*;
     use crate::delivery::DeliveryError;
+
+    #[test]
+    fn a_latch_allows_one_warning_until_it_is_reopened() {
+        let latch = WarningLatch::new();
+        assert!(!latch.is_closed());
+        assert_eq!([latch.allows(), latch.allows()], [true, false]);
+        assert!(latch.is_closed());
+        latch.reopen();
+        assert_eq!([latch.allows(), latch.allows()], [true, false]);
+    }
+
+    #[test]
+    fn a_closed_latch_allows_no_warning() {
+        let latch = WarningLatch::new();
+        latch.close();
+        assert!(!latch.allows());
+    }
+
+    #[test]
+    fn a_keyed_latch_allows_one_warning_per_key() {
+        let latch = KeyedWarningLatch::<&str>::new();
+        let allowed = ["a", "b", "a", "c", "b"].map(|key| latch.allows(key));
+        assert_eq!(allowed, [true, true, false, true, false]);
+    }
+
+    #[test]
+    fn a_full_keyed_latch_neither_allows_nor_stores_another_key() {
+        let latch = KeyedWarningLatch::<&str, 2>::new();
+        let allowed = ["a", "a", "b", "c", "a"].map(|key| latch.allows(key));
+        assert_eq!(allowed, [true, false, true, false, false]);
+        assert_eq!(latch.0.lock().len(), 2);
+    }
 
     #[derive(Debug, thiserror::Error)]
     #[error("no answer")]

@@ -12,6 +12,8 @@ use parking_lot::Mutex;
 use sea_orm::DatabaseConnection;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
+use crate::logs::WarningLatch;
+
 tokio::task_local! {
     static PERMIT: Option<PoolPermit>;
 }
@@ -47,7 +49,7 @@ static HANDLERS: Mutex<Vec<(usize, Weak<Mutex<Handlers>>)>> = Mutex::new(Vec::ne
 struct Handlers {
     limits: Vec<Weak<PoolLimit>>,
     shared: Option<Arc<Semaphore>>,
-    has_warned: bool,
+    warning: WarningLatch,
 }
 
 impl PoolLimit {
@@ -100,8 +102,7 @@ impl PoolLimit {
         };
         let connections = calls(false) + calls(true).min(share);
         // One call fills a pool of one, and no setting can avoid that.
-        if connections >= max_connections.max(2) && !handlers.has_warned {
-            handlers.has_warned = true;
+        if connections >= max_connections.max(2) && handlers.warning.allows() {
             tracing::warn!(
                 name: "hare.pool_too_small",
                 subscription, connections, max_connections,

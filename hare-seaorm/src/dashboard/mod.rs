@@ -108,7 +108,6 @@ mod widgets;
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
@@ -120,6 +119,7 @@ use axum::routing::get;
 use sea_orm::DatabaseConnection;
 
 use crate::admin::OutboxAdmin;
+use crate::logs::WarningLatch;
 use outbox::Outbox;
 use params::Params;
 use view::{Reply, Scope, View};
@@ -165,7 +165,7 @@ pub struct Dashboard {
     authorizer: Option<Box<Authorizer>>,
     /// `None` allows every host.
     allowed_hosts: Option<Vec<String>>,
-    has_warned_of_login: AtomicBool,
+    login_warning: WarningLatch,
 }
 
 impl fmt::Debug for Dashboard {
@@ -187,7 +187,7 @@ impl Dashboard {
             outboxes: vec![Outbox::new("hare_outbox")],
             authorizer: None,
             allowed_hosts: None,
-            has_warned_of_login: AtomicBool::new(false),
+            login_warning: WarningLatch::new(),
         }
     }
 
@@ -283,7 +283,7 @@ impl Dashboard {
         let is_anonymous = !parts.headers.contains_key(header::AUTHORIZATION)
             && !parts.headers.contains_key(header::COOKIE)
             && !hosts::is_allowed(&["localhost", "127.0.0.1", "[::1]"], parts);
-        if is_anonymous && !self.has_warned_of_login.swap(true, Ordering::Relaxed) {
+        if is_anonymous && self.login_warning.allows() {
             tracing::warn!(
                 name: "hare.dashboard_without_login",
                 outbox = self.outboxes[0].table,

@@ -15,6 +15,7 @@ use super::cursor::{Cursor, Page};
 use super::position::Progress;
 use super::sequences::Sequences;
 use crate::error::Error;
+use crate::logs::WarningLatch;
 use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::feed::{Columns, Scan, Visibility};
@@ -178,8 +179,8 @@ pub(super) struct DeletionWatch {
     /// The topics whose horizon has been in the future since `repeated_at`.
     ahead: BTreeSet<String>,
     repeated_at: Instant,
-    /// Whether the feed has logged that it may not read the horizons.
-    has_warned: bool,
+    /// Limits the warning that the feed may not read the horizons.
+    unreadable_warning: WarningLatch,
 }
 
 impl DeletionWatch {
@@ -194,7 +195,7 @@ impl DeletionWatch {
             checkpoints: VecDeque::new(),
             ahead: BTreeSet::new(),
             repeated_at: Instant::now(),
-            has_warned: false,
+            unreadable_warning: WarningLatch::new(),
         }
     }
 
@@ -230,7 +231,7 @@ impl DeletionWatch {
         if !page.is_full {
             self.caught_up_at = now;
         }
-        if recent.is_none() && !std::mem::replace(&mut self.has_warned, true) {
+        if recent.is_none() && self.unreadable_warning.allows() {
             warn_of_unreadable_horizon(store);
         }
         let losses = match recent {

@@ -1,14 +1,12 @@
 //! A delivery that calls an async function with the decoded changes of one entity.
 
 use std::any::{Any, TypeId};
-use std::collections::BTreeSet;
 use std::error::Error as StdError;
 use std::sync::Arc;
 
 use derive_where::derive_where;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use parking_lot::Mutex;
 use sea_orm::{ColumnTrait, EntityTrait, TryIntoModel, Value};
 use serde::de::IgnoredAny;
 
@@ -22,6 +20,7 @@ use crate::capture::{AnyEntity, CapturedEntity, Operation, all_captured};
 use crate::delivery::{DeliveryError, OutboxDelivery, Receipt, call_result};
 use crate::error::ConfigError;
 use crate::inbox::change::ReceivedChange;
+use crate::logs::KeyedWarningLatch;
 use crate::outbox::topics::quote;
 use crate::outbox::{self, OutboxEvent};
 
@@ -143,7 +142,7 @@ pub struct ChangeDelivery<M = outbox::Model> {
     #[derive_where(skip(Debug))]
     call: Arc<Call<M>>,
     #[derive_where(skip(Debug))]
-    reported_labels: Arc<Mutex<BTreeSet<String>>>,
+    reported_labels: Arc<KeyedWarningLatch<String, MAX_REPORTED_LABELS>>,
 }
 
 impl<M: OutboxEvent> ChangeDelivery<M> {
@@ -334,11 +333,9 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
 
     fn warn_of_label(&self, event: &M, label: &str) {
         let label = quote(label);
-        let mut reported = self.reported_labels.lock();
-        if reported.len() >= MAX_REPORTED_LABELS || !reported.insert(label.clone()) {
+        if !self.reported_labels.allows(label.clone()) {
             return;
         }
-        drop(reported);
         let subscription = self.subscription.as_deref();
         tracing::warn!(
             name: "hare.unknown_label_skipped",

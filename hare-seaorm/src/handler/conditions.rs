@@ -8,13 +8,13 @@
 
 use std::any::TypeId;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use sea_orm::{ColumnTrait, ColumnType, Value};
 
 use super::compare::{Similarity, compare};
 use super::decode::{AsField, DEPLOY_WRITER, Envelope, Field, Image, erased, misfit, omission};
 use crate::capture::{AnyEntity, Column, Operation, Payload};
+use crate::logs::WarningLatch;
 
 /// The arguments of a subscription's `on_insert`, `on_update`, `on_delete` and `when_becomes`.
 ///
@@ -33,7 +33,7 @@ pub(super) struct Transition {
     /// The column's SQL type, as the entity declares it.
     declared: ColumnType,
     value: Value,
-    has_reported_near_value: Arc<AtomicBool>,
+    near_value_warning: Arc<WarningLatch>,
 }
 
 impl Transition {
@@ -43,7 +43,7 @@ impl Transition {
             column_type: TypeId::of::<C>(),
             declared: column.def().get_column_type().clone(),
             value,
-            has_reported_near_value: Arc::default(),
+            near_value_warning: Arc::default(),
         }
     }
 }
@@ -125,10 +125,9 @@ impl Conditions {
         for transition in &self.transitions {
             let (column, value) = subject.resolve(transition)?;
             let declared = Some(&transition.declared);
-            let is_reported = &transition.has_reported_near_value;
             match compare(&subject.read(&after, column)?, &value, declared) {
                 Similarity::Equal => reached.push((column, value, declared)),
-                Similarity::Near if !is_reported.swap(true, Ordering::Relaxed) => {
+                Similarity::Near if transition.near_value_warning.allows() => {
                     report_near_value(column.field);
                 }
                 Similarity::Near | Similarity::Different => {}

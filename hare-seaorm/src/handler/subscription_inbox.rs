@@ -5,7 +5,6 @@
 //! `tests/it/subscriptions/handlers/once.rs`.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -19,6 +18,7 @@ use crate::delivery::{DeliveryError, Receipt};
 use crate::error::{Error, is_denied, is_unknown_table};
 use crate::event::subscription::StoredSubscription;
 use crate::inbox::once::Inbox;
+use crate::logs::WarningLatch;
 use crate::store::write::inbox;
 
 /// How far a writer's clock, which its event ids contain, may be ahead of the database's.
@@ -36,7 +36,7 @@ pub(crate) struct SubscriptionInbox {
     aliases: Mutex<Vec<String>>,
     /// When the stored subscription was created.
     created_at: Mutex<Option<DateTimeUtc>>,
-    has_warned_of_inherited_ids: AtomicBool,
+    inherited_ids_warning: WarningLatch,
     /// The latest limit, which this field keeps registered with the pool.
     limit: Mutex<Option<Arc<PoolLimit>>>,
 }
@@ -48,7 +48,7 @@ impl SubscriptionInbox {
             name,
             aliases: Mutex::default(),
             created_at: Mutex::default(),
-            has_warned_of_inherited_ids: AtomicBool::default(),
+            inherited_ids_warning: WarningLatch::new(),
             limit: Mutex::default(),
         }
     }
@@ -59,8 +59,7 @@ impl SubscriptionInbox {
         aliases.push(stored.name.to_string());
         *self.aliases.lock() = aliases;
         if self.created_at.lock().replace(stored.created_at) != Some(stored.created_at) {
-            self.has_warned_of_inherited_ids
-                .store(false, Ordering::Relaxed);
+            self.inherited_ids_warning.reopen();
         }
     }
 
@@ -102,9 +101,9 @@ impl SubscriptionInbox {
 
     /// Warns once if the duplicate `id` was processed before the subscription was created.
     async fn warn_if_inherited(&self, id: Uuid) {
-        let has_warned = &self.has_warned_of_inherited_ids;
+        let latch = &self.inherited_ids_warning;
         let created_at = *self.created_at.lock();
-        let Some(created_at) = created_at.filter(|_| !has_warned.load(Ordering::Relaxed)) else {
+        let Some(created_at) = created_at.filter(|_| !latch.is_closed()) else {
             return;
         };
         // Most duplicates are events that were written later.
@@ -121,10 +120,12 @@ impl SubscriptionInbox {
         let is_inherited = run_to_completion(lookup.boxed())
             .await
             .unwrap_or_else(|error| {
-                has_warned.fetch_or(is_denied(&error), Ordering::Relaxed);
+                if is_denied(&error) {
+                    latch.close();
+                }
                 false
             });
-        if is_inherited && !has_warned.swap(true, Ordering::Relaxed) {
+        if is_inherited && latch.allows() {
             tracing::warn!(
                 name: "hare.inbox_inherited",
                 target: "hare_seaorm::inbox::subscription_inbox",

@@ -1,11 +1,9 @@
 //! Warns about results that may be incomplete, but that are too often correct to refuse.
 
 use std::any::TypeId;
-use std::collections::BTreeSet;
-
-use parking_lot::Mutex;
 
 use crate::capture::AnyEntity;
+use crate::logs::KeyedWarningLatch;
 
 pub(super) const UNREADABLE_ROW: &str = "the row could not be read, so `at` assumes that it has not \
     changed since its last event; check that the role can read the table, and the entity decode it";
@@ -47,6 +45,6 @@ pub(super) fn warn_if_values_remain(entity: &AnyEntity) {
 }
 
 fn is_first(entity: &AnyEntity, warning: &'static str) -> bool {
-    static WARNED: Mutex<BTreeSet<(TypeId, &str)>> = Mutex::new(BTreeSet::new());
-    WARNED.lock().insert((entity.id, warning))
+    static LATCH: KeyedWarningLatch<(TypeId, &str)> = KeyedWarningLatch::new();
+    LATCH.allows((entity.id, warning))
 }

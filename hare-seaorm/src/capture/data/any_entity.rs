@@ -21,6 +21,7 @@ use super::outbox_column::OutboxColumn;
 use super::table_name::TableName;
 use super::typed_entity::{ChangeCallback, TypedEntity};
 use crate::error::ConfigError;
+use crate::logs::WarningLatch;
 
 /// The table, columns and capture options of an entity, without its Rust type.
 pub struct AnyEntity {
@@ -84,6 +85,9 @@ pub struct AnyEntity {
     pub(crate) ordering_key_with: Option<ChangeCallback<Option<String>>>,
     /// Whether an update may change a row's ordering key without an error or a warning.
     pub(crate) ordering_key_may_change: bool,
+    /// Closed once an update has changed a computed ordering key, or the check for that has
+    /// panicked. Each entity has one `AnyEntity` per process, in a static that the derive declares.
+    pub(crate) key_change_warning: WarningLatch,
     pub(crate) code: Code,
     pub(crate) envelope: EnvelopeForm,
     pub(crate) operation_format: OperationFormat,

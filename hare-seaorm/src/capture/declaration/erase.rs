@@ -34,6 +34,7 @@ use crate::capture::data::typed_entity::{
 use crate::capture::data::value_kind::ValueKind;
 use crate::connection::CallbackConn;
 use crate::error::Error;
+use crate::logs::WarningLatch;
 use crate::outbox::OutboxEntity;
 
 impl AnyEntity {
@@ -102,6 +103,7 @@ impl AnyEntity {
             ordering_key: declaration.ordering_key,
             ordering_key_with: erase_callback::<E, _>(declaration.ordering_key_with),
             ordering_key_may_change: declaration.ordering_key_may_change,
+            key_change_warning: WarningLatch::new(),
             code: declaration.code,
             envelope: declaration.envelope,
             operation_format: declaration.operation_format,

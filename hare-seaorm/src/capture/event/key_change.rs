@@ -6,11 +6,8 @@
 //! the statement does not assign. `engine/single_statement/key_change.rs` does the same in SQL.
 //! Tested in `tests/it/capture/parent_keys.rs` and `tests/triggers/parent_keys.rs`.
 
-use std::any::TypeId;
-use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use parking_lot::Mutex;
 use sea_orm::prelude::DateTimeUtc;
 
 use super::routing::column_text;
@@ -54,9 +51,6 @@ pub(crate) fn warn_if_key_changed(
     event_key: Option<&str>,
     occurred_at: DateTimeUtc,
 ) {
-    /// The entities that were reported, or whose function panicked.
-    static FINISHED: Mutex<BTreeSet<TypeId>> = Mutex::new(BTreeSet::new());
-
     let entity = change.entity;
     let Some((old, new)) = change.old_row.zip(change.after) else {
         return;
@@ -65,7 +59,7 @@ pub(crate) fn warn_if_key_changed(
     if entity.ordering_key_with.is_none()
         || entity.ordering_key_may_change
         || !entity.has_images()
-        || FINISHED.lock().contains(&entity.id)
+        || entity.key_change_warning.is_closed()
         // A new primary key is expected to have a new ordering key, as with `{pk}`.
         || !entity.key().all(is_unchanged)
         || entity.model_columns().all(is_unchanged)
@@ -81,11 +75,11 @@ pub(crate) fn warn_if_key_changed(
     let call = || reversed.ordering_key(Some(&reversed.to_captured_change(occurred_at)));
     let Ok(result) = catch_unwind(AssertUnwindSafe(call)) else {
         // The panic hook has reported the panic, and would do so for every further row.
-        FINISHED.lock().insert(entity.id);
+        entity.key_change_warning.close();
         return;
     };
     // An error leaves the answer unknown. It does not fail the write, which needs only `event_key`.
-    if result.is_ok_and(|key| key.as_deref() != event_key) && FINISHED.lock().insert(entity.id) {
+    if result.is_ok_and(|key| key.as_deref() != event_key) && entity.key_change_warning.allows() {
         tracing::warn!(
             name: "hare.ordering_key_changed",
             model = %entity.label,

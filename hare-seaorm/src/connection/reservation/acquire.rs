@@ -6,7 +6,6 @@
 //! them. An attempt therefore gives up quickly, and the next one follows after a pause.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -21,6 +20,7 @@ use super::{IMMEDIATE_TRANSACTIONS, MAX_RESERVED_CONNECTIONS, Reservation};
 use crate::connection::per_pool::PerPool;
 use crate::connection::rollback::reopen_on_sqlite;
 use crate::error::is_retryable;
+use crate::logs::WarningLatch;
 
 /// How long an attempt waits for connections, and the pause before the next attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(20);
@@ -48,7 +48,7 @@ struct PoolState {
     lock: Arc<AsyncMutex<()>>,
     /// Set from a failed reservation until the next successful one.
     next_attempt_at: Mutex<Option<Instant>>,
-    has_warned: AtomicBool,
+    warning: WarningLatch,
 }
 
 impl PoolState {
@@ -59,7 +59,7 @@ impl PoolState {
     }
 
     fn warn_once(&self, max_connections: u32, reason: &'static str) {
-        if !self.has_warned.swap(true, Ordering::Relaxed) {
+        if self.warning.allows() {
             tracing::warn!(
                 name: "hare.pool_not_reserved",
                 max_connections, reason,

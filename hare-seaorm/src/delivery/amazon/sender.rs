@@ -3,7 +3,6 @@
 use std::fmt;
 use std::ops::Range;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
@@ -16,6 +15,7 @@ use crate::delivery::batch::{DeliveryResult, in_order, split_failures};
 use crate::delivery::limits::response_timeout;
 use crate::delivery::ordering::OrderMonitor;
 use crate::delivery::{BatchLimits, DeliveryError, HeaderNames, Receipt};
+use crate::logs::WarningLatch;
 use crate::outbox::OutboxEvent;
 
 const MAX_REQUEST_MESSAGES: usize = 10;
@@ -31,7 +31,7 @@ pub(super) struct BatchSender<S> {
     pub(super) destination: String,
     pub(super) names: HeaderNames,
     order: OrderMonitor,
-    has_warned_of_key: AtomicBool,
+    omitted_key_warning: WarningLatch,
 }
 
 impl<S: Service> BatchSender<S> {
@@ -41,7 +41,7 @@ impl<S: Service> BatchSender<S> {
             destination,
             names: HeaderNames::default(),
             order: OrderMonitor::for_unordered_destination("use a FIFO queue or topic"),
-            has_warned_of_key: AtomicBool::new(false),
+            omitted_key_warning: WarningLatch::new(),
         }
     }
 
@@ -88,7 +88,7 @@ impl<S: Service> BatchSender<S> {
 
     /// Warns once that the message of `event` has no room for its ordering key.
     fn warn_of_omitted_key<M: OutboxEvent>(&self, event: &M) {
-        if !self.has_warned_of_key.swap(true, Ordering::Relaxed) {
+        if self.omitted_key_warning.allows() {
             tracing::warn!(
                 name: "hare.ordering_key_omitted",
                 event_id = %event.id(),

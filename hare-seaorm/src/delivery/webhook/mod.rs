@@ -17,7 +17,6 @@ mod target;
 use std::error::Error as StdError;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use derive_where::derive_where;
@@ -32,6 +31,7 @@ use super::one_by_one::deliver_one_by_one;
 use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use crate::error::ConfigError;
 use crate::event::abbreviate;
+use crate::logs::WarningLatch;
 use crate::outbox::{self, OutboxEvent};
 use client::{ClientCustomizer, Clients};
 use endpoints::Endpoints;
@@ -155,7 +155,7 @@ struct Options {
 /// The state that all clones of a delivery share.
 #[derive(Default)]
 struct SharedState {
-    has_warned_of_headers: AtomicBool,
+    headers_warning: WarningLatch,
     /// Unused with a fixed target, for which the relay itself handles outages.
     endpoints: Endpoints,
 }
@@ -237,11 +237,10 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// Warns once if the application's headers go to per-event targets without an allow-list. Such
     /// targets usually belong to third parties.
     fn warn_of_forwarded_headers(&self, events: &[M], limits: &BatchLimits) {
-        let has_warned = &self.state.has_warned_of_headers;
         if !self.has_target_per_event()
             || limits.has_header_allow_list
             || !self.options.request.header_names.filter.allows_all()
-            || has_warned.load(Ordering::Relaxed)
+            || self.state.headers_warning.is_closed()
         {
             return;
         }
@@ -259,7 +258,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             .unique()
             .take(MAX_LOGGED_HEADERS)
             .collect();
-        if !headers.is_empty() && !has_warned.swap(true, Ordering::Relaxed) {
+        if !headers.is_empty() && self.state.headers_warning.allows() {
             tracing::warn!(
                 name: "hare.headers_forwarded",
                 ?headers,

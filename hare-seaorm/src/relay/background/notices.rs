@@ -89,7 +89,7 @@ pub(in crate::relay) async fn warn_of_topics(
 /// Warns about rules that can never match. A relay logs each problem once.
 pub(in crate::relay) fn warn_of_rules(context: &RunContext, problems: Vec<String>) {
     for problem in problems {
-        if context.state.reported_rules.lock().insert(problem.clone()) {
+        if context.state.reported_rules.allows(problem.clone()) {
             tracing::warn!(
                 name: "hare.rule_never_matches", target: "hare_seaorm::relay::notices",
                 outbox = context.store.outbox(), problem,

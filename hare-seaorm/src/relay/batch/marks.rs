@@ -1,9 +1,8 @@
 //! The headers that a relay adds to an event before delivering it.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::str::FromStr;
 
-use parking_lot::Mutex;
 use sea_orm::ModelTrait;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -11,7 +10,7 @@ use serde_json::value::RawValue;
 use crate::capture::TableName;
 use crate::check::lacks_index;
 use crate::json::JsonText;
-use crate::logs::Chain;
+use crate::logs::{Chain, KeyedWarningLatch};
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::options::retention::Retentions;
 use crate::store::Store;
@@ -52,13 +51,13 @@ pub(in crate::relay) fn warn_if_not_retained<'e, E: OutboxEntity>(
     retentions: &Retentions,
     events: impl Iterator<Item = &'e E::Model>,
 ) {
-    static WARNED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    static LATCH: KeyedWarningLatch<&str> = KeyedWarningLatch::new();
     let deleted = retentions.zero_retention_topics();
     let topic = events
         .filter(|event| event.ordering_key().is_some())
         .map(|event| event.topic())
         .find(|topic| deleted.iter().any(|topics| topics.includes(topic)));
-    if let Some(topic) = topic.filter(|_| WARNED.lock().insert(outbox)) {
+    if let Some(topic) = topic.filter(|_| LATCH.allows(outbox)) {
         tracing::warn!(
             name: "hare.previous_not_retained", target: "hare_seaorm::relay::marks",
             outbox, topic,

@@ -5,7 +5,6 @@
 
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use derive_where::derive_where;
 use sea_orm::DatabaseConnection;
@@ -15,7 +14,7 @@ use uuid::Uuid;
 use crate::connection::check_driver;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionRef;
-use crate::logs::Chain;
+use crate::logs::{Chain, WarningLatch};
 use crate::outbox::topics::TopicFilter;
 use crate::outbox::{self, OutboxEntity};
 use crate::relay::listen;
@@ -71,9 +70,9 @@ pub(crate) struct OutboxHandle<E: OutboxEntity = outbox::Entity> {
     own_wakeup: Arc<dyn OutboxWakeup>,
     /// The name under which actions are [recorded](Self::record) in `hare_operation`.
     operator: Option<String>,
-    /// Whether this handle or a clone has warned that it leaves out subscriptions.
+    /// Closed once this handle or a clone has warned that it leaves out subscriptions.
     #[derive_where(skip)]
-    has_warned: Arc<AtomicBool>,
+    subscriptions_warning: Arc<WarningLatch>,
     #[derive_where(skip)]
     entity: PhantomData<fn() -> E>,
 }
@@ -89,7 +88,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             wakeup: SharedWakeup::OfOutbox,
             own_wakeup: Arc::new(InProcessWakeup::new()),
             operator: None,
-            has_warned: Arc::default(),
+            subscriptions_warning: Arc::default(),
             entity: PhantomData,
         }
     }
@@ -97,7 +96,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     /// Overrides the entity's table, for admin tools that know an outbox only by its name.
     pub(crate) fn set_table(&mut self, table: TableRef) {
         self.table = Some(table);
-        self.has_warned = Arc::default();
+        self.subscriptions_warning = Arc::default();
     }
 
     pub(crate) fn set_operator(&mut self, name: String) {
@@ -157,7 +156,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     /// Warns, once per handle, if a call has covered only the table of an outbox that has
     /// subscriptions. That call has succeeded, so a failed check is only logged.
     pub(crate) async fn warn_about_subscriptions(&self) {
-        if !matches!(self.scope, Scope::Outbox) || self.has_warned.load(Ordering::Relaxed) {
+        if !matches!(self.scope, Scope::Outbox) || self.subscriptions_warning.is_closed() {
             return;
         }
         let store = self.store();
@@ -165,7 +164,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             Ok(true) => store.has_subscriptions().await,
             other => other,
         };
-        if matches!(has_subscriptions, Ok(false)) || self.has_warned.swap(true, Ordering::Relaxed) {
+        if matches!(has_subscriptions, Ok(false)) || !self.subscriptions_warning.allows() {
             return;
         }
         let outbox = self.table_name();

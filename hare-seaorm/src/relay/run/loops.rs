@@ -5,7 +5,6 @@
 //! `benchmarks/build_time.py` measures this.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use derive_where::derive_where;
 use futures_util::FutureExt;
@@ -80,11 +79,7 @@ fn poll<'r, E: OutboxEntity>(
 
 /// Warns about rules that can never match, at the relay's first run or poll.
 fn check_rules<E: OutboxEntity>(context: &RunContext, mode: &Mode<E::Model>) {
-    if !context
-        .state
-        .has_checked_rules
-        .swap(true, Ordering::Relaxed)
-    {
+    if context.state.rule_check.allows() {
         notices::warn_of_rules(context, mode.unreachable_rules(&context.options));
     }
 }

@@ -1,12 +1,12 @@
 //! Stops a relay whose queues row-level security hides, and logs the policies that affect it.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::error::Error;
+use crate::logs::KeyedWarningLatch;
 use crate::store::Store;
 use crate::store::row_security::{Finding, Need};
 
@@ -18,7 +18,7 @@ const MAX_CHECK_AGE: Duration = Duration::from_secs(30);
 #[derive(Debug, Default)]
 pub(in crate::relay) struct PolicyCheck {
     valid_until: Mutex<Option<Instant>>,
-    logged: Mutex<BTreeSet<String>>,
+    logged: KeyedWarningLatch<String>,
 }
 
 impl PolicyCheck {
@@ -39,7 +39,7 @@ impl PolicyCheck {
 
     fn log(&self, outbox: &'static str, finding: &Finding) {
         let (Finding::Warning(problem) | Finding::Note(problem)) = finding;
-        if !self.logged.lock().insert(problem.clone()) {
+        if !self.logged.allows(problem.clone()) {
             return;
         }
         match finding {

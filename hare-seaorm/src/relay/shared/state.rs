@@ -1,6 +1,6 @@
 //! The state that a relay keeps from one poll or run to the next.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 
@@ -14,7 +14,7 @@ use super::row_security::PolicyCheck;
 use crate::delivery::{ReceiverSpec, Receivers};
 use crate::error::ConfigError;
 use crate::event::subscription::{NewSubscription, SubscriptionSet};
-use crate::logs::WarningLimit;
+use crate::logs::{KeyedWarningLatch, WarningLatch, WarningLimit};
 use crate::outbox::topics::TopicFilter;
 use crate::relay::batch::key_locks::KeyLocks;
 use crate::relay::batch::lease::SpareConnection;
@@ -25,6 +25,9 @@ use crate::relay::planner::ClaimPlanner;
 use crate::store::queue::backlog::ReceiverBacklog;
 use crate::store::run::deadline::{LastRoundTrip, TimedOut};
 use crate::store::subscriptions::SubscriptionBacklog;
+
+/// The maximum number of topics without a subscription that one relay logs.
+const MAX_UNSUBSCRIBED_TOPICS: usize = 1_000;
 
 /// The state that all queues of a relay share.
 #[derive(Debug)]
@@ -41,10 +44,10 @@ pub(in crate::relay) struct RelayState {
     pub(in crate::relay) pause_access_checked: OnceCell<()>,
     /// Set once the relay has looked for the index of previous events.
     pub(in crate::relay) previous_index_checked: OnceCell<()>,
-    /// Whether the relay has searched its options for rules that can never match.
-    pub(in crate::relay) has_checked_rules: AtomicBool,
+    /// Closed once the relay has searched its options for rules that can never match.
+    pub(in crate::relay) rule_check: WarningLatch,
     /// The messages about such rules that it has logged.
-    pub(in crate::relay) reported_rules: Mutex<BTreeSet<String>>,
+    pub(in crate::relay) reported_rules: KeyedWarningLatch<String>,
     pub(in crate::relay) horizons: HorizonCache,
     pub(in crate::relay) send_lock: SendLock,
     pub(in crate::relay) key_locks: Arc<KeyLocks>,
@@ -63,8 +66,8 @@ impl RelayState {
             has_attempts_table: AtomicBool::default(),
             pause_access_checked: OnceCell::new(),
             previous_index_checked: OnceCell::new(),
-            has_checked_rules: AtomicBool::default(),
-            reported_rules: Mutex::default(),
+            rule_check: WarningLatch::new(),
+            reported_rules: KeyedWarningLatch::new(),
             horizons: HorizonCache::default(),
             send_lock: SendLock::default(),
             key_locks: Arc::default(),
@@ -123,10 +126,10 @@ pub(in crate::relay) enum SubscriptionCheck {
 pub(in crate::relay) struct SubscriptionStates {
     /// The lock is held while `set` is reloaded.
     pub(in crate::relay) registration: tokio::sync::Mutex<Registration>,
-    /// Whether the relay has logged that it dispatches events although there is no subscription.
-    pub(in crate::relay) has_warned_of_none: AtomicBool,
-    /// The topics without a subscription that it has logged.
-    pub(in crate::relay) unsubscribed_topics: Mutex<BTreeSet<String>>,
+    /// Limits the warning that the relay dispatches events although there is no subscription.
+    pub(in crate::relay) no_subscriptions_warning: WarningLatch,
+    /// The topics without a subscription that the relay has logged.
+    pub(in crate::relay) unsubscribed_topics: KeyedWarningLatch<String, MAX_UNSUBSCRIBED_TOPICS>,
     pub(in crate::relay) dispatching: Mutex<PollStatus>,
     /// The position of the subscription with which `poll_once` starts, so that they take turns.
     pub(in crate::relay) first_to_poll: AtomicUsize,

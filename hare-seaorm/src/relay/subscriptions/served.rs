@@ -2,7 +2,6 @@
 
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use derive_where::derive_where;
@@ -36,9 +35,6 @@ use crate::store::subscriptions::{DispatchOptions, Dispatched};
 const MIN_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 const MAX_LOGGED_TOPICS: usize = 20;
-
-/// The maximum number of topics without a subscription that one relay logs.
-const MAX_UNSUBSCRIBED_TOPICS: usize = 1_000;
 
 /// The subscriptions that a relay declares, and those that it has found in the database.
 #[derive_where(Clone, Default)]
@@ -102,7 +98,7 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
         self.states.registration.lock().await.confirmed_at = Some(dispatched.confirmed_at);
         if set.list.is_empty()
             && dispatched.events > 0
-            && !self.states.has_warned_of_none.swap(true, Ordering::Relaxed)
+            && self.states.no_subscriptions_warning.allows()
         {
             tracing::warn!(
                 name: "hare.no_subscriptions",
@@ -116,9 +112,8 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
     }
 
     fn log_unsubscribed(&self, topics: &[String]) {
-        let mut logged = self.states.unsubscribed_topics.lock();
         for topic in topics {
-            if logged.len() < MAX_UNSUBSCRIBED_TOPICS && logged.insert(topic.clone()) {
+            if self.states.unsubscribed_topics.allows(topic.clone()) {
                 tracing::info!(
                     name: "hare.topic_unsubscribed",
                     outbox = self.context.store.outbox(), topic,

@@ -16,16 +16,16 @@
 //! missing or not writable, the outbox uses the one that the connection finds by default, under the
 //! name `schema.table`. Readers consult both tables.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-use parking_lot::Mutex;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use crate::connection::Conn;
 use crate::error::{Error, is_denied, is_unknown_table, migration_hint};
 use crate::event::topics::TopicFilter;
+use crate::logs::KeyedWarningLatch;
 use crate::store::row_security::{self, Command, Table};
 use crate::store::run::Store;
 use crate::store::sql::clock::time_value;
@@ -432,9 +432,8 @@ fn into_db_error(error: Error) -> DbErr {
 
 /// Logs a missing table or missing privileges, once per process and outbox.
 fn warn_once(outbox: &str, was_denied: bool) {
-    static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let is_first = WARNED.lock().insert(outbox.to_owned());
-    if is_first {
+    static LATCH: KeyedWarningLatch<String> = KeyedWarningLatch::new();
+    if LATCH.allows(outbox.to_owned()) {
         let fix = if was_denied {
             "grant SELECT, INSERT and UPDATE on `hare_horizon`".to_owned()
         } else {
