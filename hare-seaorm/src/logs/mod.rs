@@ -1,4 +1,7 @@
-#![doc = include_str!("docs/logs.md")]
+#![doc = include_str!("../docs/logs.md")]
+
+#[cfg(test)]
+mod source_tests;
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -105,8 +108,6 @@ impl fmt::Display for Chain<'_> {
 
 #[cfg(test)]
 mod tests {
-    use std::path::{Path, PathBuf};
-
     use super::*;
     use crate::delivery::DeliveryError;
 
@@ -156,92 +157,5 @@ mod tests {
             "no answer: connection reset"
         );
         assert_eq!(chain(&DeliveryError::failed(reset())), "connection reset");
-    }
-
-    /// Adds all Rust source files under `folder` to `files`, recursively.
-    fn collect_source_files(folder: &Path, files: &mut Vec<PathBuf>) {
-        for entry in std::fs::read_dir(folder).unwrap() {
-            let path = entry.unwrap().path();
-            if path.is_dir() {
-                collect_source_files(&path, files);
-            } else if path.extension().is_some_and(|extension| extension == "rs") {
-                files.push(path);
-            }
-        }
-    }
-
-    /// A log event, as found in the source code or in the table in `docs/logs.md`.
-    #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-    struct LogEvent {
-        level: String,
-        name: String,
-        fields: Vec<String>,
-    }
-
-    /// Creates a [`LogEvent`], normalised so that the source code and the table can be compared.
-    fn log_event<'a>(level: &str, name: &str, fields: impl Iterator<Item = &'a str>) -> LogEvent {
-        let mut fields: Vec<String> = fields
-            .map(|field| field.trim().trim_matches(['`', '?', '%']).to_owned())
-            .filter(|field| !field.is_empty())
-            .collect();
-        fields.sort();
-        LogEvent {
-            level: level.to_uppercase(),
-            name: name.to_owned(),
-            fields,
-        }
-    }
-
-    /// Returns every log event in the library's source code. Panics if one has no name.
-    fn events_in_source() -> BTreeSet<LogEvent> {
-        let mut files = Vec::new();
-        collect_source_files(
-            &Path::new(env!("CARGO_MANIFEST_DIR")).join("src"),
-            &mut files,
-        );
-        let mut events = BTreeSet::new();
-        for file in files.iter().filter(|file| !file.ends_with("logs.rs")) {
-            let text = std::fs::read_to_string(file).unwrap();
-            for level in ["error", "warn", "info", "debug", "trace"] {
-                for (start, call) in text.match_indices(&format!("tracing::{level}!(")) {
-                    let arguments = text[start + call.len()..].trim_start();
-                    let (name, rest) = arguments
-                        .strip_prefix("name: \"")
-                        .and_then(|rest| rest.split_once('"'))
-                        .unwrap_or_else(|| {
-                            panic!(
-                                "an event without a name in {}: {arguments:.60}",
-                                file.display()
-                            )
-                        });
-                    // Skip an explicit target, which a moved module sets to keep its old one.
-                    let rest = match rest.strip_prefix(", target: \"") {
-                        Some(target) => target.split_once('"').unwrap().1,
-                        None => rest,
-                    };
-                    // The fields end at the opening quote of the message.
-                    let fields = rest.split('"').next().unwrap().split(',');
-                    events.insert(log_event(
-                        level,
-                        name,
-                        fields.map(|field| field.split('=').next().unwrap()),
-                    ));
-                }
-            }
-        }
-        events
-    }
-
-    #[test]
-    fn the_table_lists_every_event_that_is_logged_with_its_level_and_fields() {
-        let table: BTreeSet<LogEvent> = include_str!("docs/logs.md")
-            .lines()
-            .filter(|line| line.starts_with("| `hare."))
-            .map(|line| {
-                let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-                log_event(cells[2], cells[1].trim_matches('`'), cells[3].split(','))
-            })
-            .collect();
-        assert_eq!(table, events_in_source());
     }
 }
