@@ -14,7 +14,8 @@ use serde::de::IgnoredAny;
 
 use super::conditions::{Conditions, Subject, Transition};
 use super::decode::{DEPLOY_WRITER, as_field, has_label, omission, read_change, sink_problem};
-use super::entity_change::{EntityChange, model_problem};
+use super::decoded_change::Rows;
+use super::entity_change::EntityChange;
 use super::label::label_of;
 use super::substitutions::Substitutions;
 use super::upcast::Upcasts;
@@ -30,13 +31,6 @@ type BoxError = Box<dyn StdError + Send + Sync>;
 /// Decodes an event and calls the handler.
 pub(super) type Call<M> =
     dyn Fn(M, Arc<Upcasts>) -> BoxFuture<'static, Result<Receipt, DeliveryError>> + Send + Sync;
-
-/// The type of the rows that a handler takes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Rows {
-    Models,
-    ActiveModels,
-}
 
 /// How a delivery treats an event that it does not fail.
 pub(super) enum Action {
@@ -394,8 +388,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for ChangeDelivery<M> {
     fn check(&self) -> Result<(), ConfigError> {
         let (entity, label) = (self.entity(), &self.entity().label);
         let defaults = self.upcasts.defaults.iter();
-        let declaration = sink_problem(entity)
-            .or_else(|| model_problem(entity).filter(|_| self.rows == Rows::Models));
+        let declaration = sink_problem(entity).or_else(|| self.rows.problem(entity));
         let decoding = defaults
             .filter_map(|(name, value)| self.default_problem(name, value))
             .chain(declaration)

@@ -315,14 +315,6 @@ pub(super) fn is_optional(column: &Column) -> bool {
     column.kind.as_ref().is_some_and(|kind| kind.may_be_null)
 }
 
-/// Returns the error of `try_row` for a change without a row.
-pub(super) fn no_row(entity: &AnyEntity) -> Error {
-    Error::cannot(
-        format!("read the row of a change of `{}`", entity.label),
-        "the entity has `payload = \"keys\"`; load the row by its `key()`, or remove that option",
-    )
-}
-
 /// Returns the column that has the field `name`, or else one that formerly had it.
 fn column_of_field<'e>(entity: &'e AnyEntity, name: &str) -> Option<&'e Column> {
     let was_named = |column: &&Column| column.former_fields.contains(&name);

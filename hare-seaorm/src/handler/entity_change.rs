@@ -3,16 +3,12 @@
 use std::fmt;
 use std::ops::Deref;
 
-use sea_orm::sea_query::ColumnType;
-use sea_orm::{ActiveModelTrait, EntityTrait, TryIntoModel};
+use sea_orm::TryIntoModel;
 
-use super::decode::{
-    DEPLOY_WRITER, EventOf, Field, Image, PrimaryKeyOf, erased, is_optional, misfit, no_row,
-    omission, read_change, set, typed_column,
-};
-use super::previous_key::PreviousKey;
+use super::decode::{EventOf, PrimaryKeyOf};
+use super::decoded_change::{DecodedChange, Rows};
 use super::upcast::Upcasts;
-use crate::capture::{AnyEntity, CapturedEntity, Column, value_from_json};
+use crate::capture::CapturedEntity;
 use crate::error::Error;
 use crate::inbox::change::ReceivedChange;
 use crate::outbox::OutboxEvent;
@@ -45,11 +41,7 @@ use crate::outbox::OutboxEvent;
 ///   [`upcast`](crate::Subscription::upcast) it.
 #[doc(alias = "typed change", alias = "typed event")]
 pub struct EntityChange<E: CapturedEntity> {
-    change: ReceivedChange<E::Model>,
-    key: PrimaryKeyOf<E>,
-    previous_key: PreviousKey<E>,
-    missing_fields: Vec<&'static str>,
-    event: EventOf<E>,
+    decoded: DecodedChange<E, E::Model>,
 }
 
 impl<E: CapturedEntity> EntityChange<E> {
@@ -72,39 +64,10 @@ impl<E: CapturedEntity> EntityChange<E> {
         EventOf<E>: OutboxEvent,
         E::ActiveModel: TryIntoModel<E::Model>,
     {
-        let entity = E::captured();
-        let mut missing_fields = Vec::new();
-        let (key, previous_key, change) = read_change(entity, &event, upcasts, |mut envelope| {
-            if let Some(problem) = model_problem(entity) {
-                return Err(problem);
-            }
-            let lacks_row = envelope.lacks_row();
-            let (before, after) = (envelope.take_before()?, envelope.take_after()?);
-            let mut decode = |image: &Option<Image<'_>>| match image {
-                Some(image) => decode_row::<E>(image, &mut missing_fields).map(Some),
-                None => Ok(None),
-            };
-            let rows = (decode(&before)?, decode(&after)?);
-            let key = envelope.key::<E>(after.as_ref().or(before.as_ref()))?;
-            // A handler may take an absent `after` for a delete.
-            if lacks_row {
-                return Err(format!(
-                    "it has no row, because it was erased or written with `payload = \"keys\"`; \
-                     {USE_PARTIAL}"
-                ));
-            }
-            let operation = envelope.change.operation;
-            let previous_key =
-                PreviousKey::<E>::new(operation, &key, before.as_ref(), after.as_ref());
-            Ok((key, previous_key, envelope.with_rows(rows.0, rows.1)))
+        let decoded = DecodedChange::<E, E::Model>::new(event, upcasts, Rows::Models, |row| {
+            row.try_into_model().map_err(|error| error.to_string())
         })?;
-        Ok(Self {
-            change,
-            key,
-            previous_key,
-            missing_fields,
-            event,
-        })
+        Ok(Self { decoded })
     }
 
     /// Returns the row before the change.
@@ -112,12 +75,12 @@ impl<E: CapturedEntity> EntityChange<E> {
     /// An update has it with `payload = "before_and_after"`. A delete has it unless the payload is
     /// `"keys"`.
     pub fn before(&self) -> Option<&E::Model> {
-        self.change.before.as_ref()
+        self.decoded.change.before.as_ref()
     }
 
     /// Returns the row after the change, or `None` for a delete and with `payload = "keys"`.
     pub fn after(&self) -> Option<&E::Model> {
-        self.change.after.as_ref()
+        self.decoded.change.after.as_ref()
     }
 
     /// Returns the row after the change, or the row before it for a delete.
@@ -126,13 +89,13 @@ impl<E: CapturedEntity> EntityChange<E> {
     ///
     /// Returns [`Error::Unsupported`] if the entity has `payload = "keys"`.
     pub fn try_row(&self) -> Result<&E::Model, Error> {
-        self.change.row().ok_or_else(|| no_row(E::captured()))
+        self.decoded.try_row()
     }
 
     /// Returns the row's primary key, which is a tuple if the key is composite.
     #[doc(alias = "primary_key")]
     pub fn key(&self) -> &PrimaryKeyOf<E> {
-        &self.key
+        &self.decoded.key
     }
 
     /// Returns the row's old primary key if an update has changed it, and `None` otherwise.
@@ -147,12 +110,12 @@ impl<E: CapturedEntity> EntityChange<E> {
     /// key has not changed. The entity needs `payload = "before_and_after"`.
     #[doc(alias = "old key", alias = "primary key change")]
     pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
-        self.previous_key.get(&self.event)
+        self.decoded.previous_key.get(&self.decoded.event)
     }
 
     /// Returns the outbox row, with the event's id, topic and headers.
     pub fn event(&self) -> &EventOf<E> {
-        &self.event
+        &self.decoded.event
     }
 
     /// Returns the fields that the event lacks. Each is `None`, or has its
@@ -161,7 +124,7 @@ impl<E: CapturedEntity> EntityChange<E> {
     /// This happens if the event was written by a version of the application without the field. The
     /// stored row may have a value.
     pub fn missing_fields(&self) -> &[&'static str] {
-        &self.missing_fields
+        &self.decoded.missing_fields
     }
 }
 
@@ -169,73 +132,13 @@ impl<E: CapturedEntity> Deref for EntityChange<E> {
     type Target = ReceivedChange<E::Model>;
 
     fn deref(&self) -> &Self::Target {
-        &self.change
+        &self.decoded.change
     }
 }
 
 /// Omits the key, the rows and the event, to keep column values out of logs.
 impl<E: CapturedEntity> fmt::Debug for EntityChange<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("EntityChange")
-            .field("change", &self.change)
-            .field("missing_fields", &self.missing_fields)
-            .finish_non_exhaustive()
+        self.decoded.fmt_as("EntityChange", f)
     }
-}
-
-const USE_PARTIAL: &str =
-    "use `PartialChange` instead of `EntityChange`, for example with `Subscription::typed`";
-
-/// Returns the reason why the entity's events do not have a whole model, if there is one.
-pub(super) fn model_problem(entity: &AnyEntity) -> Option<String> {
-    if !entity.has_images() {
-        return None;
-    }
-    entity.model_columns().find_map(|column| {
-        let column_type = column.kind.as_ref().map(|kind| &kind.column);
-        let is_vector = matches!(column_type, Some(ColumnType::Vector(_)));
-        let reason = omission(entity, column).or(is_vector.then_some("is a vector"))?;
-        Some(format!(
-            "the field `{}` {reason}, so no model can be built; {USE_PARTIAL}",
-            column.field
-        ))
-    })
-}
-
-/// Decodes a row, and adds the fields that it lacks to `missing_fields`.
-fn decode_row<E: CapturedEntity>(
-    image: &Image<'_>,
-    missing_fields: &mut Vec<&'static str>,
-) -> Result<E::Model, String>
-where
-    E::ActiveModel: TryIntoModel<E::Model>,
-{
-    let mut row = <E::ActiveModel as ActiveModelTrait>::default();
-    for column in E::captured().model_columns() {
-        let field = image.field(column)?;
-        if matches!(field, Field::Missing(_)) && !missing_fields.contains(&column.field) {
-            missing_fields.push(column.field);
-            image.record_substitute(column);
-        }
-        let value = match field {
-            Field::Present(value) | Field::Missing(Some(value)) => value,
-            Field::Missing(None) if is_optional(column) => {
-                value_from_json(column, "null", true).ok_or_else(|| misfit(column))?
-            }
-            Field::Missing(None) => return Err(missing_field::<E>(column)),
-            Field::Erased => return Err(format!("{}, or {USE_PARTIAL}", erased(column))),
-        };
-        set::<E>(&mut row, column, value)?;
-    }
-    row.try_into_model().map_err(|error| error.to_string())
-}
-
-fn missing_field<E: EntityTrait>(column: &Column) -> String {
-    let variant = typed_column::<E>(column.name).map(|typed| format!("{typed:?}"));
-    format!(
-        "it lacks the field `{}`; add `.default_value(Column::{}, ...)` to the subscription or \
-         `ChangeDelivery`; {DEPLOY_WRITER}",
-        column.field,
-        variant.unwrap_or_default()
-    )
 }

@@ -10,9 +10,10 @@ use sea_orm::TryIntoModel;
 use serde::de::DeserializeOwned;
 
 use self::sealed::{Decode, IntoReceipt, Invoke, OneEvent};
-use super::change_delivery::{Action, Call, ChangeDelivery, Rows};
+use super::change_delivery::{Action, Call, ChangeDelivery};
 use super::custom_event::ReceivedEvent;
 use super::decode::EventOf;
+use super::decoded_change::Rows;
 use super::entity_change::EntityChange;
 use super::event_delivery::EventDelivery;
 use super::partial_change::PartialChange;

@@ -8,6 +8,7 @@ mod compare;
 mod conditions;
 pub(crate) mod custom_event;
 mod decode;
+mod decoded_change;
 pub(crate) mod entity_change;
 mod event_delivery;
 pub(crate) mod function;

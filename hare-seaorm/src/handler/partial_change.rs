@@ -6,12 +6,10 @@ use std::ops::Deref;
 use itertools::Itertools;
 use sea_orm::{ActiveModelTrait, ActiveValue, Value};
 
-use super::decode::{
-    EventOf, Field, Image, PrimaryKeyOf, no_row, omission, read_change, set, typed_column,
-};
-use super::previous_key::PreviousKey;
+use super::decode::{EventOf, PrimaryKeyOf, typed_column};
+use super::decoded_change::{DecodedChange, Rows};
 use super::upcast::Upcasts;
-use crate::capture::{CapturedEntity, Operation};
+use crate::capture::CapturedEntity;
 use crate::error::Error;
 use crate::inbox::change::ReceivedChange;
 use crate::outbox::OutboxEvent;
@@ -59,11 +57,7 @@ use crate::outbox::OutboxEvent;
 ///   [`default_value`](crate::Subscription::default_value). This also applies to an `Option`.
 #[doc(alias = "sensitive", alias = "partial model")]
 pub struct PartialChange<E: CapturedEntity> {
-    change: ReceivedChange<E::ActiveModel>,
-    key: PrimaryKeyOf<E>,
-    previous_key: PreviousKey<E>,
-    missing_fields: Vec<&'static str>,
-    event: EventOf<E>,
+    decoded: DecodedChange<E, E::ActiveModel>,
 }
 
 impl<E: CapturedEntity> PartialChange<E> {
@@ -78,33 +72,9 @@ impl<E: CapturedEntity> PartialChange<E> {
     }
 
     pub(super) fn with_upcasts(event: EventOf<E>, upcasts: &Upcasts) -> Result<Self, Error> {
-        let mut missing_fields = Vec::new();
-        let entity = E::captured();
-        let (key, previous_key, change) = read_change(entity, &event, upcasts, |mut envelope| {
-            // A handler may take an absent `after` for a delete, so it gets an empty row instead.
-            let lacks_row = envelope.lacks_row();
-            let operation = envelope.change.operation;
-            let is_delete = operation == Operation::Delete;
-            let (before, after) = (envelope.take_before()?, envelope.take_after()?);
-            let key = envelope.key::<E>(after.as_ref().or(before.as_ref()))?;
-            let previous_key =
-                PreviousKey::<E>::new(operation, &key, before.as_ref(), after.as_ref());
-            let mut decode = |image: Option<Image<'_>>, is_required: bool| {
-                (image.is_some() || is_required)
-                    .then(|| decode_row::<E>(image.as_ref(), &mut missing_fields))
-                    .transpose()
-            };
-            let before = decode(before, lacks_row && is_delete)?;
-            let after = decode(after, lacks_row && !is_delete)?;
-            Ok((key, previous_key, envelope.with_rows(before, after)))
-        })?;
-        Ok(Self {
-            change,
-            key,
-            previous_key,
-            missing_fields,
-            event,
-        })
+        let decoded =
+            DecodedChange::<E, E::ActiveModel>::new(event, upcasts, Rows::ActiveModels, Ok)?;
+        Ok(Self { decoded })
     }
 
     /// Returns the row before the change.
@@ -112,12 +82,12 @@ impl<E: CapturedEntity> PartialChange<E> {
     /// An update has it with `payload = "before_and_after"`. A delete has it unless the payload is
     /// `"keys"`.
     pub fn before(&self) -> Option<&E::ActiveModel> {
-        self.change.before.as_ref()
+        self.decoded.change.before.as_ref()
     }
 
     /// Returns the row after the change, or `None` for a delete and with `payload = "keys"`.
     pub fn after(&self) -> Option<&E::ActiveModel> {
-        self.change.after.as_ref()
+        self.decoded.change.after.as_ref()
     }
 
     /// Returns the row after the change, or the row before it for a delete.
@@ -126,7 +96,7 @@ impl<E: CapturedEntity> PartialChange<E> {
     ///
     /// Returns [`Error::Unsupported`] if the entity has `payload = "keys"`.
     pub fn try_row(&self) -> Result<&E::ActiveModel, Error> {
-        self.change.row().ok_or_else(|| no_row(E::captured()))
+        self.decoded.try_row()
     }
 
     /// Returns one field of [`try_row`](Self::try_row), as in `change.get(|user| &user.email)?`.
@@ -154,7 +124,7 @@ impl<E: CapturedEntity> PartialChange<E> {
             format!(
                 "read a field of `{}` in event {}",
                 entity.label,
-                self.event.id()
+                self.decoded.event.id()
             ),
             format!(
                 "the event has no value for `{}`; load an omitted field from the database, or set \
@@ -167,7 +137,7 @@ impl<E: CapturedEntity> PartialChange<E> {
     /// Returns the row's primary key, which is a tuple if the key is composite.
     #[doc(alias = "primary_key")]
     pub fn key(&self) -> &PrimaryKeyOf<E> {
-        &self.key
+        &self.decoded.key
     }
 
     /// Returns the row's old primary key if an update has changed it, and `None` otherwise.
@@ -178,13 +148,13 @@ impl<E: CapturedEntity> PartialChange<E> {
     /// every update if the entity omits a key field from its rows.
     #[doc(alias = "old key", alias = "primary key change")]
     pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
-        self.previous_key.get(&self.event)
+        self.decoded.previous_key.get(&self.decoded.event)
     }
 
     /// Returns the outbox row, with the event's id, topic and headers. Its payload is as it was
     /// written, so it can contain a field that has since become `sensitive`.
     pub fn event(&self) -> &EventOf<E> {
-        &self.event
+        &self.decoded.event
     }
 
     /// Returns the fields that the entity's events have and this event lacks. Each is `NotSet`, or
@@ -192,7 +162,7 @@ impl<E: CapturedEntity> PartialChange<E> {
     ///
     /// This happens if another version of the application has written the event.
     pub fn missing_fields(&self) -> &[&'static str] {
-        &self.missing_fields
+        &self.decoded.missing_fields
     }
 }
 
@@ -200,45 +170,13 @@ impl<E: CapturedEntity> Deref for PartialChange<E> {
     type Target = ReceivedChange<E::ActiveModel>;
 
     fn deref(&self) -> &Self::Target {
-        &self.change
+        &self.decoded.change
     }
 }
 
 /// Omits the key, the rows and the event, to keep column values out of logs.
 impl<E: CapturedEntity> fmt::Debug for PartialChange<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PartialChange")
-            .field("change", &self.change)
-            .field("missing_fields", &self.missing_fields)
-            .finish_non_exhaustive()
+        self.decoded.fmt_as("PartialChange", f)
     }
-}
-
-/// Decodes a row, and adds the fields that it lacks to `missing_fields`. Without an `image`, it
-/// lacks them all.
-fn decode_row<E: CapturedEntity>(
-    image: Option<&Image<'_>>,
-    missing_fields: &mut Vec<&'static str>,
-) -> Result<E::ActiveModel, String> {
-    let entity = E::captured();
-    let mut row = <E::ActiveModel as ActiveModelTrait>::default();
-    for column in entity.model_columns() {
-        if omission(entity, column).is_some() {
-            continue;
-        }
-        let field = match image {
-            Some(image) => image.field(column)?,
-            None => Field::Missing(None),
-        };
-        if matches!(field, Field::Missing(_)) && !missing_fields.contains(&column.field) {
-            missing_fields.push(column.field);
-        }
-        if let (Some(image), Field::Missing(Some(_))) = (image, &field) {
-            image.record_substitute(column);
-        }
-        if let Field::Present(value) | Field::Missing(Some(value)) = field {
-            set::<E>(&mut row, column, value)?;
-        }
-    }
-    Ok(row)
 }

@@ -1,0 +1,177 @@
+//! Decodes a captured change for [`EntityChange`](crate::inbox::EntityChange) and
+//! [`PartialChange`](crate::inbox::PartialChange), which differ in how they treat absent values.
+
+use std::fmt;
+
+use sea_orm::sea_query::ColumnType;
+use sea_orm::{ActiveModelTrait, EntityTrait};
+
+use super::decode::{
+    DEPLOY_WRITER, EventOf, Field, Image, PrimaryKeyOf, erased, is_optional, misfit, omission,
+    read_change, set, typed_column,
+};
+use super::previous_key::PreviousKey;
+use super::upcast::Upcasts;
+use crate::capture::{AnyEntity, CapturedEntity, Column, Operation, value_from_json};
+use crate::error::Error;
+use crate::inbox::change::ReceivedChange;
+
+const USE_PARTIAL: &str =
+    "use `PartialChange` instead of `EntityChange`, for example with `Subscription::typed`";
+
+/// The type of the rows that a handler takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rows {
+    /// Every field needs a value.
+    Models,
+    /// A field without a value is `NotSet`.
+    ActiveModels,
+}
+
+impl Rows {
+    /// Returns the reason why the entity's events do not have such rows, if there is one.
+    pub(super) fn problem(self, entity: &AnyEntity) -> Option<String> {
+        if self == Self::ActiveModels || !entity.has_images() {
+            return None;
+        }
+        entity.model_columns().find_map(|column| {
+            let column_type = column.kind.as_ref().map(|kind| &kind.column);
+            let is_vector = matches!(column_type, Some(ColumnType::Vector(_)));
+            let reason = omission(entity, column).or(is_vector.then_some("is a vector"))?;
+            Some(format!(
+                "the field `{}` {reason}, so no model can be built; {USE_PARTIAL}",
+                column.field
+            ))
+        })
+    }
+}
+
+/// A change of the entity `E`, with rows of the type `R`.
+pub(super) struct DecodedChange<E: CapturedEntity, R> {
+    pub(super) change: ReceivedChange<R>,
+    pub(super) key: PrimaryKeyOf<E>,
+    pub(super) previous_key: PreviousKey<E>,
+    pub(super) missing_fields: Vec<&'static str>,
+    pub(super) event: EventOf<E>,
+}
+
+impl<E: CapturedEntity, R> DecodedChange<E, R> {
+    /// Decodes `event` by the rules of `rows`, and passes each row through `convert`.
+    pub(super) fn new(
+        event: EventOf<E>,
+        upcasts: &Upcasts,
+        rows: Rows,
+        convert: fn(E::ActiveModel) -> Result<R, String>,
+    ) -> Result<Self, Error> {
+        let (entity, is_partial) = (E::captured(), rows == Rows::ActiveModels);
+        let mut missing_fields = Vec::new();
+        let (key, previous_key, change) = read_change(entity, &event, upcasts, |mut envelope| {
+            if let Some(problem) = rows.problem(entity) {
+                return Err(problem);
+            }
+            let (operation, lacks_row) = (envelope.change.operation, envelope.lacks_row());
+            let (before, after) = (envelope.take_before()?, envelope.take_after()?);
+            let (before, after) = (before.as_ref(), after.as_ref());
+            // For a model, an error in a row takes precedence over one in the key.
+            let key = match envelope.key::<E>(after.or(before)) {
+                Err(reason) if is_partial => return Err(reason),
+                key => key,
+            };
+            // A handler may take an absent `after` for a delete. So if the change lacks its row, an
+            // active model is empty instead, and a model is an error.
+            let mut decode = |image: Option<&Image<'_>>, is_required: bool| {
+                (image.is_some() || is_required && lacks_row && is_partial)
+                    .then(|| decode_row::<E>(image, rows, &mut missing_fields).and_then(convert))
+                    .transpose()
+            };
+            let old_row = decode(before, operation == Operation::Delete)?;
+            let new_row = decode(after, operation != Operation::Delete)?;
+            let key = key?;
+            if lacks_row && !is_partial {
+                return Err(format!(
+                    "it has no row, because it was erased or written with `payload = \"keys\"`; \
+                     {USE_PARTIAL}"
+                ));
+            }
+            let previous_key = PreviousKey::<E>::new(operation, &key, before, after);
+            Ok((key, previous_key, envelope.with_rows(old_row, new_row)))
+        })?;
+        Ok(Self {
+            change,
+            key,
+            previous_key,
+            missing_fields,
+            event,
+        })
+    }
+
+    pub(super) fn try_row(&self) -> Result<&R, Error> {
+        self.change.row().ok_or_else(|| no_row(E::captured()))
+    }
+
+    /// Implements `Debug` for the public type `name`.
+    pub(super) fn fmt_as(&self, name: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct(name)
+            .field("change", &self.change)
+            .field("missing_fields", &self.missing_fields)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Decodes a row, and adds the fields that it lacks to `missing_fields`. Without an `image`, it
+/// lacks them all.
+fn decode_row<E: CapturedEntity>(
+    image: Option<&Image<'_>>,
+    rows: Rows,
+    missing_fields: &mut Vec<&'static str>,
+) -> Result<E::ActiveModel, String> {
+    let (entity, is_partial) = (E::captured(), rows == Rows::ActiveModels);
+    let mut row = <E::ActiveModel as ActiveModelTrait>::default();
+    for column in entity.model_columns() {
+        if is_partial && omission(entity, column).is_some() {
+            continue;
+        }
+        let field = match image {
+            Some(image) => image.field(column)?,
+            None => Field::Missing(None),
+        };
+        if let Field::Missing(default) = &field
+            && !missing_fields.contains(&column.field)
+        {
+            missing_fields.push(column.field);
+            // `NotSet` is not a substitute.
+            if let Some(image) = image.filter(|_| default.is_some() || !is_partial) {
+                image.record_substitute(column);
+            }
+        }
+        let value = match field {
+            Field::Present(value) | Field::Missing(Some(value)) => value,
+            _ if is_partial => continue,
+            Field::Missing(None) if is_optional(column) => {
+                value_from_json(column, "null", true).ok_or_else(|| misfit(column))?
+            }
+            Field::Missing(None) => return Err(missing_field::<E>(column)),
+            Field::Erased => return Err(format!("{}, or {USE_PARTIAL}", erased(column))),
+        };
+        set::<E>(&mut row, column, value)?;
+    }
+    Ok(row)
+}
+
+fn missing_field<E: EntityTrait>(column: &Column) -> String {
+    let variant = typed_column::<E>(column.name).map(|typed| format!("{typed:?}"));
+    format!(
+        "it lacks the field `{}`; add `.default_value(Column::{}, ...)` to the subscription or \
+         `ChangeDelivery`; {DEPLOY_WRITER}",
+        column.field,
+        variant.unwrap_or_default()
+    )
+}
+
+/// Returns the error of `try_row` for a change without a row.
+fn no_row(entity: &AnyEntity) -> Error {
+    Error::cannot(
+        format!("read the row of a change of `{}`", entity.label),
+        "the entity has `payload = \"keys\"`; load the row by its `key()`, or remove that option",
+    )
+}
