@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::function::{Handled, HandlerDelivery, HandlerInput};
+use super::delivery::HandlerDelivery;
+use super::function::{Handled, HandlerInput};
 use crate::delivery::{
     BatchCall, BatchLimits, DeliveryError, OutboxDelivery, Receipt, deliver_in_one_call,
 };
@@ -80,7 +81,7 @@ impl<M> BatchDelivery<M> {
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for BatchDelivery<M> {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        self.single.as_delivery().deliver(event).await
+        self.single.deliver(event).await
     }
 
     async fn deliver_batch(
@@ -97,10 +98,10 @@ impl<M: OutboxEvent> OutboxDelivery<M> for BatchDelivery<M> {
     }
 
     fn skips_without_sending(&self, event: &M) -> bool {
-        self.single.as_delivery().skips_without_sending(event)
+        self.single.skips_without_sending(event)
     }
 
     fn check(&self) -> Result<(), ConfigError> {
-        self.single.as_delivery().check()
+        self.single.check()
     }
 }

@@ -10,16 +10,16 @@ use sea_orm::TryIntoModel;
 use serde::de::DeserializeOwned;
 
 use self::sealed::{Decode, IntoReceipt, Invoke, OneEvent};
-use super::change_delivery::{Action, Call, ChangeDelivery};
+use super::change_filter::ChangeFilter;
 use super::custom_event::ReceivedEvent;
 use super::decode::EventOf;
 use super::decoded_change::Rows;
+use super::delivery::{Filter, HandlerDelivery};
 use super::entity_change::EntityChange;
-use super::event_delivery::EventDelivery;
 use super::partial_change::PartialChange;
 use super::upcast::Upcasts;
 use crate::capture::CapturedEntity;
-use crate::delivery::{DeliveryError, OutboxDelivery, Receipt, call_result};
+use crate::delivery::{DeliveryError, Receipt, call_result};
 use crate::error::Error;
 use crate::outbox::{CustomEvent, OutboxEvent};
 
@@ -122,8 +122,8 @@ where
         Self::with_upcasts(event, upcasts)
     }
 
-    fn delivery(call: Arc<Call<EventOf<E>>>) -> HandlerDelivery<EventOf<E>> {
-        HandlerDelivery::Changes(ChangeDelivery::calling::<E>(call, Rows::Models))
+    fn event_filter() -> Filter {
+        Filter::Changes(ChangeFilter::new::<E>(Rows::Models))
     }
 }
 
@@ -134,8 +134,8 @@ impl<E: CapturedEntity> Decode<EventOf<E>> for PartialChange<E> {
         Self::with_upcasts(event, upcasts)
     }
 
-    fn delivery(call: Arc<Call<EventOf<E>>>) -> HandlerDelivery<EventOf<E>> {
-        HandlerDelivery::Changes(ChangeDelivery::calling::<E>(call, Rows::ActiveModels))
+    fn event_filter() -> Filter {
+        Filter::Changes(ChangeFilter::new::<E>(Rows::ActiveModels))
     }
 }
 
@@ -151,8 +151,8 @@ impl<T: CustomEvent + DeserializeOwned, M: OutboxEvent> Decode<M> for ReceivedEv
         Self::with_upcasts(event, upcasts)
     }
 
-    fn delivery(call: Arc<Call<M>>) -> HandlerDelivery<M> {
-        HandlerDelivery::Events(EventDelivery::new(call, Some(T::TOPIC)))
+    fn event_filter() -> Filter {
+        Filter::Custom(T::TOPIC)
     }
 }
 
@@ -164,8 +164,8 @@ impl<M: OutboxEvent> Decode<M> for M {
         Ok(event)
     }
 
-    fn delivery(call: Arc<Call<M>>) -> HandlerDelivery<M> {
-        HandlerDelivery::Events(EventDelivery::new(call, None))
+    fn event_filter() -> Filter {
+        Filter::All
     }
 }
 
@@ -179,8 +179,8 @@ impl<M, I: Decode<M>> Decode<M> for Vec<I> {
         Ok(vec![I::decode(event, upcasts)?])
     }
 
-    fn delivery(call: Arc<Call<M>>) -> HandlerDelivery<M> {
-        I::delivery(call)
+    fn event_filter() -> Filter {
+        <I as Decode<M>>::event_filter()
     }
 }
 
@@ -189,47 +189,27 @@ impl<E: CapturedEntity> OneEvent for PartialChange<E> {}
 impl<T, M> OneEvent for ReceivedEvent<T, M> {}
 impl<M: OutboxEvent> OneEvent for M {}
 
-/// The delivery of a typed subscription. It is public only because a sealed trait names it.
-#[derive_where::derive_where(Debug, Clone)]
-pub enum HandlerDelivery<M> {
-    Changes(ChangeDelivery<M>),
-    Events(EventDelivery<M>),
-}
-
 impl<M: OutboxEvent> HandlerDelivery<M> {
     /// Creates a delivery that decodes each event, and passes the result and its id to `handle`.
     pub(crate) fn new<I: HandlerInput<M>>(
         handle: impl Fn(I, uuid::Uuid) -> Handled<'static> + Send + Sync + 'static,
     ) -> Self {
-        I::delivery(Arc::new(move |event: M, upcasts: Arc<Upcasts>| {
+        let call = move |event: M, upcasts: Arc<Upcasts>| {
             let id = event.id();
             match I::decode(event, &upcasts) {
                 Ok(input) => handle(input, id),
                 Err(error) => std::future::ready(Err(DeliveryError::failed(error))).boxed(),
             }
-        }))
-    }
-
-    pub(super) fn as_delivery(&self) -> &dyn OutboxDelivery<M> {
-        match self {
-            Self::Changes(changes) => changes,
-            Self::Events(events) => events,
-        }
+        };
+        Self::calling(Arc::new(call), <I as Decode<M>>::event_filter())
     }
 
     /// Decodes `event` without calling the handler. Returns `None` if the handler skips it.
     pub(super) fn decode<I: HandlerInput<M>>(&self, event: &M) -> Result<Option<I>, DeliveryError> {
-        let upcasts = match self {
-            Self::Changes(changes) => match changes.action(event)? {
-                Action::Call => &changes.upcasts,
-                Action::Skip => return Ok(None),
-            },
-            Self::Events(events) => {
-                events.check_topic(event.topic())?;
-                &events.upcasts
-            }
-        };
-        let input = I::decode(event.clone(), upcasts);
+        if !self.accepts(event)? {
+            return Ok(None);
+        }
+        let input = I::decode(event.clone(), &self.upcasts);
         input.map(Some).map_err(DeliveryError::failed)
     }
 }
@@ -247,9 +227,7 @@ pub(crate) fn call_handler<'a, Args: 'a>(
 }
 
 mod sealed {
-    use super::{
-        Arc, Call, DeliveryError, Error, HandlerDelivery, HandlerResult, Receipt, Upcasts,
-    };
+    use super::{DeliveryError, Error, Filter, HandlerResult, Receipt, Upcasts};
 
     pub trait Invoke<Args> {
         type Future: Future<Output: HandlerResult> + Send;
@@ -270,7 +248,6 @@ mod sealed {
 
         fn decode(event: M, upcasts: &Upcasts) -> Result<Self, Error>;
 
-        /// Returns the delivery that selects the events for `call`.
-        fn delivery(call: Arc<Call<M>>) -> HandlerDelivery<M>;
+        fn event_filter() -> Filter;
     }
 }

@@ -4,13 +4,14 @@
 
 pub(crate) mod batch_delivery;
 pub(crate) mod change_delivery;
+pub(crate) mod change_filter;
 mod compare;
 mod conditions;
 pub(crate) mod custom_event;
 mod decode;
 mod decoded_change;
+pub(crate) mod delivery;
 pub(crate) mod entity_change;
-mod event_delivery;
 pub(crate) mod function;
 pub(crate) mod label;
 pub(crate) mod partial_change;

@@ -11,7 +11,7 @@ use serde_json::value::to_raw_value;
 use super::substitutions::Substitutions;
 use crate::inbox::change::Members;
 
-type Upcast = Arc<dyn Fn(&mut Json) + Send + Sync>;
+pub(super) type Upcast = Arc<dyn Fn(&mut Json) + Send + Sync>;
 
 /// The arguments of a delivery's `upcast` and `default_value` calls. It is public only because a
 /// sealed trait names it.

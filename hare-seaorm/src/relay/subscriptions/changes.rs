@@ -1,10 +1,12 @@
 //! A subscription to the decoded changes of one entity, and the options for decoding events.
 
+use std::sync::Arc;
+
 use sea_orm::{ColumnTrait, EntityTrait, TryIntoModel, Value};
 
-use super::subscription::Subscription;
+use super::subscription::{CHANGE_TYPES, Subscription};
 use crate::capture::CapturedEntity;
-use crate::handler::function::HandlerDelivery;
+use crate::handler::delivery::Filter;
 use crate::inbox::{ChangeDelivery, ChangeHandler};
 use crate::outbox::OutboxEvent;
 
@@ -66,7 +68,7 @@ impl<M: OutboxEvent> Subscription<M> {
         E::ActiveModel: TryIntoModel<E::Model>,
     {
         let delivery = ChangeDelivery::<M>::new::<E>(handler);
-        Self::with_handler(name.into(), HandlerDelivery::Changes(delivery))
+        Self::with_handler(name.into(), delivery.inner)
     }
 
     /// Fails each change whose label, such as `shop.Order`, no entity of this process declares.
@@ -79,10 +81,10 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// [`skip_unknown_labels`](Self::skip_unknown_labels) is the opposite.
     pub fn strict(self) -> Self {
-        match self.handler {
+        match self.handler.as_ref().map(|handler| &handler.filter) {
             // Such a handler skips no event.
-            Some(HandlerDelivery::Events(_)) => self,
-            _ => self.with_changes("strict", ChangeDelivery::strict),
+            Some(Filter::All | Filter::Custom(_)) => self,
+            _ => self.with_changes("strict", |changes| changes.is_strict = true),
         }
     }
 
@@ -92,7 +94,7 @@ impl<M: OutboxEvent> Subscription<M> {
     /// The relay logs the warning `hare.unknown_label_skipped` once per label.
     #[doc(alias = "lenient")]
     pub fn skip_unknown_labels(self) -> Self {
-        self.with_changes("skip_unknown_labels", ChangeDelivery::skip_unknown_labels)
+        self.with_changes("skip_unknown_labels", |changes| changes.is_strict = false)
     }
 
     /// Sets the value that a handler of changes gets for a field if an event lacks it, as in
@@ -109,9 +111,13 @@ impl<M: OutboxEvent> Subscription<M> {
     /// with another value. A process compares only the events that it has read since it started, so
     /// it can miss a case. It does not check the values that an [`upcast`](Self::upcast) adds.
     pub fn default_value(self, column: impl ColumnTrait, value: impl Into<Value>) -> Self {
-        self.with_changes("default_value", |changes| {
-            changes.default_value(column, value)
-        })
+        match self.handler.clone() {
+            Some(mut handler) if matches!(handler.filter, Filter::Changes(_)) => {
+                handler.set_default_value(column.as_str(), value.into());
+                self.set_handler(handler)
+            }
+            _ => self.misplaced("default_value", CHANGE_TYPES),
+        }
     }
 
     /// Rewrites the JSON of each row, or the payload of a [`ReceivedEvent`](crate::ReceivedEvent),
@@ -142,10 +148,14 @@ impl<M: OutboxEvent> Subscription<M> {
     #[doc(alias = "schema evolution", alias = "migrate", alias = "transform")]
     pub fn upcast(self, rewrite: impl Fn(&mut serde_json::Value) + Send + Sync + 'static) -> Self {
         match self.handler.clone() {
-            Some(HandlerDelivery::Events(events)) if events.topic.is_some() => {
-                self.set_handler(HandlerDelivery::Events(events.upcast(rewrite)))
+            Some(mut handler) if !matches!(handler.filter, Filter::All) => {
+                handler.add_upcast(Arc::new(rewrite));
+                self.set_handler(handler)
             }
-            _ => self.with_changes("upcast", |changes| changes.upcast(rewrite)),
+            _ => self.misplaced(
+                "upcast",
+                "`EntityChange`, `PartialChange` or `ReceivedEvent`",
+            ),
         }
     }
 }

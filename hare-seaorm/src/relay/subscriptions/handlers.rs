@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::subscription::Subscription;
 use crate::connection::{Connection, Transaction};
 use crate::handler::batch_delivery::{Handle, batch_handler};
-use crate::handler::function::{Handled, HandlerDelivery, call_handler};
+use crate::handler::delivery::HandlerDelivery;
+use crate::handler::function::{Handled, call_handler};
 use crate::handler::subscription_inbox::SubscriptionInbox;
 use crate::inbox::{HandlerInput, TypedHandler};
 use crate::outbox::OutboxEvent;
@@ -182,7 +183,9 @@ impl<M: OutboxEvent> Subscription<M> {
         let mut subscription = Self::with_handler(name, delivery).strict();
         subscription.inbox = Some(inbox);
         if I::JOIN.is_some() {
-            subscription.misplaced_option = Some("once");
+            let problem = "a `once` handler cannot take a `Vec`: take one event, or use \
+                           `Subscription::with_state` and make the handler idempotent";
+            subscription.misplaced_option = Some(problem.to_owned());
         }
         subscription
     }

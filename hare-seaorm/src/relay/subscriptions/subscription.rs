@@ -12,9 +12,9 @@ use crate::event::subscription::{
     NewSubscription, Start, StoredSubscription, about_subscription, definition_problems,
 };
 use crate::handler::batch_delivery::{BatchDelivery, BatchHandler};
-use crate::handler::function::HandlerDelivery;
+use crate::handler::change_filter::ChangeFilter;
+use crate::handler::delivery::{Filter, HandlerDelivery};
 use crate::handler::subscription_inbox::SubscriptionInbox;
-use crate::inbox::ChangeDelivery;
 use crate::outbox::{self, OutboxEvent};
 use crate::relay::options::RelayOptions;
 use crate::relay::options::policy::DeadLetterPolicy;
@@ -22,6 +22,9 @@ use crate::relay::shared::queue::Consumer;
 
 /// Replaces one of the relay's options for a subscription.
 type Override = Box<dyn Fn(&mut RelayOptions) + Send + Sync>;
+
+/// The arguments of a handler of changes, for error messages.
+pub(super) const CHANGE_TYPES: &str = "`EntityChange` or `PartialChange`";
 
 /// A named consumer that gets its own copy of every matching event.
 ///
@@ -75,8 +78,8 @@ pub struct Subscription<M = outbox::Model> {
     #[derive_where(skip)]
     batch_handler: Option<BatchHandler<M>>,
     pub(super) inbox: Option<Arc<SubscriptionInbox>>,
-    /// An option that does not apply to this kind of subscription.
-    pub(super) misplaced_option: Option<&'static str>,
+    /// The error message for the last option that does not apply to this kind of subscription.
+    pub(super) misplaced_option: Option<String>,
 }
 
 impl<M: OutboxEvent> Subscription<M> {
@@ -112,9 +115,9 @@ impl<M: OutboxEvent> Subscription<M> {
     #[doc(alias = "filter")]
     pub fn topics<T: Into<String>>(mut self, patterns: impl IntoIterator<Item = T>) -> Self {
         self.topics = Some(patterns.into_iter().map(Into::into).collect());
-        if let Some(HandlerDelivery::Events(mut events)) = self.handler.clone() {
-            events.has_listed_topics = true;
-            return self.set_handler(HandlerDelivery::Events(events));
+        if let Some(mut handler) = self.handler.clone() {
+            handler.has_listed_topics = true;
+            return self.set_handler(handler);
         }
         self
     }
@@ -211,28 +214,20 @@ impl<M: OutboxEvent> Subscription<M> {
         })
     }
 
-    pub(super) fn with_handler(name: String, handler: HandlerDelivery<M>) -> Self {
-        let (mut subscription, handler) = match handler {
-            HandlerDelivery::Changes(changes) => {
-                let changes = changes.for_subscription(&name);
-                (
-                    Self::new(name, changes.clone()),
-                    HandlerDelivery::Changes(changes),
-                )
-            }
-            HandlerDelivery::Events(ref events) => (Self::new(name, events.clone()), handler),
-        };
+    pub(super) fn with_handler(name: String, mut handler: HandlerDelivery<M>) -> Self {
+        handler.set_subscription(&name);
+        let mut subscription = Self::new(name, handler.clone());
         subscription.handler = Some(handler);
         subscription
     }
 
     pub(super) fn set_handler(mut self, handler: HandlerDelivery<M>) -> Self {
-        match (handler.clone(), self.batch_handler.clone()) {
-            (single, Some(batches)) => self
+        let single = handler.clone();
+        match self.batch_handler.clone() {
+            Some(batches) => self
                 .receiver
                 .set_delivery(BatchDelivery::new(single, batches)),
-            (HandlerDelivery::Changes(changes), None) => self.receiver.set_delivery(changes),
-            (HandlerDelivery::Events(events), None) => self.receiver.set_delivery(events),
+            None => self.receiver.set_delivery(single),
         }
         self.handler = Some(handler);
         self
@@ -251,23 +246,30 @@ impl<M: OutboxEvent> Subscription<M> {
     }
 
     /// Records that `option` was set, which is an error unless the handler takes batches.
-    pub(super) fn for_batches(mut self, option: &'static str) -> Self {
-        if self.batch_handler.is_none() {
-            self.misplaced_option = Some(option);
+    pub(super) fn for_batches(self, option: &str) -> Self {
+        match self.batch_handler {
+            Some(_) => self,
+            None => self.misplaced(option, "a `Vec`"),
         }
-        self
     }
 
-    /// Applies `option` to the delivery of a handler of changes.
-    pub(super) fn with_changes(
-        mut self,
-        option: &'static str,
-        apply: impl FnOnce(ChangeDelivery<M>) -> ChangeDelivery<M>,
-    ) -> Self {
-        if let Some(HandlerDelivery::Changes(changes)) = self.handler.clone() {
-            return self.set_handler(HandlerDelivery::Changes(apply(changes)));
+    /// Applies `option` to the filter of a handler of changes.
+    pub(super) fn with_changes(self, option: &str, apply: impl FnOnce(&mut ChangeFilter)) -> Self {
+        if let Some(mut handler) = self.handler.clone()
+            && let Some(changes) = handler.changes_mut()
+        {
+            apply(changes);
+            return self.set_handler(handler);
         }
-        self.misplaced_option = Some(option);
+        self.misplaced(option, CHANGE_TYPES)
+    }
+
+    /// Records that `option` was set, although it applies only to a handler of `types`.
+    pub(super) fn misplaced(mut self, option: &str, types: &str) -> Self {
+        self.misplaced_option = Some(format!(
+            "`{option}` applies only to a handler of {types}: remove it, or create the \
+             subscription with `Subscription::typed` and such a handler"
+        ));
         self
     }
 
@@ -278,9 +280,10 @@ impl<M: OutboxEvent> Subscription<M> {
 
     /// Returns the topics that the handler's argument selects.
     fn handler_topics(&self) -> Option<Vec<String>> {
-        match self.handler.as_ref()? {
-            HandlerDelivery::Changes(changes) => Some(topic_patterns(changes.entity())),
-            HandlerDelivery::Events(events) => Some(vec![events.topic?.to_owned()]),
+        match &self.handler.as_ref()?.filter {
+            Filter::All => None,
+            Filter::Custom(topic) => Some(vec![(*topic).to_owned()]),
+            Filter::Changes(changes) => Some(topic_patterns(changes.entity())),
         }
     }
 
@@ -316,7 +319,7 @@ pub(super) struct Definition<M> {
     pub(super) inbox: Option<Arc<SubscriptionInbox>>,
     has_conditions: bool,
     overrides: Vec<Override>,
-    misplaced_option: Option<&'static str>,
+    misplaced_option: Option<String>,
 }
 
 impl<M: OutboxEvent> From<Subscription<M>> for Definition<M> {
@@ -324,8 +327,8 @@ impl<M: OutboxEvent> From<Subscription<M>> for Definition<M> {
         let handler_topics = subscription.handler_topics();
         Self {
             has_conditions: matches!(
-                &subscription.handler,
-                Some(HandlerDelivery::Changes(changes)) if changes.has_conditions()
+                subscription.handler.as_ref().map(|handler| &handler.filter),
+                Some(Filter::Changes(changes)) if changes.has_conditions()
             ),
             inbox: subscription.inbox,
             name: subscription.name,
@@ -393,22 +396,7 @@ impl<M: OutboxEvent> Definition<M> {
                  overwrite: remove `store_reports_in`"
             )
         }));
-        own.extend(self.misplaced_option.map(|option| {
-            let types = match option {
-                "upcast" => "`EntityChange`, `PartialChange` or `ReceivedEvent`",
-                "batch_size" | "batch_wait" => "a `Vec`",
-                "once" => {
-                    return "a `once` handler cannot take a `Vec`: take one event, or use \
-                            `Subscription::with_state` and make the handler idempotent"
-                        .to_owned();
-                }
-                _ => "`EntityChange` or `PartialChange`",
-            };
-            format!(
-                "`{option}` applies only to a handler of {types}: remove it, or create the \
-                 subscription with `Subscription::typed` and such a handler"
-            )
-        }));
+        own.extend(self.misplaced_option.clone());
         if self.has_conditions && self.start == Some(Start::Backfill) {
             own.push(
                 "a snapshot matches no condition, so the handler would get nothing from \

@@ -1,0 +1,211 @@
+//! Selects the events for a handler of changes, by their label and the handler's conditions.
+
+use std::any::TypeId;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use derive_where::derive_where;
+use parking_lot::Mutex;
+use sea_orm::{ColumnTrait, Value};
+use serde::de::IgnoredAny;
+
+use super::conditions::{Conditions, Subject, Transition};
+use super::decode::{DEPLOY_WRITER, as_field, has_label, omission, read_change, sink_problem};
+use super::decoded_change::Rows;
+use super::label::label_of;
+use super::upcast::Upcasts;
+use crate::capture::{AnyEntity, CapturedEntity, Operation, all_captured};
+use crate::delivery::DeliveryError;
+use crate::error::ConfigError;
+use crate::inbox::change::ReceivedChange;
+use crate::outbox::OutboxEvent;
+use crate::outbox::topics::quote;
+
+/// The maximum number of unknown labels that one delivery warns about.
+const MAX_REPORTED_LABELS: usize = 1_000;
+
+/// Decides whether a handler of one entity's changes gets an event, skips it or fails it. It is
+/// public only because a sealed trait names it.
+#[derive(Clone)]
+#[derive_where(Debug)]
+pub struct ChangeFilter {
+    subject: Subject,
+    rows: Rows,
+    pub(super) skips_other_events: bool,
+    pub(crate) is_strict: bool,
+    /// The name of the subscription that it was created for.
+    pub(super) subscription: Option<String>,
+    #[derive_where(skip)]
+    conditions: Conditions,
+    #[derive_where(skip)]
+    reported_labels: Arc<Mutex<BTreeSet<String>>>,
+}
+
+impl ChangeFilter {
+    pub(super) fn new<E: CapturedEntity>(rows: Rows) -> Self {
+        Self {
+            subject: Subject {
+                entity: E::captured(),
+                column_type: TypeId::of::<E::Column>(),
+                as_field: as_field::<E>,
+            },
+            rows,
+            skips_other_events: false,
+            is_strict: false,
+            subscription: None,
+            conditions: Conditions::default(),
+            reported_labels: Arc::default(),
+        }
+    }
+
+    pub(crate) fn on(&mut self, operation: Operation) {
+        self.conditions.operations.push(operation);
+    }
+
+    pub(crate) fn when_becomes(&mut self, column: impl ColumnTrait, value: Value) {
+        let transition = Transition::new(column, value);
+        self.conditions.transitions.push(transition);
+    }
+
+    pub(crate) fn has_conditions(&self) -> bool {
+        !self.conditions.is_empty()
+    }
+
+    pub(crate) fn entity(&self) -> &'static AnyEntity {
+        self.subject.entity
+    }
+
+    /// Returns true if the handler gets `event`, and false if it skips it.
+    pub(super) fn accepts(
+        &self,
+        event: &impl OutboxEvent,
+        upcasts: &Upcasts,
+    ) -> Result<bool, DeliveryError> {
+        let label = label_of(event.payload().as_str());
+        if !label
+            .as_ref()
+            .is_some_and(|label| has_label(self.entity(), label))
+        {
+            self.skip(event, label).map_err(DeliveryError::failed)?;
+            return Ok(false);
+        }
+        if self.conditions.is_empty() {
+            return Ok(true);
+        }
+        read_change(self.entity(), event, upcasts, |envelope| {
+            let warn = |field: &str| self.warn_of_near_value(event, field);
+            self.conditions.matches(&self.subject, envelope, warn)
+        })
+        .map_err(DeliveryError::failed)
+    }
+
+    /// Skips or fails an event that is not a change of the entity.
+    fn skip(&self, event: &impl OutboxEvent, label: Option<String>) -> Result<(), String> {
+        let own = &self.entity().label;
+        // A custom event can have the members that `label_of` looks for.
+        let unknown = label.filter(|label| {
+            !all_captured().any(|entity| has_label(entity, label))
+                && event
+                    .payload()
+                    .parse::<ReceivedChange<IgnoredAny>>()
+                    .is_ok()
+        });
+        match unknown {
+            Some(label) if self.is_strict || !self.skips_other_events => Err(format!(
+                "the event is a change of {}, which no entity of this process declares: if it \
+                 belongs to `{own}`, add the label to `renamed_from`; {DEPLOY_WRITER}; if another \
+                 service wrote it, {}",
+                quote(&label),
+                if self.subscription.is_some() {
+                    "call `skip_unknown_labels`"
+                } else if self.is_strict {
+                    "remove `strict`"
+                } else {
+                    "call `skip_other_events`"
+                },
+            )),
+            None if !self.skips_other_events => Err(format!(
+                "the event is not a change of `{own}`: route its topic to another delivery, or \
+                 call `skip_other_events`"
+            )),
+            // Warn here and not in `deliver`, which a replay does not call for a skipped event.
+            Some(label) => {
+                self.warn_of_label(event, &label);
+                Ok(())
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the reason why a `default_value` cannot be used, if there is one.
+    fn default_problem(&self, name: &str, value: &Value) -> Option<String> {
+        if (self.subject.as_field)(name, value.clone()).is_none() {
+            return Some(format!(
+                "the `default_value` for `{name}` fits no field of that name: pass a column of \
+                 this entity and a value of exactly its type, such as `0_i64`"
+            ));
+        }
+        let entity = self.entity();
+        let column = entity.model_columns().find(|column| column.name == name)?;
+        let reason = omission(entity, column).filter(|_| self.rows == Rows::ActiveModels)?;
+        Some(format!(
+            "the field `{}` {reason}, so it is always `NotSet`: remove its `default_value`",
+            column.field
+        ))
+    }
+
+    fn warn_of_label(&self, event: &impl OutboxEvent, label: &str) {
+        let label = quote(label);
+        let mut reported = self.reported_labels.lock();
+        if reported.len() >= MAX_REPORTED_LABELS || !reported.insert(label.clone()) {
+            return;
+        }
+        drop(reported);
+        let subscription = self.subscription.as_deref();
+        tracing::warn!(
+            name: "hare.unknown_label_skipped",
+            target: "hare_seaorm::inbox::change_delivery",
+            subscription, entity = self.entity().label, label, sequence = event.sequence(),
+            "skipping the changes with a label that no entity of this process declares; unless \
+             they belong to another service, deploy a version that has the label or lists it in \
+             `renamed_from`, and recover them with `{}`",
+            self.replay_call()
+        );
+    }
+
+    fn warn_of_near_value(&self, event: &impl OutboxEvent, field: &str) {
+        let subscription = self.subscription.as_deref();
+        tracing::warn!(
+            name: "hare.condition_nearly_met",
+            target: "hare_seaorm::inbox::change_delivery",
+            subscription, entity = self.entity().label, field, sequence = event.sequence(),
+            "`when_becomes` does not match a value that differs only in padding or rounding; if \
+             the column is a `char(n)`, add `#[sea_orm(column_type = \"Char(Some(n))\")]` to the \
+             field, and otherwise pass the value as the column stores it; then recover the skipped \
+             changes with `{}`",
+            self.replay_call()
+        );
+    }
+
+    /// Returns the code that delivers skipped events again.
+    fn replay_call(&self) -> String {
+        let subscription = self.subscription.as_deref();
+        let selection = subscription.map(|name| format!(".subscription({name:?}).await?"));
+        let selection = selection.unwrap_or_default();
+        format!("relay{selection}.replay().hold_new_events().await")
+    }
+
+    pub(super) fn check(&self, upcasts: &Upcasts) -> Result<(), ConfigError> {
+        let (entity, label) = (self.entity(), &self.entity().label);
+        let defaults = upcasts.defaults.iter();
+        let declaration = sink_problem(entity).or_else(|| self.rows.problem(entity));
+        let decoding = defaults
+            .filter_map(|(name, value)| self.default_problem(name, value))
+            .chain(declaration)
+            .map(|problem| format!("cannot decode the changes of `{label}`: {problem}"));
+        let conditions = self.conditions.problems(&self.subject).into_iter();
+        let conditions =
+            conditions.map(|problem| format!("cannot select the changes of `{label}`: {problem}"));
+        ConfigError::check(decoding.chain(conditions))
+    }
+}

@@ -1,0 +1,126 @@
+//! The delivery that calls a typed handler with one event at a time.
+
+use std::sync::Arc;
+
+use derive_where::derive_where;
+use futures_util::future::BoxFuture;
+use sea_orm::Value;
+
+use super::change_filter::ChangeFilter;
+use super::substitutions::Substitutions;
+use super::upcast::{Upcast, Upcasts};
+use crate::delivery::{DeliveryError, OutboxDelivery, Receipt};
+use crate::error::ConfigError;
+use crate::outbox::OutboxEvent;
+use crate::outbox::topics::quote;
+
+/// Decodes an event and calls the handler.
+type Call<M> =
+    dyn Fn(M, Arc<Upcasts>) -> BoxFuture<'static, Result<Receipt, DeliveryError>> + Send + Sync;
+
+/// The events that a handler takes. It is public only because a sealed trait names it.
+#[derive(Debug, Clone)]
+pub enum Filter {
+    /// The handler takes the outbox row.
+    All,
+    /// The handler takes the `CustomEvent` that has this topic.
+    Custom(&'static str),
+    Changes(ChangeFilter),
+}
+
+#[derive_where(Debug, Clone)]
+pub(crate) struct HandlerDelivery<M> {
+    pub(crate) filter: Filter,
+    /// Whether the application has listed the topics, for example to include a former one.
+    pub(crate) has_listed_topics: bool,
+    pub(super) upcasts: Arc<Upcasts>,
+    #[derive_where(skip(Debug))]
+    call: Arc<Call<M>>,
+}
+
+impl<M: OutboxEvent> HandlerDelivery<M> {
+    pub(super) fn calling(call: Arc<Call<M>>, filter: Filter) -> Self {
+        let mut upcasts = Upcasts::default();
+        if let Filter::Changes(changes) = &filter {
+            upcasts.substitutions = Some(Arc::new(Substitutions::new(changes.entity(), None)));
+        }
+        Self {
+            filter,
+            has_listed_topics: false,
+            upcasts: Arc::new(upcasts),
+            call,
+        }
+    }
+
+    /// Makes a handler of changes skip other events, and name the subscription in its warnings.
+    pub(crate) fn set_subscription(&mut self, name: &str) {
+        if let Filter::Changes(changes) = &mut self.filter {
+            changes.subscription = Some(name.to_owned());
+            changes.skips_other_events = true;
+            let substitutions = Substitutions::new(changes.entity(), Some(name));
+            Arc::make_mut(&mut self.upcasts).substitutions = Some(Arc::new(substitutions));
+        }
+    }
+
+    pub(crate) fn set_default_value(&mut self, column: &'static str, value: Value) {
+        let defaults = &mut Arc::make_mut(&mut self.upcasts).defaults;
+        defaults.insert(column, value);
+    }
+
+    pub(crate) fn add_upcast(&mut self, rewrite: Upcast) {
+        Arc::make_mut(&mut self.upcasts).functions.push(rewrite);
+    }
+
+    /// Returns the filter if the handler takes changes.
+    pub(crate) fn changes_mut(&mut self) -> Option<&mut ChangeFilter> {
+        match &mut self.filter {
+            Filter::Changes(changes) => Some(changes),
+            Filter::All | Filter::Custom(_) => None,
+        }
+    }
+
+    /// Returns true if the handler gets `event`, and false if it skips it.
+    pub(super) fn accepts(&self, event: &M) -> Result<bool, DeliveryError> {
+        match &self.filter {
+            Filter::Changes(changes) => changes.accepts(event, &self.upcasts),
+            // A subscription that was created at run time can have any topics.
+            Filter::Custom(topic) if *topic != event.topic() && !self.has_listed_topics => {
+                Err(DeliveryError::failed(format!(
+                    "the handler takes only events of the topic `{topic}`: remove the other topics \
+                     with `hare-outbox subscriptions set-topics`"
+                )))
+            }
+            Filter::All | Filter::Custom(_) => Ok(true),
+        }
+    }
+}
+
+#[async_trait::async_trait]
+impl<M: OutboxEvent> OutboxDelivery<M> for HandlerDelivery<M> {
+    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+        if !self.accepts(event)? {
+            return Ok(Receipt::default());
+        }
+        (self.call)(event.clone(), Arc::clone(&self.upcasts)).await
+    }
+
+    fn skips_without_sending(&self, event: &M) -> bool {
+        matches!(self.accepts(event), Ok(false))
+    }
+
+    fn sends_individually(&self) -> bool {
+        true
+    }
+
+    fn check(&self) -> Result<(), ConfigError> {
+        match &self.filter {
+            Filter::Changes(changes) => changes.check(&self.upcasts),
+            Filter::Custom(topic) if topic.contains(['*', '?']) => ConfigError::check([format!(
+                "the `TOPIC` {} would be a pattern that matches other topics: remove its `*` \
+                     and `?`",
+                quote(topic)
+            )]),
+            Filter::All | Filter::Custom(_) => Ok(()),
+        }
+    }
+}
