@@ -135,10 +135,10 @@ fn decode_row<E: CapturedEntity>(
             Some(image) => image.field(column)?,
             None => Field::Missing(None),
         };
-        if let Field::Missing(default) = &field
-            && !missing_fields.contains(&column.field)
-        {
-            missing_fields.push(column.field);
+        if let Field::Missing(default) = &field {
+            if !missing_fields.contains(&column.field) {
+                missing_fields.push(column.field);
+            }
             // `NotSet` is not a substitute.
             if let Some(image) = image.filter(|_| default.is_some() || !is_partial) {
                 image.record_substitute(column);

@@ -116,8 +116,8 @@ impl<M: OutboxEvent> OutboxDelivery<M> for HandlerDelivery<M> {
         match &self.filter {
             Filter::Changes(changes) => changes.check(&self.upcasts),
             Filter::Custom(topic) if topic.contains(['*', '?']) => ConfigError::check([format!(
-                "the `TOPIC` {} would be a pattern that matches other topics: remove its `*` \
-                     and `?`",
+                "the `TOPIC` {} would be a pattern that matches other topics: remove its `*` and \
+                 `?`",
                 quote(topic)
             )]),
             Filter::All | Filter::Custom(_) => Ok(()),
