@@ -8,6 +8,7 @@ use sea_orm::{DbErr, QueryResult, Statement};
 
 use crate::error::Error;
 use crate::event::topics::TopicFilter;
+use crate::store::queue::backlog::is_pending;
 use crate::store::queue::waiting::DueRange;
 use crate::store::run::{Store, count, or_default};
 use crate::store::sql::table::TableNames;
@@ -52,8 +53,9 @@ fn has_leases_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
     statement!(
         names,
         "SELECT 1 AS held FROM {table} AS o{no_primary}\
-         \nWHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.lease_until >= {now}{topics}\
+         \nWHERE {o_scope}{is_pending} AND o.lease_until >= {now}{topics}\
          \nLIMIT 1",
+        is_pending = is_pending("o."),
         topics = and_topics(names.backend, "o.", topics),
     )
 }
@@ -75,9 +77,10 @@ fn by_relay_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
             names,
             "SELECT w.leased_by, w.lease_until FROM (\
              \n    SELECT o.leased_by, o.lease_until FROM {table} AS o{in_queue_order}\
-             \n    WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {due}{topics}\
+             \n    WHERE {o_scope}{is_pending} AND {due}{topics}\
              \n    ORDER BY {order} LIMIT {limit}\
              \n  ) AS w",
+            is_pending = is_pending("o."),
             due = due.condition(names),
             topics = and_topics(names.backend, "o.", topics),
             order = due.order(names.backend),

@@ -5,6 +5,7 @@ use sea_orm::{QueryResult, Statement};
 use crate::error::Error;
 use crate::event::outage::Outage;
 use crate::event::topics::TopicFilter;
+use crate::store::queue::backlog::is_pending;
 use crate::store::queue::waiting::due_since;
 use crate::store::run::Store;
 use crate::store::sql::conventions::last_error::{outage_condition, outage_error};
@@ -60,9 +61,10 @@ fn outages_statement(
         "SELECT p.last_error, p.topic, MIN(p.since) AS waiting_since FROM (\
          \n  SELECT o.last_error, o.topic, CASE WHEN {outage} THEN {since} END AS since\
          \n  FROM {table} AS o{no_primary}\
-         \n  WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics}{limit}\
+         \n  WHERE {o_scope}{is_pending}{topics}{limit}\
          \n) AS p WHERE p.since IS NOT NULL\
          \nGROUP BY p.last_error, p.topic ORDER BY waiting_since, p.topic LIMIT {max_groups}",
+        is_pending = is_pending("o."),
         outage = outage_condition(),
         since = due_since(names, "o"),
         topics = and_topics(names.backend, "o.", topics),

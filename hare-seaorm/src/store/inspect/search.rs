@@ -29,6 +29,7 @@ use crate::json::JsonText;
 use crate::store::operate::cleanup::FinalState;
 use crate::store::operate::dead_letters::read_subscription;
 use crate::store::operate::operations::{OutboxName, belongs_to_outbox};
+use crate::store::queue::backlog::{is_dead, is_pending};
 use crate::store::queue::waiting::{due_since, has_been_due};
 use crate::store::run::{Store, count, model, or_default};
 use crate::store::sql::conventions::dispatched::{self, is_dispatched};
@@ -68,21 +69,16 @@ pub(crate) enum State {
 }
 
 impl State {
-    /// Returns the condition that the row `o` is in this state. It repeats the predicates of the
-    /// partial indexes, so that the planner can use those indexes.
+    /// Returns the condition that the row `o` is in this state.
     fn condition(self) -> Fragment {
         match self {
-            Self::Pending => {
-                Fragment::text("o.published_at IS NULL AND o.dead_lettered_at IS NULL")
-            }
+            Self::Pending => is_pending("o."),
             Self::Retrying => sql!(
                 "{pending} AND {postponed}",
                 pending = Self::Pending.condition(),
                 postponed = postponed_condition("o."),
             ),
-            Self::Dead => {
-                Fragment::text("o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL")
-            }
+            Self::Dead => is_dead("o."),
             Self::Delivered => Fragment::text("o.published_at IS NOT NULL"),
         }
     }

@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::event::RecordedChanges;
 use crate::event::backlog::Counts;
 use crate::event::topics::TopicFilter;
-use crate::store::queue::backlog::oldest_pending_age;
+use crate::store::queue::backlog::{is_dead, is_pending, oldest_pending_age};
 use crate::store::queue::waiting::{due_since, has_been_due};
 use crate::store::run::{Store, count};
 use crate::store::sql::conventions::last_error::{postponed_condition, unsuccessful_condition};
@@ -109,9 +109,8 @@ fn read_backlog(row: &QueryResult) -> Result<TopicBacklog, DbErr> {
 /// Builds the query for the backlog of each topic. It is a union of three counts: pending events,
 /// pending events that are blocked by a failed event of their key (`held_back`), and dead letters.
 ///
-/// Each branch repeats the predicates of the partial indexes, so that the planner can use those
-/// indexes. The branches group by [`unindexed_topic`] to avoid the index on topics, which also
-/// contains every published event.
+/// The branches group by [`unindexed_topic`] to avoid the index on topics, which also contains
+/// every published event.
 fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
     let waits = table_sql!(
         names,
@@ -128,7 +127,7 @@ fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
          \n    COUNT(CASE WHEN {postponed} AND {waits} THEN 1 END) AS retrying,\
          \n    COUNT(CASE WHEN {unsuccessful} THEN 1 END) AS unsuccessful,\
          \n    0 AS held_back, 0 AS dead_lettered, MIN(CASE WHEN {is_due} THEN o.sequence END) AS lowest\
-         \n  FROM {table} AS o{no_primary} WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
+         \n  FROM {table} AS o{no_primary} WHERE {o_scope}{is_pending}{topics} GROUP BY 1\
          \n  UNION ALL\
          \n  SELECT {topic}, 0, 0, 0, 0, 0, COUNT(*), 0, NULL\
          \n  FROM (\
@@ -137,11 +136,13 @@ fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
          \n      AND (d.dead_lettered_at IS NULL AND {blocker_unsuccessful} OR d.dead_lettered_at IS NOT NULL AND NOT d.releases_key)\
          \n    GROUP BY d.ordering_key\
          \n  ) AS b JOIN {table} AS o{no_primary} ON o.ordering_key = b.ordering_key AND o.sequence > b.sequence\
-         \n  WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
+         \n  WHERE {o_scope}{is_pending}{topics} GROUP BY 1\
          \n  UNION ALL\
          \n  SELECT {topic}, 0, 0, 0, 0, 0, 0, COUNT(*), NULL\
-         \n  FROM {table} AS o{no_primary} WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL{topics} GROUP BY 1\
+         \n  FROM {table} AS o{no_primary} WHERE {o_scope}{is_dead}{topics} GROUP BY 1\
          \n) AS s",
+        is_pending = is_pending("o."),
+        is_dead = is_dead("o."),
         since = due_since(names, "f"),
         is_due = has_been_due(names, "o"),
         postponed = postponed_condition("o."),

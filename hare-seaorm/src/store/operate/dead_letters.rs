@@ -13,6 +13,7 @@ use crate::error::Error;
 use crate::event::subscription::SubscriptionRef;
 use crate::event::topics::TopicFilter;
 use crate::event::{DeadLetter, OutboxEvent};
+use crate::store::queue::backlog::{is_dead, is_pending};
 use crate::store::queue::settle::delete_clause;
 use crate::store::row_security::{Command, Table};
 use crate::store::run::{Store, model};
@@ -238,22 +239,18 @@ fn remove_statement(names: &TableNames, events: &[FailedEvent]) -> Statement {
 ///
 /// `prefix` precedes each column name. It is a table alias with a dot, or empty.
 fn is_in_state(names: &TableNames, prefix: &str, state: FailureState) -> Fragment {
-    let of = Fragment::text(prefix);
     match state {
-        FailureState::DeadLettered => sql!(
-            "{of}published_at IS NULL AND {of}dead_lettered_at IS NOT NULL",
-            of
-        ),
+        FailureState::DeadLettered => is_dead(prefix),
         FailureState::Retrying => sql!(
-            "{of}published_at IS NULL AND {of}dead_lettered_at IS NULL AND {unsuccessful}",
-            of,
+            "{is_pending} AND {unsuccessful}",
+            is_pending = is_pending(prefix),
             unsuccessful = unsuccessful_condition(prefix),
         ),
         FailureState::AwaitingRetry => table_sql!(
             names,
-            "{of}published_at IS NULL AND {of}dead_lettered_at IS NULL AND {postponed} \
-             AND {of}next_attempt_at > {now} AND {of}next_attempt_at <> {parked}",
-            of,
+            "{is_pending} AND {postponed} AND {of}next_attempt_at > {now} AND {of}next_attempt_at <> {parked}",
+            is_pending = is_pending(prefix),
+            of = Fragment::text(prefix),
             postponed = postponed_condition(prefix),
         ),
     }

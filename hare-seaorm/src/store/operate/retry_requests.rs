@@ -12,6 +12,7 @@ use super::dead_letters::{FailedEventFilter, and_ids, matches_filter};
 use super::operations::Action;
 use crate::error::Error;
 use crate::event::topics::TopicPattern;
+use crate::store::queue::backlog::is_pending;
 use crate::store::run::{Store, count};
 use crate::store::sql::conventions::last_error::{outage_condition, unsuccessful_condition};
 use crate::store::sql::conventions::operation::parse_subscription_name;
@@ -157,7 +158,8 @@ fn awaiting_statement(names: &TableNames, filter: &FailedEventFilter) -> Stateme
         "SELECT COUNT(CASE WHEN 1 = 1{topics}{ids} THEN 1 END) AS selected,\
          \n  COUNT(CASE WHEN {unsuccessful}{topics}{ids} THEN 1 END) AS unsuccessful,\
          \n  COUNT(CASE WHEN {outage} THEN 1 END) AS unavailable\
-         \nFROM {table} AS o{no_primary} WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL",
+         \nFROM {table} AS o{no_primary} WHERE {o_scope}{is_pending}",
+        is_pending = is_pending("o."),
         topics = and_all_filters(names.backend, &filter.topics),
         ids = and_ids(filter),
         unsuccessful = unsuccessful_condition("o."),

@@ -1,4 +1,7 @@
-//! Counts the backlog: pending events and dead letters.
+//! Counts the backlog, and defines its terms for all statements that report on it.
+//!
+//! [`is_pending`] and [`is_dead`] repeat the predicates of the partial indexes, so that the planner
+//! can use those indexes.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -14,6 +17,22 @@ use crate::store::run::{Store, count};
 use crate::store::sql::table::TableNames;
 use crate::store::sql::topics::and_topics;
 use crate::store::sql::{Fragment, inline_number, sql, statement, table_sql};
+
+/// Returns the condition that a row is pending. `prefix` is a table alias with a dot, or empty.
+pub(in crate::store) fn is_pending(prefix: &str) -> Fragment {
+    sql!(
+        "{of}published_at IS NULL AND {of}dead_lettered_at IS NULL",
+        of = Fragment::text(prefix)
+    )
+}
+
+/// Returns the condition that a row is a dead letter. For `prefix`, see [`is_pending`].
+pub(in crate::store) fn is_dead(prefix: &str) -> Fragment {
+    sql!(
+        "{of}published_at IS NULL AND {of}dead_lettered_at IS NOT NULL",
+        of = Fragment::text(prefix)
+    )
+}
 
 impl Store {
     /// Counts the unpublished events of these topics. Takes no locks.
@@ -81,7 +100,7 @@ fn receiver_backlogs_statement(
         cases = Fragment::joined("", cases),
         is_due = has_been_due(names, "o"),
         since = due_since(names, "o"),
-        pending = from_unpublished(names, "IS NULL", topics),
+        pending = from_queue(names, &is_pending("o."), topics),
     )
 }
 
@@ -109,23 +128,19 @@ fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
          \n  (SELECT {since} {pending} AND {is_due} ORDER BY o.sequence + 0 LIMIT 1) AS oldest,\
          \n  (SELECT COUNT(*) {dead}) AS dead_lettered,\
          \n  {now} AS hare_now",
-        pending = from_unpublished(names, "IS NULL", topics),
-        dead = from_unpublished(names, "IS NOT NULL", topics),
+        pending = from_queue(names, &is_pending("o."), topics),
+        dead = from_queue(names, &is_dead("o."), topics),
         since = due_since(names, "o"),
         is_due = has_been_due(names, "o"),
     )
 }
 
-/// Returns the `FROM` and `WHERE` clauses for the unpublished events of these topics.
-///
-/// `null_test` applies to `dead_lettered_at`: `IS NULL` selects pending events and `IS NOT NULL`
-/// dead letters. The condition repeats the predicates of the outbox's partial indexes, so that the
-/// planner can use those indexes.
-fn from_unpublished(names: &TableNames, null_test: &str, topics: &TopicFilter) -> Fragment {
+/// Returns the `FROM` and `WHERE` clauses for the rows `o` of these topics that are in `state`.
+fn from_queue(names: &TableNames, state: &Fragment, topics: &TopicFilter) -> Fragment {
     table_sql!(
         names,
-        "FROM {table} AS o{no_primary} WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at {dead}{topics}",
-        dead = Fragment::text(null_test),
+        "FROM {table} AS o{no_primary} WHERE {o_scope}{state}{topics}",
+        state,
         topics = and_topics(names.backend, "o.", topics),
     )
 }

@@ -11,7 +11,7 @@ use uuid::Uuid;
 use crate::error::Error;
 use crate::event::Status;
 use crate::event::subscription::{EventInSubscription, SubscriptionRef, SubscriptionSet};
-use crate::store::queue::backlog::oldest_pending_age;
+use crate::store::queue::backlog::{is_dead, is_pending, oldest_pending_age};
 use crate::store::queue::waiting::{due_since_in_subscription, has_been_due};
 use crate::store::run::{Store, count};
 use crate::store::sql::conventions::dispatched;
@@ -175,11 +175,12 @@ fn work_statement(names: &TableNames, horizon: Duration, except: &[i64]) -> Stat
         names,
         "SELECT s.id FROM {subscription_table} AS s WHERE s.outbox = {outbox_key}{except} AND (\
          \n  SELECT 1 FROM {delivery_table} AS o{in_queue_order}\
-         \n  WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at IS NULL\
+         \n  WHERE o.subscription_id = s.id AND {is_pending}\
          \n    AND (o.next_attempt_at IS NULL OR o.next_attempt_at <= {until} OR o.next_attempt_at = {parked})\
          \n  {order}LIMIT 1\
          \n) IS NOT NULL",
         except,
+        is_pending = is_pending("o."),
         until = names.after(Some(horizon)),
         order = Fragment::text(order),
     )
@@ -190,8 +191,9 @@ fn dead_letters_statement(names: &TableNames, age: Duration) -> Statement {
         names,
         "SELECT s.id, s.name FROM {subscription_table} AS s WHERE s.outbox = {outbox_key} AND (\
          \n  SELECT MIN(o.dead_lettered_at) FROM {delivery_table} AS o{no_primary}\
-         \n  WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL\
+         \n  WHERE o.subscription_id = s.id AND {is_dead}\
          \n) < {before}",
+        is_dead = is_dead("o."),
         before = names.before(age),
     )
 }
@@ -207,14 +209,13 @@ fn of_event_statement(names: &TableNames, id: Uuid) -> Statement {
     )
 }
 
-/// Returns the `FROM` and `WHERE` clauses for the unpublished rows of the subscription `s`.
-/// `null_test` applies to `dead_lettered_at`.
-pub(super) fn from_unpublished(names: &TableNames, null_test: &str) -> Fragment {
+/// Returns the `FROM` and `WHERE` clauses for the rows `o` of the subscription `s` in `state`.
+pub(super) fn from_subscription(names: &TableNames, state: &Fragment) -> Fragment {
     table_sql!(
         names,
         "FROM {delivery_table} AS o{no_primary}\
-         \n    WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at {null_test}",
-        null_test = Fragment::text(null_test),
+         \n    WHERE o.subscription_id = s.id AND {state}",
+        state,
     )
 }
 
@@ -232,8 +233,8 @@ pub(super) fn backlogs_statement(names: &TableNames, filter: &Fragment) -> State
          \n  (SELECT COUNT(*) {dead}) AS dead_lettered\
          \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}{filter}",
         filter,
-        pending = from_unpublished(names, "IS NULL"),
-        dead = from_unpublished(names, "IS NOT NULL"),
+        pending = from_subscription(names, &is_pending("o.")),
+        dead = from_subscription(names, &is_dead("o.")),
         is_due = has_been_due(names, "o"),
         since = due_since_in_subscription(names, "o"),
     )

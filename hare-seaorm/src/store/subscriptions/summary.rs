@@ -9,8 +9,9 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
-use super::overview::{SubscriptionBacklog, backlogs_statement, decode_backlog, from_unpublished};
+use super::overview::{SubscriptionBacklog, backlogs_statement, decode_backlog, from_subscription};
 use crate::error::Error;
+use crate::store::queue::backlog::{is_dead, is_pending};
 use crate::store::queue::waiting::{due_since_in_subscription, has_been_due};
 use crate::store::run::Store;
 use crate::store::sql::conventions::last_error::{outage_condition, postponed_condition};
@@ -98,8 +99,9 @@ fn summary_statement(names: &TableNames) -> Statement {
         table_sql!(
             names,
             "(SELECT o.sequence FROM {delivery_table} AS o{in_queue_order}\
-             \n    WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at IS NULL\
+             \n    WHERE o.subscription_id = s.id AND {is_pending}\
              \n    AND {condition} {order}LIMIT 1)",
+            is_pending = is_pending("o."),
             condition,
             order = Fragment::text(order),
         )
@@ -120,12 +122,13 @@ fn summary_statement(names: &TableNames) -> Statement {
          \nFROM (\
          \n  SELECT s.id, COUNT(o.sequence) AS pending, MIN(o.sequence) AS first_sequence\
          \n  FROM {subscription_table} AS s LEFT JOIN {delivery_table} AS o{no_primary}\
-         \n    ON o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at IS NULL\
+         \n    ON o.subscription_id = s.id AND {is_pending}\
          \n  WHERE s.outbox = {outbox_key} GROUP BY s.id\
          \n) AS b JOIN {subscription_table} AS s ON s.id = b.id",
+        is_pending = is_pending("o."),
         is_due = has_been_due(names, "o"),
         since = due_since_in_subscription(names, "o"),
-        dead = from_unpublished(names, "IS NOT NULL"),
+        dead = from_subscription(names, &is_dead("o.")),
         unavailable = any_pending(outage_condition()),
         retrying = any_pending(is_retrying),
     )
