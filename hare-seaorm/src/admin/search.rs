@@ -14,9 +14,10 @@ use super::{ListedEvent, OutboxAdmin};
 use crate::error::Error;
 use crate::store::Store;
 use crate::store::inspect::events::ListOptions;
-use crate::store::inspect::search::{
-    CountsByMinute, Cursor, FinishedCount, MAX_COUNTED_EVENTS, Operation, RetainedRange,
-    SearchFilter, SearchHit, SearchScope, State,
+use crate::store::inspect::operations::Operation;
+use crate::store::inspect::search::{Cursor, SearchFilter, SearchHit, SearchScope, State};
+use crate::store::inspect::statistics::{
+    CountsByMinute, FinishedCount, MAX_COUNTED_EVENTS, RetainedRange,
 };
 use crate::store::operate::cleanup::FinalState;
 

@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::event::outage::Outage;
 use crate::event::topics::TopicFilter;
 use crate::store::Store;
-use crate::store::inspect::search::{
+use crate::store::inspect::statistics::{
     CountsByMinute, ErrorGroup, FinishedCount, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS,
     UndeliveredCounts,
 };
@@ -272,7 +272,7 @@ fn events_in(counts: &CountsByMinute, epoch_minute: i64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use crate::store::inspect::search;
+    use crate::store::inspect::statistics;
 
     use super::*;
 
@@ -298,7 +298,7 @@ mod tests {
             due_since: Some(time(minute - 2)),
         };
         RecentActivity {
-            retained: search::RetainedRange {
+            retained: statistics::RetainedRange {
                 since: Some(time(first_delivery)),
                 now: time(NOW),
             },

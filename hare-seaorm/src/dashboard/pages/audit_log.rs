@@ -12,7 +12,8 @@ use crate::dashboard::html::{Html, html};
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
-use crate::store::inspect::search::{MAX_COUNTED_EVENTS, SearchFilter};
+use crate::store::inspect::search::SearchFilter;
+use crate::store::inspect::statistics::MAX_COUNTED_EVENTS;
 
 const MAX_CHANGES_ON_OVERVIEW: usize = 10;
 

@@ -10,8 +10,7 @@ use crate::dashboard::html::{Html, html};
 use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
-use crate::store::inspect::search::MAX_LISTED_OPERATIONS;
-use crate::store::inspect::search::Operation;
+use crate::store::inspect::operations::{MAX_LISTED_OPERATIONS, Operation};
 use crate::store::operate::operations::SINGLE_EVENT_PREFIX;
 
 /// Renders the latest operator actions, newest first.

@@ -22,7 +22,7 @@ use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
 use crate::outbox::Status;
-use crate::store::inspect::search::{ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS};
+use crate::store::inspect::statistics::{ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS};
 use crate::store::sql::conventions::last_error::is_outage;
 
 /// The maximum number of alerts of one kind. Retrying events and overdue topics each have this

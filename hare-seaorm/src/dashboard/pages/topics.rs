@@ -14,7 +14,7 @@ use crate::dashboard::stats::OutboxStats;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
-use crate::store::inspect::search::{MAX_SCANNED_EVENTS, UndeliveredCounts};
+use crate::store::inspect::statistics::{MAX_SCANNED_EVENTS, UndeliveredCounts};
 
 const MAX_TOPICS_ON_OVERVIEW: usize = 25;
 const MAX_PAUSES_ON_OVERVIEW: usize = 5;

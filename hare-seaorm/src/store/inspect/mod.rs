@@ -3,7 +3,11 @@
 pub(crate) mod budget;
 pub(crate) mod events;
 pub(crate) mod leases;
+#[cfg(feature = "dashboard")]
+pub(crate) mod operations;
 mod outages;
 #[cfg(feature = "dashboard")]
 pub(crate) mod search;
+#[cfg(feature = "dashboard")]
+pub(crate) mod statistics;
 pub(crate) mod status;
