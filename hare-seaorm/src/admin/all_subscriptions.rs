@@ -9,7 +9,6 @@ use uuid::Uuid;
 use super::queues::limit_page;
 use super::{Counts, Outage, OutboxAdmin, RetryingEvents, SubscriptionStatus, TopicPause};
 use crate::error::Error;
-use crate::event::subscription::SubscriptionSet;
 use crate::outbox::{self, DeadLetter};
 use crate::relay::{DeadLetterFilter, Retried, Scope};
 use crate::store::check::survey::Survey;
@@ -89,13 +88,8 @@ impl AllSubscriptions {
         // instead of not at all.
         let table = self.admin.with_scope(Scope::Undispatched);
         let mut undispatched = table.status().await?;
-        let mut subscriptions = table.subscriptions().await?;
+        let (set, mut subscriptions) = table.read_subscriptions().await?;
         let (store, topics) = table.outbox.checked_store()?;
-        let set = if subscriptions.is_empty() {
-            SubscriptionSet::default()
-        } else {
-            store.subscriptions().await?
-        };
         let mut status = CombinedStatus::default();
         if let Some(name) = self.admin.subscription_name() {
             let selected = store.require_subscription(name).await?;

@@ -199,7 +199,10 @@ impl OutboxAdmin {
             let outbox = self.for_queue(queue.subscription.as_ref()).outbox;
             let filter = queue.filter(state);
             match action {
-                BulkAction::Retry => *affected += outbox.retry_failed(filter).await?,
+                BulkAction::Retry => {
+                    outbox.check_retry().await?;
+                    *affected += outbox.retry_failed(filter).await?;
+                }
                 BulkAction::Delete => outbox.remove_failed(filter, affected).await?,
                 BulkAction::DeadLetter => outbox.dead_letter_failed(filter, affected).await?,
             }

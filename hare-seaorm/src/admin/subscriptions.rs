@@ -8,7 +8,7 @@ use super::OutboxAdmin;
 use crate::capture::Report;
 use crate::check::deploys::Writers;
 use crate::error::Error;
-use crate::event::subscription::{Start, StoredSubscription};
+use crate::event::subscription::{Start, StoredSubscription, SubscriptionSet};
 use crate::event::topics::quote_list;
 use crate::relay::Scope;
 use crate::store::check::survey::Survey;
@@ -56,9 +56,17 @@ impl OutboxAdmin {
     /// # Cancel safety
     /// This method is cancel safe. It only reads.
     pub async fn subscriptions(&self) -> Result<Vec<SubscriptionStatus>, Error> {
+        let (_stored, subscriptions) = self.read_subscriptions().await?;
+        Ok(subscriptions)
+    }
+
+    /// Like [`subscriptions`](Self::subscriptions), but also returns them as they are stored.
+    pub(super) async fn read_subscriptions(
+        &self,
+    ) -> Result<(SubscriptionSet, Vec<SubscriptionStatus>), Error> {
         let store = self.store()?;
         if !store.has_subscription_tables().await? {
-            return Ok(Vec::new());
+            return Ok((SubscriptionSet::default(), Vec::new()));
         }
         let set = store.subscriptions().await?;
         let backlogs = store.subscription_backlogs().await?;
@@ -81,7 +89,7 @@ impl OutboxAdmin {
         };
         let mut subscriptions = Vec::from_iter(set.list.iter().filter_map(status));
         subscriptions.sort_unstable_by(|one, other| one.name.cmp(&other.name));
-        Ok(subscriptions)
+        Ok((set, subscriptions))
     }
 
     /// Returns a handle for one subscription. `name` can be a former name.

@@ -178,12 +178,10 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     }
 
     /// Makes the selected events due immediately, in batches, and wakes relays. Returns the number
-    /// of retried events.
+    /// of retried events. Call [`check_retry`](Self::check_retry) first.
     pub(crate) async fn retry_failed(&self, selection: FailedEventFilter) -> Result<u64, Error> {
-        self.options.check(self.wakeup_problems())?;
         let wakeups = self.wakeups();
         let store = &self.store();
-        store.require_queue(&[Command::Update]).await?;
         let state = selection.state;
         let mut retried = 0;
         let mut signals = SignalBatch::default();

@@ -21,6 +21,12 @@ pub(crate) struct Retried {
 }
 
 impl<E: OutboxEntity> OutboxHandle<E> {
+    /// Checks the options, the wakeups and the row-level security policies that a retry needs.
+    pub(crate) async fn check_retry(&self) -> Result<(), Error> {
+        self.options.check(self.wakeup_problems())?;
+        self.store().require_queue(&[Command::Update]).await
+    }
+
     /// Makes the selected events due, and records the retry with `description`.
     ///
     /// The events of an outage are due already, so a retry that changes none is recorded too if an
@@ -30,9 +36,8 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         selection: FailedEventFilter,
         description: String,
     ) -> Result<Retried, Error> {
-        self.options.check(self.wakeup_problems())?;
+        self.check_retry().await?;
         let store = self.store();
-        store.require_queue(&[Command::Update]).await?;
         let failed = store.count_failed(&selection).await?;
         let is_probe_only = failed.events == 0;
         if is_probe_only
