@@ -75,7 +75,7 @@ async fn the_status_counts_each_state_by_topic(t: TestDb) {
         &format!("attempts = 1, next_attempt_at = {}", at(&t, 60.0)),
     )
     .await;
-    set(&t, fresh, &format!("created_at = {}", at(&t, -7000.0))).await;
+    set(&t, fresh, &format!("created_at = {}", at(&t, -50.0))).await;
     set(&t, other, &format!("created_at = {}", at(&t, -5000.0))).await;
     let status = admin.status().await.unwrap();
     assert_eq!(state_counts(&status.total), [5, 1, 1, 2]);
@@ -95,9 +95,10 @@ async fn the_status_counts_each_state_by_topic(t: TestDb) {
     let age = |counts: &Counts| counts.oldest_pending_age.map(|age| age.as_secs() / 50 * 50);
     assert_eq!(
         age(&status.total),
-        Some(100),
-        "the age is that of the pending event with the lowest sequence"
+        Some(5000),
+        "the age is the highest among the topics"
     );
+    assert_eq!(age(&status.topics["shop.order"]), Some(100));
     assert_eq!(age(&status.topics["other"]), Some(5000));
     assert_eq!(age(&status.topics["only.dead"]), None);
     let filtered = admin.topics(["o*"]).status().await.unwrap();

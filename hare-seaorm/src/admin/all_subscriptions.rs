@@ -50,10 +50,8 @@ pub struct CombinedStatus {
 impl CombinedStatus {
     fn add_topics(&mut self, topics: BTreeMap<String, Counts>) {
         for (topic, counts) in topics {
-            for sum in [self.topics.entry(topic).or_default(), &mut self.total] {
-                sum.add(&counts);
-                sum.oldest_pending_age = sum.oldest_pending_age.max(counts.oldest_pending_age);
-            }
+            self.topics.entry(topic).or_default().add(&counts);
+            self.total.add(&counts);
         }
     }
 }

@@ -202,19 +202,10 @@ impl OutboxAdmin {
         store.require_queue(&[]).await?;
         let backlogs = store.backlog_by_topic(&topics).await?;
         self.outbox.warn_about_subscriptions().await;
-        // Take the total's `oldest_pending_age` from the topic whose first due event has the lowest
-        // sequence. A topic whose events are all delayed has no `first_due_sequence`, and
-        // `i64::MAX` sorts it last. Its age, which is 0, is used only if no topic has a due event.
-        let first_in_line = backlogs
-            .values()
-            .filter(|backlog| backlog.counts.pending > 0)
-            .min_by_key(|backlog| backlog.first_due_sequence.unwrap_or(i64::MAX));
         let mut status = OutboxStatus::default();
-        status.total.oldest_pending_age =
-            first_in_line.and_then(|backlog| backlog.counts.oldest_pending_age);
-        for (topic, backlog) in backlogs {
-            status.total.add(&backlog.counts);
-            status.topics.insert(topic, backlog.counts);
+        for (topic, counts) in backlogs {
+            status.total.add(&counts);
+            status.topics.insert(topic, counts);
         }
         if status.total.retrying + status.total.retry_due > 0 {
             status.outages = store.find_outages(&topics, None).await?;

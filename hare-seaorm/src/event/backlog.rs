@@ -11,7 +11,7 @@ pub struct Backlog {
     /// It includes events that are in flight, delayed, waiting for a retry, or blocked by an
     /// earlier event of their key.
     pub pending: u64,
-    /// How long the first pending event, by sequence, has been due.
+    /// The longest time that a pending event has been due.
     ///
     /// The age is measured from when the event was written or, for a delayed event, from its
     /// scheduled time. It is `None` if no event is pending, and zero if all pending events are
@@ -40,14 +40,14 @@ pub struct Counts {
     /// The number of pending events that are blocked by a dead letter or a retrying event of their
     /// ordering key.
     pub held_back: u64,
-    /// How long the first pending event has been due, as in [`Backlog::oldest_pending_age`].
+    /// The longest time that a pending event has been due, as in [`Backlog::oldest_pending_age`].
     pub oldest_pending_age: Option<Duration>,
     /// The number of dead letters.
     pub dead_lettered: u64,
 }
 
 impl Counts {
-    /// Adds the counts of `other`. `oldest_pending_age` is left unchanged.
+    /// Adds the counts of `other`, and keeps the higher age.
     pub(crate) fn add(&mut self, other: &Self) {
         self.pending += other.pending;
         self.leased += other.leased;
@@ -55,6 +55,7 @@ impl Counts {
         self.retrying += other.retrying;
         self.retry_due += other.retry_due;
         self.held_back += other.held_back;
+        self.oldest_pending_age = self.oldest_pending_age.max(other.oldest_pending_age);
         self.dead_lettered += other.dead_lettered;
     }
 }

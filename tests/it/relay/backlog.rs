@@ -66,8 +66,8 @@ async fn the_backlog_counts_each_state_in_one_statement(t: TestDb) {
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn the_age_uses_the_lowest_pending_sequence_and_the_database_clock(t: TestDb) {
-    let [published, dead, first, older] = write_keys(&t, [""; 4]).await;
+async fn the_age_uses_the_earliest_due_time_and_the_database_clock(t: TestDb) {
+    let [published, dead, first, second] = write_keys(&t, [""; 4]).await;
     set(
         &t,
         published,
@@ -84,7 +84,6 @@ async fn the_age_uses_the_lowest_pending_sequence_and_the_database_clock(t: Test
     )
     .await;
     set(&t, first, &format!("created_at = {}", at(&t, -100.0))).await;
-    set(&t, older, &format!("created_at = {}", at(&t, -70_000.0))).await;
     let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
     let age = || async {
         relay
@@ -101,6 +100,7 @@ async fn the_age_uses_the_lowest_pending_sequence_and_the_database_clock(t: Test
     let an_hour_later = age().await;
     assert!((3699.9..3730.0).contains(&an_hour_later), "{an_hour_later}");
     // A delayed event ages from its due time. Until then, the other events determine the age.
+    set(&t, second, &format!("created_at = {}", at(&t, 3_000.0))).await;
     set(
         &t,
         first,
@@ -114,12 +114,14 @@ async fn the_age_uses_the_lowest_pending_sequence_and_the_database_clock(t: Test
     let age_since_due = age().await;
     assert!((1799.9..1830.0).contains(&age_since_due), "{age_since_due}");
     set(&t, first, &format!("next_attempt_at = {}", at(&t, 7_200.0))).await;
-    let age_of_older = age().await;
-    assert!(
-        (73_599.9..73_630.0).contains(&age_of_older),
-        "{age_of_older}"
-    );
-    set(&t, older, &format!("next_attempt_at = {}", at(&t, 7_200.0))).await;
+    let age_of_second = age().await;
+    assert!((599.9..630.0).contains(&age_of_second), "{age_of_second}");
+    set(
+        &t,
+        second,
+        &format!("next_attempt_at = {}", at(&t, 7_200.0)),
+    )
+    .await;
     assert_eq!(
         relay.backlog().await.unwrap().oldest_pending_age,
         Some(Duration::ZERO),

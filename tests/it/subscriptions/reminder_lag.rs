@@ -81,6 +81,30 @@ async fn the_scheduled_wait_is_not_part_of_a_subscriptions_lag(t: TestDb) {
     }
 }
 
+#[on_every_backend]
+async fn a_reminder_that_has_just_become_due_does_not_hide_an_older_event(t: TestDb) {
+    write_reminder(&t).await;
+    let stuck = write_messages(&t, [message("reminder")]).await[0];
+    set(&t, stuck, &format!("created_at = {}", at(&t, -3_600.0))).await;
+    let assert_is_an_hour = |age: Option<Duration>, source: &str| {
+        let is_an_hour = age.is_some_and(|age| (59 * MINUTE..63 * MINUTE).contains(&age));
+        assert!(is_an_hour, "{age:?} in {source}");
+    };
+    let direct = relay(&t.db, MemoryDelivery::new());
+    let backlog = direct.backlog().await.unwrap();
+    assert_is_an_hour(backlog.oldest_pending_age, "the backlog");
+    let status = admin(&t).status().await.unwrap();
+    assert_is_an_hour(status.total.oldest_pending_age, "the outbox's status");
+
+    let (relay, [mail]) = relay_for(&t.db, ["mail"]);
+    mail.fail_when(|_| Some(DeliveryError::throttled("429", MINUTE)));
+    flush(&relay).await;
+    assert_is_an_hour(status_of(&t, "mail").await.lag, "the list of subscriptions");
+    let subscription = admin(&t).subscription("mail").await.unwrap();
+    let status = subscription.status().await.unwrap();
+    assert_is_an_hour(status.total.oldest_pending_age, "the subscription's status");
+}
+
 #[on_backends(sqlite)]
 async fn the_scheduled_wait_does_not_count_towards_max_unavailable(t: TestDb) {
     for error in [

@@ -77,7 +77,7 @@ const GAUGES: &[(&str, &str)] = &[
     ),
     (
         "hare_outbox_oldest_pending_seconds",
-        "Lag: how long the first pending event has been due, or 0 if there is none",
+        "Lag: how long the oldest pending event has been due, or 0 if there is none",
     ),
     (
         "hare_outbox_dead_letters",
@@ -101,7 +101,7 @@ const GAUGES: &[(&str, &str)] = &[
     ),
     (
         "hare_outbox_receiver_lag_seconds",
-        "How long the receiver's first pending event has been due, or 0 if there is none",
+        "How long the receiver's oldest pending event has been due, or 0 if there is none",
     ),
     (
         "hare_outbox_subscription_dead_letters",

@@ -1,50 +1,52 @@
 //! Counts undelivered events, or the changes in an audit log, by topic.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbErr, QueryResult, Statement};
 
 use crate::error::Error;
 use crate::event::RecordedChanges;
 use crate::event::backlog::Counts;
 use crate::event::topics::TopicFilter;
-use crate::store::queue::backlog::{is_dead, is_pending, oldest_pending_age};
+use crate::store::queue::backlog::{
+    grouped_statement, is_dead, is_pending, oldest_pending_age, undelayed_since,
+};
 use crate::store::queue::waiting::{due_since, has_been_due};
 use crate::store::run::{Store, count};
 use crate::store::sql::conventions::last_error::{postponed_condition, unsuccessful_condition};
 use crate::store::sql::table::TableNames;
 use crate::store::sql::topics::{and_topics, and_topics_indexed, unindexed_topic};
-use crate::store::sql::{statement, table_sql};
-
-/// The unpublished events of one topic.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct TopicBacklog {
-    pub(crate) counts: Counts,
-    /// The lowest sequence among the pending events that are not delayed. `None` if there are none.
-    pub(crate) first_due_sequence: Option<i64>,
-}
+use crate::store::sql::{sql, statement, table_sql};
 
 impl Store {
-    /// Counts the unpublished events of these topics in a single statement. Topics that have none
-    /// are omitted. Takes no locks.
+    /// Counts the unpublished events of these topics. Topics that have none are omitted. Takes no
+    /// locks.
+    ///
+    /// The counts come from one statement. A second one measures the ages if the first due event of
+    /// a topic was delayed, because another event may then have been due for longer.
     pub(crate) async fn backlog_by_topic(
         &self,
         topics: &TopicFilter,
-    ) -> Result<BTreeMap<String, TopicBacklog>, Error> {
+    ) -> Result<BTreeMap<String, Counts>, Error> {
+        const DURING: &str = "counting the backlog";
         let statement = backlog_statement(&self.names, topics);
-        let read = |row: &QueryResult| Ok((row.try_get("", "topic")?, read_backlog(row)?));
-        let mut backlogs: BTreeMap<String, TopicBacklog> = BTreeMap::new();
-        for (topic, partial) in self.all("counting the backlog", statement, read).await? {
-            // The query returns up to three rows per topic: for its pending events, its blocked
-            // events and its dead letters. Add up their counts. Only the row of pending events sets
-            // `oldest_pending_age` and `first_due_sequence`, so `or` picks that row's values.
-            let total = backlogs.entry(topic).or_default();
-            total.counts.add(&partial.counts);
-            total.counts.oldest_pending_age = total
-                .counts
-                .oldest_pending_age
-                .or(partial.counts.oldest_pending_age);
-            total.first_due_sequence = total.first_due_sequence.or(partial.first_due_sequence);
+        let mut backlogs: BTreeMap<String, Counts> = BTreeMap::new();
+        let mut are_ages_known = true;
+        // A topic has up to three rows: for its pending events, blocked events and dead letters.
+        for (topic, counts, is_age_known) in self.all(DURING, statement, read_backlog).await? {
+            backlogs.entry(topic).or_default().add(&counts);
+            are_ages_known &= is_age_known;
+        }
+        if !are_ages_known {
+            let statement = ages_statement(&self.names, topics);
+            for (topic, age) in self.all(DURING, statement, read_age).await? {
+                // Events may have been written or delivered between the two statements.
+                if let Some(counts) = backlogs.get_mut(&topic).filter(|counts| counts.pending > 0) {
+                    counts.oldest_pending_age = age;
+                }
+            }
         }
         Ok(backlogs)
     }
@@ -89,21 +91,35 @@ fn recorded_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
     )
 }
 
-fn read_backlog(row: &QueryResult) -> Result<TopicBacklog, DbErr> {
+/// Decodes a topic, its counts, and whether their age is known. An unknown age is zero.
+fn read_backlog(row: &QueryResult) -> Result<(String, Counts, bool), DbErr> {
     let count = |column| count(row, column);
-    Ok(TopicBacklog {
-        counts: Counts {
-            pending: count("pending")?,
-            leased: count("leased")?,
-            waiting: count("waiting")?,
-            retrying: count("retrying")?,
-            retry_due: count("unsuccessful")?.saturating_sub(count("retrying")?),
-            held_back: count("held_back")?,
-            oldest_pending_age: oldest_pending_age(row)?,
-            dead_lettered: count("dead_lettered")?,
-        },
-        first_due_sequence: row.try_get("", "lowest")?,
-    })
+    let (topic, oldest_pending_age) = read_age(row)?;
+    let counts = Counts {
+        pending: count("pending")?,
+        leased: count("leased")?,
+        waiting: count("waiting")?,
+        retrying: count("retrying")?,
+        retry_due: count("unsuccessful")?.saturating_sub(count("retrying")?),
+        held_back: count("held_back")?,
+        oldest_pending_age,
+        dead_lettered: count("dead_lettered")?,
+    };
+    let first_due: Option<i64> = row.try_get("", "lowest")?;
+    let oldest: Option<DateTimeUtc> = row.try_get("", "oldest")?;
+    Ok((topic, counts, first_due.is_none() || oldest.is_some()))
+}
+
+fn read_age(row: &QueryResult) -> Result<(String, Option<Duration>), DbErr> {
+    Ok((row.try_get("", "topic")?, oldest_pending_age(row)?))
+}
+
+fn ages_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
+    let topic = sql!(
+        "{topic} AS topic",
+        topic = unindexed_topic(names.backend, "o.")
+    );
+    grouped_statement(names, topics, &topic)
 }
 
 /// Builds the query for the backlog of each topic. It is a union of three counts: pending events,
@@ -143,7 +159,7 @@ fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
          \n) AS s",
         is_pending = is_pending("o."),
         is_dead = is_dead("o."),
-        since = due_since(names, "f"),
+        since = undelayed_since(&due_since(names, "f"), "f"),
         is_due = has_been_due(names, "o"),
         postponed = postponed_condition("o."),
         unsuccessful = unsuccessful_condition("o."),
@@ -161,5 +177,6 @@ mod tests {
     reviewed_queue_sql!(|names| vec![
         backlog_statement(names, &TopicFilter::default()),
         recorded_statement(names, &TopicFilter::default()),
+        ages_statement(names, &TopicFilter::default()),
     ]);
 }

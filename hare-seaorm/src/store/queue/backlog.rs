@@ -2,6 +2,10 @@
 //!
 //! [`is_pending`] and [`is_dead`] repeat the predicates of the partial indexes, so that the planner
 //! can use those indexes.
+//!
+//! The *oldest* pending event is the one that has been due for the [longest time](earliest_due). A
+//! scheduled or retried event can have a lower sequence, although it became due later. Tested in
+//! `tests/it/subscriptions/reminder_lag.rs`.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -31,6 +35,29 @@ pub(in crate::store) fn is_dead(prefix: &str) -> Fragment {
     sql!(
         "{of}published_at IS NULL AND {of}dead_lettered_at IS NOT NULL",
         of = Fragment::text(prefix)
+    )
+}
+
+/// Returns an aggregate for the time at which the oldest of the pending rows `o` became due, or
+/// null if none is due. `since` is their [`due_since`].
+pub(in crate::store) fn earliest_due(names: &TableNames, since: &Fragment) -> Fragment {
+    sql!(
+        "MIN(CASE WHEN {is_due} THEN {since} END)",
+        is_due = has_been_due(names, "o"),
+        since
+    )
+}
+
+/// Returns an expression for `since`, the [`due_since`] of the row `alias`, or null if the row
+/// became due later than it was written.
+///
+/// On the first due row by sequence, it is a shortcut for [`earliest_due`], because the other rows
+/// were written later. In a subscription, that aggregate looks up the event of almost every row.
+pub(in crate::store) fn undelayed_since(since: &Fragment, alias: &str) -> Fragment {
+    sql!(
+        "CASE WHEN {since} = {of}.created_at THEN {of}.created_at END",
+        since,
+        of = Fragment::text(alias)
     )
 }
 
@@ -92,14 +119,26 @@ fn receiver_backlogs_statement(
             index = inline_number(index),
         )
     });
+    let receiver = sql!(
+        "CASE{cases} ELSE -1 END AS receiver",
+        cases = Fragment::joined("", cases)
+    );
+    grouped_statement(names, topics, &receiver)
+}
+
+/// Builds a query for the [age](oldest_pending_age) of the pending events `o`, grouped by `column`.
+pub(in crate::store) fn grouped_statement(
+    names: &TableNames,
+    topics: &TopicFilter,
+    column: &Fragment,
+) -> Statement {
     statement!(
         names,
-        "SELECT CASE{cases} ELSE -1 END AS receiver, COUNT(*) AS pending,\
-         \n  MIN(CASE WHEN {is_due} THEN {since} END) AS oldest, {now} AS hare_now\
+        "SELECT {column}, COUNT(*) AS pending,\
+         \n  {oldest} AS oldest, {now} AS hare_now\
          \n{pending} GROUP BY 1",
-        cases = Fragment::joined("", cases),
-        is_due = has_been_due(names, "o"),
-        since = due_since(names, "o"),
+        column,
+        oldest = earliest_due(names, &due_since(names, "o")),
         pending = from_queue(names, &is_pending("o."), topics),
     )
 }
@@ -117,21 +156,17 @@ pub(in crate::store) fn oldest_pending_age(row: &QueryResult) -> Result<Option<D
     Ok((count(row, "pending")? > 0).then_some(age.unwrap_or_default()))
 }
 
-/// Builds the query for the [`Backlog`]. Its `oldest` column is the time at which the first pending
-/// event became due, ignoring events that are still delayed.
 fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
-    // Order by `sequence + 0`, which cannot use the primary key. A scan in primary key order would
-    // read all older published events before it reached a pending one.
     statement!(
         names,
-        "SELECT (SELECT COUNT(*) {pending}) AS pending,\
-         \n  (SELECT {since} {pending} AND {is_due} ORDER BY o.sequence + 0 LIMIT 1) AS oldest,\
+        "SELECT COUNT(*) AS pending,\
+         \n  {oldest} AS oldest,\
          \n  (SELECT COUNT(*) {dead}) AS dead_lettered,\
-         \n  {now} AS hare_now",
+         \n  {now} AS hare_now\
+         \n{pending}",
+        oldest = earliest_due(names, &due_since(names, "o")),
         pending = from_queue(names, &is_pending("o."), topics),
         dead = from_queue(names, &is_dead("o."), topics),
-        since = due_since(names, "o"),
-        is_due = has_been_due(names, "o"),
     )
 }
 

@@ -11,7 +11,9 @@ use uuid::Uuid;
 use crate::error::Error;
 use crate::event::Status;
 use crate::event::subscription::{EventInSubscription, SubscriptionRef, SubscriptionSet};
-use crate::store::queue::backlog::{is_dead, is_pending, oldest_pending_age};
+use crate::store::queue::backlog::{
+    earliest_due, is_dead, is_pending, oldest_pending_age, undelayed_since,
+};
 use crate::store::queue::waiting::{due_since_in_subscription, has_been_due};
 use crate::store::run::{Store, count};
 use crate::store::sql::conventions::dispatched;
@@ -221,22 +223,22 @@ pub(super) fn from_subscription(names: &TableNames, state: &Fragment) -> Fragmen
 
 /// `filter` is empty, or a condition on the subscription `s` that starts with ` AND`.
 pub(super) fn backlogs_statement(names: &TableNames, filter: &Fragment) -> Statement {
-    // The minimum looks up the event of almost every row. It is not needed if the first due event
-    // has been due since it was written, because the others were written later.
+    let since = due_since_in_subscription(names, "o");
     statement!(
         names,
         "SELECT s.id, s.created_at, s.served_at, {now} AS hare_now,\
          \n  (SELECT COUNT(*) {pending}) AS pending,\
          \n  COALESCE(\
-         \n    (SELECT CASE WHEN {since} = o.created_at THEN o.created_at END {pending} AND {is_due} ORDER BY o.sequence + 0 LIMIT 1),\
-         \n    (SELECT MIN(CASE WHEN {is_due} THEN {since} END) {pending})) AS oldest,\
+         \n    (SELECT {undelayed} {pending} AND {is_due} ORDER BY o.sequence + 0 LIMIT 1),\
+         \n    (SELECT {earliest} {pending})) AS oldest,\
          \n  (SELECT COUNT(*) {dead}) AS dead_lettered\
          \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}{filter}",
         filter,
         pending = from_subscription(names, &is_pending("o.")),
         dead = from_subscription(names, &is_dead("o.")),
         is_due = has_been_due(names, "o"),
-        since = due_since_in_subscription(names, "o"),
+        undelayed = undelayed_since(&since, "o"),
+        earliest = earliest_due(names, &since),
     )
 }
 
