@@ -37,7 +37,7 @@ pub struct Counts {
     /// The number of pending events that are blocked by a dead letter or a retrying event of their
     /// ordering key.
     pub held_back: u64,
-    /// How long the first pending event, by sequence, has been due.
+    /// The longest time that a pending event has been due.
     ///
     /// The age is measured from when the event was written or, for a delayed event, from its
     /// scheduled time. It is `None` if no event is pending, and zero if all pending events are
@@ -48,7 +48,7 @@ pub struct Counts {
 }
 
 impl Counts {
-    /// Adds the counts of `other`. `oldest_pending_age` is left unchanged.
+    /// Adds the counts of `other`, and keeps the higher age.
     pub(crate) fn add(&mut self, other: &Self) {
         self.pending += other.pending;
         self.leased += other.leased;
@@ -56,6 +56,7 @@ impl Counts {
         self.retrying += other.retrying;
         self.retry_due += other.retry_due;
         self.held_back += other.held_back;
+        self.oldest_pending_age = self.oldest_pending_age.max(other.oldest_pending_age);
         self.dead_lettered += other.dead_lettered;
     }
 }

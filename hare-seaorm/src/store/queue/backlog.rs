@@ -1,4 +1,11 @@
-//! Counts the backlog: pending events and dead letters.
+//! Counts the backlog, and defines its terms for all statements that report on it.
+//!
+//! [`is_pending`] and [`is_dead`] repeat the predicates of the partial indexes, so that the planner
+//! can use those indexes.
+//!
+//! The *oldest* pending event is the one that has been due for the [longest time](earliest_due). A
+//! scheduled or retried event can have a lower sequence, although it became due later. Tested in
+//! `tests/it/subscriptions/reminder_lag.rs`.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -14,6 +21,45 @@ use crate::store::run::{Store, count};
 use crate::store::sql::table::TableNames;
 use crate::store::sql::topics::and_topics;
 use crate::store::sql::{Fragment, inline_number, sql, statement, table_sql};
+
+/// Returns the condition that a row is pending. `prefix` is a table alias with a dot, or empty.
+pub(in crate::store) fn is_pending(prefix: &str) -> Fragment {
+    sql!(
+        "{of}published_at IS NULL AND {of}dead_lettered_at IS NULL",
+        of = Fragment::text(prefix)
+    )
+}
+
+/// Returns the condition that a row is a dead letter. For `prefix`, see [`is_pending`].
+pub(in crate::store) fn is_dead(prefix: &str) -> Fragment {
+    sql!(
+        "{of}published_at IS NULL AND {of}dead_lettered_at IS NOT NULL",
+        of = Fragment::text(prefix)
+    )
+}
+
+/// Returns an aggregate for the time at which the oldest of the pending rows `o` became due, or
+/// null if none is due. `since` is their [`due_since`].
+pub(in crate::store) fn earliest_due(names: &TableNames, since: &Fragment) -> Fragment {
+    sql!(
+        "MIN(CASE WHEN {is_due} THEN {since} END)",
+        is_due = has_been_due(names, "o"),
+        since
+    )
+}
+
+/// Returns an expression for `since`, the [`due_since`] of the row `alias`, or null if the row
+/// became due later than it was written.
+///
+/// On the first due row by sequence, it is a shortcut for [`earliest_due`], because the other rows
+/// were written later. In a subscription, that aggregate looks up the event of almost every row.
+pub(in crate::store) fn undelayed_since(since: &Fragment, alias: &str) -> Fragment {
+    sql!(
+        "CASE WHEN {since} = {of}.created_at THEN {of}.created_at END",
+        since,
+        of = Fragment::text(alias)
+    )
+}
 
 impl Store {
     /// Counts the unpublished events of these topics. Takes no locks.
@@ -73,15 +119,27 @@ fn receiver_backlogs_statement(
             index = inline_number(index),
         )
     });
+    let receiver = sql!(
+        "CASE{cases} ELSE -1 END AS receiver",
+        cases = Fragment::joined("", cases)
+    );
+    grouped_statement(names, topics, &receiver)
+}
+
+/// Builds a query for the [age](oldest_pending_age) of the pending events `o`, grouped by `column`.
+pub(in crate::store) fn grouped_statement(
+    names: &TableNames,
+    topics: &TopicFilter,
+    column: &Fragment,
+) -> Statement {
     statement!(
         names,
-        "SELECT CASE{cases} ELSE -1 END AS receiver, COUNT(*) AS pending,\
-         \n  MIN(CASE WHEN {is_due} THEN {since} END) AS oldest, {now} AS hare_now\
+        "SELECT {column}, COUNT(*) AS pending,\
+         \n  {oldest} AS oldest, {now} AS hare_now\
          \n{pending} GROUP BY 1",
-        cases = Fragment::joined("", cases),
-        is_due = has_been_due(names, "o"),
-        since = due_since(names, "o"),
-        pending = from_unpublished(names, "IS NULL", topics),
+        column,
+        oldest = earliest_due(names, &due_since(names, "o")),
+        pending = from_queue(names, &is_pending("o."), topics),
     )
 }
 
@@ -98,34 +156,26 @@ pub(in crate::store) fn oldest_pending_age(row: &QueryResult) -> Result<Option<D
     Ok((count(row, "pending")? > 0).then_some(age.unwrap_or_default()))
 }
 
-/// Builds the query for the [`Backlog`]. Its `oldest` column is the time at which the first pending
-/// event became due, ignoring events that are still delayed.
 fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
-    // Order by `sequence + 0`, which cannot use the primary key. A scan in primary key order would
-    // read all older published events before it reached a pending one.
     statement!(
         names,
-        "SELECT (SELECT COUNT(*) {pending}) AS pending,\
-         \n  (SELECT {since} {pending} AND {is_due} ORDER BY o.sequence + 0 LIMIT 1) AS oldest,\
+        "SELECT COUNT(*) AS pending,\
+         \n  {oldest} AS oldest,\
          \n  (SELECT COUNT(*) {dead}) AS dead_lettered,\
-         \n  {now} AS hare_now",
-        pending = from_unpublished(names, "IS NULL", topics),
-        dead = from_unpublished(names, "IS NOT NULL", topics),
-        since = due_since(names, "o"),
-        is_due = has_been_due(names, "o"),
+         \n  {now} AS hare_now\
+         \n{pending}",
+        oldest = earliest_due(names, &due_since(names, "o")),
+        pending = from_queue(names, &is_pending("o."), topics),
+        dead = from_queue(names, &is_dead("o."), topics),
     )
 }
 
-/// Returns the `FROM` and `WHERE` clauses for the unpublished events of these topics.
-///
-/// `null_test` applies to `dead_lettered_at`: `IS NULL` selects pending events and `IS NOT NULL`
-/// dead letters. The condition repeats the predicates of the outbox's partial indexes, so that the
-/// planner can use those indexes.
-fn from_unpublished(names: &TableNames, null_test: &str, topics: &TopicFilter) -> Fragment {
+/// Returns the `FROM` and `WHERE` clauses for the rows `o` of these topics that are in `state`.
+fn from_queue(names: &TableNames, state: &Fragment, topics: &TopicFilter) -> Fragment {
     table_sql!(
         names,
-        "FROM {table} AS o{no_primary} WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at {dead}{topics}",
-        dead = Fragment::text(null_test),
+        "FROM {table} AS o{no_primary} WHERE {o_scope}{state}{topics}",
+        state,
         topics = and_topics(names.backend, "o.", topics),
     )
 }

@@ -11,7 +11,9 @@ use uuid::Uuid;
 use crate::error::Error;
 use crate::event::Status;
 use crate::event::subscription::{EventInSubscription, SubscriptionRef, SubscriptionSet};
-use crate::store::queue::backlog::oldest_pending_age;
+use crate::store::queue::backlog::{
+    earliest_due, is_dead, is_pending, oldest_pending_age, undelayed_since,
+};
 use crate::store::queue::waiting::{due_since_in_subscription, has_been_due};
 use crate::store::run::{Store, count};
 use crate::store::sql::conventions::dispatched;
@@ -175,11 +177,12 @@ fn work_statement(names: &TableNames, horizon: Duration, except: &[i64]) -> Stat
         names,
         "SELECT s.id FROM {subscription_table} AS s WHERE s.outbox = {outbox_key}{except} AND (\
          \n  SELECT 1 FROM {delivery_table} AS o{in_queue_order}\
-         \n  WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at IS NULL\
+         \n  WHERE o.subscription_id = s.id AND {is_pending}\
          \n    AND (o.next_attempt_at IS NULL OR o.next_attempt_at <= {until} OR o.next_attempt_at = {parked})\
          \n  {order}LIMIT 1\
          \n) IS NOT NULL",
         except,
+        is_pending = is_pending("o."),
         until = names.after(Some(horizon)),
         order = Fragment::text(order),
     )
@@ -190,8 +193,9 @@ fn dead_letters_statement(names: &TableNames, age: Duration) -> Statement {
         names,
         "SELECT s.id, s.name FROM {subscription_table} AS s WHERE s.outbox = {outbox_key} AND (\
          \n  SELECT MIN(o.dead_lettered_at) FROM {delivery_table} AS o{no_primary}\
-         \n  WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL\
+         \n  WHERE o.subscription_id = s.id AND {is_dead}\
          \n) < {before}",
+        is_dead = is_dead("o."),
         before = names.before(age),
     )
 }
@@ -207,35 +211,34 @@ fn of_event_statement(names: &TableNames, id: Uuid) -> Statement {
     )
 }
 
-/// Returns the `FROM` and `WHERE` clauses for the unpublished rows of the subscription `s`.
-/// `null_test` applies to `dead_lettered_at`.
-pub(super) fn from_unpublished(names: &TableNames, null_test: &str) -> Fragment {
+/// Returns the `FROM` and `WHERE` clauses for the rows `o` of the subscription `s` in `state`.
+pub(super) fn from_subscription(names: &TableNames, state: &Fragment) -> Fragment {
     table_sql!(
         names,
         "FROM {delivery_table} AS o{no_primary}\
-         \n    WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at {null_test}",
-        null_test = Fragment::text(null_test),
+         \n    WHERE o.subscription_id = s.id AND {state}",
+        state,
     )
 }
 
 /// `filter` is empty, or a condition on the subscription `s` that starts with ` AND`.
 pub(super) fn backlogs_statement(names: &TableNames, filter: &Fragment) -> Statement {
-    // The minimum looks up the event of almost every row. It is not needed if the first due event
-    // has been due since it was written, because the others were written later.
+    let since = due_since_in_subscription(names, "o");
     statement!(
         names,
         "SELECT s.id, s.created_at, s.served_at, {now} AS hare_now,\
          \n  (SELECT COUNT(*) {pending}) AS pending,\
          \n  COALESCE(\
-         \n    (SELECT CASE WHEN {since} = o.created_at THEN o.created_at END {pending} AND {is_due} ORDER BY o.sequence + 0 LIMIT 1),\
-         \n    (SELECT MIN(CASE WHEN {is_due} THEN {since} END) {pending})) AS oldest,\
+         \n    (SELECT {undelayed} {pending} AND {is_due} ORDER BY o.sequence + 0 LIMIT 1),\
+         \n    (SELECT {earliest} {pending})) AS oldest,\
          \n  (SELECT COUNT(*) {dead}) AS dead_lettered\
          \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}{filter}",
         filter,
-        pending = from_unpublished(names, "IS NULL"),
-        dead = from_unpublished(names, "IS NOT NULL"),
+        pending = from_subscription(names, &is_pending("o.")),
+        dead = from_subscription(names, &is_dead("o.")),
         is_due = has_been_due(names, "o"),
-        since = due_since_in_subscription(names, "o"),
+        undelayed = undelayed_since(&since, "o"),
+        earliest = earliest_due(names, &since),
     )
 }
 
