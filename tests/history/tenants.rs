@@ -3,7 +3,8 @@
 use hare_seaorm::Error;
 use hare_seaorm::history::{self, Change};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{Migrator, Private, Server, TestDb, on_backends};
+use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
+use hare_seaorm_tests::{Migrator, Private, Server, TestDb, on_backends, within};
 use sea_orm::{
     ConnectOptions, ConnectionTrait, Database, DatabaseConnection, EntityTrait, Set,
     TransactionTrait,
@@ -12,6 +13,7 @@ use sea_orm_migration::{MigratorTrait, SchemaManager};
 
 use crate::entities::*;
 use crate::library::in_request;
+use crate::logs;
 
 const CREATE_ITEM: &str =
     "CREATE TABLE cases_item (id INT PRIMARY KEY, pos INT NOT NULL, note TEXT)";
@@ -228,20 +230,25 @@ async fn an_outbox_in_each_database_keeps_tenants_apart(a: TestDb) {
     assert_kept_apart(&a.db, &b.db).await;
 }
 
+/// Creates the shared outbox, and inserts ticket 1 in both tenant databases.
+async fn share_outbox(a: &TestDb, b: &TestDb) {
+    a.execute("CREATE DATABASE hare_test_tenants").await;
+    let outbox = OutboxTable::new("outbox").schema("hare_test_tenants");
+    outbox.create(&SchemaManager::new(&a.db)).await.unwrap();
+    for t in [a, b] {
+        t.create_table(ticket::Entity).await;
+        let new = ticket::ActiveModel { id: Set(1) };
+        in_request("one", new.insert(&t.db)).await.unwrap();
+    }
+}
+
 #[on_backends(mariadb, mysql)]
 async fn history_refuses_when_tenant_databases_share_an_outbox(backend: Private) {
     // The outbox has a fixed name. On a shared server, other tests would read it.
     let server = Server::start(backend).await;
     let a = TestDb::on_server(backend, server.url()).await;
     let b = a.twin().await;
-    a.execute("CREATE DATABASE hare_test_tenants").await;
-    let outbox = OutboxTable::new("outbox").schema("hare_test_tenants");
-    outbox.create(&SchemaManager::new(&a.db)).await.unwrap();
-    for t in [&a, &b] {
-        t.create_table(ticket::Entity).await;
-        let new = ticket::ActiveModel { id: Set(1) };
-        in_request("one", new.insert(&t.db)).await.unwrap();
-    }
+    share_outbox(&a, &b).await;
     a.execute("UPDATE hare_test_tenants.outbox SET published_at = created_at")
         .await;
     let stored = payloads(&a, "hare_test_tenants.outbox").await;
@@ -259,4 +266,37 @@ async fn history_refuses_when_tenant_databases_share_an_outbox(backend: Private)
         assert_eq!(t.count("cases_ticket").await, 1);
     }
     assert_eq!(payloads(&a, "hare_test_tenants.outbox").await, stored);
+}
+
+#[on_backends(mariadb)]
+async fn history_finds_a_tenant_whose_table_is_locked_by_ddl(backend: Private) {
+    logs::listen();
+    let server = Server::start(backend).await;
+    let a = TestDb::on_server(backend, server.url()).await;
+    let b = a.twin().await;
+    share_outbox(&a, &b).await;
+
+    // Tables are locked in name order, so the `RENAME` holds `cases_ticket` and waits for `zz`.
+    b.execute("CREATE TABLE zz (id INT)").await;
+    let db = b.another_pool(2).await;
+    let blocker = db.begin().await.unwrap();
+    blocker
+        .execute_unprepared("SELECT * FROM zz")
+        .await
+        .unwrap();
+    let rename = "RENAME TABLE cases_ticket TO aside, aside TO cases_ticket, zz TO zzz";
+    let renaming = tokio::spawn(async move { db.execute_unprepared(rename).await });
+    until_someone_waits_for_a_lock(&b).await;
+
+    // The transaction reads the events first, so its catalog query does not wait for the DDL.
+    let txn = a.db.begin().await.unwrap();
+    let reading = history::of_id::<ticket::Entity>(1, &txn);
+    tokio::pin!(reading);
+    tokio::select! {
+        read = &mut reading => panic!("the read did not wait for the table: {read:?}"),
+        _ = logs::named("hare.schema_changing", &"'cases_ticket'") => {}
+    }
+    blocker.commit().await.unwrap();
+    within(renaming).await.unwrap().unwrap();
+    assert_names_the_fix(&within(reading).await.unwrap_err());
 }

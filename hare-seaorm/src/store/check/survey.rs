@@ -54,7 +54,12 @@ impl<'a> Survey<'a> {
     /// Returns the outbox's subscriptions. The set is empty if their tables do not exist.
     pub(crate) async fn subscriptions(self) -> Result<SubscriptionSet, Error> {
         let names = self.names();
-        if self.rows(tables_statement(names)).await?.is_empty() {
+        let query = tables_statement(names);
+        let has_tables = match self {
+            Self::Caller(conn, _) => conn.catalog_has_row(query).await.map_err(database_error)?,
+            Self::Store(store) => !store.rows(DURING, query).await?.is_empty(),
+        };
+        if !has_tables {
             return Ok(SubscriptionSet::default());
         }
         let rows = self.read(SUBSCRIPTION_TABLE, list_statement(names)).await?;
@@ -136,10 +141,6 @@ impl<'a> Survey<'a> {
         {
             return Err(ConfigError::new(format!("this role lacks `SELECT` on `{table}`")).into());
         }
-        self.rows(query).await
-    }
-
-    async fn rows(self, query: Statement) -> Result<Vec<QueryResult>, Error> {
         match self {
             Self::Caller(conn, _) => conn.query_all_raw(query).await.map_err(database_error),
             Self::Store(store) => store.rows(DURING, query).await,

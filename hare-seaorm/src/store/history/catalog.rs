@@ -3,7 +3,7 @@
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
-use crate::connection::Conn;
+use crate::connection::{CatalogScope, Conn};
 use crate::store::run::all;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, sql, statement, table_sql};
@@ -19,7 +19,7 @@ pub(crate) async fn tenant_schemas(
     outbox: &TableNames,
 ) -> Result<Vec<String>, DbErr> {
     match tenant_schemas_statement(table, outbox) {
-        Some(statement) => all(&conn, statement, |row| row.try_get("", "name")).await,
+        Some(statement) => conn.catalog_rows(statement, CatalogScope::ManyTables).await,
         None => Ok(Vec::new()),
     }
 }
