@@ -44,7 +44,7 @@ pub(super) struct Step {
 
 impl Step {
     /// Returns the position of a listener that has received this step's events up to `anchor`.
-    pub(super) fn position_at(&self, anchor: Anchor) -> Position {
+    fn position_at(&self, anchor: Anchor) -> Position {
         // Only remove sequences. Another feed can have gaps that this listener knows to be final.
         let passed = Sequences::range(1, anchor.sequence).without(&self.after.unread);
         let progress = Progress {

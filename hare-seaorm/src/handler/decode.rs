@@ -29,8 +29,7 @@ pub(super) type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyT
 /// [`as_field`] for one entity.
 pub(super) type AsField = fn(&str, Value) -> Option<Value>;
 
-pub(super) const USE_OWN_STRUCT: &str =
-    "parse the payload as a `ReceivedChange` of your own struct instead";
+const USE_OWN_STRUCT: &str = "parse the payload as a `ReceivedChange` of your own struct instead";
 
 /// The fix for an event of a later version, which looks like one of an earlier version.
 pub(super) const DEPLOY_WRITER: &str = "if a newer version wrote the event, deploy that version";
