@@ -157,16 +157,18 @@ pub(in crate::store) fn oldest_pending_age(row: &QueryResult) -> Result<Option<D
 }
 
 fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
+    // Sort instead of using `earliest_due`. For that aggregate, MariaDB scans all published events
+    // if the backlog is large, or if an old snapshot keeps its index entries alive.
     statement!(
         names,
-        "SELECT COUNT(*) AS pending,\
-         \n  {oldest} AS oldest,\
+        "SELECT (SELECT COUNT(*) {pending}) AS pending,\
+         \n  (SELECT {since} {pending} AND {is_due} ORDER BY 1 LIMIT 1) AS oldest,\
          \n  (SELECT COUNT(*) {dead}) AS dead_lettered,\
-         \n  {now} AS hare_now\
-         \n{pending}",
-        oldest = earliest_due(names, &due_since(names, "o")),
+         \n  {now} AS hare_now",
         pending = from_queue(names, &is_pending("o."), topics),
         dead = from_queue(names, &is_dead("o."), topics),
+        since = due_since(names, "o"),
+        is_due = has_been_due(names, "o"),
     )
 }
 
