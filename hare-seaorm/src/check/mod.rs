@@ -62,8 +62,8 @@ use crate::store::sql::layout::NeededIndex;
 /// - An outbox table is more than one format ahead of this version of the library.
 /// - An outbox's sequence is cached, descending, or behind the highest value in its table.
 /// - An outbox's wakeup does not work with this database.
-/// - [Capture triggers](crate::capture::triggers) are incomplete, disabled, stale or switched off in this
-///   session, or an entity on their table lacks the `triggers` option.
+/// - [Capture triggers](crate::capture::triggers) are incomplete, disabled, stale or switched off
+///   in this session, or an entity on their table lacks the `triggers` option.
 /// - This crate's Cargo feature for the database is disabled.
 /// - `binlog_format` is `STATEMENT`.
 ///

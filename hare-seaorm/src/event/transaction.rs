@@ -1,6 +1,6 @@
 //! The header that identifies an event's database transaction, and the switch that enables it.
 //!
-//! [`store::transaction_id`](crate::store::write::transaction_id) adds the header when it inserts events.
+//! [`crate::store::write::transaction_id`] adds the header when it inserts events.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

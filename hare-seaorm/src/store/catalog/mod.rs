@@ -1,7 +1,7 @@
-//! The questions about a table that several features ask: whether it exists, which columns it has,
-//! and whether the role may use it.
+//! Shared catalog queries: whether a table exists, which columns it has, and whether the role may
+//! use it.
 //!
-//! A table that the role cannot see counts as missing on MariaDB and MySQL. On PostgreSQL, ask
+//! A table that the role cannot see counts as missing on MariaDB and MySQL. On PostgreSQL, check
 //! before using an optional table, because a failed statement aborts the caller's transaction.
 
 use sea_orm::{DbBackend, DbErr, Statement};

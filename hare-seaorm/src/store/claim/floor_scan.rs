@@ -1,5 +1,5 @@
-//! The queries from which a relay sets its [floors](crate::store::sql::floor). They take no locks, and are not
-//! for SQLite, whose indexes keep no entries for old snapshots.
+//! The queries from which a relay sets its [floors](crate::store::sql::floor). They take no locks,
+//! and are not for SQLite, whose indexes keep no entries for old snapshots.
 
 use std::collections::BTreeSet;
 

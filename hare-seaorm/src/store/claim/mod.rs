@@ -38,8 +38,9 @@
 //!
 //! The cost of a claim depends on the number of events that it takes, not on the size of the table.
 //! Heads come from two ranges of one index: events without a due time, and events whose due time
-//! has passed. Events that are due later or are [parked](super::queue::waiting) lie outside both ranges.
-//! Behind an old snapshot, the first range starts at the queue's [floor](super::sql::floor).
+//! has passed. Events that are due later or are [parked](super::queue::waiting) lie outside both
+//! ranges. Behind an old snapshot, the first range starts at the queue's
+//! [floor](super::sql::floor).
 //!
 //! The statements avoid forms that a query planner could turn into a scan of the whole backlog:
 //!

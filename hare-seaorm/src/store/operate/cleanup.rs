@@ -4,9 +4,9 @@
 //! dead-lettered for longer than the requested age. A dead letter that is retried during a cleanup
 //! is kept. So is an event that a subscription still needs.
 //!
-//! Each batch selects its rows without waiting for locks, raises the [horizon](crate::store::history::horizon) of
-//! their topics, and then deletes the rows by primary key. The *horizon* is the time up to which a
-//! topic's events may have been deleted.
+//! Each batch selects its rows without waiting for locks, raises the
+//! [horizon](crate::store::history::horizon) of their topics, and then deletes the rows by primary
+//! key. The *horizon* is the time up to which a topic's events may have been deleted.
 //!
 //! A batch starts where the previous one ended. If it started at the oldest row, every batch would
 //! rescan the rows that remain in the index: rows of topics with a longer retention, and deleted

@@ -158,8 +158,8 @@ impl Store {
 
     /// Deletes each of `events` that is still a dead letter, and returns how many were deleted.
     ///
-    /// First raises the [horizon](crate::store::history::horizon), the time up to which events may have been
-    /// deleted, to cover `events`.
+    /// First raises the [horizon](crate::store::history::horizon), the time up to which events may
+    /// have been deleted, to cover `events`.
     pub(crate) async fn remove_dead_letters(&self, events: &[FailedEvent]) -> Result<u64, Error> {
         let sequences: Vec<i64> = events.iter().map(|event| event.sequence).collect();
         self.record_horizon(&sequences).await?;

@@ -19,8 +19,8 @@
 //! An outbox is *external* if it is in a different schema from `hare_operation`. Its first
 //! operation adds a marker row, which earlier library versions never read.
 //!
-//! [`conventions::operation`](crate::store::sql::conventions::operation) defines that row, and the names of
-//! subscriptions.
+//! [`conventions::operation`](crate::store::sql::conventions::operation) defines that row, and the
+//! names of subscriptions.
 //!
 //! Tested in `tests/it/relay/restored_pauses.rs`.
 

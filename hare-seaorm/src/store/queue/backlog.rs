@@ -1,4 +1,4 @@
-//! Counts the backlog, and defines its terms for all statements that report on it.
+//! Counts the backlog, and defines *pending*, *dead* and *oldest* for all reporting statements.
 //!
 //! [`is_pending`] and [`is_dead`] repeat the predicates of the partial indexes, so that the planner
 //! can use those indexes.

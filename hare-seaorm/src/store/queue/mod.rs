@@ -1,4 +1,4 @@
-//! The life of a pending event between claims: due times, parking, rate limits and outcomes.
+//! Statements on pending events between claims: due times, parking, rate limits and outcomes.
 
 pub(crate) mod attempts;
 pub(crate) mod backlog;

@@ -171,8 +171,8 @@ impl Store {
     }
 
     /// Deletes the delivered events of a claim. The caller must first raise the
-    /// [horizon](crate::store::history::horizon), the time up to which events may have been deleted, to cover these
-    /// events.
+    /// [horizon](crate::store::history::horizon), the time up to which events may have been
+    /// deleted, to cover these events.
     pub(crate) async fn remove(
         &self,
         claimant: Claimant,

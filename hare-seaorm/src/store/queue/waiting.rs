@@ -6,7 +6,8 @@
 //! An event can also be *blocked* by an earlier event of its ordering key. The *head* of a key is
 //! its earliest event that is pending, or is a dead letter that does not release the key. Blocked
 //! events are due, so every claim would scan and skip them. If there are many, they are *parked*:
-//! their `next_attempt_at` is set to [a time that never comes](crate::store::sql::conventions::parked).
+//! their `next_attempt_at` is set to [a time that never
+//! comes](crate::store::sql::conventions::parked).
 //!
 //! Invariant: parking never stalls a key. A claim takes parked events together with the head of
 //! their key, so it is enough to ensure that no head stays parked. A parked head is
@@ -434,8 +435,8 @@ fn park_statement(names: &TableNames, sequences: &[i64]) -> Statement {
 
 /// Builds the `UPDATE` that sets the due time of those of these events that match `condition`.
 ///
-/// It skips locked rows, because an open [cancellation](crate::store::schedule) would otherwise keep the
-/// pipeline from claiming. A later pass parks or unparks them.
+/// It skips locked rows, because an open [cancellation](crate::store::schedule) would otherwise
+/// keep the pipeline from claiming. A later pass parks or unparks them.
 fn set_due_time(
     names: &TableNames,
     sequences: &[i64],

@@ -54,7 +54,7 @@ macro_rules! sql {
     ($($arguments:tt)*) => { $crate::store::sql::sql!(@with &[], &|_| None, $($arguments)*) };
 }
 
-/// Like `sql!`, but the template may also use the [common parts](super::sql::table::TableNames::common)
+/// Like `sql!`, but the template may also use the [common parts](table::TableNames::common)
 /// of the table `$names`, such as `{table}` and `{now}`.
 macro_rules! table_sql {
     ($names:expr, $($arguments:tt)*) => { $crate::store::sql::sql!(@with $crate::store::sql::COMMON_PARTS, &|name| $names.common(name), $($arguments)*) };
@@ -67,7 +67,7 @@ macro_rules! statement {
 
 pub(super) use {sql, statement, table_sql};
 
-/// The names of the [common parts](super::sql::table::TableNames::common).
+/// The names of the [common parts](table::TableNames::common).
 pub(super) const COMMON_PARTS: &[&str] = &[
     "all_columns",
     "by_key_is_safe",

@@ -12,8 +12,8 @@
 //! Invariant: an event's rows never become visible before those of an earlier event of its key. A
 //! dispatch takes the first unpublished events, whatever their state. It waits for another dispatch
 //! that has locked some of them, or [skips](super::selection) whole keys. A dispatch that starts at
-//! the [floor](crate::store::sql::floor) checks each key for an event below it, and starts again from
-//! the front if there is one.
+//! the [floor](crate::store::sql::floor) checks each key for an event below it, and starts again
+//! from the front if there is one.
 //!
 //! On SQLite the steps run without a transaction, which would block all writers while a delivery
 //! blocks the relay's thread. That is safe, because rows are added before their events are

@@ -1,5 +1,6 @@
 //! A `hare_horizon.deleted_until` in the future, which shows that a direct relay is deleting the
-//! topic's events on delivery. Nothing else raises a [horizon](crate::store::history::horizon) in advance.
+//! topic's events on delivery. Nothing else raises a [horizon](crate::store::history::horizon) in
+//! advance.
 
 use std::time::Duration;
 
