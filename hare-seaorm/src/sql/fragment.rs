@@ -62,8 +62,15 @@ impl Fragment {
     ///
     /// `text` is not escaped. Pass only SQL written in this crate, and identifiers and literals
     /// that are already quoted.
+    ///
+    /// A NUL, which an invalid table name can contain, is replaced with U+FFFD. It would otherwise
+    /// count as a parameter and renumber the later ones.
     pub(crate) fn text(text: impl Into<String>) -> Self {
-        Self::from_parts(text.into(), Vec::new())
+        let mut text = text.into();
+        if text.contains(PARAMETER_MARKER) {
+            text = text.replace(PARAMETER_MARKER, "\u{fffd}");
+        }
+        Self::from_parts(text, Vec::new())
     }
 
     /// Creates a fragment that consists of one parameter.
@@ -391,4 +398,16 @@ pub(crate) fn is_select(sql: &str) -> bool {
     const KEYWORD: &str = "select ";
     let start = sql.trim_start().get(..KEYWORD.len());
     start.is_some_and(|start| start.eq_ignore_ascii_case(KEYWORD))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_nul_in_text_is_not_a_parameter() {
+        let fragment = Fragment::text("\"a\0b\" = ").followed_by(Fragment::value(7));
+        let statement = fragment.into_statement(DbBackend::Postgres);
+        assert_eq!(statement.sql, "\"a\u{fffd}b\" = $1");
+    }
 }
