@@ -247,6 +247,15 @@ mod tests {
     }
 
     #[test]
+    fn a_bare_name_may_contain_non_ascii_whitespace() {
+        let bare = "CREATE TABLE t (UNIQUE KEY u\u{3000}v (a\u{a0}b,\u{3000}c))";
+        let index = parse_indexes(bare).remove(0);
+        assert_eq!(index.name, "u\u{3000}v");
+        let columns = index.parts.into_iter().filter_map(|part| part.column);
+        assert_eq!(Vec::from_iter(columns), ["a\u{a0}b", "\u{3000}c"]);
+    }
+
+    #[test]
     fn auto_increment_is_found_only_as_an_attribute() {
         let definition = "CREATE TABLE `t` (`Id` int(11) NOT NULL AUTO_INCREMENT, \
             `n` int COMMENT 'no AUTO_INCREMENT here', PRIMARY KEY (`Id`)) AUTO_INCREMENT=7";

@@ -58,7 +58,8 @@ impl<'a> Tokenizer<'a> {
     /// Tokenizes the output of `SHOW CREATE TABLE` on MariaDB or MySQL.
     ///
     /// There, double quotes always enclose an identifier, in which a backslash escapes nothing. An
-    /// unquoted identifier can start with a digit or `$`, so numbers are words too.
+    /// unquoted identifier can start with a digit or `$`, so numbers are words too. It can also
+    /// contain non-ASCII whitespace.
     pub(crate) fn of_mysql_definition(sql: &'a str) -> Self {
         Self {
             is_definition: true,
@@ -78,7 +79,7 @@ impl<'a> Tokenizer<'a> {
             '"' => scan_quoted(rest, '"', '"', backslash_escapes && !self.is_definition),
             '`' => scan_quoted(rest, '`', '`', false),
             '[' if self.backend == DbBackend::Sqlite => scan_quoted(rest, '[', ']', false),
-            '$' | '0'..='9' if self.is_definition => self.scan_word(rest),
+            _ if self.is_definition && self.is_in_word(first) => self.scan_word(rest),
             '$' => scan_dollar(rest),
             '?' => (Token::Symbol('?'), 1 + count_leading_digits(&rest[1..])),
             _ if first.is_ascii_digit() => (Token::Literal, number_len(rest)),
@@ -93,6 +94,11 @@ impl<'a> Tokenizer<'a> {
         &self.sql[self.offset..]
     }
 
+    /// Returns true if `c` can be part of a keyword or an unquoted identifier.
+    fn is_in_word(&self, c: char) -> bool {
+        is_word_start(c) || c.is_ascii_digit() || c == '$' || (self.is_definition && !c.is_ascii())
+    }
+
     /// Advances to the start of the next token.
     ///
     /// MySQL executes the content of `/*! ... */`, so only the delimiters of such a comment are
@@ -100,7 +106,8 @@ impl<'a> Tokenizer<'a> {
     fn skip_whitespace_and_comments(&mut self) {
         let is_mysql = self.backend == DbBackend::MySql;
         loop {
-            let rest = self.rest().trim_start();
+            let is_space = |c: char| c.is_whitespace() && !self.is_in_word(c);
+            let rest = self.rest().trim_start_matches(is_space);
             self.offset = self.sql.len() - rest.len();
             if self.starts_with_line_comment(rest) {
                 self.offset += rest.find('\n').unwrap_or(rest.len());
@@ -159,9 +166,7 @@ impl<'a> Tokenizer<'a> {
     /// If the word is the prefix of a string, as in `E'..'`, `x'..'`, `N'..'`, `U&'..'` or
     /// `_utf8mb4'..'`, returns the prefix and the string as one literal.
     fn scan_word(&self, text: &'a str) -> (Token<'a>, usize) {
-        let word_len = text
-            .find(|c: char| !is_word_start(c) && !c.is_ascii_digit() && c != '$')
-            .unwrap_or(text.len());
+        let word_len = text.find(|c| !self.is_in_word(c)).unwrap_or(text.len());
         let (word, after_word) = text.split_at(word_len);
         let is_unicode_prefix = word.eq_ignore_ascii_case("u") && after_word.starts_with("&'");
         let prefix_len = word_len + usize::from(is_unicode_prefix);
