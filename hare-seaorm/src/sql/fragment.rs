@@ -153,21 +153,21 @@ impl Fragment {
 
     /// Converts an `ORDER BY` clause to the arguments of sea-query's `order_by_expr`.
     ///
-    /// Returns `None` if the fragment is not an `ORDER BY` clause that ends in `ASC` or `DESC`, or
-    /// if it has parameters.
-    pub(crate) fn as_order(&self) -> Option<(Expr, Order)> {
+    /// Returns `None` if the fragment is not an `ORDER BY` clause, or if it ends in `NULLS FIRST` or
+    /// `NULLS LAST`. sea-query renders neither for MySQL.
+    pub(crate) fn as_order(&self, backend: DbBackend) -> Option<(Expr, Order)> {
         let sort_keys = self.text.trim().strip_prefix("ORDER BY ")?;
-        if !self.parameters.is_empty() {
-            return None;
-        }
         // Split off the last `ASC` or `DESC`, because `order_by_expr` takes a direction as a
         // separate argument and appends it. `a ASC, b DESC` becomes the expression `a ASC, b` and
         // `Order::Desc`.
         let (expr, order) = match sort_keys.strip_suffix(" DESC") {
             Some(expr) => (expr, Order::Desc),
+            // `Order::Field` is rendered as a `CASE` without a direction.
+            None if sort_keys.ends_with(" END") => (sort_keys, Order::Asc),
             None => (sort_keys.strip_suffix(" ASC")?, Order::Asc),
         };
-        Some((Expr::cust(expr.to_owned()), order))
+        let expr = self.subfragment(expr, self.parameters.clone());
+        Some((expr.into_expr(backend), order))
     }
 
     /// Returns the [text](Self::as_str) and the parameters.

@@ -10,9 +10,9 @@ use crate::sql::Fragment;
 pub(crate) struct RowFilter {
     /// The `WHERE` condition, without the keyword. `None` matches every row.
     pub(crate) condition: Option<Fragment>,
-    /// MySQL's `ORDER BY` clause, including the keywords.
+    /// The `ORDER BY` clause, including the keywords.
     pub(crate) order: Option<Fragment>,
-    /// MySQL's `LIMIT` clause, including the keyword.
+    /// The `LIMIT` clause, including the keyword.
     pub(crate) limit: Option<Fragment>,
 }
 

@@ -10,6 +10,7 @@ mod insert;
 mod key_order;
 mod many;
 mod memory;
+mod order_and_limit;
 mod paging;
 mod update;
 mod upsert;

@@ -23,7 +23,6 @@ use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::sql::RowFilter;
 use crate::error::Error;
-use crate::sql::Fragment;
 use crate::transaction::Written;
 
 /// Runs a delete and emits its events. `locked` holds the rows to delete, if the caller has already
@@ -171,7 +170,9 @@ impl BatchDelete {
         if conn.backend() != DbBackend::MySql {
             return Self::without_fallback(by_keys);
         }
-        if let Some((expr, order)) = filter.order.as_ref().and_then(Fragment::as_order) {
+        if let Some(order_by) = &filter.order
+            && let Some((expr, order)) = order_by.as_order(DbBackend::MySql)
+        {
             // Keep the caller's `ORDER BY`. MySQL checks foreign keys row by row, so the caller may
             // rely on the order to delete a child before its parent.
             by_keys.order_by_expr(expr, order);

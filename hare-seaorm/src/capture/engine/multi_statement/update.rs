@@ -418,14 +418,14 @@ impl<'s> Update<'s> {
         filter: &RowFilter,
         keys: &[Key],
     ) -> Result<UpdateStatement, Error> {
-        let entity = self.writer.entity;
+        let Writer { conn, entity, .. } = *self.writer;
         let mut statement = without_condition(entity.table_ref.clone(), self.statement);
-        statement.cond_where(matches_keys(self.writer.conn.backend(), entity, keys));
+        statement.cond_where(matches_keys(conn.backend(), entity, keys));
         if let Some(order_by) = &filter.order {
             // Keep the caller's `ORDER BY`. For example, `SET rank = rank + 1 ORDER BY rank DESC`
             // relies on it to free each unique value before the next row takes that value.
-            let (expr, order) = order_by.as_order().ok_or_else(|| {
-                unsupported_statement(entity, "an update with bound values in ORDER BY")
+            let (expr, order) = order_by.as_order(conn.backend()).ok_or_else(|| {
+                unsupported_statement(entity, "an update with NULLS FIRST or NULLS LAST")
             })?;
             statement.order_by_expr(expr, order);
         }
