@@ -13,6 +13,7 @@ use crate::capture::engine::find::{LockFor, LockedRows, Reader, RowOrKey, find};
 use crate::capture::engine::write::ResultMode;
 use crate::capture::sql::RowFilter;
 use crate::connection::Conn;
+use crate::error::Error;
 use crate::sql::Fragment;
 use crate::store::write::insert::bind_limit;
 
@@ -106,8 +107,8 @@ impl<'t> Batches<'t> {
     /// Reads the next batch. Returns `None` after the last one.
     ///
     /// A batch normally holds at most [`keys_per_chunk`] rows, and is written by their keys. If
-    /// there are more rows and `needs_result` is set, a single batch holds all of them, and the
-    /// caller's statement writes it unchanged.
+    /// there are more rows and `needs_result` is set, a single batch holds all of them. The caller's
+    /// statement then writes it unchanged, unless it has a `LIMIT`.
     pub(super) async fn next(&mut self) -> Result<Option<Batch<'t>>, DbErr> {
         let Target {
             reader,
@@ -125,11 +126,16 @@ impl<'t> Batches<'t> {
             }
             Some(LockedRows::Many(keys)) => keys,
         };
-        let (end, scope) = if self.needs_result {
-            (keys.len(), Scope::Original)
-        } else {
+        let (end, scope) = if !self.needs_result {
             let end = self.next_key + keys_per_chunk(reader.entity);
             (end.min(keys.len()), Scope::Keys(filter))
+        } else if filter.limit.is_some() {
+            // The caller's statement may use another index than the locking SELECT, and so write
+            // other rows. Their number is the same, so the row count would not reveal it.
+            reject_too_many_keys(reader, keys.len())?;
+            (keys.len(), Scope::Keys(filter))
+        } else {
+            (keys.len(), Scope::Original)
         };
         let batch_keys = &keys[self.next_key..end];
         let batch = Batch {
@@ -143,6 +149,19 @@ impl<'t> Batches<'t> {
         }
         Ok(Some(batch))
     }
+}
+
+/// Fails if one statement cannot bind `count` primary keys.
+fn reject_too_many_keys(reader: &Reader<'_>, count: usize) -> Result<(), Error> {
+    let Reader { conn, entity, .. } = *reader;
+    if count * entity.key().len() <= bind_limit(conn.backend()) {
+        return Ok(());
+    }
+    Err(Error::unsupported(
+        format!("a write with a LIMIT to {count} rows of `{}`", entity.label),
+        "one statement cannot list that many primary keys; lower the limit, or use the entity's \
+         own `update_many` or `delete_many`",
+    ))
 }
 
 /// Locked rows that one statement writes.
