@@ -5,7 +5,9 @@ use hare_seaorm::capture::{ContextHeaders, backfill, with_context};
 use hare_seaorm::{Connection, history};
 use hare_seaorm_tests::statements::{Statements, pool_interrupted_by};
 use sea_orm::sea_query::{Expr, ExprTrait, OnConflict, Query};
-use sea_orm::{ActiveModelTrait, ColumnTrait, ConnectionTrait, QueryFilter, TransactionTrait};
+use sea_orm::{
+    ActiveModelTrait, ColumnTrait, ConnectionTrait, QueryFilter, QueryTrait, TransactionTrait,
+};
 
 use super::Citus;
 use crate::entities::{COLUMNS, brief, label, line, note, region, row, sale, set_text, upsert};
@@ -301,6 +303,10 @@ async fn what_citus_cannot_do_is_refused_with_a_fix() {
         new_key.exec(&t.db).await,
         &["on Citus", "primary key column `id`"],
     );
+
+    let mut limited = set_text!(sale, "limited");
+    QueryTrait::query(&mut limited).limit(1);
+    assert_refused(limited.exec(&t.db).await, &["LIMIT", "Citus distributes"]);
 
     t.execute(
         "SET citus.shard_replication_factor = 2; \
