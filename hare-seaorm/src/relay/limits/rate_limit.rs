@@ -1,4 +1,4 @@
-//! Waits for a receiver's rate limit. `store::rate_limit` has the token bucket.
+//! Waits for a receiver's rate limit. `store::queue::rate_limit` has the token bucket.
 
 use std::time::Duration;
 

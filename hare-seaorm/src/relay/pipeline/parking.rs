@@ -1,4 +1,5 @@
-//! Runs a parking pass. `planner::parking` schedules the passes, and `store::waiting` has the SQL.
+//! Runs a parking pass. `planner::parking` schedules the passes, and `store::queue::waiting`
+//! has the SQL.
 
 use super::Pipeline;
 use super::in_flight::InFlightBatches;

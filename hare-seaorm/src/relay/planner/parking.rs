@@ -1,6 +1,6 @@
 //! Schedules the passes that park blocked events and unpark those that nothing blocks any more.
 //!
-//! `store::waiting` explains parking, and `pipeline::parking` runs a pass.
+//! `store::queue::waiting` explains parking, and `pipeline::parking` runs a pass.
 
 use std::time::Duration;
 
