@@ -153,8 +153,8 @@ impl Fragment {
 
     /// Converts an `ORDER BY` clause to the arguments of sea-query's `order_by_expr`.
     ///
-    /// Returns `None` if the fragment is not an `ORDER BY` clause, or if it ends in `NULLS FIRST` or
-    /// `NULLS LAST`. sea-query renders neither for MySQL.
+    /// Returns `None` if the fragment is not an `ORDER BY` clause, or if it ends in `NULLS FIRST`
+    /// or `NULLS LAST`. sea-query renders neither for MySQL.
     pub(crate) fn as_order(&self, backend: DbBackend) -> Option<(Expr, Order)> {
         let sort_keys = self.text.trim().strip_prefix("ORDER BY ")?;
         // Split off the last `ASC` or `DESC`, because `order_by_expr` takes a direction as a

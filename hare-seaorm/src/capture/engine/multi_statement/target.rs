@@ -107,8 +107,8 @@ impl<'t> Batches<'t> {
     /// Reads the next batch. Returns `None` after the last one.
     ///
     /// A batch normally holds at most [`keys_per_chunk`] rows, and is written by their keys. If
-    /// there are more rows and `needs_result` is set, a single batch holds all of them. The caller's
-    /// statement then writes it unchanged, unless it has a `LIMIT`.
+    /// there are more rows and `needs_result` is set, a single batch holds all of them. The
+    /// caller's statement then writes it unchanged, unless it has a `LIMIT`.
     pub(super) async fn next(&mut self) -> Result<Option<Batch<'t>>, DbErr> {
         let Target {
             reader,
