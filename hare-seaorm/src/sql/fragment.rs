@@ -62,8 +62,15 @@ impl Fragment {
     ///
     /// `text` is not escaped. Pass only SQL written in this crate, and identifiers and literals
     /// that are already quoted.
+    ///
+    /// A NUL, which an invalid table name can contain, is replaced with U+FFFD. It would otherwise
+    /// count as a parameter and renumber the later ones.
     pub(crate) fn text(text: impl Into<String>) -> Self {
-        Self::from_parts(text.into(), Vec::new())
+        let mut text = text.into();
+        if text.contains(PARAMETER_MARKER) {
+            text = text.replace(PARAMETER_MARKER, "\u{fffd}");
+        }
+        Self::from_parts(text, Vec::new())
     }
 
     /// Creates a fragment that consists of one parameter.
@@ -146,21 +153,21 @@ impl Fragment {
 
     /// Converts an `ORDER BY` clause to the arguments of sea-query's `order_by_expr`.
     ///
-    /// Returns `None` if the fragment is not an `ORDER BY` clause that ends in `ASC` or `DESC`, or
-    /// if it has parameters.
-    pub(crate) fn as_order(&self) -> Option<(Expr, Order)> {
+    /// Returns `None` if the fragment is not an `ORDER BY` clause, or if it ends in `NULLS FIRST`
+    /// or `NULLS LAST`. sea-query renders neither for MySQL.
+    pub(crate) fn as_order(&self, backend: DbBackend) -> Option<(Expr, Order)> {
         let sort_keys = self.text.trim().strip_prefix("ORDER BY ")?;
-        if !self.parameters.is_empty() {
-            return None;
-        }
         // Split off the last `ASC` or `DESC`, because `order_by_expr` takes a direction as a
         // separate argument and appends it. `a ASC, b DESC` becomes the expression `a ASC, b` and
         // `Order::Desc`.
         let (expr, order) = match sort_keys.strip_suffix(" DESC") {
             Some(expr) => (expr, Order::Desc),
+            // `Order::Field` is rendered as a `CASE` without a direction.
+            None if sort_keys.ends_with(" END") => (sort_keys, Order::Asc),
             None => (sort_keys.strip_suffix(" ASC")?, Order::Asc),
         };
-        Some((Expr::cust(expr.to_owned()), order))
+        let expr = self.subfragment(expr, self.parameters.clone());
+        Some((expr.into_expr(backend), order))
     }
 
     /// Returns the [text](Self::as_str) and the parameters.
@@ -391,4 +398,16 @@ pub(crate) fn is_select(sql: &str) -> bool {
     const KEYWORD: &str = "select ";
     let start = sql.trim_start().get(..KEYWORD.len());
     start.is_some_and(|start| start.eq_ignore_ascii_case(KEYWORD))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_nul_in_text_is_not_a_parameter() {
+        let fragment = Fragment::text("\"a\0b\" = ").followed_by(Fragment::value(7));
+        let statement = fragment.into_statement(DbBackend::Postgres);
+        assert_eq!(statement.sql, "\"a\u{fffd}b\" = $1");
+    }
 }
