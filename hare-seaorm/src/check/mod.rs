@@ -72,7 +72,8 @@ use crate::store::sql::layout::NeededIndex;
 /// - Events contain a column whose name suggests a secret, such as `password_hash`, or a
 ///   `sensitive` field that `fields(...)` lists.
 /// - The oldest or newest 1,000 events of a table contain a field that their entity now omits (see
-///   [`erase_column`](crate::history::erase_column)).
+///   [`erase_column`](crate::history::erase_column)). The check loads at most 4 MiB of payloads
+///   from each end, and cannot detect values from before a `json_with` mask.
 /// - SeaORM cannot decode a field from the type of its column. Fields with `select_as` or a custom
 ///   type are skipped. On SQLite, only floats and decimals are checked.
 /// - Several entities capture one table, or an entity is on one of the library's tables.
@@ -84,6 +85,8 @@ use crate::store::sql::layout::NeededIndex;
 /// - On a plain connection, a foreign key cascades from an uncaptured table into a captured one.
 /// - Capture triggers are not installed, are no longer wanted or have written duplicate events, or
 ///   another trigger or a rule writes their table during a write to it.
+/// - Capture triggers come from another version of the library, write no transaction ids, do not
+///   notify this process's wakeup, or miss the `TRUNCATE` of a new partition.
 ///
 /// ## Warnings about outboxes and the database
 /// - An outbox table lacks an index, or is one format ahead of this version of the library.
