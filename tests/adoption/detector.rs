@@ -1,4 +1,4 @@
-//! The procedure of `docs/reference/adopting.md` finds uncaptured writes.
+//! The procedure of `docs/reference/check.md` finds uncaptured writes.
 
 use hare_seaorm::Connection;
 use hare_seaorm::capture::BypassDetector;

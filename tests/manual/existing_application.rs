@@ -18,7 +18,7 @@ async fn the_detector_fails_a_test_with_the_report_of_the_manual() {
             .await
     };
     assert!(tokio::spawn(test).await.unwrap_err().is_panic());
-    let page = include_str!("../../docs/reference/adopting.md");
+    let page = include_str!("../../docs/reference/check.md");
     for line in detector.report().lines() {
         assert!(page.contains(line), "{line}");
     }

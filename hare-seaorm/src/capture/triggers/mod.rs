@@ -100,6 +100,17 @@
 //! writes fail as stale. The same holds for a table that you move to an archive schema and replace,
 //! so run [`remove`] before you move it, and [`install`] afterwards.
 //!
+//! # Checks
+//!
+//! [`check`](crate::capture::check()) reports dropped, disabled or stale triggers as problems. It
+//! warns if they are not installed, come from another version of the library, or lack this
+//! process's wakeup or transaction ids. A starting relay logs these findings as
+//! `hare.triggers_misconfigured`. On other databases, the check warns that the option does nothing.
+//!
+//! In a process that lacks the option, the check reports a problem. In the other processes, it
+//! warns if the outbox's latest 1,000 events include likely duplicates from the past day. During a
+//! [rename](#renaming-a-table), an old process warns about the view.
+//!
 //! # Security
 //!
 //! The trigger function, `hare_capture_<table>`, runs as the table's owner, so other programs need
