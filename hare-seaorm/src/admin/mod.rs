@@ -317,6 +317,10 @@ impl OutboxAdmin {
     /// relay took from them. That reads all events since the oldest subscription. It warns of a
     /// subscription's topic that looks like a misspelling of a recent one.
     ///
+    /// The check also reports an unfinished [switch back](Self::switch_back), statement-based
+    /// binary logging, an untested engine, and row-level security that hides events from this role.
+    /// Subscriptions are checked only if there is no other problem.
+    ///
     /// # Errors
     /// Returns [`Error::Database`] if the database's catalog cannot be read. Problems with the
     /// table are listed in the [`Report`] instead.
