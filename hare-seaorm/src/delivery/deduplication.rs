@@ -56,6 +56,9 @@ impl Sender {
 /// A retried dead letter keeps its message id. A retry after a change of the suffix does not, so
 /// the broker stores it again.
 ///
+/// Each run of a replay has its own replay id. Its events carry that id in the header
+/// `hare-outbox-replay-id`, except in SQS and SNS.
+///
 /// **Call this function in the task in which the relay calls the delivery**, before you pass the
 /// event to another task. The subscription is not known elsewhere.
 ///

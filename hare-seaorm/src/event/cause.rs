@@ -13,6 +13,10 @@ use crate::json::JsonText;
 
 /// The header that contains the id of the event whose handler wrote this event.
 ///
+/// It is also set for the function of a direct relay, and during a `flush` or a replay. The
+/// events of capture triggers get it only together with another header or a trace, so that the
+/// cause alone adds no round trip.
+///
 /// Like an application's own headers, it is removed by a `forward_headers` list that omits it.
 #[doc(alias = "causation id", alias = "parent")]
 pub const CAUSE_ID_HEADER: &str = "hare-cause-id";

@@ -79,6 +79,8 @@ const MAX_LOGGED_HEADERS: usize = 20;
 /// Redirects are never followed. The delivery honours `Retry-After` on a 429 or 503 response, for
 /// up to an hour.
 ///
+/// After a 429 response with `Retry-After`, the pause lasts at least one second.
+///
 /// # Per-customer webhooks
 ///
 /// With a target per event, an outage counts as a failure, so that one customer's dead endpoint
@@ -310,6 +312,8 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// Sets the name of the header for the [plain signature](Target::secret).
     ///
     /// The default is the [prefix](Self::header_prefix) followed by `signature`.
+    ///
+    /// Set the same name on the consumer's `WebhookVerifier`.
     #[must_use]
     pub fn signature_header(self, name: impl Into<String>) -> Self {
         self.update_options(|options| options.request.signature_header = Some(name.into()))

@@ -69,6 +69,8 @@ impl<M: OutboxEvent> Subscription<M> {
     /// The warning is logged once per handler and field, if a substitute is newer than an event
     /// with another value. A process compares only the events that it has read since it started, so
     /// it can miss a case. It does not check the values that an [`upcast`](Self::upcast) adds.
+    ///
+    /// With `flush` or `poll_once`, a run-time subscription compares only the events of one poll.
     pub fn default_value(self, column: impl ColumnTrait, value: impl Into<Value>) -> Self {
         match self.handler.clone() {
             Some(mut handler) if matches!(handler.filter, Filter::Changes(_)) => {
@@ -100,6 +102,9 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// Fields with `#[hare(renamed_from(...))]` already have their current names. SeaORM's
     /// `renamed_from` applies afterwards, if the row still has the old name and lacks the new one.
+    ///
+    /// If the function itself moves a value to another field, the change's `changed` keeps the old
+    /// name.
     ///
     /// Several functions run in the order in which they were added, and before any
     /// [`default_value`](Self::default_value) or condition applies. They can run several times for

@@ -123,6 +123,9 @@ impl<M: OutboxEvent> Subscription<M> {
     /// [rename](crate::admin::OutboxAdmin::rename_subscription). They are kept forever, unless the
     /// relay has a [`Retention::inbox`](crate::Retention::inbox).
     ///
+    /// For a run-time subscription, the ids must be kept as long as the published events of every
+    /// topic. Otherwise the relay logs `hare.subscription_invalid`, and does not serve it.
+    ///
     /// A run-time subscription's inbox is cleaned once the relay has had an event for it. If
     /// another subscription keeps an event without an ordering key for longer than the ids, a
     /// replay runs the function again.
@@ -139,6 +142,9 @@ impl<M: OutboxEvent> Subscription<M> {
     /// that fails, the relay logs `hare.call_not_aborted` and waits up to a minute for the
     /// statement. It cannot interrupt a SQLite statement, a commit on MariaDB or MySQL, or the wait
     /// for a synchronous standby.
+    ///
+    /// Ending the statement needs no privilege. The call counts towards the concurrency until its
+    /// transaction has ended.
     ///
     /// A closure must be an async closure: `async |txn: &Transaction, event: outbox::Model| ...`.
     /// The relay does not start if the function takes a `Vec`.

@@ -200,6 +200,8 @@ impl<M: OutboxEvent> Subscription<M> {
     }
 
     /// Overrides the relay's [`max_unavailable`](crate::OutboxRelay::max_unavailable).
+    ///
+    /// The time counts from when the subscription got the event, if that is later.
     pub fn max_unavailable(self, duration: impl Into<Option<Duration>>) -> Self {
         let duration = duration.into();
         self.with(move |options| options.max_unavailable = duration)
