@@ -8,6 +8,9 @@
 //!
 //! The library therefore runs such work in a spawned task, which completes even if the caller is
 //! cancelled.
+//!
+//! The library's own transaction is rolled back if the caller is cancelled before the commit
+//! starts. A `Transaction` lets a cancelled MySQL statement finish.
 
 use futures_util::future::BoxFuture;
 use sea_orm::{

@@ -5,6 +5,10 @@
 //!
 //! A [`crate::Transaction`] has its own lock. A *plain* transaction, which is any other kind, gets
 //! a lock from a global map.
+//!
+//! Every statement of a `Transaction` takes its lock. A generic write releases it between its
+//! hooks, as `session/mod.rs` explains. In a plain transaction, captured writes exclude each other,
+//! but other statements cannot be blocked.
 
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, Weak};

@@ -1,4 +1,9 @@
 //! [`JsonText`], the type of payloads and headers, and its SeaORM conversions.
+//!
+//! Invariant: JSON stays text from the writer to the receiver. On PostgreSQL the column is `json`,
+//! because `jsonb` reorders keys. On MariaDB and MySQL it is `LONGTEXT`, because MySQL's `JSON`
+//! rounds large integers and MariaDB's is an alias of `LONGTEXT`. On SQLite it is text. The types
+//! are chosen in `hare-seaorm-migration/src/dialect.rs`.
 
 use std::fmt;
 

@@ -1,7 +1,8 @@
 //! Inserts custom events, and keeps at most one event per idempotency key. The first writer wins.
 //!
 //! The *holder* of a key is the stored event that has that key. The *unique key* is the table's
-//! unique index on the idempotency key, which may include other columns.
+//! unique index on the idempotency key, which may include other columns. Text keys are compared
+//! byte for byte on every database.
 //!
 //! Invariant: an event is reported as new only if this call's INSERT added it. If its key is
 //! already in use, the call returns the holder or an error. The result of the INSERT decides which

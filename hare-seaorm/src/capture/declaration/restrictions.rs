@@ -5,6 +5,11 @@
 //! - A column in a profile's `SENSITIVE` is treated like a field with `#[hare(sensitive)]`. Tested
 //!   in `tests/databases/captured_columns.rs`.
 //! - The library's tables are never captured. Tested in `tests/triggers/library_tables.rs`.
+//!
+//! Capturing one of those tables would make events emit more events. The derive rejects an outbox
+//! entity at compile time (`Probe` in `__private.rs`), and any other entity on such a table
+//! captures nothing. A refresh drops the triggers that an earlier version installed there
+//! (`capture/triggers/unwanted.rs`).
 
 use sea_orm::sea_query::ArrayType;
 

@@ -7,6 +7,9 @@
 //!
 //! Invariant: the names and values of these settings never change, because installed triggers
 //! outlive the version that created them. Tested in `tests/triggers/released.rs`.
+//!
+//! `capture/triggers/function.sql` reads the settings. Change both files together, within the
+//! protocol of `docs/internals/triggers.md`.
 
 use std::sync::LazyLock;
 

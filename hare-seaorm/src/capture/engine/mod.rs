@@ -43,6 +43,9 @@
 //! Invariant: a captured row and its event are written atomically, in one statement or in one call
 //! of [`atomic`](crate::transaction::atomic). Either both take effect or neither does.
 //! Upheld in `transaction/scope.rs`. Tested in `tests/it/capture/atomicity.rs` and `abort.rs`.
+//!
+//! On Citus, atomicity also needs the trigger in `hare-seaorm-migration/src/citus.sql`. Tested in
+//! `tests/extensions/citus/commits.rs`.
 
 mod assignments;
 pub(super) mod batches;

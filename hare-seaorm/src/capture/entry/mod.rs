@@ -10,6 +10,16 @@
 //! | Any sea-query statement on a `Connection` or `Transaction` | [`any_statement`] |
 //! | `backfill` | [`backfill`] |
 //! | `Start::Backfill` | [`subscription_backfill`] |
+//!
+//! Invariant: a statement is captured once.
+//!
+//! - On a capturing connection, the connection captures a generic write, and the generated hooks
+//!   run only the user's hooks (`Conn::captures_statements`).
+//! - The engine's own statements are not captured again.
+//! - Capture triggers skip exactly the tables that a statement marks: its own, and those of the
+//!   dependent rows that the engine found (`capture/engine/mark.rs`). They never skip the writes of
+//!   another trigger. Tested with random programs in `tests/triggers/programs/`.
+//! - No method of `Transaction` bypasses capture through `Deref` (`connection/transaction.rs`).
 
 mod any_statement;
 pub(super) mod backfill;

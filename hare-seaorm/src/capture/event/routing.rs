@@ -6,6 +6,9 @@
 //!
 //! Templates depend on the entity's *label*, such as `library.Loan`. Several functions take the
 //! label as a parameter, so that `history` can find the events from before an entity was renamed.
+//!
+//! `engine/single_statement/key_text.rs` builds the same ordering keys in SQL. Change both
+//! together.
 
 use std::fmt::Display;
 

@@ -11,6 +11,20 @@
 //!
 //! - An upsert that writes its rows and their events in a single statement.
 //! - An update that emits no event itself and assigns no column that the entity declares as a key.
+//!
+//! A pool holds no lock between statements. Such an upsert therefore carries a guard, as does any
+//! single-statement write that has not looked up the keys. The guard runs under the statement's
+//! table lock (`capture/engine/single_statement/guard.rs`). A generic delete on a pool looks up the
+//! keys in a short transaction of its own (`capture/entry/hooks.rs`).
+//!
+//! Cached keys are validated on every use (`catalog/cache.rs` and `catalog/sqlite.rs`). The keys
+//! can still be stale in four cases, in which dependent rows get no event:
+//!
+//! - Above READ COMMITTED, PostgreSQL and MySQL read the catalog from the transaction's snapshot.
+//! - If an update or upsert assigns no column that the entity declares as primary key or unique, a
+//!   check without the lock can rule out foreign keys. It misses one that is being added.
+//! - A write to an uncaptured table accepts foreign keys that are up to a second old.
+//! - During `RENAME TABLE`, MariaDB can validate a cache entry that predates the table's keys.
 
 use std::sync::Arc;
 

@@ -4,6 +4,9 @@
 //! claimed earlier are still delivered, and their leases show that. A relay that found no
 //! `hare_operation` table at its last check needs five seconds, once. Tested in
 //! `tests/it/relay/pauses.rs`.
+//!
+//! A caller that also waits for those leases to end has exclusive use of the topic, as a replay
+//! does.
 
 use std::time::Duration;
 

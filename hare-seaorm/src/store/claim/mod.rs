@@ -13,9 +13,9 @@
 //! # Ordering
 //!
 //! Invariant: a claim that contains an event also contains every earlier event of the same key that
-//! was unpublished when the claim read it. Every relay therefore delivers a key in order, starting
-//! after its published events. The first deliveries of a key's events are in order, however relays
-//! interleave.
+//! was unpublished when the claim read it, except dead letters that release the key. Every relay
+//! therefore delivers a key in order, starting after its published events. The first deliveries of
+//! a key's events are in order, however relays interleave.
 //!
 //! The invariant holds while other relays claim, settle and renew, for these reasons:
 //!
@@ -34,12 +34,16 @@
 //!
 //! Leasing never waits for a row lock, so it cannot be part of a deadlock.
 //!
+//! Between claiming and settling, a relay holds only leases: no transaction, database lock or
+//! connection. `docs/internals/relay.md#the-lease-protocol` explains how settling keeps the order.
+//!
 //! # Cost
 //!
 //! The cost of a claim depends on the number of events that it takes, not on the size of the table.
 //! Heads come from two ranges of one index: events without a due time, and events whose due time
-//! has passed. Events that are due later or are [parked](super::queue::waiting) lie outside both ranges.
-//! Behind an old snapshot, the first range starts at the queue's [floor](super::sql::floor).
+//! has passed. Events that are due later or are [parked](super::queue::waiting) lie outside both
+//! ranges. Behind an old snapshot, the first range starts at the queue's
+//! [floor](super::sql::floor).
 //!
 //! The statements avoid forms that a query planner could turn into a scan of the whole backlog:
 //!

@@ -7,6 +7,9 @@
 //! event is deleted, and a horizon never moves back. Tested in `tests/history/horizon.rs`. The
 //! [cancellation](crate::store::schedule) of a scheduled event raises it only if it may be a change.
 //!
+//! `history` reads the horizon after the events, so it never mistakes a deleted event for a change
+//! that did not happen.
+//!
 //! Each write is one autocommit upsert with sorted keys, so concurrent writes cannot deadlock and
 //! a relay that hangs holds no lock.
 //!

@@ -5,6 +5,11 @@
 //! sent. A row must also carry the lease token of the claim that took the event, or the id of the
 //! event. Tested in `tests/it/relay/failover.rs`.
 //!
+//! Every other write that uses a sequence from an earlier statement must match the token or the id
+//! too, or be harmless for any row that matches its condition, as parking is. For the same reason,
+//! a subscription's id does not come from a counter (`store/subscriptions/registry.rs`), and a
+//! claim also checks its name.
+//!
 //! The token is tried first, because it is one value for the whole batch. That is safe only while
 //! no other claim can have taken a part of a lane. Later, and if a lease was lost, each event is
 //! checked first.

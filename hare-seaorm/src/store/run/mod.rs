@@ -12,6 +12,10 @@
 //! [reserve its pool](crate::connection::reservation). Tested in `tests/databases/isolation.rs` and
 //! `tests/adoption/`.
 //!
+//! `docs/reference/databases.md#sqlite-transactions` lists the unprotected cases. On PostgreSQL
+//! above READ COMMITTED, a cancellation of a scheduled event also gets a retryable error if a relay
+//! has dispatched the event since the snapshot.
+//!
 //! Invariant: dropping a relay does not cancel a running statement. Only a [`Deadline`] cancels
 //! one, and the statement's connection is then closed. Tested in `tests/it/relay/cancel.rs`.
 

@@ -3,6 +3,10 @@
 //! `hare_schedule` maps each key to its events. Relays deliver without reading that table, because
 //! a cancellation deletes the event and its rows in `hare_delivery`.
 //!
+//! Invariant: a cancelled event is never sent, and an open cancellation delays only its own key.
+//! Upheld in `lock.rs` and `delete.rs`. `docs/reference/custom-events.md#concurrency` lists the
+//! exceptions.
+//!
 //! | Module | Job |
 //! |---|---|
 //! | `key` | The state of a key, and its transitions |

@@ -3,6 +3,10 @@
 //! All due times and leases are computed and compared on the database, so clock skew between hosts
 //! can neither shorten nor extend a lease. Tests advance time by adding an offset, which is bound
 //! as a parameter.
+//!
+//! An event's `occurred_at` uses the writer's clock, and delivery order never depends on it.
+//! `history/change/order.rs` uses it only to break ties between outboxes. The time at which a
+//! history was loaded uses the reader's clock.
 
 use std::time::Duration;
 

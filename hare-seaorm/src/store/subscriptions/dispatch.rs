@@ -9,6 +9,12 @@
 //! reloaded. The revision is checked again before the events are published, because a switch back
 //! may have made them pending again since.
 //!
+//! For that invariant, a direct relay also checks for subscriptions after each claim
+//! (`relay/pipeline/ownership.rs`), and a cleanup keeps the events that one still needs
+//! (`retention.rs`). It holds across a rename, a switch back and a restore, which
+//! `tests/it/subscriptions/life_cycle/` checks against a model. A new subscription also gets the
+//! dispatched events that are not due yet (`scheduled.rs`).
+//!
 //! Invariant: an event's rows never become visible before those of an earlier event of its key. A
 //! dispatch takes the first unpublished events, whatever their state. It waits for another dispatch
 //! that has locked some of them, or [skips](super::selection) whole keys. A dispatch that starts at

@@ -5,6 +5,9 @@
 //!
 //! Invariant: two transactions never have the same id. Tested in
 //! `tests/it/capture/transaction_ids.rs`.
+//!
+//! If the library cannot identify a transaction, its events have no id. `event/headers.rs` discards
+//! an id that was copied from another event.
 
 use sea_orm::DbBackend;
 use sea_orm::sea_query::{Expr, Func, Query, SelectStatement};

@@ -16,6 +16,20 @@
 //! Invariant: only rows that the caller's statement would lock are locked. If there are more than a
 //! chunk of them, only their keys stay in memory. Tested in `tests/it/capture/bulk/concurrency.rs`
 //! and `memory.rs`.
+//!
+//! The extra reads use the caller's condition or a key. An upsert does not lock its rows in advance
+//! (`capture/engine/multi_statement/upsert/`). The locks can still differ from those of an
+//! uncaptured write, so `capture/engine/retry.rs` retries the library's own transaction after a
+//! deadlock:
+//!
+//! - PostgreSQL locks the rows in primary key order, and MySQL writes them in that order.
+//! - On MySQL, a cascade or an upsert on a prefix index can lock more rows. See
+//!   `docs/reference/databases.md#transactions-and-deadlocks`.
+//!
+//! On MySQL, capture reads rows only with locks, because the first plain read would start the
+//! snapshot of the caller's transaction. A catalog query counts as a plain read. Indexes therefore
+//! come from `SHOW CREATE TABLE` (`connection/indexes.rs`), and foreign keys are looked up after
+//! the rows are locked (`capture/engine/multi_statement/resolve.rs`).
 
 mod by_key;
 mod index_order;

@@ -11,6 +11,13 @@
 //!
 //! Invariant: the events describe exactly the rows that the statement wrote, with their actual
 //! before and after images. Tested in `tests/programs/capture/`.
+//!
+//! Images come from the stored row, as the statement left it, and never from the model in memory.
+//! MySQL reads the row back with a lock, because a plain read would see the transaction's snapshot.
+//!
+//! Rows that are read before the write are locked, and the write is restricted to their keys, in
+//! their stored form (`capture/data/key.rs`). A row that starts to match in between is not written,
+//! and emits no event.
 
 mod delete;
 mod errors;
