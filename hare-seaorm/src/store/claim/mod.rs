@@ -13,9 +13,9 @@
 //! # Ordering
 //!
 //! Invariant: a claim that contains an event also contains every earlier event of the same key that
-//! was unpublished when the claim read it. Every relay therefore delivers a key in order, starting
-//! after its published events. The first deliveries of a key's events are in order, however relays
-//! interleave.
+//! was unpublished when the claim read it, except dead letters that release the key. Every relay
+//! therefore delivers a key in order, starting after its published events. The first deliveries of
+//! a key's events are in order, however relays interleave.
 //!
 //! The invariant holds while other relays claim, settle and renew, for these reasons:
 //!
@@ -33,6 +33,9 @@
 //! because concurrent claims divide the queue between them.
 //!
 //! Leasing never waits for a row lock, so it cannot be part of a deadlock.
+//!
+//! Between claiming and settling, a relay holds only leases: no transaction, database lock or
+//! connection. `docs/internals/relay.md#the-lease-protocol` explains how settling keeps the order.
 //!
 //! # Cost
 //!
