@@ -23,6 +23,7 @@
 //! | Primary key set by an expression | MySQL, MariaDB |
 //! | Primary key set by an expression, with `before_and_after` | SQLite |
 //! | Primary key set by an expression, if foreign keys cascade the change | All databases |
+//! | `Update::many` or `Delete::many` with a `LIMIT` and over 65,535 key values | MySQL, MariaDB |
 //! | Update or delete with `ORDER BY` or `LIMIT` | A table that Citus distributes |
 //! | Write to a row with `0000-00-00` in its primary key | MySQL, MariaDB |
 //! | Write to two rows whose primary keys differ only in storage format | SQLite |
