@@ -55,7 +55,7 @@ use crate::store::row_security::Command;
 ///
 /// - The row cannot be read. [`History::at`] then assumes no change since the last event.
 /// - The entity lacks `history`, and its `ordering_key` template has changed. Only
-///   [`with_key`](super::with_key) finds the older events.
+///   [`with_key`](crate::history::with_key) finds the older events.
 /// - The row was updated to the key of an earlier row, which the history omits.
 ///
 /// # Errors
@@ -111,7 +111,7 @@ pub async fn of_id<E: CapturedEntity>(
 /// Use it to find the changes of one user or request, across all captured entities. Headers are set
 /// with [`with_context`](crate::capture::with_context).
 ///
-/// It scans every outbox table in full. On PostgreSQL, an [index on the header](super#performance)
+/// It scans every outbox table in full. On PostgreSQL, an [index on the header](crate::history#performance)
 /// avoids the scan.
 ///
 /// The result is unbounded: it holds all matching changes in memory. If there can be many, use
