@@ -1,7 +1,8 @@
 //! Determines whether events may have been deleted before a reader reached them.
 //!
 //! In the table, a deleted event looks the same as a rollback. Only the
-//! [horizon](crate::store::history::horizon) distinguishes the two. Tested in `tests/it/feed/deletions.rs`.
+//! [horizon](crate::store::history::horizon) distinguishes the two. Tested in
+//! `tests/it/feed/deletions.rs`.
 
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::time::Duration;

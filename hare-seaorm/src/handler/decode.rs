@@ -1,6 +1,7 @@
 //! Reads the fields of a captured change, which another version of the application may have
-//! written. [`EntityChange`](crate::inbox::EntityChange), [`PartialChange`](crate::inbox::PartialChange) and
-//! conditions share this code, and differ only in how they treat an absent field.
+//! written. [`EntityChange`](crate::inbox::EntityChange),
+//! [`PartialChange`](crate::inbox::PartialChange) and conditions share this code, and differ only
+//! in how they treat an absent field.
 //!
 //! Invariant: no error contains a column value.
 

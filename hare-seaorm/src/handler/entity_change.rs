@@ -16,9 +16,9 @@ use crate::outbox::OutboxEvent;
 /// A captured change of the entity `E`, with its rows decoded as `E::Model`.
 ///
 /// [Typed handlers](crate::Subscription::typed) and the handler of a
-/// [`ChangeDelivery`](crate::inbox::ChangeDelivery) receive it. It dereferences to [`ReceivedChange`],
-/// which has the operation, the changed fields and the extensions. The model does not need
-/// `Deserialize`.
+/// [`ChangeDelivery`](crate::inbox::ChangeDelivery) receive it. It dereferences to
+/// [`ReceivedChange`], which has the operation, the changed fields and the extensions. The model
+/// does not need `Deserialize`.
 ///
 /// # Requirements
 ///

@@ -16,8 +16,9 @@ use crate::outbox::OutboxEvent;
 
 /// A captured change of the entity `E`, with its rows decoded as `E::ActiveModel`.
 ///
-/// Unlike [`EntityChange`](crate::inbox::EntityChange), it works for an entity that omits fields from its
-/// events, such as a user with a `sensitive` password. It dereferences to [`ReceivedChange`].
+/// Unlike [`EntityChange`](crate::inbox::EntityChange), it works for an entity that omits fields
+/// from its events, such as a user with a `sensitive` password. It dereferences to
+/// [`ReceivedChange`].
 ///
 /// ```
 /// # mod member {
@@ -144,8 +145,8 @@ impl<E: CapturedEntity> PartialChange<E> {
     ///
     /// # Errors
     ///
-    /// Fails like [`EntityChange::previous_key`](crate::inbox::EntityChange::previous_key), and also for
-    /// every update if the entity omits a key field from its rows.
+    /// Fails like [`EntityChange::previous_key`](crate::inbox::EntityChange::previous_key), and
+    /// also for every update if the entity omits a key field from its rows.
     #[doc(alias = "old key", alias = "primary key change")]
     pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
         self.decoded.previous_key.get(&self.decoded.event)

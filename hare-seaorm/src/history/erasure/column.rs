@@ -79,8 +79,8 @@ impl ColumnErasureReport {
 /// events' recorded delivery errors, which may quote the values.
 ///
 /// The field is then absent from `before` and `after`, and the envelope key `hare_erased` lists its
-/// name. A replay sends the events in that form. [`History::at`](crate::history::History::at) returns the
-/// field as `NotSet`, and an [undo](crate::history::undo()) that needs its value fails.
+/// name. A replay sends the events in that form. [`History::at`](crate::history::History::at)
+/// returns the field as `NotSet`, and an [undo](crate::history::undo()) that needs its value fails.
 ///
 /// The call scans the outbox and `hare_history`. On a pool, each transaction changes at most 256
 /// events. Undelivered events and dead letters keep the column, so call it again once they are

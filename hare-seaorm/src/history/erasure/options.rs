@@ -75,7 +75,8 @@ impl EraseOptions {
     }
 }
 
-/// The places in which the events of an [erasure](crate::history::erase_with) can still hold personal data.
+/// The places in which the events of an [erasure](crate::history::erase_with) can still hold
+/// personal data.
 ///
 /// Each event also keeps its id, entity, operation, column names and times.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

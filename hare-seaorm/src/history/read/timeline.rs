@@ -19,7 +19,8 @@ use crate::history::change::difference::{Difference, differences};
 use crate::history::change::recorded::RecordedRow;
 use crate::store::history::horizon::Horizon;
 
-/// The recorded changes of one row, returned by [`of`](crate::history::of) and [`of_id`](crate::history::of_id).
+/// The recorded changes of one row, returned by [`of`](crate::history::of) and
+/// [`of_id`](crate::history::of_id).
 #[doc(alias = "audit log", alias = "audit trail", alias = "versions")]
 #[derive_where(Clone, Debug)]
 pub struct History<E: EntityTrait> {

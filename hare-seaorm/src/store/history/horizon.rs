@@ -5,7 +5,8 @@
 //!
 //! Invariant: the horizon of an event's topic is raised to the event's `created_at` before the
 //! event is deleted, and a horizon never moves back. Tested in `tests/history/horizon.rs`. The
-//! [cancellation](crate::store::schedule) of a scheduled event raises it only if it may be a change.
+//! [cancellation](crate::store::schedule) of a scheduled event raises it only if it may be a
+//! change.
 //!
 //! `history` reads the horizon after the events, so it never mistakes a deleted event for a change
 //! that did not happen.
