@@ -109,7 +109,7 @@ pub(crate) async fn resolve_table(
 /// Returns true if `first` and `second` resolve to the same table in the session of `conn`.
 ///
 /// Both must have the same table name, and at most one of them may have a schema.
-async fn is_same_table(
+pub(crate) async fn is_same_table(
     conn: Conn<'_>,
     first: &TableName,
     second: &TableName,

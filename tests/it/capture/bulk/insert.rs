@@ -2,7 +2,7 @@ use hare_seaorm::Error;
 use hare_seaorm_tests::shop::{line, widget};
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::{Backend, Shop, on_backends, on_every_backend};
-use sea_orm::sea_query::{Expr, ExprTrait, Query};
+use sea_orm::sea_query::{Expr, ExprTrait, OnConflict, Query};
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DbErr, EntityTrait, IntoActiveModel, QueryTrait, Schema,
     Set, TransactionTrait, TryInsertResult,
@@ -83,6 +83,60 @@ async fn an_insert_into_another_table_emits_the_inserted_row_or_is_rejected(t: S
             json!(null),
             image(1, "bolt", 2)
         )]
+    );
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_qualified_insert_is_accepted_only_in_the_current_database(t: Shop) {
+    let own: String = t.rows("SELECT DATABASE()").await[0]
+        .try_get_by_index(0)
+        .unwrap();
+    let other = format!("{own}_other");
+    let insert_into = |database: &str, name: &str| {
+        let mut insert = widget::both::Entity::insert(widget::both::ActiveModel {
+            id: Set(1),
+            ..new_widget(name, 1)
+        });
+        insert.query().into_table((database.to_owned(), "widget"));
+        insert
+    };
+    insert_into(&own, "nut").exec(&t.db).await.unwrap();
+    let events = t.take_events().await;
+    assert_eq!(events[0].payload["after"], image(1, "nut", 1));
+
+    t.execute(&format!("CREATE DATABASE {other}")).await;
+    t.execute(&format!("CREATE TABLE {other}.widget LIKE widget"))
+        .await;
+    let inserted = insert_into(&other, "bolt").exec(&t.db).await;
+    let count = t.count(&format!("{other}.widget")).await;
+    t.execute(&format!("DROP DATABASE {other}")).await;
+    assert!(matches!(
+        Error::find(&inserted.unwrap_err()),
+        Some(Error::Unsupported { .. })
+    ));
+    assert_eq!((count, t.take_events().await), (0, vec![]));
+}
+
+// These databases read the conflicting rows with a separate statement.
+#[on_backends(sqlite, mariadb, mysql)]
+async fn an_upsert_into_another_table_is_rejected(t: Shop) {
+    let mut create =
+        Schema::new(t.db.get_database_backend()).create_table_from_entity(widget::both::Entity);
+    t.db.execute(create.table("widget_2025")).await.unwrap();
+    let row = |name: &str| widget::both::ActiveModel {
+        id: Set(1),
+        ..new_widget(name, 1)
+    };
+    row("nut").insert(&t.db).await.unwrap();
+    t.take_events().await;
+    let rename = OnConflict::column("id").update_column("name").to_owned();
+    let mut upsert = widget::both::Entity::insert(row("bolt")).on_conflict(rename);
+    upsert.query().into_table("widget_2025");
+    let error = upsert.exec(&t.db).await.unwrap_err();
+    assert!(error.to_string().contains("a different table"), "{error}");
+    assert_eq!(
+        (t.count("widget_2025").await, t.take_events().await),
+        (0, vec![])
     );
 }
 

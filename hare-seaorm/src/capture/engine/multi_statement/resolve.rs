@@ -9,24 +9,26 @@
 
 use std::borrow::Cow;
 
-use sea_orm::sea_query::audit::AuditTrait;
 use sea_orm::sea_query::{DeleteStatement, InsertStatement, Query, UpdateStatement};
 use sea_orm::{DbBackend, DbErr};
 
 use super::errors::unsupported_statement;
 use super::target::Target;
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::table_name::same_name;
 use crate::capture::engine::find::LockedRows;
 use crate::capture::engine::plan::{CascadeLookup, Plan};
 use crate::capture::engine::write::{ResultMode, Write};
+use crate::capture::engine::written_tables::tables_of;
 use crate::capture::schema::catalog::{columns_changed_by_upsert, may_be_referenced};
 use crate::capture::schema::citus::current_layout;
 use crate::capture::schema::lookup::{
     Cascades, acquire_sqlite_write_lock, block_new_foreign_keys, cascades_of_locked,
     check_upsert_and_read_indexes, reject_cascading_upsert,
 };
+use crate::capture::schema::registry::is_same_table;
 use crate::capture::sql::{Conflict, InsertParts};
-use crate::connection::{Conn, MysqlIndex};
+use crate::connection::{Conn, DataStatement, MysqlIndex};
 use crate::error::Error;
 
 /// A planned write, with the schema facts that hold for one attempt.
@@ -77,7 +79,7 @@ pub(super) async fn resolve<'p>(
     };
     let statement = match &plan.write {
         Write::Insert(statement) => {
-            ResolvedStatement::Insert(resolve_insert(conn, plan.entity, statement).await?)
+            ResolvedStatement::Insert(resolve_insert(conn, plan.entity, statement, mode).await?)
         }
         Write::Update(statement) => ResolvedStatement::Update { statement, locked },
         Write::Delete(statement) => ResolvedStatement::Delete { statement, locked },
@@ -131,15 +133,25 @@ async fn resolve_insert<'p>(
     conn: Conn<'_>,
     entity: &AnyEntity,
     statement: &'p InsertStatement,
+    mode: ResultMode,
 ) -> Result<ResolvedInsert<'p>, DbErr> {
     let parts = InsertParts::of(statement, conn.backend()).ok_or_else(|| {
         unsupported_statement(entity, "a REPLACE or an insert with a WITH clause")
     })?;
+    let is_on_citus = parts.may_update() && current_layout(conn, &entity.table).await?.is_some();
+    // Whether `insert::run` reads rows from the entity's table, and not only from `RETURNING`.
+    let reads_table = match conn.backend() {
+        DbBackend::MySql => true,
+        DbBackend::Postgres => is_on_citus && entity.needs_old_rows(),
+        _ => parts.may_update() || matches!(mode, ResultMode::Result | ResultMode::InsertId),
+    };
+    if reads_table {
+        reject_other_table(conn, entity, statement).await?;
+    }
     if conn.backend() == DbBackend::MySql {
-        check_mysql_insert(entity, statement, &parts)?;
+        reject_upsert_from_select(entity, &parts)?;
     }
     let is_refusal = |error: &DbErr| matches!(Error::find(error), Some(Error::Unsupported { .. }));
-    let is_on_citus = parts.may_update() && current_layout(conn, &entity.table).await?.is_some();
     let check = async |changed: &[String]| {
         // Only PostgreSQL itself can identify the old row after an upsert has changed its key.
         if conn.backend() != DbBackend::Postgres || is_on_citus {
@@ -184,20 +196,8 @@ async fn check_upsert(
     Ok(None)
 }
 
-/// Rejects the inserts whose rows cannot be read back without `RETURNING`.
-fn check_mysql_insert(
-    entity: &AnyEntity,
-    statement: &InsertStatement,
-    parts: &InsertParts,
-) -> Result<(), Error> {
-    if !targets_entity_table(entity, statement) {
-        return Err(Error::unsupported(
-            format!("an insert of `{}` into a different table", entity.label),
-            "this database does not return inserted rows, and they can only be read back from the \
-             entity's own table; use `sea_orm::Insert` on a plain connection, which produces no \
-             events",
-        ));
-    }
+/// Rejects an upsert from a SELECT, whose rows cannot be read back without `RETURNING`.
+fn reject_upsert_from_select(entity: &AnyEntity, parts: &InsertParts) -> Result<(), Error> {
     if parts.conflict != Conflict::Fails && parts.rows.is_none() {
         return Err(Error::unsupported(
             format!("an upsert of `{}` from a SELECT", entity.label),
@@ -208,18 +208,39 @@ fn check_mysql_insert(
     Ok(())
 }
 
-/// Returns `true` if the statement inserts into the entity's own table, or if its table cannot be
-/// determined. A caller can redirect an insert, as for an entity with one table per year.
-fn targets_entity_table(entity: &AnyEntity, statement: &InsertStatement) -> bool {
+/// Rejects an insert into a table other than the entity's. A caller can redirect an insert, as for
+/// an entity with one table per year.
+///
+/// Queries the database only if the names are equal and exactly one of them has a schema.
+async fn reject_other_table(
+    conn: Conn<'_>,
+    entity: &AnyEntity,
+    statement: &InsertStatement,
+) -> Result<(), DbErr> {
+    let backend = conn.backend();
     let table_of = |statement: &InsertStatement| {
-        let requests = statement.audit().ok()?.requests;
-        Some(requests.first()?.schema_table.1.to_string())
+        tables_of(DataStatement::Insert(statement), backend)
+            .into_iter()
+            .next()
     };
-    let entity_insert = Query::insert().into_table(entity.table_ref.clone()).take();
-    match (table_of(&entity_insert), table_of(statement)) {
-        (Some(expected), Some(actual)) => expected.eq_ignore_ascii_case(&actual),
-        _ => true,
+    let expected = table_of(Query::insert().into_table(entity.table_ref.clone()));
+    let (Some(expected), Some(actual)) = (expected, table_of(statement)) else {
+        return Ok(());
+    };
+    let is_entity_table = same_name(&expected.table, &actual.table, backend)
+        && match (&expected.schema, &actual.schema) {
+            (Some(first), Some(second)) => same_name(first, second, backend),
+            _ => is_same_table(conn, &expected, &actual).await?,
+        };
+    if is_entity_table {
+        return Ok(());
     }
+    Err(Error::unsupported(
+        format!("an insert of `{}` into a different table", entity.label),
+        "capture has to read the rows of this statement, and can only read them from the entity's \
+         own table; use `sea_orm::Insert` on a plain connection, which produces no events",
+    )
+    .into())
 }
 
 /// Rejects an upsert that changes a primary key column, because the row could not be found again.
