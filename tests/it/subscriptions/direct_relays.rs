@@ -6,8 +6,10 @@ use std::time::Duration;
 use hare_seaorm::relay::{DeadLetterFilter, Retention};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, InProcessWakeup, MemoryDelivery, OutboxWakeup};
+use hare_seaorm_tests::database::until_sessions_wait_for_a_lock;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, on_every_backend, unique_name, within};
+use sea_orm::{ConnectionTrait, TransactionTrait};
 
 use super::fixtures::{
     HOUR, admin, dead_letters_of, flush, migrate, relay_for, taken, taken_by_key,
@@ -68,6 +70,48 @@ async fn a_running_direct_relay_delivers_only_while_there_is_no_subscription(t: 
     eventually(async || handle.health().is_healthy).await;
     within(handle.stop()).await;
     assert_eq!(taken(&direct), [after_removal]);
+}
+
+#[on_backends(mariadb)]
+async fn a_direct_relay_finds_subscriptions_whose_table_is_locked_by_ddl(t: TestDb) {
+    let (subscribed, [mail]) = relay_for(&t.db, ["mail"]);
+    subscribed.register_subscriptions().await.unwrap();
+    let direct = MemoryDelivery::new();
+    let direct_relay = relay(&t.db, direct.clone());
+    // Run the lookups that precede a relay's first claim, which would wait for the lock.
+    assert_eq!(direct_relay.poll_once().await.unwrap().claimed, 0);
+    let for_mail = write(&t, "a", Some("k")).await;
+
+    // Tables are locked in name order, so `RENAME` holds `hare_subscription` and waits for `zz`.
+    t.execute("CREATE TABLE zz (id INT)").await;
+    let db = t.another_pool(2).await;
+    let blocker = db.begin().await.unwrap();
+    blocker
+        .execute_unprepared("SELECT * FROM zz")
+        .await
+        .unwrap();
+    let rename = "RENAME TABLE hare_subscription TO aside, aside TO hare_subscription, zz TO zzz";
+    let renaming = tokio::spawn(async move { db.execute_unprepared(rename).await });
+    until_sessions_wait_for_a_lock(&t, 1).await;
+
+    let mut polling = Box::pin(direct_relay.poll_once());
+    tokio::select! {
+        polled = &mut polling => panic!("the relay did not wait for the table: {polled:?}"),
+        () = until_sessions_wait_for_a_lock(&t, 2) => {}
+    }
+    // The relay waits after its claim, not before.
+    assert_eq!(
+        t.count("hare_outbox WHERE lease_token IS NOT NULL").await,
+        1
+    );
+    blocker.commit().await.unwrap();
+    within(renaming).await.unwrap().unwrap();
+
+    let error = within(polling).await.unwrap_err();
+    assert!(error.to_string().contains("has subscriptions"), "{error}");
+    assert!(direct.events().is_empty());
+    flush(&subscribed).await;
+    assert_eq!(taken(&mail), [for_mail]);
 }
 
 #[on_every_backend]

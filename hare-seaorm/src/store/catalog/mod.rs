@@ -65,6 +65,9 @@ pub(super) fn if_usable(
 
 impl TableNames {
     /// Returns an expression that is 1 if the outbox's schema has `table`, and otherwise 0.
+    ///
+    /// On MariaDB it is also 0 while DDL locks `table`, if the statement or its transaction has
+    /// used another table. Such a caller must check for warnings, as [`Conn::query_catalog`] does.
     pub(super) fn sibling_marker(&self, table: &'static str) -> Fragment {
         let template = match self.backend {
             DbBackend::Postgres => {

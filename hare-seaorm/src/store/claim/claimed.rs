@@ -38,7 +38,8 @@ pub(crate) enum Ownership {
     /// They are from an outbox that has a `hare_subscription` table. If the claim has read that
     /// table, the outbox also has a subscription, or row-level security may hide one.
     TablesExist,
-    /// They are from an outbox that has had subscriptions, whose tables may be hidden or dropped.
+    /// They are from an outbox that has had subscriptions, whose tables may be hidden or dropped,
+    /// or MariaDB may have omitted `hare_subscription` because DDL has locked it.
     TablesMayExist,
     /// Their subscription has been removed or renamed, or is switching back.
     Withdrawn,

@@ -95,12 +95,18 @@ pub(in crate::store) fn subscription_table_marker(names: &TableNames) -> Fragmen
     names.sibling_marker(SUBSCRIPTION_TABLE)
 }
 
-/// Like [`subscription_table_marker`], but 2 if the table may be hidden from the role.
+/// Like [`subscription_table_marker`], but 2 if the catalog may have omitted the table, because
+/// it is hidden from the role or locked by DDL.
+///
+/// In a statement that also reads the outbox, MariaDB omits a locked table with a warning instead
+/// of waiting for it. `CASE` reads the warning count after the marker. A `LIKE` on the name would
+/// avoid the lock, but lists every table of the database.
 pub(in crate::store) fn may_have_subscriptions(names: &TableNames) -> Fragment {
     let marker = subscription_table_marker(names);
     match names.backend {
         DbBackend::MySql => sql!(
-            "CASE WHEN {marker} = 1 THEN 1 WHEN {is_dispatching} THEN 2 ELSE 0 END",
+            "CASE WHEN {marker} = 1 THEN 1 /*M! WHEN @@warning_count > 0 THEN 2 */\
+             \n  WHEN {is_dispatching} THEN 2 ELSE 0 END",
             marker,
             is_dispatching = is_dispatching(names),
         ),
