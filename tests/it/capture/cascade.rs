@@ -161,6 +161,46 @@ impl<E: CapturedEntity> ChangeSink<E> for Tally {
     }
 }
 
+/// Returns a delete of `shelf`, which captures no operation, redirected to `table`.
+fn delete_shelves_from(
+    table: &'static str,
+) -> hare_seaorm::capture::builders::DeleteMany<shelf::Entity> {
+    let mut delete = shelf::Entity::delete_many();
+    sea_orm::QueryTrait::query(&mut delete).from_table(table);
+    delete
+}
+
+#[on_every_backend]
+async fn a_redirected_write_is_rejected_only_if_it_may_miss_events(t: TestDb) {
+    for sql in [
+        "CREATE TABLE shelf (id INT PRIMARY KEY, room INT NOT NULL)",
+        "CREATE TABLE shelf_2024 (id INT PRIMARY KEY, room INT NOT NULL)",
+        "CREATE TABLE shelf_2025 (id INT PRIMARY KEY, room INT NOT NULL)",
+        "CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL, \
+         FOREIGN KEY (shelf_id) REFERENCES shelf_2025 (id) ON DELETE CASCADE)",
+        "INSERT INTO shelf_2024 VALUES (1, 1)",
+        "INSERT INTO shelf_2025 VALUES (1, 1)",
+        "INSERT INTO volume VALUES (1, 1)",
+    ] {
+        t.execute(sql).await;
+    }
+    let capturing = Connection::new(t.db.clone());
+    for table in ["shelf_2025", "volume"] {
+        for result in [
+            delete_shelves_from(table).exec(&t.db).await,
+            delete_shelves_from(table).exec(&capturing).await,
+        ] {
+            let error = result.unwrap_err().to_string();
+            assert!(error.contains("redirected to"), "{error}");
+        }
+    }
+    assert_eq!(t.count("volume").await, 1);
+
+    let deleted = delete_shelves_from("shelf_2024").exec(&capturing).await;
+    assert_eq!(deleted.unwrap().rows_affected, 1);
+    assert_eq!(t.take_events().await, vec![]);
+}
+
 const CREATE_HALT: &str = "CREATE TABLE halt (id INT PRIMARY KEY, station_code INT NOT NULL, \
                     FOREIGN KEY (station_code) REFERENCES station (code) ON UPDATE CASCADE)";
 

@@ -39,6 +39,7 @@
 //! - [`snapshot`] emits events for existing rows during a backfill, without changing the rows.
 //!   [`batches`] decides how many rows it holds in memory at a time.
 //! - [`written_tables`] rejects a `WITH` clause that would change captured rows without events.
+//! - [`redirect`] rejects a write that is redirected to another table and would miss events there.
 //!
 //! Invariant: a captured row and its event are written atomically, in one statement or in one call
 //! of [`atomic`](crate::transaction::atomic). Either both take effect or neither does.
@@ -59,6 +60,7 @@ mod multi_statement;
 pub(super) mod outcome;
 pub(super) mod plan;
 pub(super) mod postgres;
+mod redirect;
 mod retry;
 pub(super) mod route;
 pub(super) mod run;

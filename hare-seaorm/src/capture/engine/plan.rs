@@ -5,6 +5,7 @@
 use sea_orm::{DbBackend, DbErr};
 
 use super::mark;
+use super::redirect::{other_table, reject_missed_events};
 use super::route::is_captured;
 use super::single_statement;
 use super::write::Write;
@@ -49,13 +50,19 @@ impl Plan {
     /// Plans a write. Returns `None` if it cannot produce an event.
     ///
     /// # Errors
-    /// Returns the errors of [`route`](super::route::route) and of the foreign key lookup.
+    /// Returns the errors of [`route`](super::route::route), of [`reject_missed_events`] and of
+    /// the foreign key lookup.
     pub(crate) async fn new(
         conn: Conn<'_>,
         entity: &'static AnyEntity,
         write: Write,
     ) -> Result<Option<Self>, DbErr> {
         let is_captured = is_captured(conn, entity, &write)?;
+        if !conn.is_mock()
+            && let Some(target) = other_table(conn, entity, write.statement()).await?
+        {
+            Box::pin(reject_missed_events(conn, entity, &write, &target)).await?;
+        }
         let lookup = match write.parent_change(conn.backend()) {
             None => CascadeLookup::Done(None),
             Some(change) => match deferred_lookup(conn, entity, &change, is_captured) {

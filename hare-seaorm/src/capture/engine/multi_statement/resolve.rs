@@ -9,24 +9,22 @@
 
 use std::borrow::Cow;
 
-use sea_orm::sea_query::{DeleteStatement, InsertStatement, Query, UpdateStatement};
+use sea_orm::sea_query::{DeleteStatement, InsertStatement, UpdateStatement};
 use sea_orm::{DbBackend, DbErr};
 
 use super::errors::unsupported_statement;
 use super::target::Target;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::table_name::same_name;
 use crate::capture::engine::find::LockedRows;
 use crate::capture::engine::plan::{CascadeLookup, Plan};
+use crate::capture::engine::redirect::other_table;
 use crate::capture::engine::write::{ResultMode, Write};
-use crate::capture::engine::written_tables::tables_of;
 use crate::capture::schema::catalog::{columns_changed_by_upsert, may_be_referenced};
 use crate::capture::schema::citus::current_layout;
 use crate::capture::schema::lookup::{
     Cascades, acquire_sqlite_write_lock, block_new_foreign_keys, cascades_of_locked,
     check_upsert_and_read_indexes, reject_cascading_upsert,
 };
-use crate::capture::schema::registry::is_same_table;
 use crate::capture::sql::{Conflict, InsertParts};
 use crate::connection::{Conn, DataStatement, MysqlIndex};
 use crate::error::Error;
@@ -210,29 +208,13 @@ fn reject_upsert_from_select(entity: &AnyEntity, parts: &InsertParts) -> Result<
 
 /// Rejects an insert into a table other than the entity's. A caller can redirect an insert, as for
 /// an entity with one table per year.
-///
-/// Queries the database only if the names are equal and exactly one of them has a schema.
 async fn reject_other_table(
     conn: Conn<'_>,
     entity: &AnyEntity,
     statement: &InsertStatement,
 ) -> Result<(), DbErr> {
-    let backend = conn.backend();
-    let table_of = |statement: &InsertStatement| {
-        tables_of(DataStatement::Insert(statement), backend)
-            .into_iter()
-            .next()
-    };
-    let expected = table_of(Query::insert().into_table(entity.table_ref.clone()));
-    let (Some(expected), Some(actual)) = (expected, table_of(statement)) else {
-        return Ok(());
-    };
-    let is_entity_table = same_name(&expected.table, &actual.table, backend)
-        && match (&expected.schema, &actual.schema) {
-            (Some(first), Some(second)) => same_name(first, second, backend),
-            _ => is_same_table(conn, &expected, &actual).await?,
-        };
-    if is_entity_table {
+    let statement = DataStatement::Insert(statement);
+    if other_table(conn, entity, statement).await?.is_none() {
         return Ok(());
     }
     Err(Error::unsupported(

@@ -22,6 +22,7 @@
 //! | Insert redirected with `insert.query().into_table(...)` | MySQL, MariaDB |
 //! | Redirected upsert, or redirected insert that SeaORM runs without `RETURNING` | SQLite |
 //! | Redirected upsert, with `before_and_after` | A table that Citus manages |
+//! | Write redirected to a table that is captured, or cascades to captured rows | All databases |
 //! | Primary key set by an expression | MySQL, MariaDB |
 //! | Primary key set by an expression, with `before_and_after` | SQLite |
 //! | Primary key set by an expression, if foreign keys cascade the change | All databases |
