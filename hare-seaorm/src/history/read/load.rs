@@ -111,8 +111,8 @@ pub async fn of_id<E: CapturedEntity>(
 /// Use it to find the changes of one user or request, across all captured entities. Headers are set
 /// with [`with_context`](crate::capture::with_context).
 ///
-/// It scans every outbox table in full. On PostgreSQL, an [index on the header](crate::history#performance)
-/// avoids the scan.
+/// It scans every outbox table in full. On PostgreSQL, an
+/// [index on the header](crate::history#performance) avoids the scan.
 ///
 /// The result is unbounded: it holds all matching changes in memory. If there can be many, use
 /// [`with_header_paged`](crate::history::with_header_paged).
