@@ -277,7 +277,8 @@ async fn a_failed_cleanup_is_logged_and_the_relay_continues(t: TestDb) {
 #[on_backends(mariadb, mysql)]
 async fn a_hanging_cleanup_blocks_neither_delivery_nor_shutdown(t: TestDb) {
     let [old, first] = write_keys(&t, [""; 2]).await;
-    set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
+    // The first sweep starts at a random time, so the event must not expire before it is locked.
+    set(&t, old, &format!("published_at = {}", at(&t, -3480.0))).await;
     let delivery = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&t.db, delivery.clone());
     let relay = relay
@@ -292,7 +293,7 @@ async fn a_hanging_cleanup_blocks_neither_delivery_nor_shutdown(t: TestDb) {
         ))
         .await
         .unwrap();
-    clock.advance(MINUTE);
+    clock.advance(3 * MINUTE);
     until_someone_waits_for_a_lock(&t).await;
     let second = write(&t, "a", None).await;
     within(delivery.wait_for(2)).await;
