@@ -42,6 +42,29 @@ fn retained_relay(db: &DatabaseConnection, name: &str, delivery: &MemoryDelivery
         .lease(MINUTE)
 }
 
+/// A trigger undoes the last page once, as a failover does that keeps the relay's lease.
+#[on_backends(postgres)]
+async fn a_copy_whose_last_page_is_lost_repeats_it(t: TestDb) {
+    let written = write_history(&t).await;
+    t.execute(
+        "CREATE SEQUENCE losses; \
+         CREATE FUNCTION lose_page() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
+           IF nextval('losses') > 1 THEN RETURN NEW; END IF; \
+           DELETE FROM hare_delivery WHERE sequence > OLD.start_position::bigint; \
+           RETURN OLD; \
+         END $$; \
+         CREATE TRIGGER lose_page BEFORE UPDATE ON hare_subscription FOR EACH ROW \
+           WHEN (NEW.start_position <> OLD.start_position) EXECUTE FUNCTION lose_page()",
+    )
+    .await;
+    let mail = MemoryDelivery::new();
+    let relay = retained_relay(&t.db, "mail", &mail);
+    flush(&relay).await;
+    assert_eq!(t.count("losses WHERE is_called").await, 1);
+    flush(&relay).await;
+    assert_eq!(taken(&mail), written);
+}
+
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn starting_now_skips_the_events_that_were_delivered_or_dispatched(t: TestDb) {
     write_keys(&t, ["k"]).await;
