@@ -80,41 +80,44 @@ async fn attempt<E: OutboxEntity>(
             }
         }
     };
-    let is_complete = tokio::select! {
-        result = work::<E>(context, stored, token, &position) => result.map(|()| true)?,
-        () = renew => false,
-        () = stop.requested() => false,
+    let completed = tokio::select! {
+        result = work::<E>(context, stored, token, &position) => Some(result?),
+        () = renew => None,
+        () = stop.requested() => None,
     };
-    if !is_complete {
-        // If this fails, the lease expires.
-        drop(save(None).await);
-        return Ok(false);
-    }
-    let is_finished = store.finish_start(stored.id, token).await?;
+    let is_finished = match completed {
+        Some(end) => store.finish_start(stored.id, token, end.as_deref()).await?,
+        None => false,
+    };
     if is_finished {
         tracing::info!(
             name: "hare.subscription_started",
             outbox = store.outbox(), subscription = &*stored.name, start = stored.start.as_str(),
             "the subscription has all its initial events"
         );
+    } else {
+        // If this fails, the lease expires.
+        drop(save(None).await);
     }
     Ok(is_finished)
 }
 
+/// Does the work of the start. Returns the position at which a copy of retained events has ended.
 async fn work<E: OutboxEntity>(
     context: &RunContext,
     stored: &StoredSubscription,
     token: Uuid,
     position: &Mutex<Option<String>>,
-) -> Result<(), Error> {
+) -> Result<Option<String>, Error> {
     let timeout = idle_timeout(&context.options);
     match stored.start {
-        Start::Now => Ok(()),
+        Start::Now => Ok(None),
         Start::Retained => {
-            context.store.copy_retained(stored, token, timeout).await?;
+            let end = context.store.copy_retained(stored, token, timeout).await?;
             // A transaction can commit between two pages. Its earlier events were then not copied,
             // and must be in the queue before its later ones are claimed.
-            context.store.dispatch_existing(timeout).await.map(drop)
+            context.store.dispatch_existing(timeout).await?;
+            Ok(Some(end))
         }
         Start::Backfill => {
             let saved = context.store.start_position(stored.id).await?;
@@ -125,7 +128,9 @@ async fn work<E: OutboxEntity>(
             // Events are dispatched in order, so a backfill that ran ahead would delay the events
             // of all other subscriptions. The relay's own rounds report a failure to dispatch.
             let dispatch = || context.store.dispatch_existing(timeout).map(drop).boxed();
-            subscription_backfill::run(conn, &outbox, &topics, stored.id, position, &dispatch).await
+            subscription_backfill::run(conn, &outbox, &topics, stored.id, position, &dispatch)
+                .await?;
+            Ok(None)
         }
     }
 }

@@ -2,6 +2,11 @@
 //!
 //! Invariant: the saved position never passes a page whose rows were not stored, even if a failover
 //! loses commits. The position changes together with the rows, and only from its previous value.
+//! The start ends only at the position where the copy ended. Tested in
+//! `tests/it/subscriptions/start.rs`.
+//!
+//! After a switchover, a pool can still have connections to the old primary, which accepts reads.
+//! The copy therefore takes its bound and its pages only from a server that shows its lease.
 //!
 //! Invariant: no erased event is copied, even if it is erased after its page was read. Tested in
 //! `tests/history/erasure_races.rs`.
@@ -21,7 +26,7 @@ use crate::error::Error;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicPattern;
 use crate::json::JsonText;
-use crate::store::run::{Store, all, with_label};
+use crate::store::run::{Store, all, sequence, with_label};
 use crate::store::sql::clock::time_value;
 use crate::store::sql::conventions::erased::{is_erased, may_be_erased};
 use crate::store::sql::conventions::{dispatched, expired};
@@ -55,7 +60,7 @@ struct Page {
 impl Store {
     /// Adds the matching events that are in the outbox now to a subscription, whether or not they
     /// have been dispatched. It continues from the saved position. `token` must hold the lease on
-    /// the subscription's start.
+    /// the subscription's start. Returns the final position, for [`Store::finish_start`].
     ///
     /// # Cancel safety
     /// If cancelled, another call continues after the last stored page.
@@ -64,7 +69,7 @@ impl Store {
         subscription: &StoredSubscription,
         token: Uuid,
         idle_timeout: Duration,
-    ) -> Result<(), Error> {
+    ) -> Result<String, Error> {
         let position = self.start_position(subscription.id).await?;
         let created_at = Fragment::value(time_value(self.backend(), Some(subscription.created_at)));
         let selection = Selection {
@@ -77,7 +82,8 @@ impl Store {
             ),
             after: position.and_then(|position| position.parse().ok()),
         };
-        self.copy(selection, Some(token), idle_timeout).await
+        let end = self.copy(selection, Some(token), idle_timeout).await?;
+        Ok(position_text(end))
     }
 
     /// Adds the events of `topics` that were dispatched at or after `since` to a subscription,
@@ -102,15 +108,16 @@ impl Store {
             condition,
             after: Some(first - 1),
         };
-        self.copy(selection, None, idle_timeout).await
+        self.copy(selection, None, idle_timeout).await.map(drop)
     }
 
+    /// Returns the end of the last page, or the start of `selection` if there is no page.
     async fn copy(
         &self,
         selection: Selection<'_>,
         token: Option<Uuid>,
         idle_timeout: Duration,
-    ) -> Result<(), Error> {
+    ) -> Result<Option<i64>, Error> {
         let Selection {
             subscription_id,
             topics,
@@ -118,13 +125,20 @@ impl Store {
             mut after,
         } = selection;
         self.require_queue(&[]).await?;
-        let last = self.newest_sequence().await?;
+        let lease_query = token.map(|token| lease_statement(&self.names, subscription_id, token));
+        let last = match lease_query.clone() {
+            Some(query) => self
+                .optional(DURING, query, sequence)
+                .await?
+                .ok_or_else(lost_lease)?,
+            None => self.newest_sequence().await?,
+        };
         loop {
             let statement =
                 retained_statement(&self.names, after.unwrap_or(i64::MIN), last, &condition);
-            let mut events = self.all(DURING, statement, decode).await?;
+            let mut events = self.read_page(statement, lease_query.clone()).await?;
             let Some(end) = events.last().map(|(event, _)| event.sequence) else {
-                return Ok(());
+                return Ok(after);
             };
             events.retain(|(event, is_erased)| {
                 !is_erased
@@ -142,6 +156,30 @@ impl Store {
             };
             after = Some(self.store_page(page).await?);
         }
+    }
+
+    /// Runs `query`, and fails unless `lease_query` finds a row on the same server.
+    async fn read_page(
+        &self,
+        query: Statement,
+        lease_query: Option<Statement>,
+    ) -> Result<Vec<(Candidate, bool)>, Error> {
+        // SQLite has only one server, and a transaction would reserve its pool.
+        let Some(lease_query) = lease_query.filter(|_| self.backend() != DbBackend::Sqlite) else {
+            return self.all(DURING, query, decode).await;
+        };
+        let events = self.in_transaction(DURING, move |transaction| {
+            Box::pin(async move {
+                let lease = all(transaction, with_label(DURING, lease_query), sequence).await?;
+                if lease.is_empty() {
+                    return Ok(None);
+                }
+                all(transaction, with_label(DURING, query), decode)
+                    .await
+                    .map(Some)
+            })
+        });
+        events.await?.ok_or_else(lost_lease)
     }
 
     /// Adds these events to a subscription, unless they have been deleted or erased. `sequences`
@@ -175,12 +213,21 @@ impl Store {
             let steps = write(transaction, names, page);
             Box::pin(with_idle_timeout(transaction, timeout, steps))
         });
-        end.await?.ok_or_else(|| Error::Retryable {
-            what: DURING,
-            reason: "another relay has taken over, or the saved position has changed".to_owned(),
-            source: None,
-        })
+        end.await?.ok_or_else(lost_lease)
     }
+}
+
+fn lost_lease() -> Error {
+    Error::Retryable {
+        what: DURING,
+        reason: "another relay has taken over, or the saved position has changed".to_owned(),
+        source: None,
+    }
+}
+
+/// Returns a position as it is saved. The text is empty before the first page.
+fn position_text(position: Option<i64>) -> String {
+    position.map(|end| end.to_string()).unwrap_or_default()
 }
 
 /// Runs the steps of [`Store::store_page`]. Returns `None` if the position could not be saved.
@@ -215,10 +262,7 @@ async fn write(
     let Some(token) = page.token else {
         return Ok(Some(end));
     };
-    let from = page
-        .after
-        .map(|after| after.to_string())
-        .unwrap_or_default();
+    let from = position_text(page.after);
     let advance = advance_statement(&names, id, token, &from, &end.to_string());
     let advanced = db.execute_raw(with_label(DURING, advance)).await?;
     Ok((advanced.rows_affected() > 0).then_some(end))
@@ -307,6 +351,18 @@ fn write_lock_statement(names: &TableNames, id: i64) -> Statement {
     )
 }
 
+/// Builds a query for the outbox's highest sequence. It returns no row unless `token` holds the
+/// lease on the start of the subscription `id`.
+fn lease_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
+    statement!(
+        names,
+        "SELECT (SELECT COALESCE(MAX(o.sequence), 0) FROM {outbox_table} AS o) AS sequence\
+         \nFROM {subscription_table} WHERE id = {id} AND lease_token = {token}",
+        id,
+        token,
+    )
+}
+
 fn advance_statement(names: &TableNames, id: i64, token: Uuid, from: &str, to: &str) -> Statement {
     statement!(
         names,
@@ -331,6 +387,7 @@ mod tests {
             advance_statement(names, 1, Uuid::nil(), "", "9"),
             events_statement(names, &[1, 3]),
             write_lock_statement(names, 1),
+            lease_statement(names, 1, Uuid::nil()),
         ]
     });
 }

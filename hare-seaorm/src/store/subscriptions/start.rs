@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::store::run::Store;
 use crate::store::sql::conventions::subscription::{FAILED_TOKEN, started_at_assignment};
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{statement, table_sql};
+use crate::store::sql::{sql, statement, table_sql};
 
 const DURING: &str = "starting a subscription";
 
@@ -57,12 +57,16 @@ impl Store {
         self.execute(DURING, statement).await.map(drop)
     }
 
-    /// Marks the subscription as started. Returns false if `token` no longer holds the lease.
-    pub(crate) async fn finish_start(&self, id: i64, token: Uuid) -> Result<bool, Error> {
-        Ok(self
-            .execute(DURING, finish_statement(&self.names, id, token))
-            .await?
-            > 0)
+    /// Marks the subscription as started. Returns false if `token` no longer holds the lease, or
+    /// if `position` is given and is not the saved one, because a failover has lost pages.
+    pub(crate) async fn finish_start(
+        &self,
+        id: i64,
+        token: Uuid,
+        position: Option<&str>,
+    ) -> Result<bool, Error> {
+        let statement = finish_statement(&self.names, id, token, position);
+        Ok(self.execute(DURING, statement).await? > 0)
     }
 }
 
@@ -115,12 +119,16 @@ fn fail_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
 }
 
 /// Builds the `UPDATE` that ends the start.
-fn finish_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
+fn finish_statement(names: &TableNames, id: i64, token: Uuid, position: Option<&str>) -> Statement {
+    let at_position = position
+        .map(|position| sql!(" AND COALESCE(start_position, '') = {position}", position))
+        .unwrap_or_default();
     statement!(
         names,
         "UPDATE {subscription_table} SET is_started = {yes}, revision = {revision},\
          \n  start_position = NULL, lease_token = NULL, {set_started_at}\
-         \nWHERE id = {id} AND lease_token = {token}",
+         \nWHERE id = {id} AND lease_token = {token}{at_position}",
+        at_position,
         yes = true,
         revision = new_revision(),
         set_started_at = started_at_assignment(&table_sql!(names, "{now}")),
@@ -137,7 +145,7 @@ mod tests {
         lease_statement(names, 1, Uuid::nil(), Duration::from_secs(10)),
         position_statement(names, 1),
         save_statement(names, 1, Uuid::nil(), None, None),
-        finish_statement(names, 1, Uuid::nil()),
+        finish_statement(names, 1, Uuid::nil(), Some("7")),
         fail_statement(names, 1, Uuid::nil()),
     ]);
 }
