@@ -3,12 +3,13 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::relay::ReceiverState;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, unique_name, within};
-use sea_orm::DatabaseConnection;
+use sea_orm::{ConnectionTrait, DatabaseConnection};
 
 use super::fixtures::{
     admin, clean_up, empty_relay, flush, health_of, relay_for, status_of, taken, taken_by_key,
@@ -40,6 +41,19 @@ fn retained_relay(db: &DatabaseConnection, name: &str, delivery: &MemoryDelivery
         .subscribe(subscription)
         .abandon_topics(["bulk"])
         .lease(MINUTE)
+}
+
+/// The session's setting stands for a connection to the old primary after a switchover.
+#[on_backends(postgres)]
+async fn a_copy_reads_no_events_from_a_read_only_server(t: TestDb) {
+    let db = t.another_pool(1).await;
+    let demote = "SET default_transaction_read_only = on";
+    db.execute_unprepared(demote).await.unwrap();
+    let admin = OutboxAdmin::new(db);
+    let error = admin.create_subscription("mail").await.unwrap_err();
+    assert!(error.to_string().contains("may lack events"), "{error}");
+    // The pool has replaced the connection.
+    assert!(admin.create_subscription("mail").await.unwrap());
 }
 
 /// A trigger undoes the last page once, as a failover does that keeps the relay's lease.

@@ -21,6 +21,7 @@
 
 pub(crate) mod deadline;
 pub(super) mod pool;
+mod primary;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -68,6 +69,8 @@ pub(crate) struct Store {
     pub(super) name_charset: Arc<Mutex<Charset>>,
     /// Empty unless the store belongs to a running relay.
     floors: Arc<Mutex<Floors>>,
+    /// See [`on_primary`](Self::on_primary).
+    requires_primary: bool,
 }
 
 impl Store {
@@ -89,6 +92,7 @@ impl Store {
             names,
             outbox,
             deadline: None,
+            requires_primary: false,
             name_charset: Arc::default(),
             floors: Arc::default(),
         }
@@ -271,8 +275,11 @@ impl Store {
         during: &'static str,
         statement: Statement,
     ) -> Result<Vec<QueryResult>, Error> {
-        let pool = self.pool();
         let statement = with_label(during, statement);
+        if self.requires_primary {
+            return self.rows_from_primary(during, statement).boxed().await;
+        }
+        let pool = self.pool();
         let timeout = self.server_timeout(during);
         self.run(during, async move {
             if timeout.is_some() || has_strict_default_isolation(&pool.db).await {

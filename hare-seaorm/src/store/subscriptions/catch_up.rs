@@ -74,7 +74,7 @@ impl Store {
         before: &mut i64,
     ) -> Result<Option<Vec<PastEvent>>, Error> {
         let statement = page_statement(&self.names, stored.id, *before);
-        let rows = self.rows(DURING, statement).await?;
+        let rows = self.on_primary().rows(DURING, statement).await?;
         let rows: Result<Vec<_>, DbErr> = rows
             .iter()
             .map(|row| Ok((sequence(row)?, decode(row, stored)?)))

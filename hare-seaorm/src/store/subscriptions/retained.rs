@@ -5,9 +5,6 @@
 //! The start ends only at the position where the copy ended. Tested in
 //! `tests/it/subscriptions/start.rs`.
 //!
-//! After a switchover, a pool can still have connections to the old primary, which accepts reads.
-//! The copy therefore takes its bound and its pages only from a server that shows its lease.
-//!
 //! Invariant: no erased event is copied, even if it is erased after its page was read. Tested in
 //! `tests/history/erasure_races.rs`.
 
@@ -26,7 +23,7 @@ use crate::error::Error;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicPattern;
 use crate::json::JsonText;
-use crate::store::run::{Store, all, sequence, with_label};
+use crate::store::run::{Store, all, with_label};
 use crate::store::sql::clock::time_value;
 use crate::store::sql::conventions::erased::{is_erased, may_be_erased};
 use crate::store::sql::conventions::{dispatched, expired};
@@ -96,7 +93,8 @@ impl Store {
         idle_timeout: Duration,
     ) -> Result<(), Error> {
         let condition = is_dispatched_since(&self.names, since);
-        let first = self.one(DURING, first_statement(&self.names, &condition), |row| {
+        let primary = self.on_primary();
+        let first = primary.one(DURING, first_statement(&self.names, &condition), |row| {
             row.try_get::<Option<i64>>("", "sequence")
         });
         let Some(first) = first.await? else {
@@ -125,18 +123,12 @@ impl Store {
             mut after,
         } = selection;
         self.require_queue(&[]).await?;
-        let lease_query = token.map(|token| lease_statement(&self.names, subscription_id, token));
-        let last = match lease_query.clone() {
-            Some(query) => self
-                .optional(DURING, query, sequence)
-                .await?
-                .ok_or_else(lost_lease)?,
-            None => self.newest_sequence().await?,
-        };
+        let primary = self.on_primary();
+        let last = primary.newest_sequence().await?;
         loop {
             let statement =
                 retained_statement(&self.names, after.unwrap_or(i64::MIN), last, &condition);
-            let mut events = self.read_page(statement, lease_query.clone()).await?;
+            let mut events = primary.all(DURING, statement, decode).await?;
             let Some(end) = events.last().map(|(event, _)| event.sequence) else {
                 return Ok(after);
             };
@@ -156,30 +148,6 @@ impl Store {
             };
             after = Some(self.store_page(page).await?);
         }
-    }
-
-    /// Runs `query`, and fails unless `lease_query` finds a row on the same server.
-    async fn read_page(
-        &self,
-        query: Statement,
-        lease_query: Option<Statement>,
-    ) -> Result<Vec<(Candidate, bool)>, Error> {
-        // SQLite has only one server, and a transaction would reserve its pool.
-        let Some(lease_query) = lease_query.filter(|_| self.backend() != DbBackend::Sqlite) else {
-            return self.all(DURING, query, decode).await;
-        };
-        let events = self.in_transaction(DURING, move |transaction| {
-            Box::pin(async move {
-                let lease = all(transaction, with_label(DURING, lease_query), sequence).await?;
-                if lease.is_empty() {
-                    return Ok(None);
-                }
-                all(transaction, with_label(DURING, query), decode)
-                    .await
-                    .map(Some)
-            })
-        });
-        events.await?.ok_or_else(lost_lease)
     }
 
     /// Adds these events to a subscription, unless they have been deleted or erased. `sequences`
@@ -213,15 +181,11 @@ impl Store {
             let steps = write(transaction, names, page);
             Box::pin(with_idle_timeout(transaction, timeout, steps))
         });
-        end.await?.ok_or_else(lost_lease)
-    }
-}
-
-fn lost_lease() -> Error {
-    Error::Retryable {
-        what: DURING,
-        reason: "another relay has taken over, or the saved position has changed".to_owned(),
-        source: None,
+        end.await?.ok_or_else(|| Error::Retryable {
+            what: DURING,
+            reason: "another relay has taken over, or the saved position has changed".to_owned(),
+            source: None,
+        })
     }
 }
 
@@ -351,18 +315,6 @@ fn write_lock_statement(names: &TableNames, id: i64) -> Statement {
     )
 }
 
-/// Builds a query for the outbox's highest sequence. It returns no row unless `token` holds the
-/// lease on the start of the subscription `id`.
-fn lease_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
-    statement!(
-        names,
-        "SELECT (SELECT COALESCE(MAX(o.sequence), 0) FROM {outbox_table} AS o) AS sequence\
-         \nFROM {subscription_table} WHERE id = {id} AND lease_token = {token}",
-        id,
-        token,
-    )
-}
-
 fn advance_statement(names: &TableNames, id: i64, token: Uuid, from: &str, to: &str) -> Statement {
     statement!(
         names,
@@ -387,7 +339,6 @@ mod tests {
             advance_statement(names, 1, Uuid::nil(), "", "9"),
             events_statement(names, &[1, 3]),
             write_lock_statement(names, 1),
-            lease_statement(names, 1, Uuid::nil()),
         ]
     });
 }

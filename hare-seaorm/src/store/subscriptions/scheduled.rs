@@ -171,7 +171,7 @@ impl Store {
         dispatched_since: Option<DateTimeUtc>,
         idle_timeout: Duration,
     ) -> Result<(), Error> {
-        let names = &self.names;
+        let (names, primary) = (&self.names, self.on_primary());
         let optional = |row: &QueryResult| row.try_get::<Option<i64>>("", "sequence");
         let condition = is_dispatched_and_due_after(names, &time(names, due_after));
         let mut after = i64::MIN;
@@ -179,20 +179,20 @@ impl Store {
             let is_recent = is_dispatched_since(names, since - MARGIN);
             let both = sql!("{is_recent} AND {condition}", is_recent, condition);
             let statement = first_statement(names, &both);
-            let Some(first) = self.one(DURING, statement, optional).await? else {
+            let Some(first) = primary.one(DURING, statement, optional).await? else {
                 return Ok(());
             };
             after = first - 1;
         }
-        let last = self.newest_sequence().await?;
+        let last = primary.newest_sequence().await?;
         while after < last {
             let statement = window_statement(names, after);
-            let Some(end) = self.one(DURING, statement, optional).await? else {
+            let Some(end) = primary.one(DURING, statement, optional).await? else {
                 break;
             };
             while after < end {
                 let statement = retained_statement(names, after, end, &condition);
-                let events = self.all(DURING, statement, decode).await?;
+                let events = primary.all(DURING, statement, decode).await?;
                 for gain in gains {
                     let mut sequences = Vec::new();
                     for (event, _) in &events {
@@ -222,7 +222,7 @@ impl Store {
             return Ok(());
         }
         let statement = missing_statement(&self.names, subscription_id, sequences);
-        let missing = self.all(DURING, statement, sequence).await?;
+        let missing = self.on_primary().all(DURING, statement, sequence).await?;
         self.add_events(subscription_id, missing, idle_timeout)
             .await
     }

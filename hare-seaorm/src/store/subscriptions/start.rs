@@ -32,7 +32,8 @@ impl Store {
 
     /// Returns the saved position, if there is one.
     pub(crate) async fn start_position(&self, id: i64) -> Result<Option<String>, Error> {
-        let position = self.optional(DURING, position_statement(&self.names, id), |row| {
+        let primary = self.on_primary();
+        let position = primary.optional(DURING, position_statement(&self.names, id), |row| {
             row.try_get::<Option<String>>("", "start_position")
         });
         Ok(position.await?.flatten())
