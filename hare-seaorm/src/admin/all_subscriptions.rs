@@ -40,8 +40,8 @@ pub struct CombinedStatus {
     /// Each subscription with its counts for the handle's topics, ordered by name.
     pub subscriptions: Vec<(SubscriptionStatus, Counts)>,
     /// The topics that no subscription has, each with its count among the newest 10,000 events.
-    /// Such events are delivered to nobody, which may be intended. The map is empty for an outbox
-    /// without subscriptions, and for a selected subscription.
+    /// No receiver gets such events, which may be intended. The map is empty for an outbox without
+    /// subscriptions, and for a selected subscription.
     pub unsubscribed_topics: BTreeMap<String, u64>,
     /// The receivers that are unavailable, ordered by subscription.
     pub outages: Vec<Outage>,

@@ -71,7 +71,7 @@ pub(super) fn overview_section(view: &View<'_>, stats: &SubscriptionStats) -> Ht
     )
 }
 
-/// Lists the topics that are delivered to nobody. That can be intended, so it is not an alert.
+/// Lists the topics that no subscription has. That can be intended, so it is not an alert.
 fn unsubscribed_topics(stats: &SubscriptionStats) -> Option<Html> {
     let topics = &stats.unsubscribed_topics;
     let shown = topics.iter().take(MAX_UNSUBSCRIBED_TOPICS);

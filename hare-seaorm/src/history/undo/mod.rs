@@ -13,8 +13,8 @@
 mod apply;
 mod cascade_order;
 mod conflicts;
-mod decoded_change;
 mod errors;
+mod parsed_change;
 mod rows;
 mod stamps;
 mod step;
@@ -35,8 +35,8 @@ use self::cascade_order::undo_causes_first;
 use self::conflicts::{
     ExpectedRow, Gap, RestoredRow, check_restored, lock_and_check, rows_agree, use_history_copies,
 };
-use self::decoded_change::DecodedChange;
 use self::errors::undo_error;
+use self::parsed_change::ParsedChange;
 use self::stamps::may_be_stamp;
 use self::step::Step;
 use self::unwritable::UnwritableColumns;
@@ -213,11 +213,11 @@ impl UndoPlan {
             if change.is_snapshot {
                 continue;
             }
-            let decoded = DecodedChange::new(change)?;
-            rows.track(&decoded)?;
-            warnings.add_unmapped(&decoded, unwritable.unmapped(decoded.entity));
-            let generated = unwritable.generated(decoded.entity);
-            steps.extend(Step::reversing(decoded, generated, backend)?);
+            let parsed = ParsedChange::new(change)?;
+            rows.track(&parsed)?;
+            warnings.add_unmapped(&parsed, unwritable.unmapped(parsed.entity));
+            let generated = unwritable.generated(parsed.entity);
+            steps.extend(Step::reversing(parsed, generated, backend)?);
         }
         for step in &steps {
             warnings.add_reformatted(step, unwritable.reformatted(step.entity));
@@ -290,12 +290,12 @@ struct RowTracker {
 
 impl RowTracker {
     /// Adds a change, which must be older than all changes added before.
-    fn track(&mut self, decoded: &DecodedChange) -> Result<(), Error> {
-        let entity = decoded.entity;
-        let row_id = (entity.id, key_text(entity, decoded.key.clone())?);
-        self.check_no_gap(&row_id, decoded)?;
-        self.update_expected(&row_id, decoded);
-        self.update_restored(row_id, decoded)
+    fn track(&mut self, parsed: &ParsedChange) -> Result<(), Error> {
+        let entity = parsed.entity;
+        let row_id = (entity.id, key_text(entity, parsed.key.clone())?);
+        self.check_no_gap(&row_id, parsed)?;
+        self.update_expected(&row_id, parsed);
+        self.update_restored(row_id, parsed)
     }
 
     /// Checks that no write outside the undo came between this change and the row's next undone
@@ -304,13 +304,13 @@ impl RowTracker {
     /// A row's newest undone change has no next change. For that change, checks instead that the
     /// undo has a way to detect a later write: an ordering key, or a recorded value for every
     /// column.
-    fn check_no_gap(&mut self, row_id: &RowIdByText, decoded: &DecodedChange) -> Result<(), Error> {
-        let DecodedChange {
+    fn check_no_gap(&mut self, row_id: &RowIdByText, parsed: &ParsedChange) -> Result<(), Error> {
+        let ParsedChange {
             entity,
             change,
             after,
             ..
-        } = decoded;
+        } = parsed;
         if let Some(before_next) = self.restored.get(row_id) {
             if rows_agree(entity, before_next.row.as_ref(), after.as_ref()) {
                 return Ok(());
@@ -319,9 +319,9 @@ impl RowTracker {
             if let (Some(after), Some(next)) = (after, &before_next.row)
                 && let Some(&index) = self.expected_indexes.get(row_id)
             {
-                let columns = after.differing_columns(next, decoded.entity);
+                let columns = after.differing_columns(next, parsed.entity);
                 // If the event shows the stamp, only an uncaptured write explains another value.
-                let are_missed = decoded
+                let are_missed = parsed
                     .before
                     .as_ref()
                     .is_some_and(|before| before.agrees_with(after, columns.iter().copied()));
@@ -357,9 +357,9 @@ impl RowTracker {
     ///
     /// Changes arrive newest first. The first change to arrive for a key sets the expected state,
     /// which is the row after that change. Each older change only replaces `oldest_change`.
-    fn update_expected(&mut self, row_id: &RowIdByText, decoded: &DecodedChange) {
+    fn update_expected(&mut self, row_id: &RowIdByText, parsed: &ParsedChange) {
         if let Some(&index) = self.expected_indexes.get(row_id) {
-            self.expected[index].oldest_change = Arc::clone(&decoded.change);
+            self.expected[index].oldest_change = Arc::clone(&parsed.change);
             return;
         }
         // `restored` has an entry for both the old and the new key of each newer change. This key
@@ -373,12 +373,12 @@ impl RowTracker {
         self.expected_indexes
             .insert(row_id.clone(), self.expected.len());
         self.expected.push(ExpectedRow {
-            entity: decoded.entity,
-            oldest_change: Arc::clone(&decoded.change),
-            newest_change: Arc::clone(&decoded.change),
-            key: decoded.key.clone(),
+            entity: parsed.entity,
+            oldest_change: Arc::clone(&parsed.change),
+            newest_change: Arc::clone(&parsed.change),
+            key: parsed.key.clone(),
             key_text: key_text.clone(),
-            row: decoded.after.clone(),
+            row: parsed.after.clone(),
             moved_at_sequence,
             gaps: Vec::new(),
         });
@@ -387,22 +387,18 @@ impl RowTracker {
     /// Records the effect of undoing the change: no row has the new key, and the old key has the
     /// row's old values. If the key did not change, the entry for the old key overwrites the entry
     /// for the new key.
-    fn update_restored(
-        &mut self,
-        row_id: RowIdByText,
-        decoded: &DecodedChange,
-    ) -> Result<(), Error> {
-        let entity = decoded.entity;
+    fn update_restored(&mut self, row_id: RowIdByText, parsed: &ParsedChange) -> Result<(), Error> {
+        let entity = parsed.entity;
         let restored_row = |key: &Key, row: Option<RecordedRow>| RestoredRow {
             entity,
-            change: Arc::clone(&decoded.change),
+            change: Arc::clone(&parsed.change),
             key: key.clone(),
             row,
         };
         self.restored
-            .insert(row_id, restored_row(&decoded.key, None));
-        let old_row_id = (entity.id, key_text(entity, decoded.old_key.clone())?);
-        let old_row = restored_row(&decoded.old_key, decoded.before.clone());
+            .insert(row_id, restored_row(&parsed.key, None));
+        let old_row_id = (entity.id, key_text(entity, parsed.old_key.clone())?);
+        let old_row = restored_row(&parsed.old_key, parsed.before.clone());
         self.restored.insert(old_row_id, old_row);
         Ok(())
     }

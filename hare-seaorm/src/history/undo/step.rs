@@ -8,7 +8,7 @@ use itertools::Itertools;
 use sea_orm::sea_query::{Expr, Keyword, Query};
 use sea_orm::{Condition, DbBackend};
 
-use super::decoded_change::DecodedChange;
+use super::parsed_change::ParsedChange;
 use crate::capture::{
     AnyEntity, Column, ForeignKey, Key, Operation, Write, matches_keys, same_name,
 };
@@ -53,18 +53,18 @@ impl Step {
     /// `generated` names the table's generated columns, which the step does not write. Fails if the
     /// event lacks a value that the step needs, or has a field that the entity does not know.
     pub(super) fn reversing(
-        decoded: DecodedChange,
+        parsed: ParsedChange,
         generated: &[String],
         backend: DbBackend,
     ) -> Result<Option<Self>, Error> {
-        let DecodedChange {
+        let ParsedChange {
             entity,
             change,
             key,
             old_key,
             before,
             after,
-        } = decoded;
+        } = parsed;
         let is_generated = |column: &Column| {
             generated
                 .iter()

@@ -6,7 +6,7 @@ use itertools::Itertools;
 use sea_orm::DbBackend;
 use uuid::Uuid;
 
-use super::decoded_change::DecodedChange;
+use super::parsed_change::ParsedChange;
 use super::step::Step;
 use crate::capture::{Action, AnyEntity, Column, ForeignKey, Operation, same_name};
 use crate::history::change::Change;
@@ -46,9 +46,9 @@ impl UndoWarnings {
 
     /// Adds the `columns` that the entity lacks. An update can set them too, by name, and its event
     /// does not show that.
-    pub(super) fn add_unmapped(&mut self, decoded: &DecodedChange, columns: &[String]) {
+    pub(super) fn add_unmapped(&mut self, parsed: &ParsedChange, columns: &[String]) {
         for column in columns {
-            self.add(decoded.entity, &decoded.change, column, UNMAPPED);
+            self.add(parsed.entity, &parsed.change, column, UNMAPPED);
         }
     }
 

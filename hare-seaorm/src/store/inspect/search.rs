@@ -1,8 +1,8 @@
 //! Event search for the dashboard.
 //!
 //! No index covers the search criteria, and the table may hold millions of events. Each statement
-//! therefore reads only a [part of the table](SearchScope). Callers must tell the user when a
-//! result may be incomplete.
+//! therefore reads only a [part of the table](SearchScope). Callers must report when a result may
+//! be incomplete.
 //!
 //! In `hare_delivery`, a range of sequences holds the rows of all subscriptions, and delivered rows
 //! have no other index on PostgreSQL and SQLite. A scan of one subscription therefore follows the

@@ -2,7 +2,7 @@
 //!
 //! The table may hold millions of events. Each statement therefore reads a range of sequences, or a
 //! limited number of rows (see [`MAX_SCANNED_EVENTS`] and [`MAX_COUNTED_EVENTS`]). Callers must
-//! tell the user when a result may be incomplete.
+//! report when a result may be incomplete.
 
 use std::time::Duration;
 

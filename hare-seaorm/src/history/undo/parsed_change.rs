@@ -11,7 +11,7 @@ use crate::history::change::recorded::RecordedRow;
 
 /// A change with its entity looked up, and its keys and images parsed. An *image* is the JSON
 /// object in which an event records the row before or after the change.
-pub(super) struct DecodedChange {
+pub(super) struct ParsedChange {
     pub(super) entity: &'static AnyEntity,
     pub(super) change: Arc<Change>,
     /// The row's primary key after the change. For a delete, the key that the row had.
@@ -25,7 +25,7 @@ pub(super) struct DecodedChange {
     pub(super) after: Option<RecordedRow>,
 }
 
-impl DecodedChange {
+impl ParsedChange {
     /// Decodes a change. Fails if its entity is unknown, its event lacks an image that the undo
     /// needs, or its key does not fit the entity's primary key.
     pub(super) fn new(change: Change) -> Result<Self, Error> {
