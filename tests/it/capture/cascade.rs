@@ -8,7 +8,7 @@ use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::statements::{Statements, is_about_foreign_keys};
 use hare_seaorm_tests::{Backend, Event, TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::Uuid;
-use sea_orm::sea_query::{Expr, OnConflict};
+use sea_orm::sea_query::{Expr, OnConflict, Query};
 use sea_orm::{
     ActiveModelTrait, ColumnTrait, ConnectionTrait, DbErr, EntityTrait, IntoActiveModel,
     PaginatorTrait, QueryFilter, Set, TransactionTrait,
@@ -198,6 +198,42 @@ async fn a_redirected_write_is_rejected_only_if_it_may_miss_events(t: TestDb) {
 
     let deleted = delete_shelves_from("shelf_2024").exec(&capturing).await;
     assert_eq!(deleted.unwrap().rows_affected, 1);
+    assert_eq!(t.take_events().await, vec![]);
+}
+
+/// The servers have `lower_case_table_names = 0`, the default on Linux.
+#[on_backends(mariadb, mysql)]
+async fn a_table_whose_name_differs_only_in_case_is_not_captured(t: TestDb) {
+    for sql in [
+        "CREATE TABLE shelf (id INT PRIMARY KEY, room INT NOT NULL)",
+        "CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)",
+        "CREATE TABLE VOLUME (id INT PRIMARY KEY, shelf_id INT NOT NULL, \
+         FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE CASCADE)",
+        "INSERT INTO shelf VALUES (1, 1)",
+        "INSERT INTO volume VALUES (1, 1), (2, 1), (3, 1)",
+        "INSERT INTO VOLUME VALUES (1, 1), (2, 1)",
+    ] {
+        t.execute(sql).await;
+    }
+    let delete = Query::delete()
+        .from_table("VOLUME")
+        .and_where(Expr::cust("id = 1"))
+        .take();
+    let capturing = Connection::new(t.db.clone());
+    capturing.execute(&delete).await.unwrap();
+    assert_eq!(t.count("VOLUME").await, 1);
+
+    let mut insert = volume::Entity::insert(volume::ActiveModel {
+        id: Set(3),
+        shelf_id: Set(1),
+    });
+    sea_orm::QueryTrait::query(&mut insert).into_table("VOLUME");
+    let error = insert.exec(&t.db).await.unwrap_err().to_string();
+    assert!(error.contains("into a different table"), "{error}");
+
+    shelf::Entity::delete_many().exec(&t.db).await.unwrap();
+    assert_eq!(t.count("VOLUME").await, 0);
+    assert_eq!(t.count("volume").await, 3);
     assert_eq!(t.take_events().await, vec![]);
 }
 

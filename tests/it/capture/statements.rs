@@ -546,3 +546,19 @@ async fn a_qualified_table_is_matched_only_in_its_own_schema(t: Shop) {
     );
     assert_eq!(operations(&t).await, ["delete"]);
 }
+
+/// `bypass.rs` declares an entity for `Depot` in each of these schemas.
+#[on_backends(postgres)]
+async fn an_unqualified_name_is_resolved_among_all_schemas_with_an_entity(t: TestDb) {
+    for schema in ["north", "south"] {
+        let pool = t.another_pool(1).await;
+        let setup = format!(
+            r#"CREATE SCHEMA {schema}; SET search_path = {schema}, public;
+               CREATE TABLE "Depot" (id int PRIMARY KEY); INSERT INTO "Depot" VALUES (1)"#
+        );
+        pool.execute_unprepared(&setup).await.unwrap();
+        let delete = Query::delete().from_table("Depot").take();
+        Connection::new(pool).execute(&delete).await.unwrap();
+        assert_eq!(t.take_events().await.len(), 1, "{schema}");
+    }
+}

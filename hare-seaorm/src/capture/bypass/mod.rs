@@ -300,7 +300,7 @@ struct AffectedTable {
 fn find_affected_table(written: &WrittenTable, backend: DbBackend) -> Option<AffectedTable> {
     // Accept an inexact match, such as `loan` in the statement and `public.loan` in the entity.
     // Confirming it would take a query, and the metric callback that calls this is synchronous.
-    let table = registry::find_table(&written.name, backend)?.table();
+    let table = registry::find_table(&written.name, backend)?;
     let overlaps_write = |captured: Operations| {
         written
             .operations

@@ -101,8 +101,7 @@ fn operation_of(write: &Write) -> Operation {
 /// Returns true if `table` may have capture triggers, or if `insert` may cascade as an upsert.
 fn may_fire_trigger(table: &TableName, insert: &InsertStatement) -> bool {
     let backend = DbBackend::Postgres;
-    registry::find_table(table, backend)
-        .is_some_and(|found| registry::wants_triggers(&found.table().name))
+    registry::possible_tables(table, backend).any(|found| registry::wants_triggers(&found.name))
         || InsertParts::of(insert, backend).is_none_or(|parts| parts.may_update())
 }
 

@@ -22,6 +22,8 @@ pub(crate) struct Plan {
     pub(super) write: Write,
     /// Whether the write's own rows produce events. If not, only the rows that it cascades to can.
     pub(super) is_captured: bool,
+    /// Whether the write goes to a table other than the entity's.
+    pub(super) is_redirected: bool,
     pub(super) lookup: CascadeLookup,
 }
 
@@ -58,10 +60,12 @@ impl Plan {
         write: Write,
     ) -> Result<Option<Self>, DbErr> {
         let is_captured = is_captured(conn, entity, &write)?;
+        let mut is_redirected = false;
         if !conn.is_mock()
             && let Some(target) = other_table(conn, entity, write.statement()).await?
         {
             Box::pin(reject_missed_events(conn, entity, &write, &target)).await?;
+            is_redirected = true;
         }
         let lookup = match write.parent_change(conn.backend()) {
             None => CascadeLookup::Done(None),
@@ -78,6 +82,7 @@ impl Plan {
             entity,
             write,
             is_captured,
+            is_redirected,
             lookup,
         }))
     }

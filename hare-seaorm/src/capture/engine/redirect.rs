@@ -21,7 +21,7 @@ use crate::error::Error;
 
 /// Returns the table that `statement` writes, unless it is the table of `entity`.
 ///
-/// Queries the database only if the names are equal and exactly one of them has a schema.
+/// Queries the database only if the names may refer to the same table, but are not equal.
 pub(super) async fn other_table(
     conn: Conn<'_>,
     entity: &AnyEntity,
@@ -38,16 +38,16 @@ pub(super) async fn other_table(
     let (Some(own), Some(target)) = (own_tables.first(), tables.into_iter().next()) else {
         return Ok(None);
     };
-    let is_own = same_name(&own.table, &target.table, backend)
-        && match (&own.schema, &target.schema) {
-            (Some(first), Some(second)) => same_name(first, second, backend),
-            (Some(schema), None) | (None, Some(schema)) if backend == DbBackend::Sqlite => {
-                resolves_to_on_sqlite(conn, entity, &own.table, schema)
-                    .boxed()
-                    .await?
-            }
-            _ => is_same_table(conn, own, &target).boxed().await?,
-        };
+    let is_own = match (&own.schema, &target.schema) {
+        (Some(schema), None) | (None, Some(schema))
+            if backend == DbBackend::Sqlite && same_name(&own.table, &target.table, backend) =>
+        {
+            resolves_to_on_sqlite(conn, entity, &own.table, schema)
+                .boxed()
+                .await?
+        }
+        _ => is_same_table(conn, own, &target).boxed().await?,
+    };
     Ok((!is_own).then_some(target))
 }
 

@@ -216,14 +216,20 @@ pub(crate) struct Table {
     pub(crate) name: TableName,
     /// Whether the name resolves to this table without its schema.
     pub(crate) is_visible: bool,
+    /// Whether the server is MariaDB or MySQL with `lower_case_table_names = 0`, the default on
+    /// Linux.
+    pub(super) has_case_sensitive_name: bool,
 }
 
 impl Table {
     /// Returns true if `name`, as written in an entity or a statement, resolves to this table.
     pub(crate) fn is(&self, name: &TableName, backend: DbBackend) -> bool {
-        same_name(&self.name.table, &name.table, backend)
+        let is_same = |own: &str, other: &str| {
+            own == other || !self.has_case_sensitive_name && same_name(own, other, backend)
+        };
+        is_same(&self.name.table, &name.table)
             && match (&self.name.schema, &name.schema) {
-                (Some(schema), Some(other)) => same_name(schema, other, backend),
+                (Some(schema), Some(other)) => is_same(schema, other),
                 (None, Some(other)) => same_name("main", other, backend),
                 (_, None) => self.is_visible,
             }

@@ -5,7 +5,9 @@
 
 use std::any::TypeId;
 use std::sync::LazyLock;
+use std::vec;
 
+use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, EntityTrait, Statement, Value};
 
 pub(crate) use super::registration::{all, on_library_tables};
@@ -52,89 +54,108 @@ pub(crate) fn wants_triggers(table: &TableName) -> bool {
     all().any(|entity| entity.has_triggers && entity.table == *table)
 }
 
-/// A captured table that matches a name.
-#[derive(Clone, Copy)]
-pub(crate) enum TableMatch {
-    /// Both names have the same schema, or neither has one.
-    Exact(&'static CapturedTable),
-    /// Only one of the names has a schema. Whether they are the same table depends on the session.
-    Possible(&'static CapturedTable),
-}
-
-impl TableMatch {
-    pub(crate) fn table(self) -> &'static CapturedTable {
-        match self {
-            Self::Exact(table) | Self::Possible(table) => table,
-        }
-    }
-}
-
-/// Finds the captured table that `name` may refer to, without querying the database.
-///
-/// Names are compared as `backend` compares them. An exact match takes precedence.
-pub(crate) fn find_table(name: &TableName, backend: DbBackend) -> Option<TableMatch> {
-    let mut candidates = TABLES
-        .iter()
-        .filter(|table| same_name(&table.name.table, &name.table, backend));
-    let has_same_schema = |table: &&CapturedTable| match (&table.name.schema, &name.schema) {
-        (None, None) => true,
-        (Some(schema), Some(other)) => same_name(schema, other, backend),
-        _ => false,
-    };
-    if let Some(table) = candidates.clone().find(has_same_schema) {
-        return Some(TableMatch::Exact(table));
-    }
-    candidates
-        .find(|table| table.name.schema.is_none() || name.schema.is_none())
-        .map(TableMatch::Possible)
+/// Finds the captured table that `name` most likely refers to, without querying the database.
+pub(crate) fn find_table(name: &TableName, backend: DbBackend) -> Option<&'static CapturedTable> {
+    possible_tables(name, backend).next()
 }
 
 /// Returns the captured table that `name` refers to on `conn`, or `None` if it is uncaptured.
 ///
-/// Queries the database only for a [possible match](TableMatch::Possible), where either `name` or
-/// the entity omits the schema.
+/// Queries the database only as [`is_same_table`] does.
 pub(crate) async fn resolve_table(
     conn: Conn<'_>,
     name: &TableName,
 ) -> Result<Option<&'static CapturedTable>, DbErr> {
-    Ok(match find_table(name, conn.backend()) {
-        Some(TableMatch::Exact(table)) => Some(table),
-        Some(TableMatch::Possible(table)) if is_same_table(conn, &table.name, name).await? => {
-            Some(table)
+    for table in possible_tables(name, conn.backend()) {
+        if is_same_table(conn, &table.name, name).await? {
+            return Ok(Some(table));
         }
-        _ => None,
-    })
+    }
+    Ok(None)
+}
+
+/// Returns the captured tables that `name` may refer to, the closest match first.
+pub(crate) fn possible_tables(
+    name: &TableName,
+    backend: DbBackend,
+) -> vec::IntoIter<&'static CapturedTable> {
+    TABLES
+        .iter()
+        .filter(|table| may_be_same_table(&table.name, name, backend))
+        .sorted_by_key(|table| {
+            let needs_default_schema = table.name.schema.is_some() != name.schema.is_some();
+            (needs_default_schema, table.name != *name)
+        })
+}
+
+/// Returns true if the names refer to the same table on some server and in some session.
+fn may_be_same_table(first: &TableName, second: &TableName, backend: DbBackend) -> bool {
+    let schemas = first.schema.as_ref().zip(second.schema.as_ref());
+    same_name(&first.table, &second.table, backend)
+        && schemas.is_none_or(|(first, second)| same_name(first, second, backend))
 }
 
 /// Returns true if `first` and `second` resolve to the same table in the session of `conn`.
 ///
-/// Both must have the same table name, and at most one of them may have a schema.
+/// Queries the database only if exactly one of the names has a schema, or if they differ in case
+/// on MariaDB or MySQL.
 pub(crate) async fn is_same_table(
     conn: Conn<'_>,
     first: &TableName,
     second: &TableName,
 ) -> Result<bool, DbErr> {
-    let Some(schema) = first.schema.as_ref().or(second.schema.as_ref()) else {
+    let backend = conn.backend();
+    if !may_be_same_table(first, second, backend) {
+        return Ok(false);
+    }
+    let (only_schema, differs_in_case) = match (&first.schema, &second.schema) {
+        (Some(schema), None) | (None, Some(schema)) => (Some(schema), first.table != second.table),
+        _ => (None, first != second),
+    };
+    // <https://dev.mysql.com/doc/refman/8.4/en/identifier-case-sensitivity.html>
+    if backend == DbBackend::MySql
+        && differs_in_case
+        && !is_true(conn, "SELECT @@lower_case_table_names <> 0", Vec::new()).await?
+    {
+        return Ok(false);
+    }
+    let Some(schema) = only_schema else {
         return Ok(true);
     };
-    let backend = conn.backend();
-    let statement = match backend {
+    match backend {
         DbBackend::Postgres => {
             let sql = "SELECT to_regclass(quote_ident($1)) = \
                        to_regclass(quote_ident($2) || '.' || quote_ident($1))";
-            let values = [first.table.clone(), schema.clone()].map(Value::from);
-            Statement::from_sql_and_values(backend, sql, values)
+            is_true(
+                conn,
+                sql,
+                vec![first.table.as_str().into(), schema.as_str().into()],
+            )
+            .await
         }
         DbBackend::MySql => {
-            let values = [Value::from(schema.clone())];
-            Statement::from_sql_and_values(backend, "SELECT DATABASE() = ?", values)
+            let sql = format!("SELECT {}", is_current_mysql_database("?"));
+            is_true(conn, &sql, vec![schema.as_str().into(); 2]).await
         }
-        _ => return Ok(schema.eq_ignore_ascii_case("main")),
-    };
+        _ => Ok(schema.eq_ignore_ascii_case("main")),
+    }
+}
+
+/// Returns the condition that the expression `name`, which it contains twice, names the session's
+/// database. On MariaDB, `=` ignores case even if the server's names do not.
+pub(super) fn is_current_mysql_database(name: &str) -> String {
+    format!(
+        "({name} = DATABASE() AND (@@lower_case_table_names <> 0 \
+         OR CAST({name} AS BINARY) = CAST(DATABASE() AS BINARY)))"
+    )
+}
+
+/// Runs a query for one Boolean. `NULL` counts as false: PostgreSQL returns it if it does not find
+/// a table, and MySQL if the session has no current database.
+async fn is_true(conn: Conn<'_>, sql: &str, values: Vec<Value>) -> Result<bool, DbErr> {
+    let statement = Statement::from_sql_and_values(conn.backend(), sql, values);
     let Some(row) = conn.query_one_raw(statement).await? else {
         return Ok(false);
     };
-    // NULL if PostgreSQL does not find one of the tables, or MySQL has no current database.
-    let is_same: Option<bool> = row.try_get_by_index(0)?;
-    Ok(is_same == Some(true))
+    Ok(row.try_get_by_index::<Option<bool>>(0)? == Some(true))
 }

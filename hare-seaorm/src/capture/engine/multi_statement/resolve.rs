@@ -17,7 +17,6 @@ use super::target::Target;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::find::LockedRows;
 use crate::capture::engine::plan::{CascadeLookup, Plan};
-use crate::capture::engine::redirect::other_table;
 use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::schema::catalog::{columns_changed_by_upsert, may_be_referenced};
 use crate::capture::schema::citus::current_layout;
@@ -26,7 +25,7 @@ use crate::capture::schema::lookup::{
     check_upsert_and_read_indexes, reject_cascading_upsert,
 };
 use crate::capture::sql::{Conflict, InsertParts};
-use crate::connection::{Conn, DataStatement, MysqlIndex};
+use crate::connection::{Conn, MysqlIndex};
 use crate::error::Error;
 
 /// A planned write, with the schema facts that hold for one attempt.
@@ -77,7 +76,7 @@ pub(super) async fn resolve<'p>(
     };
     let statement = match &plan.write {
         Write::Insert(statement) => {
-            ResolvedStatement::Insert(resolve_insert(conn, plan.entity, statement, mode).await?)
+            ResolvedStatement::Insert(resolve_insert(conn, plan, statement, mode).await?)
         }
         Write::Update(statement) => ResolvedStatement::Update { statement, locked },
         Write::Delete(statement) => ResolvedStatement::Delete { statement, locked },
@@ -129,10 +128,11 @@ async fn lock_rows_and_look_up(
 /// Parses an insert, and rejects it if the rows that it changes cannot be determined.
 async fn resolve_insert<'p>(
     conn: Conn<'_>,
-    entity: &AnyEntity,
+    plan: &Plan,
     statement: &'p InsertStatement,
     mode: ResultMode,
 ) -> Result<ResolvedInsert<'p>, DbErr> {
+    let entity = plan.entity;
     let parts = InsertParts::of(statement, conn.backend()).ok_or_else(|| {
         unsupported_statement(entity, "a REPLACE or an insert with a WITH clause")
     })?;
@@ -143,8 +143,8 @@ async fn resolve_insert<'p>(
         DbBackend::Postgres => is_on_citus && entity.needs_old_rows(),
         _ => parts.may_update() || matches!(mode, ResultMode::Result | ResultMode::InsertId),
     };
-    if reads_table {
-        reject_other_table(conn, entity, statement).await?;
+    if reads_table && plan.is_redirected {
+        return Err(redirected_insert(entity).into());
     }
     if conn.backend() == DbBackend::MySql {
         reject_upsert_from_select(entity, &parts)?;
@@ -206,23 +206,14 @@ fn reject_upsert_from_select(entity: &AnyEntity, parts: &InsertParts) -> Result<
     Ok(())
 }
 
-/// Rejects an insert into a table other than the entity's. A caller can redirect an insert, as for
-/// an entity with one table per year.
-async fn reject_other_table(
-    conn: Conn<'_>,
-    entity: &AnyEntity,
-    statement: &InsertStatement,
-) -> Result<(), DbErr> {
-    let statement = DataStatement::Insert(statement);
-    if other_table(conn, entity, statement).await?.is_none() {
-        return Ok(());
-    }
-    Err(Error::unsupported(
+/// Returns the error for an insert into a table other than the entity's. A caller can redirect an
+/// insert, as for an entity with one table per year.
+fn redirected_insert(entity: &AnyEntity) -> Error {
+    Error::unsupported(
         format!("an insert of `{}` into a different table", entity.label),
         "capture has to read the rows of this statement, and can only read them from the entity's \
          own table; use `sea_orm::Insert` on a plain connection, which produces no events",
     )
-    .into())
 }
 
 /// Rejects an upsert that changes a primary key column, because the row could not be found again.

@@ -188,14 +188,17 @@ async fn read_mysql(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
     // tables of all databases.
     let sql = format!(
         "SELECT CAST(CONCAT_WS('/', constraint_schema, table_name, constraint_name) AS CHAR), \
-            CAST(table_schema AS CHAR), CAST(table_name AS CHAR), table_schema = DATABASE(), \
+            CAST(table_schema AS CHAR), CAST(table_name AS CHAR), {child_is_visible}, \
             CAST(referenced_table_schema AS CHAR), CAST(referenced_table_name AS CHAR), \
-            referenced_table_schema = DATABASE(), \
-            CAST(column_name AS CHAR), CAST(referenced_column_name AS CHAR) \
+            {parent_is_visible}, \
+            CAST(column_name AS CHAR), CAST(referenced_column_name AS CHAR), \
+            @@lower_case_table_names = 0 \
          FROM information_schema.key_column_usage \
          WHERE table_schema IN (DATABASE(){placeholders}) \
             AND referenced_table_name IS NOT NULL AND @@foreign_key_checks \
-         ORDER BY 1, ordinal_position"
+         ORDER BY 1, ordinal_position",
+        child_is_visible = registry::is_current_mysql_database("table_schema"),
+        parent_is_visible = registry::is_current_mysql_database("referenced_table_schema"),
     );
     let query = Statement::from_sql_and_values(conn.backend(), sql, values());
     let mut columns = Vec::new();
@@ -205,7 +208,11 @@ async fn read_mysql(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
         // role with a database-level privilege other than `SELECT`.
         let id: String = row.try_get_by_index(0)?;
         let actions = actions_by_id.get(&id).copied().unwrap_or(Actions::HIDDEN);
-        columns.push(KeyColumn::decode(row, actions)?);
+        let mut column = KeyColumn::decode(row, actions)?;
+        for table in [&mut column.key.child, &mut column.key.parent] {
+            table.has_case_sensitive_name = row.try_get_by_index(9)?;
+        }
+        columns.push(column);
     }
     Ok(merge_columns(columns))
 }
@@ -340,6 +347,7 @@ fn decode_table(row: &QueryResult, index: usize) -> Result<Table, DbErr> {
             table: row.try_get_by_index(index + 1)?,
         },
         is_visible: row.try_get_by_index(index + 2)?,
+        has_case_sensitive_name: false,
     })
 }
 
