@@ -116,6 +116,7 @@ pub(crate) async fn begin_reserved(
 pub(crate) async fn in_new_transaction<T, W>(
     pool: &DatabaseConnection,
     reserve: Reserve,
+    options: TransactionOptions,
     work: W,
 ) -> Result<T, DbErr>
 where
@@ -136,8 +137,7 @@ where
                 Ok(())
             }
         };
-        let (transaction, _guard) =
-            begin_reserved(&pool, reserve, TransactionOptions::default()).await?;
+        let (transaction, _guard) = begin_reserved(&pool, reserve, options).await?;
         let outcome = async {
             check_not_cancelled()?;
             let value = work(&transaction).await?;

@@ -7,8 +7,8 @@ use futures_util::future::BoxFuture;
 #[cfg(feature = "rbac")]
 use sea_orm::sea_query::{Asterisk, Query, TableRef};
 use sea_orm::{
-    ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, ExecResult, QueryResult, Statement,
-    StatementBuilder,
+    ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, ExecResult, IsolationLevel,
+    QueryResult, Statement, StatementBuilder, TransactionOptions,
 };
 use uuid::Uuid;
 
@@ -44,6 +44,8 @@ pub(crate) struct Conn<'a> {
     preferred_entity: Option<TypeId>,
     /// See [`Self::reserve`].
     reserve: Reserve,
+    /// See [`Self::transaction_options`].
+    is_read_committed: bool,
     /// The pool's schema cache. `None` for connection types that have none, such as SeaORM's.
     schema_cache: Option<&'a SchemaCache>,
     /// The id of a transaction that the library began for a write.
@@ -89,6 +91,7 @@ impl<'a> Conn<'a> {
             captures_statements,
             preferred_entity: None,
             reserve: Reserve::Never,
+            is_read_committed: false,
             schema_cache,
             write_transaction_id: None,
             #[cfg(feature = "rbac")]
@@ -200,6 +203,24 @@ impl<'a> Conn<'a> {
     pub(crate) fn with_statement_capture(mut self, captures_statements: bool) -> Self {
         self.captures_statements = captures_statements;
         self
+    }
+
+    /// Makes the transactions that writes begin on a pool READ COMMITTED.
+    pub(crate) fn read_committed(self) -> Self {
+        Self {
+            is_read_committed: true,
+            ..self
+        }
+    }
+
+    /// Returns the options of a transaction that a write begins on a pool.
+    pub(crate) fn transaction_options(&self) -> TransactionOptions {
+        // SeaORM logs a warning if a SQLite transaction has an isolation level.
+        let sets_level = self.is_read_committed && self.backend() != DbBackend::Sqlite;
+        TransactionOptions {
+            isolation_level: sets_level.then_some(IsolationLevel::ReadCommitted),
+            ..TransactionOptions::default()
+        }
     }
 
     /// Sets [`Self::reserve`], for writes that run in the background.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::{FutureExt, TryFutureExt};
-use sea_orm::{ConnectionTrait, DbBackend, DbErr};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, TransactionOptions};
 
 use super::after_commit::signal;
 use super::enqueued::Enqueued;
@@ -132,7 +132,8 @@ async fn write_one<E: OutboxEntity>(
         // MySQL has no `RETURNING`, so `idempotency::write` runs an INSERT and then reads the event
         // back. Run both in one transaction, so that a failed read rolls the INSERT back. Without
         // that, the caller would get an error for a stored event, and might write it again.
-        in_new_transaction(pool, Reserve::Never, move |transaction| {
+        let options = TransactionOptions::default();
+        in_new_transaction(pool, Reserve::Never, options, move |transaction| {
             Box::pin(async move {
                 Ok(
                     idempotency::write::<E>(Conn::from_write_transaction(transaction), &events)

@@ -51,7 +51,8 @@ where
     let write = async move {
         if let Kind::Pool(pool) = conn.kind() {
             let captures_statements = conn.captures_statements();
-            let written = in_new_transaction(pool, conn.reserve(), move |transaction| {
+            let options = conn.transaction_options();
+            let written = in_new_transaction(pool, conn.reserve(), options, move |transaction| {
                 work(
                     Conn::from_write_transaction(transaction)
                         .with_statement_capture(captures_statements),

@@ -1,5 +1,7 @@
 //! `Start::Backfill`: who receives the snapshots, and how the backfill resumes.
 
+use std::collections::BTreeSet;
+
 use futures_util::StreamExt;
 use hare_seaorm::capture::{CapturedChange, Extension};
 use hare_seaorm::feed::FeedItem;
@@ -191,6 +193,71 @@ async fn a_stopped_backfill_resumes_after_its_last_batch(t: Notebook) {
             .await,
         0
     );
+}
+
+/// Backfills two batches. A trigger undoes the transaction with this number once, as a failover
+/// does that keeps the relay's lease. The second transaction only saves the position.
+async fn check_lost_batch(t: &TestDb, lost: u32) {
+    insert_uncaptured(t, 1_001).await;
+    t.execute(&format!(
+        "CREATE SEQUENCE batches; \
+         CREATE FUNCTION lose_batch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
+           IF nextval('batches') <> {lost} THEN RETURN NEW; END IF; \
+           DELETE FROM hare_outbox WHERE published_at IS NULL; \
+           RETURN OLD; \
+         END $$; \
+         CREATE TRIGGER lose_batch BEFORE UPDATE ON hare_subscription FOR EACH ROW \
+           WHEN (NEW.start_position <> COALESCE(OLD.start_position, '')) \
+           EXECUTE FUNCTION lose_batch()"
+    ))
+    .await;
+    let search = MemoryDelivery::new();
+    let relay = backfilling(t, &search);
+    let result = relay.poll_once().await;
+    assert_eq!(result.is_err_and(|error| error.is_retryable()), lost == 1);
+    assert_eq!(t.count("hare_subscription WHERE is_started").await, 0);
+
+    relay.flush(10_000).await.unwrap();
+    let keys = BTreeSet::from_iter(search.take().into_iter().map(|event| event.ordering_key));
+    assert_eq!(keys.len(), 1_001);
+    assert_eq!(t.count("hare_subscription WHERE is_started").await, 1);
+}
+
+#[on_backends(postgres)]
+async fn a_lost_batch_fails_the_next_and_is_repeated(t: Notebook) {
+    check_lost_batch(&t, 1).await;
+}
+
+#[on_backends(postgres)]
+async fn a_backfill_whose_last_batch_is_lost_repeats_it(t: Notebook) {
+    check_lost_batch(&t, 3).await;
+}
+
+#[on_backends(postgres)]
+async fn a_concurrent_update_of_the_subscription_aborts_no_batch(t: Notebook) {
+    insert_uncaptured(&t, 1).await;
+    let name = t.url.rsplit('/').next().unwrap();
+    t.execute(&format!(
+        "ALTER DATABASE {name} SET default_transaction_isolation = 'serializable'"
+    ))
+    .await;
+    let locker = t.db.begin().await.unwrap();
+    let lock = "SELECT 1 FROM notebook_note FOR UPDATE";
+    locker.execute_unprepared(lock).await.unwrap();
+    let search = MemoryDelivery::new();
+    let subscription = Subscription::new("search", search.clone())
+        .topics(["notebook.*"])
+        .start_at(Start::Backfill);
+    let relay = OutboxRelay::with_subscriptions(t.another_pool(4).await).subscribe(subscription);
+    let renew = async {
+        until_someone_waits_for_a_lock(&t).await;
+        t.execute("UPDATE hare_subscription SET lease_until = lease_until")
+            .await;
+        locker.rollback().await.unwrap();
+    };
+    let (flushed, ()) = tokio::join!(relay.flush(100), renew);
+    flushed.unwrap();
+    assert_eq!(search.take().len(), 1);
 }
 
 #[on_backends(sqlite)]

@@ -120,6 +120,28 @@ async fn a_process_that_dies_after_storing_the_subscription_has_copied_them(t: T
     assert!(was_copied.load(Ordering::Relaxed));
 }
 
+/// The `DELETE` stands for a failover that loses the copy before the subscription is stored.
+#[on_backends(postgres)]
+async fn a_lost_copy_is_repeated(t: TestDb) {
+    write_scheduled(&t, "reminder", "k").await;
+    drop(dispatch(&t).await);
+    t.execute("UPDATE hare_outbox SET published_at = published_at - interval '1 hour'")
+        .await;
+    let t = Arc::new(t);
+    let mut db = t.another_pool(2).await;
+    let was_lost = Arc::new(AtomicBool::new(false));
+    let (other, result) = (Arc::clone(&t), Arc::clone(&was_lost));
+    run_after(&mut db, "creating subscriptions", move || async move {
+        let db = other.another_pool(1).await;
+        let rows = db.execute_unprepared("DELETE FROM hare_delivery");
+        result.store(rows.await.unwrap().rows_affected() == 1, Ordering::Relaxed);
+    });
+    let (relay, _) = relay_for(&db, ["new"]);
+    relay.register_subscriptions().await.unwrap();
+    assert!(was_lost.load(Ordering::Relaxed));
+    assert_eq!(status_of(&t, "new").await.pending, 1);
+}
+
 #[on_backends(sqlite)]
 async fn a_running_relay_copies_those_that_it_dispatched_just_before_a_change(t: TestDb) {
     write_scheduled(&t, "reminder", "k").await;

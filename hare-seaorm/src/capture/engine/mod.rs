@@ -37,7 +37,8 @@
 //! - [`uncaptured`] runs a write to an uncaptured table that cascades to captured rows.
 //! - [`capture_off`] handles the writes inside [`without_capture`](crate::without_capture).
 //! - [`snapshot`] emits events for existing rows during a backfill, without changing the rows.
-//!   [`batches`] decides how many rows it holds in memory at a time.
+//!   [`batches`] decides how many rows it holds in memory at a time. [`checkpoint`] saves the
+//!   [position](backfill_position) of a subscription's backfill.
 //! - [`written_tables`] rejects a `WITH` clause that would change captured rows without events.
 //! - [`redirect`] rejects a write that is redirected to another table and would miss events there.
 //!
@@ -49,9 +50,11 @@
 //! `tests/extensions/citus/commits.rs`.
 
 mod assignments;
+pub(super) mod backfill_position;
 pub(super) mod batches;
 pub(super) mod capture_off;
 pub(super) mod cascade;
+pub(super) mod checkpoint;
 pub(super) mod citus;
 pub(super) mod emit;
 pub(super) mod find;

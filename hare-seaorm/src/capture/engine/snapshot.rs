@@ -5,9 +5,9 @@
 //! lock, so its event has a higher one. A consumer that applies the events of a key in order
 //! therefore ends up with the stored row.
 //!
-//! Invariant: a backfill never waits for a row while it holds the lock of another, so it cannot
-//! deadlock with a write. A batch skips rows that other transactions have locked. The skipped rows
-//! are then emitted one at a time. Tested in `tests/it/capture/bulk/backfill.rs`.
+//! Invariant: a backfill never waits for an entity's row while it holds the lock of another, so it
+//! cannot deadlock with a write. A batch skips rows that other transactions have locked, which are
+//! then emitted one at a time. Tested in `tests/it/capture/bulk/backfill.rs`.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use std::sync::Arc;
 use sea_orm::sea_query::LockBehavior;
 use sea_orm::{Condition, DbBackend, DbErr};
 
+use super::checkpoint::Checkpoint;
 use super::emit::{build_events, emit};
 use super::find::keys::order_by_key;
 use super::find::mysql::Index;
@@ -36,6 +37,8 @@ pub(crate) struct BackfillSpec {
     /// Only rows that match this condition get an event.
     pub(crate) condition: Condition,
     pub(crate) snapshot: Snapshot,
+    /// Present if the backfill is for a subscription.
+    pub(crate) checkpoint: Option<Arc<Checkpoint>>,
 }
 
 /// The outcome of [`emit_snapshots`].
@@ -93,13 +96,16 @@ async fn emit_batch(
     keys: &[Key],
     on_locked: OnLocked,
 ) -> Result<Vec<Key>, DbErr> {
-    let entity = spec.entity;
-    let spec = Arc::clone(spec);
+    let shared = Arc::clone(spec);
     let keys = Arc::<[Key]>::from(keys);
-    retry_deadlocks(conn, entity, move |conn| {
-        Box::pin(async move { lock_and_emit(conn, &spec, &keys, on_locked).await })
+    let emitted = retry_deadlocks(conn, spec.entity, move |conn| {
+        Box::pin(async move { lock_and_emit(conn, &shared, &keys, on_locked).await })
     })
-    .await
+    .await?;
+    if let Some(checkpoint) = &spec.checkpoint {
+        checkpoint.confirm();
+    }
+    Ok(emitted)
 }
 
 /// Runs one attempt of [`emit_batch`] in the transaction of `conn`: locks the rows in primary key
@@ -133,7 +139,12 @@ async fn lock_and_emit(
     let emitted_keys = rows.iter().map(RowOrKey::key).collect();
     // Free the rows before the events are written.
     drop(rows);
-    emit(conn, events, emitted_keys).await
+    let written = emit(conn, events, emitted_keys).await?;
+    // This comes last, because its lock blocks the renewal of the relay's lease.
+    if let Some(checkpoint) = &spec.checkpoint {
+        checkpoint.save(conn).await?;
+    }
+    Ok(written)
 }
 
 /// Locks and reads the rows that match `condition`, in primary key order.

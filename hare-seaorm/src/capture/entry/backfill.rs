@@ -14,14 +14,15 @@ use sea_orm::sea_query::{FromValueTuple, IntoCondition, IntoValueTuple};
 use sea_orm::{Condition, ConnectionTrait, DbErr, EntityTrait, PrimaryKeyTrait};
 use tokio::time::{Instant, sleep_until};
 
-use super::backfill_position::{Emitted, Position};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::{Key, value_tuple};
 use crate::capture::data::row_change::Snapshot;
 use crate::capture::declaration::CapturedEntity;
+use crate::capture::engine::backfill_position::{Emitted, Position};
 use crate::capture::engine::batches::split_into_batches;
+use crate::capture::engine::checkpoint::Checkpoint;
 use crate::capture::engine::find::keys::MAX_CHUNK_ROWS;
-use crate::capture::engine::find::paging::{Cursor, Pager};
+use crate::capture::engine::find::paging::{Cursor, Page, Pager};
 use crate::capture::engine::route;
 use crate::capture::engine::snapshot::{BackfillSpec, emit_snapshots};
 use crate::connection::reservation::Reserve;
@@ -329,7 +330,7 @@ impl<E: CapturedEntity> Progress<E> {
     pub fn checkpoint(&self) -> String {
         let mut position = Position::default();
         position.set_current(E::captured(), &self.emitted);
-        position.to_text().unwrap_or_default()
+        position.to_text()
     }
 }
 
@@ -338,6 +339,7 @@ pub(super) struct TableScan {
     entity: &'static AnyEntity,
     condition: Condition,
     pub(super) snapshot: Snapshot,
+    pub(super) checkpoint: Option<Arc<Checkpoint>>,
     /// The rows that earlier runs have emitted.
     pub(super) emitted: Emitted,
     /// Whether each batch must report a key in field order, for [`Progress::last`]. The first page
@@ -356,6 +358,7 @@ impl TableScan {
             entity,
             condition: Condition::all(),
             snapshot: Snapshot::default(),
+            checkpoint: None,
             emitted: Emitted::default(),
             reports_key: false,
             batch_size: 1_000,
@@ -388,6 +391,7 @@ impl TableScan {
             entity,
             condition: self.condition,
             snapshot: self.snapshot,
+            checkpoint: self.checkpoint,
         });
         let rate_limit = self.rows_per_second.map(NonZeroU32::get);
         let page_size = match rate_limit {
@@ -405,9 +409,7 @@ impl TableScan {
         loop {
             let mut started_at = wait_for_rate_limit(throttled_until.take()).await;
             let Pass { pager, cursor } = &pass;
-            let page = pager
-                .page(&spec.condition, cursor.as_ref(), page_size)
-                .await?;
+            let page = read_page(&spec, pager, cursor.as_ref(), page_size).await?;
             let key_count = page.keys.len();
             for batch in split_into_batches(conn, entity, page.keys, self.memory_budget).await? {
                 let Some(last_key) = batch.last().cloned() else {
@@ -491,6 +493,19 @@ async fn plan_passes<'c>(
         return Ok((field_pass, Some(index_pass)));
     }
     Ok((index_pass.skipping(field_pass.cursor), None))
+}
+
+async fn read_page(
+    spec: &BackfillSpec,
+    pager: &Pager<'_>,
+    cursor: Option<&Cursor>,
+    size: usize,
+) -> Result<Page, DbErr> {
+    let Some(checkpoint) = &spec.checkpoint else {
+        return pager.page(&spec.condition, cursor, size).await;
+    };
+    let select = pager.select(&spec.condition, cursor, size);
+    pager.decode(&checkpoint.read_keys(&select).await?)
 }
 
 /// Checks that `conn` is a pool on which the entity can be read and captured, and that the
@@ -589,7 +604,7 @@ async fn emit_batch(
         if emitted.missing.is_empty() {
             return Ok(rows);
         }
-        keys = pager.page(&spec.condition, cursor, page_size).await?.keys;
+        keys = read_page(spec, pager, cursor, page_size).await?.keys;
         keys.retain(|key| emitted.missing.contains(key));
         if keys.is_empty() {
             return Ok(rows);

@@ -23,7 +23,6 @@
 
 mod any_statement;
 pub(super) mod backfill;
-mod backfill_position;
 pub mod builders;
 mod counted;
 mod deleted_rows;

@@ -6,24 +6,28 @@
 //! from. Tested in `tests/it/subscriptions/backfill.rs`.
 
 use std::cmp::Reverse;
+use std::sync::Arc;
 
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use itertools::Itertools;
-use parking_lot::Mutex;
 use sea_orm::{Condition, ConnectionTrait, DbErr};
+use uuid::Uuid;
 
 use super::backfill::TableScan;
-use super::backfill_position::{Emitted, Position, entity_id};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::options::Code;
 use crate::capture::data::row_change::Recipient;
 use crate::capture::data::table_name::TableName;
+use crate::capture::engine::backfill_position::{Emitted, entity_id};
+use crate::capture::engine::checkpoint::Checkpoint;
 use crate::capture::engine::find::paging::Pager;
 use crate::capture::engine::snapshot::snapshot_topic;
 use crate::capture::schema::registry;
 use crate::connection::{Conn, Extension};
 use crate::error::{ConfigError, Error, is_unknown_table};
 use crate::event::topics::TopicFilter;
+use crate::store::Store;
 use crate::store::check::citus::prepared_transactions;
 
 /// The maximum number of snapshot topics that an error message lists.
@@ -41,35 +45,37 @@ pub(crate) fn problem(outbox: &TableName, topics: &TopicFilter) -> Option<String
 
 /// Emits a snapshot of each row of the matching entities, addressed to one subscription.
 ///
-/// It resumes from `position`. After each committed batch, it updates `position` and awaits
-/// `after_batch`. An entity whose table does not exist is skipped, because a program can have
-/// entities for several databases.
+/// It resumes from the saved position, and awaits `after_batch` after each committed batch. `token`
+/// must hold the lease on the subscription's start. Returns the final position, for
+/// [`Store::finish_start`]. An entity whose table does not exist is skipped, because a program can
+/// have entities for several databases.
 ///
 /// # Errors
 /// Returns [`Error::Config`] if no entity matches, or if none of their tables exists. Otherwise
 /// fails as a [backfill](super::backfill::backfill) does.
 ///
 /// # Cancel safety
-/// If cancelled, the last batch may commit without being part of `position`. It is then repeated.
+/// If cancelled, another call may repeat the last batch.
 pub(crate) async fn run<'f>(
-    conn: Conn<'_>,
+    store: &Store,
     outbox: &TableName,
     topics: &TopicFilter,
     subscription_id: i64,
-    position: &Mutex<Option<String>>,
+    token: Uuid,
     after_batch: &(dyn Fn() -> BoxFuture<'f, ()> + Sync),
-) -> Result<(), Error> {
+) -> Result<String, Error> {
+    let conn = store.conn();
     let backfill_error = |source| Error::database("backfilling a subscription", source);
     let entities = matching_entities(outbox, topics);
     if entities.is_empty() {
         return Err(ConfigError::new(no_match_message(outbox)).into());
     }
     wait_for_prepared_rows(conn).await?;
-    let mut progress = Position::parse(position.lock().as_deref());
+    let checkpoint = Arc::new(Checkpoint::load(store, subscription_id, token).await?);
     let mut missing = Vec::new();
     for &entity in &entities {
         let id = entity_id(entity);
-        if progress.finished.contains(&id) {
+        if checkpoint.position().finished.contains(&id) {
             continue;
         }
         if !table_exists(conn, entity).await.map_err(backfill_error)? {
@@ -77,21 +83,27 @@ pub(crate) async fn run<'f>(
             continue;
         }
         let mut scan = TableScan::new(entity);
-        scan.emitted = progress.emitted(entity);
+        scan.emitted = checkpoint.position().emitted(entity);
+        scan.checkpoint = Some(Arc::clone(&checkpoint));
         scan.snapshot.recipient = Some(Recipient {
             subscription_id,
             topics: topics.clone(),
         });
-        let mut save = |_rows: u64, emitted: Emitted| {
-            progress.set_current(entity, &emitted);
-            *position.lock() = progress.to_text();
-            after_batch()
+        let mut on_batch = |_rows: u64, emitted: Emitted| {
+            checkpoint.position().set_current(entity, &emitted);
+            async {
+                checkpoint.save_between_batches().await;
+                after_batch().await;
+            }
+            .boxed()
         };
-        scan.run(conn, &mut save).await.map_err(backfill_error)?;
-        progress.finish(id);
-        *position.lock() = progress.to_text();
+        scan.run(conn, &mut on_batch)
+            .await
+            .map_err(backfill_error)?;
+        checkpoint.position().finish(id);
     }
-    report_missing_tables(&missing, entities.len())
+    report_missing_tables(&missing, entities.len())?;
+    Ok(checkpoint.saved())
 }
 
 /// Waits until the workers of a Citus cluster have committed the transactions that are prepared

@@ -8,7 +8,6 @@
 use std::panic::{AssertUnwindSafe, resume_unwind};
 
 use futures_util::FutureExt;
-use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::served::{Served, idle_timeout};
@@ -37,8 +36,7 @@ pub(super) async fn start<E: OutboxEntity>(
         .await;
     if !matches!(result, Ok(Ok(_))) {
         report_failure(served, stored);
-        // The position is not saved, because a failover may have lost the last batches. If this
-        // statement fails, the lease expires.
+        // If this statement fails, the lease expires.
         drop(context.store.fail_start(stored.id, token).await);
     }
     result.unwrap_or_else(|panic| resume_unwind(panic))
@@ -65,28 +63,22 @@ async fn attempt<E: OutboxEntity>(
     if stop.is_requested() || !store.lease_start(stored.id, token, lease).await? {
         return Ok(false);
     }
-    // The position of a backfill. A copy of retained events saves its own.
-    let position = Mutex::new(None);
-    let save = |lease| {
-        let position = position.lock().clone();
-        store.save_start(stored.id, token, position, lease)
-    };
     let renew = async {
         loop {
             tokio::time::sleep(lease / 3).await;
             // If a renewal fails, another relay may repeat a part of the work, which is harmless.
-            if let Ok(false) = save(Some(lease)).await {
+            if let Ok(false) = store.renew_start(stored.id, token, Some(lease)).await {
                 return;
             }
         }
     };
     let completed = tokio::select! {
-        result = work::<E>(context, stored, token, &position) => Some(result?),
+        result = work::<E>(context, stored, token) => Some(result?),
         () = renew => None,
         () = stop.requested() => None,
     };
     let is_finished = match completed {
-        Some(end) => store.finish_start(stored.id, token, end.as_deref()).await?,
+        Some(end) => store.finish_start(stored.id, token, &end).await?,
         None => false,
     };
     if is_finished {
@@ -97,40 +89,42 @@ async fn attempt<E: OutboxEntity>(
         );
     } else {
         // If this fails, the lease expires.
-        drop(save(None).await);
+        drop(store.renew_start(stored.id, token, None).await);
     }
     Ok(is_finished)
 }
 
-/// Does the work of the start. Returns the position at which a copy of retained events has ended.
+/// Does the work of the start. Returns the last position that it has saved.
 async fn work<E: OutboxEntity>(
     context: &RunContext,
     stored: &StoredSubscription,
     token: Uuid,
-    position: &Mutex<Option<String>>,
-) -> Result<Option<String>, Error> {
+) -> Result<String, Error> {
     let timeout = idle_timeout(&context.options);
     match stored.start {
-        Start::Now => Ok(None),
+        Start::Now => Ok(String::new()),
         Start::Retained => {
             let end = context.store.copy_retained(stored, token, timeout).await?;
             // A transaction can commit between two pages. Its earlier events were then not copied,
             // and must be in the queue before its later ones are claimed.
             context.store.dispatch_existing(timeout).await?;
-            Ok(Some(end))
+            Ok(end)
         }
         Start::Backfill => {
-            let saved = context.store.start_position(stored.id).await?;
-            *position.lock() = saved;
             let outbox = TableName::of::<E>();
             let topics = stored.topic_filter();
-            let conn = context.store.conn();
             // Events are dispatched in order, so a backfill that ran ahead would delay the events
             // of all other subscriptions. The relay's own rounds report a failure to dispatch.
             let dispatch = || context.store.dispatch_existing(timeout).map(drop).boxed();
-            subscription_backfill::run(conn, &outbox, &topics, stored.id, position, &dispatch)
-                .await?;
-            Ok(None)
+            subscription_backfill::run(
+                &context.store,
+                &outbox,
+                &topics,
+                stored.id,
+                token,
+                &dispatch,
+            )
+            .await
         }
     }
 }

@@ -33,7 +33,7 @@ use parking_lot::{Mutex, MutexGuard};
 use sea_orm::sea_query::TableRef;
 use sea_orm::{
     ConnAcquireErr, ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr,
-    FromQueryResult, IsolationLevel, QueryResult, Statement, TransactionOptions, TryGetable,
+    FromQueryResult, QueryResult, Statement, TryGetable,
 };
 
 use super::run::deadline::{Deadline, Expiry, RoundTrip};
@@ -102,6 +102,13 @@ impl Store {
     pub(crate) fn with_deadline(mut self, deadline: Deadline) -> Self {
         self.deadline = Some(deadline);
         self
+    }
+
+    pub(super) fn without_deadline(self) -> Self {
+        Self {
+            deadline: None,
+            ..self
+        }
     }
 
     /// Sets whether writes reserve a SQLite pool.
@@ -192,9 +199,12 @@ impl Store {
         }
     }
 
-    /// Returns the pool for a backfill that this store's relay runs.
+    /// Returns the pool for a backfill that this store's relay runs. Above READ COMMITTED, the
+    /// renewals of the relay's lease would abort the backfill's transactions.
     pub(crate) fn conn(&self) -> Conn<'_> {
-        Conn::new(&self.db).with_reserve(self.reserve)
+        Conn::new(&self.db)
+            .with_reserve(self.reserve)
+            .read_committed()
     }
 
     pub(crate) fn clock(&self) -> &Clock {
@@ -432,11 +442,7 @@ async fn supervise<T: Send + 'static>(
         Ok(Ok(value)) => Ok(value),
         Ok(Err(error)) => {
             if is_read_only(&error) {
-                tracing::warn!(name: "hare.database_read_only", outbox, during, "the database is read-only, reconnecting");
-                // Close the idle connections, which may still lead to the old primary after a
-                // failover. Wait up to a second for sqlx to return the failed connection to the
-                // pool, so that it is closed too.
-                close_idle_connections(db, Duration::from_secs(1)).await;
+                reconnect_to_primary(db, outbox, during).await;
             } else if matches!(error, DbErr::ConnectionAcquire(ConnAcquireErr::Timeout)) {
                 // Close idle connections, which may have caused the timeout. The pool pings each
                 // before handing it out, so an unresponsive one can use up the whole acquire
@@ -463,6 +469,14 @@ async fn supervise<T: Send + 'static>(
     }
 }
 
+/// Reports a read-only database, and closes the idle connections, which may still lead to the old
+/// primary after a failover.
+async fn reconnect_to_primary(db: &DatabaseConnection, outbox: &'static str, during: &'static str) {
+    tracing::warn!(name: "hare.database_read_only", outbox, during, "the database is read-only, reconnecting");
+    // Wait for sqlx to return the last connection to the pool, so that it is closed too.
+    close_idle_connections(db, Duration::from_secs(1)).await;
+}
+
 /// Runs `work` in a READ COMMITTED transaction. Commits if it succeeds, and rolls back if it fails.
 ///
 /// `server_timeout` comes from [`Deadline::server_timeout`].
@@ -471,12 +485,7 @@ async fn read_committed<T>(
     server_timeout: Option<Duration>,
     work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>>,
 ) -> Result<T, DbErr> {
-    // SeaORM logs a warning if a SQLite transaction has an isolation level.
-    let is_server = pool.get_database_backend() != DbBackend::Sqlite;
-    let options = TransactionOptions {
-        isolation_level: is_server.then_some(IsolationLevel::ReadCommitted),
-        ..TransactionOptions::default()
-    };
+    let options = Conn::new(&pool.db).read_committed().transaction_options();
     let (transaction, _guard) = begin_reserved(&pool.db, pool.reserve, options).await?;
     let outcome = match server_timeout {
         Some(timeout) => with_server_timeout(&transaction, timeout, work).await,

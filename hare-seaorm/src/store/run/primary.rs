@@ -4,12 +4,9 @@
 //! answers queries from its last state. A copy of events would take such an empty page for its end.
 //! Tested in `tests/it/subscriptions/start.rs`, and with real servers in `tests/faults/`.
 
-use std::time::Duration;
-
 use sea_orm::{ConnectionTrait, DbBackend, QueryResult, Statement};
 
-use super::{Store, with_label};
-use crate::connection::close_idle_connections;
+use super::{Store, reconnect_to_primary, with_label};
 use crate::error::Error;
 
 impl Store {
@@ -41,8 +38,7 @@ impl Store {
         if let Some(rows) = rows.await? {
             return Ok(rows);
         }
-        // Wait for sqlx to return the connection to the pool, so that it is closed too.
-        close_idle_connections(&self.db, Duration::from_secs(1)).await;
+        reconnect_to_primary(&self.db, self.outbox, during).await;
         Err(Error::Retryable {
             what: during,
             reason: "the database is read-only, so it may lack events; connect to the primary"
@@ -61,4 +57,14 @@ fn read_only_statement(backend: DbBackend) -> Statement {
         _ => "SELECT 1 WHERE pg_catalog.current_setting('transaction_read_only') = 'on'",
     };
     Statement::from_string(backend, sql)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    reviewed_sql!(|names| match names.backend {
+        DbBackend::Sqlite => Vec::new(),
+        backend => vec![read_only_statement(backend)],
+    });
 }

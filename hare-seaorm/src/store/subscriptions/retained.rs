@@ -19,6 +19,7 @@ use super::rows::{
     Candidate, Purpose, batch_size, candidate_columns, insert_statement, lock_first_events,
     with_idle_timeout,
 };
+use super::start::{advance_statement, position_conflict};
 use crate::error::Error;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicPattern;
@@ -181,11 +182,7 @@ impl Store {
             let steps = write(transaction, names, page);
             Box::pin(with_idle_timeout(transaction, timeout, steps))
         });
-        end.await?.ok_or_else(|| Error::Retryable {
-            what: DURING,
-            reason: "another relay has taken over, or the saved position has changed".to_owned(),
-            source: None,
-        })
+        end.await?.ok_or_else(|| position_conflict(DURING))
     }
 }
 
@@ -315,18 +312,6 @@ fn write_lock_statement(names: &TableNames, id: i64) -> Statement {
     )
 }
 
-fn advance_statement(names: &TableNames, id: i64, token: Uuid, from: &str, to: &str) -> Statement {
-    statement!(
-        names,
-        "UPDATE {subscription_table} SET start_position = {to}\
-         \nWHERE id = {id} AND lease_token = {token} AND COALESCE(start_position, '') = {from}",
-        to,
-        id,
-        token,
-        from,
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -336,7 +321,6 @@ mod tests {
         vec![
             first_statement(names, &condition),
             retained_statement(names, 0, 9, &condition),
-            advance_statement(names, 1, Uuid::nil(), "", "9"),
             events_statement(names, &[1, 3]),
             write_lock_statement(names, 1),
         ]

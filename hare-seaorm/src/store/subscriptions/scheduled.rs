@@ -7,7 +7,9 @@
 //!
 //! Relays keep dispatching meanwhile, so the recently dispatched events are copied again just
 //! before the change, and once more after it. In case that last copy is lost, each running relay
-//! repeats it when it notices the change, before it dispatches again.
+//! repeats it when it notices the change, before it dispatches again. If the first copy found
+//! events, it is also repeated after the change, because a failover before the change may have lost
+//! them.
 //!
 //! Tested in `tests/it/subscriptions/earlier_reminders.rs`.
 
@@ -39,6 +41,10 @@ const WINDOW: usize = 50_000;
 
 /// Allows for the time between a dispatch's `published_at` and its commit.
 const MARGIN: Duration = Duration::from_secs(10);
+
+/// How often the copies after a change are attempted. After a failover, the first attempt can use
+/// a connection to the old primary.
+const MAX_ATTEMPTS: usize = 3;
 
 /// The topics that a subscription gains. All topics of a new subscription count.
 struct Gain {
@@ -137,8 +143,10 @@ impl Store {
         if gains.is_empty() {
             return Ok(());
         }
-        self.copy_scheduled(&gains, set.read_at, Some(confirmed_at), idle_timeout)
+        self.on_primary()
+            .copy_scheduled(&gains, set.read_at, Some(confirmed_at), idle_timeout)
             .await
+            .map(drop)
     }
 
     /// Runs `change` between the copies. They all include an event that becomes due meanwhile.
@@ -153,25 +161,40 @@ impl Store {
         }
         self.require_queue(&[]).await?;
         let now = self.current_time().await?;
-        self.copy_scheduled(gains, now, None, idle_timeout).await?;
-        self.copy_scheduled(gains, now, Some(now), idle_timeout)
-            .await?;
+        let primary = self.on_primary();
+        let copy =
+            |dispatched_since| primary.copy_scheduled(gains, now, dispatched_since, idle_timeout);
+        let has_events = copy(None).await?;
+        copy(Some(now)).await?;
         change.await?;
-        self.wait_for_dispatches(now, idle_timeout).await?;
-        self.copy_scheduled(gains, now, Some(now), idle_timeout)
-            .await
+        let finish = || async {
+            primary.wait_for_dispatches(now, idle_timeout).await?;
+            copy(Some(now)).await?;
+            if has_events {
+                copy(None).await?;
+            }
+            Ok::<_, Error>(())
+        };
+        // A caller's retry would find the change stored, and copy nothing.
+        for _ in 1..MAX_ATTEMPTS {
+            if finish().await.is_ok() {
+                return Ok(());
+            }
+        }
+        finish().await
     }
 
-    /// Copies the dispatched events that are due after `due_after`. With `dispatched_since`, it
-    /// reads only the end of the outbox.
+    /// Copies the dispatched events that are due after `due_after`, and returns whether a gain
+    /// matches any. With `dispatched_since`, it reads only the end of the outbox. The store must be
+    /// [on the primary](Self::on_primary).
     async fn copy_scheduled(
         &self,
         gains: &[Gain],
         due_after: DateTimeUtc,
         dispatched_since: Option<DateTimeUtc>,
         idle_timeout: Duration,
-    ) -> Result<(), Error> {
-        let (names, primary) = (&self.names, self.on_primary());
+    ) -> Result<bool, Error> {
+        let names = &self.names;
         let optional = |row: &QueryResult| row.try_get::<Option<i64>>("", "sequence");
         let condition = is_dispatched_and_due_after(names, &time(names, due_after));
         let mut after = i64::MIN;
@@ -179,25 +202,27 @@ impl Store {
             let is_recent = is_dispatched_since(names, since - MARGIN);
             let both = sql!("{is_recent} AND {condition}", is_recent, condition);
             let statement = first_statement(names, &both);
-            let Some(first) = primary.one(DURING, statement, optional).await? else {
-                return Ok(());
+            let Some(first) = self.one(DURING, statement, optional).await? else {
+                return Ok(false);
             };
             after = first - 1;
         }
-        let last = primary.newest_sequence().await?;
+        let last = self.newest_sequence().await?;
+        let mut has_events = false;
         while after < last {
             let statement = window_statement(names, after);
-            let Some(end) = primary.one(DURING, statement, optional).await? else {
+            let Some(end) = self.one(DURING, statement, optional).await? else {
                 break;
             };
             while after < end {
                 let statement = retained_statement(names, after, end, &condition);
-                let events = primary.all(DURING, statement, decode).await?;
+                let events = self.all(DURING, statement, decode).await?;
                 for gain in gains {
                     let mut sequences = Vec::new();
                     for (event, _) in &events {
                         sequences.extend(gain.matches(&event.topic).then_some(event.sequence));
                     }
+                    has_events |= !sequences.is_empty();
                     self.add_missing(gain.subscription_id, &sequences, idle_timeout)
                         .await?;
                 }
@@ -207,7 +232,7 @@ impl Store {
                 };
             }
         }
-        Ok(())
+        Ok(has_events)
     }
 
     /// Adds those of these events that the subscription lacks. It does not lock the others, so a
@@ -222,7 +247,7 @@ impl Store {
             return Ok(());
         }
         let statement = missing_statement(&self.names, subscription_id, sequences);
-        let missing = self.on_primary().all(DURING, statement, sequence).await?;
+        let missing = self.all(DURING, statement, sequence).await?;
         self.add_events(subscription_id, missing, idle_timeout)
             .await
     }

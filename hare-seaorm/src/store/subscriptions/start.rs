@@ -1,19 +1,20 @@
 //! Tracks the start of a subscription that begins with retained events or a backfill.
 //!
-//! One relay at a time does that work, under a lease, and saves its position with each renewal. If
-//! the relay stops, another continues from there. Repeating a part of the work is harmless.
+//! One relay at a time does that work, under a lease. Each of its transactions saves the position.
+//! If the relay stops, another continues from there. Repeating a part of the work is harmless.
 
 use std::time::Duration;
 
-use sea_orm::Statement;
+use sea_orm::sea_query::SelectStatement;
+use sea_orm::{ConnectionTrait, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::registry::new_revision;
 use crate::error::Error;
-use crate::store::run::Store;
+use crate::store::run::{Store, with_label};
 use crate::store::sql::conventions::subscription::{FAILED_TOKEN, started_at_assignment};
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{sql, statement, table_sql};
+use crate::store::sql::{statement, table_sql};
 
 const DURING: &str = "starting a subscription";
 
@@ -39,16 +40,59 @@ impl Store {
         Ok(position.await?.flatten())
     }
 
-    /// Saves `position`, and sets the lease to end after `lease`. `None` releases the lease.
-    /// Returns false if `token` no longer holds it.
+    /// Runs a backfill's query for a page of keys on the primary. The query has no deadline,
+    /// because it can scan the entity's table.
+    pub(crate) async fn backfill_keys(
+        &self,
+        select: &SelectStatement,
+    ) -> Result<Vec<QueryResult>, Error> {
+        let store = self.on_primary().without_deadline();
+        store.rows(DURING, self.backend().build(select)).await
+    }
+
+    /// Replaces the saved position `from` with `to`, in the transaction `db`. `from` is empty if
+    /// no position is saved.
+    ///
+    /// # Errors
+    /// Returns [`Error::Retryable`] if `token` no longer holds the lease, or if the saved position
+    /// is not `from`, because a failover has lost a transaction.
+    pub(crate) async fn advance_start(
+        &self,
+        db: &impl ConnectionTrait,
+        id: i64,
+        token: Uuid,
+        from: &str,
+        to: &str,
+    ) -> Result<(), DbErr> {
+        let statement = with_label(DURING, advance_statement(&self.names, id, token, from, to));
+        if db.execute_raw(statement).await?.rows_affected() == 0 {
+            return Err(position_conflict(DURING).into());
+        }
+        Ok(())
+    }
+
+    /// Like [`advance_start`](Self::advance_start), but in a transaction of its own. Returns false
+    /// instead of a conflict.
     pub(crate) async fn save_start(
         &self,
         id: i64,
         token: Uuid,
-        position: Option<String>,
+        from: &str,
+        to: &str,
+    ) -> Result<bool, Error> {
+        let statement = advance_statement(&self.names, id, token, from, to);
+        Ok(self.execute(DURING, statement).await? > 0)
+    }
+
+    /// Sets the lease to end after `lease`. `None` releases the lease. Returns false if `token` no
+    /// longer holds it.
+    pub(crate) async fn renew_start(
+        &self,
+        id: i64,
+        token: Uuid,
         lease: Option<Duration>,
     ) -> Result<bool, Error> {
-        let statement = save_statement(&self.names, id, token, position, lease);
+        let statement = renew_statement(&self.names, id, token, lease);
         Ok(self.execute(DURING, statement).await? > 0)
     }
 
@@ -59,15 +103,24 @@ impl Store {
     }
 
     /// Marks the subscription as started. Returns false if `token` no longer holds the lease, or
-    /// if `position` is given and is not the saved one, because a failover has lost pages.
+    /// if `position` is not the saved one, because a failover has lost a transaction.
     pub(crate) async fn finish_start(
         &self,
         id: i64,
         token: Uuid,
-        position: Option<&str>,
+        position: &str,
     ) -> Result<bool, Error> {
         let statement = finish_statement(&self.names, id, token, position);
         Ok(self.execute(DURING, statement).await? > 0)
+    }
+}
+
+/// Returns the error for an [`advance_statement`] that has matched no row.
+pub(super) fn position_conflict(during: &'static str) -> Error {
+    Error::Retryable {
+        what: during,
+        reason: "another relay has taken over, or the saved position has changed".to_owned(),
+        source: None,
     }
 }
 
@@ -90,18 +143,29 @@ fn position_statement(names: &TableNames, id: i64) -> Statement {
     )
 }
 
-fn save_statement(
+pub(super) fn advance_statement(
     names: &TableNames,
     id: i64,
     token: Uuid,
-    position: Option<String>,
-    lease: Option<Duration>,
+    from: &str,
+    to: &str,
 ) -> Statement {
     statement!(
         names,
-        "UPDATE {subscription_table} SET start_position = COALESCE({position}, start_position), lease_until = {until}\
+        "UPDATE {subscription_table} SET start_position = {to}\
+         \nWHERE id = {id} AND lease_token = {token} AND COALESCE(start_position, '') = {from}",
+        to,
+        id,
+        token,
+        from,
+    )
+}
+
+fn renew_statement(names: &TableNames, id: i64, token: Uuid, lease: Option<Duration>) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET lease_until = {until}\
          \nWHERE id = {id} AND lease_token = {token}",
-        position,
         until = names.after(lease),
         id,
         token,
@@ -120,16 +184,13 @@ fn fail_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
 }
 
 /// Builds the `UPDATE` that ends the start.
-fn finish_statement(names: &TableNames, id: i64, token: Uuid, position: Option<&str>) -> Statement {
-    let at_position = position
-        .map(|position| sql!(" AND COALESCE(start_position, '') = {position}", position))
-        .unwrap_or_default();
+fn finish_statement(names: &TableNames, id: i64, token: Uuid, position: &str) -> Statement {
     statement!(
         names,
         "UPDATE {subscription_table} SET is_started = {yes}, revision = {revision},\
          \n  start_position = NULL, lease_token = NULL, {set_started_at}\
-         \nWHERE id = {id} AND lease_token = {token}{at_position}",
-        at_position,
+         \nWHERE id = {id} AND lease_token = {token} AND COALESCE(start_position, '') = {position}",
+        position,
         yes = true,
         revision = new_revision(),
         set_started_at = started_at_assignment(&table_sql!(names, "{now}")),
@@ -145,8 +206,9 @@ mod tests {
     reviewed_sql!(|names| vec![
         lease_statement(names, 1, Uuid::nil(), Duration::from_secs(10)),
         position_statement(names, 1),
-        save_statement(names, 1, Uuid::nil(), None, None),
-        finish_statement(names, 1, Uuid::nil(), Some("7")),
+        advance_statement(names, 1, Uuid::nil(), "", "9"),
+        renew_statement(names, 1, Uuid::nil(), None),
+        finish_statement(names, 1, Uuid::nil(), "7"),
         fail_statement(names, 1, Uuid::nil()),
     ]);
 }

@@ -14,7 +14,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use sea_orm::sea_query::{ArrayType, Expr, ExprTrait, Func, Order, Query};
+use sea_orm::sea_query::{ArrayType, Expr, ExprTrait, Func, Order, Query, SelectStatement};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
 
 use super::index_order::differing_index_order;
@@ -126,6 +126,17 @@ impl<'c> Pager<'c> {
         after: Option<&Cursor>,
         limit: usize,
     ) -> Result<Page, DbErr> {
+        let select = self.select(condition, after, limit);
+        self.decode(&self.conn.query_all(&select).await?)
+    }
+
+    /// Builds the query of [`page`](Self::page).
+    pub(crate) fn select(
+        &self,
+        condition: &Condition,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> SelectStatement {
         let mut select = select_rows(self.entity, self.conn.backend(), false);
         for (index, column) in self.ordinal_columns() {
             select.expr_as(ordinal(column), ordinal_alias(index));
@@ -146,7 +157,11 @@ impl<'c> Pager<'c> {
             select.order_by_expr(self.columns[index].0.expr(), Order::Asc);
         }
         select.limit(limit as u64);
-        let rows = self.conn.query_all(&select).await?;
+        select
+    }
+
+    /// Decodes the result of [`select`](Self::select).
+    pub(crate) fn decode(&self, rows: &[QueryResult]) -> Result<Page, DbErr> {
         let keys = rows
             .iter()
             .map(|row| self.entity.read_key(row))

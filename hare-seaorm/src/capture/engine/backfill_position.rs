@@ -15,16 +15,16 @@ use crate::json::write_value;
 
 /// The rows of one table that a backfill has emitted: those up to either of two keys.
 #[derive(Clone, Default)]
-pub(super) struct Emitted {
+pub(crate) struct Emitted {
     /// The last key in field order.
-    pub(super) by_fields: Option<Key>,
+    pub(crate) by_fields: Option<Key>,
     /// An index order that differs from the field order, and the last key in it.
-    pub(super) by_index: Option<(Vec<usize>, Key)>,
+    pub(crate) by_index: Option<(Vec<usize>, Key)>,
 }
 
 impl Emitted {
     /// Records that the rows up to `key` in `order` were emitted.
-    pub(super) fn advance(&mut self, order: &[usize], key: Key) {
+    pub(crate) fn advance(&mut self, order: &[usize], key: Key) {
         if order.is_sorted() {
             self.by_fields = Some(key);
         } else {
@@ -35,30 +35,38 @@ impl Emitted {
 
 /// The progress of a backfill, which is stored as JSON.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Position {
+pub(crate) struct Position {
     /// The [ids](entity_id) of the entities whose rows have all been emitted.
-    pub(super) finished: Vec<String>,
+    pub(crate) finished: Vec<String>,
     /// The id of the entity in progress, and its last key in field order as [`key_texts`] returns
     /// it.
     current: Option<(String, Vec<String>)>,
     /// The [`Emitted::by_index`] of the entity in progress.
     #[serde(skip_serializing_if = "Option::is_none")]
     by_index: Option<(Vec<usize>, Vec<String>)>,
+    /// Counts the transactions of a subscription's backfill, of which a batch can take several.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    transaction: Option<u64>,
 }
 
 impl Position {
     /// Returns the start if `text` is absent or invalid.
-    pub(super) fn parse(text: Option<&str>) -> Self {
+    pub(crate) fn parse(text: Option<&str>) -> Self {
         text.and_then(|text| serde_json::from_str(text).ok())
             .unwrap_or_default()
     }
 
-    pub(super) fn to_text(&self) -> Option<String> {
-        serde_json::to_string(self).ok()
+    pub(crate) fn to_text(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
+    }
+
+    /// Makes the stored form differ from that of the previous transaction.
+    pub(super) fn count_transaction(&mut self) {
+        self.transaction = Some(self.transaction.unwrap_or(0).wrapping_add(1));
     }
 
     /// Returns the rows of `entity` that need not be emitted again.
-    pub(super) fn emitted(&self, entity: &AnyEntity) -> Emitted {
+    pub(crate) fn emitted(&self, entity: &AnyEntity) -> Emitted {
         match &self.current {
             Some((id, texts)) if *id == entity_id(entity) => Emitted {
                 by_fields: parse_key(entity, texts),
@@ -71,7 +79,7 @@ impl Position {
         }
     }
 
-    pub(super) fn set_current(&mut self, entity: &AnyEntity, emitted: &Emitted) {
+    pub(crate) fn set_current(&mut self, entity: &AnyEntity, emitted: &Emitted) {
         let by_fields = emitted.by_fields.as_ref().map(|key| key_texts(entity, key));
         self.current = Some((entity_id(entity), by_fields.unwrap_or_default()));
         self.by_index = emitted
@@ -81,7 +89,7 @@ impl Position {
     }
 
     /// Records that all rows of the entity with this id were emitted.
-    pub(super) fn finish(&mut self, id: String) {
+    pub(crate) fn finish(&mut self, id: String) {
         self.current = None;
         self.by_index = None;
         self.finished.push(id);
@@ -90,7 +98,7 @@ impl Position {
 
 /// Identifies an entity across processes. The id includes the names and types of the key's columns,
 /// which determine the order of the rows.
-pub(super) fn entity_id(entity: &AnyEntity) -> String {
+pub(crate) fn entity_id(entity: &AnyEntity) -> String {
     let key = entity.key().map(|column| {
         let value_type = column.kind.as_ref().map(|kind| &kind.element);
         format!("{} {value_type:?}", column.name)
