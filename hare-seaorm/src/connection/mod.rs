@@ -18,11 +18,7 @@ mod extensions;
 mod identifier;
 mod indexes;
 mod kind;
-#[cfg(any(
-    feature = "sqlx-mysql",
-    feature = "sqlx-postgres",
-    feature = "sqlx-sqlite"
-))]
+#[cfg(any(feature = "sqlx-postgres", feature = "sqlx-sqlite"))]
 mod per_pool;
 mod pool;
 mod pool_limit;
