@@ -62,9 +62,21 @@ fn read_only_statement(backend: DbBackend) -> Statement {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::store::sql::table::tests::sql_of;
 
-    reviewed_sql!(|names| match names.backend {
-        DbBackend::Sqlite => Vec::new(),
-        backend => vec![read_only_statement(backend)],
-    });
+    fn probe(backend: DbBackend) -> String {
+        sql_of(backend, |names| vec![read_only_statement(names.backend)])
+    }
+
+    #[test]
+    fn reviewed_sql_postgres() {
+        let sql = probe(DbBackend::Postgres);
+        insta::assert_snapshot!(sql);
+    }
+
+    #[test]
+    fn reviewed_sql_mysql() {
+        let sql = probe(DbBackend::MySql);
+        insta::assert_snapshot!(sql);
+    }
 }
