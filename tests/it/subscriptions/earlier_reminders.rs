@@ -142,6 +142,33 @@ async fn a_lost_copy_is_repeated(t: TestDb) {
     assert_eq!(status_of(&t, "new").await.pending, 1);
 }
 
+/// The triggers simulate a failover: the first copy is lost, and the second is rejected.
+#[on_backends(postgres)]
+async fn a_failed_repetition_of_the_copy_is_retried(t: TestDb) {
+    write_scheduled(&t, "reminder", "k").await;
+    drop(dispatch(&t).await);
+    t.execute(
+        "CREATE SEQUENCE copies; \
+         CREATE FUNCTION lose_copy() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
+           DELETE FROM hare_delivery; \
+           RETURN NULL; \
+         END $$; \
+         CREATE TRIGGER lose_copy AFTER INSERT ON hare_subscription \
+           EXECUTE FUNCTION lose_copy(); \
+         CREATE FUNCTION reject_copy() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
+           IF nextval('copies') = 2 THEN RAISE read_only_sql_transaction; END IF; \
+           RETURN NEW; \
+         END $$; \
+         CREATE TRIGGER reject_copy BEFORE INSERT ON hare_delivery FOR EACH ROW \
+           EXECUTE FUNCTION reject_copy()",
+    )
+    .await;
+    let (relay, _) = relay_for(&t.another_pool(2).await, ["new"]);
+    relay.register_subscriptions().await.unwrap();
+    assert_eq!(t.count("copies WHERE last_value = 3").await, 1);
+    assert_eq!(status_of(&t, "new").await.pending, 1);
+}
+
 #[on_backends(sqlite)]
 async fn a_running_relay_copies_those_that_it_dispatched_just_before_a_change(t: TestDb) {
     write_scheduled(&t, "reminder", "k").await;

@@ -175,7 +175,8 @@ impl Store {
             }
             Ok::<_, Error>(())
         };
-        // A caller's retry would find the change stored, and copy nothing.
+        // A caller's retry would find the change stored, and copy nothing. Every error is retried,
+        // because `is_retryable` is false for a lost connection or a rejected write.
         for _ in 1..MAX_ATTEMPTS {
             if finish().await.is_ok() {
                 return Ok(());
