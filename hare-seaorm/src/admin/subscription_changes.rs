@@ -34,6 +34,9 @@ impl OutboxAdmin {
     /// is still getting the retained events. Returns
     /// [`Error::Database`] or [`Error::Retryable`] if a statement fails.
     ///
+    /// If the call logs `hare.scheduled_copy_incomplete`, a retry does not copy the missing
+    /// scheduled events. Use [`catch_up_subscription`](Self::catch_up_subscription).
+    ///
     /// # Cancel safety
     /// If the call is cancelled or fails, some events of other topics may remain, or the
     /// subscription may have scheduled events of a topic that was not stored. Call it again.

@@ -31,6 +31,9 @@ impl OutboxAdmin {
     /// [topics of direct relays](CreateSubscription::together_with). It returns
     /// [`Error::Database`] if a statement fails.
     ///
+    /// If the call logs `hare.scheduled_copy_incomplete`, a retry does not copy the missing
+    /// scheduled events. Use [`catch_up_subscription`](Self::catch_up_subscription).
+    ///
     /// # Cancel safety
     /// If cancelled, the subscription may or may not exist. Creating it again is harmless.
     pub fn create_subscription(&self, name: impl Into<String>) -> CreateSubscription<'_> {

@@ -16,6 +16,7 @@ use super::fixtures::{
     write_bulk, write_scheduled,
 };
 use crate::relay::bench::{MINUTE, message, run_after, write, write_messages};
+use crate::relay::logs;
 
 /// Returns a relay that has dispatched the outbox to its subscription `old`, of the topic `other`.
 async fn dispatch(t: &TestDb) -> OutboxRelay {
@@ -142,13 +143,13 @@ async fn a_lost_copy_is_repeated(t: TestDb) {
     assert_eq!(status_of(&t, "new").await.pending, 1);
 }
 
-/// The triggers simulate a failover: the first copy is lost, and the second is rejected.
-#[on_backends(postgres)]
-async fn a_failed_repetition_of_the_copy_is_retried(t: TestDb) {
-    write_scheduled(&t, "reminder", "k").await;
-    drop(dispatch(&t).await);
-    t.execute(
-        "CREATE SEQUENCE copies; \
+/// Simulates a failover while a subscription is created: triggers delete the first copy of a
+/// scheduled event, and reject the next `rejections` copies.
+async fn fail_over_during_creation(t: &TestDb, rejections: u32) {
+    write_scheduled(t, "reminder", "k").await;
+    drop(dispatch(t).await);
+    t.execute(&format!(
+        "CREATE SEQUENCE copies MINVALUE 0; \
          CREATE FUNCTION lose_copy() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
            DELETE FROM hare_delivery; \
            RETURN NULL; \
@@ -156,16 +157,44 @@ async fn a_failed_repetition_of_the_copy_is_retried(t: TestDb) {
          CREATE TRIGGER lose_copy AFTER INSERT ON hare_subscription \
            EXECUTE FUNCTION lose_copy(); \
          CREATE FUNCTION reject_copy() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
-           IF nextval('copies') = 2 THEN RAISE read_only_sql_transaction; END IF; \
+           IF nextval('copies') <@ int8range(1, {rejections}, '[]') THEN \
+             RAISE read_only_sql_transaction; \
+           END IF; \
            RETURN NEW; \
          END $$; \
          CREATE TRIGGER reject_copy BEFORE INSERT ON hare_delivery FOR EACH ROW \
-           EXECUTE FUNCTION reject_copy()",
-    )
+           EXECUTE FUNCTION reject_copy()"
+    ))
     .await;
+}
+
+#[on_backends(postgres)]
+async fn a_failed_repetition_of_the_copy_is_retried(t: TestDb) {
+    logs::listen();
+    fail_over_during_creation(&t, 1).await;
     let (relay, _) = relay_for(&t.another_pool(2).await, ["new"]);
     relay.register_subscriptions().await.unwrap();
-    assert_eq!(t.count("copies WHERE last_value = 3").await, 1);
+    assert_eq!(logs::take_own("hare.scheduled_copy_failed").len(), 1);
+    assert!(logs::take_own("hare.scheduled_copy_incomplete").is_empty());
+    assert_eq!(status_of(&t, "new").await.pending, 1);
+}
+
+#[on_backends(postgres)]
+async fn a_copy_that_keeps_failing_is_reported_and_a_catch_up_completes_it(t: TestDb) {
+    logs::listen();
+    fail_over_during_creation(&t, 3).await;
+    let (relay, _) = relay_for(&t.another_pool(2).await, ["new"]);
+    relay.register_subscriptions().await.unwrap_err();
+    assert_eq!(logs::take_own("hare.scheduled_copy_failed").len(), 2);
+    let reports = logs::take_own("hare.scheduled_copy_incomplete");
+    assert_eq!(reports.len(), 1);
+    assert_eq!(reports[0].fields["subscription"], "new");
+    assert_eq!(reports[0].fields["topics"], "`*`");
+
+    relay.register_subscriptions().await.unwrap();
+    assert_eq!(status_of(&t, "new").await.pending, 0);
+    let admin = admin(&t);
+    admin.catch_up_subscription("new", ["*"]).await.unwrap();
     assert_eq!(status_of(&t, "new").await.pending, 1);
 }
 

@@ -28,7 +28,8 @@ use crate::error::Error;
 use crate::event::subscription::{
     NewSubscription, Start, StoredSubscription, SubscriptionRef, SubscriptionSet,
 };
-use crate::event::topics::{TopicFilter, TopicPattern, parse_patterns};
+use crate::event::topics::{TopicFilter, TopicPattern, parse_patterns, quote_list};
+use crate::logs::Chain;
 use crate::store::run::{Store, sequence};
 use crate::store::sql::clock::time_value;
 use crate::store::sql::table::TableNames;
@@ -48,14 +49,14 @@ const MAX_ATTEMPTS: usize = 3;
 
 /// The topics that a subscription gains. All topics of a new subscription count.
 struct Gain {
-    subscription_id: i64,
+    subscription: SubscriptionRef,
     topics: Vec<TopicPattern>,
 }
 
 impl Gain {
     /// Returns `None` if the subscription already had all `topics`.
     fn new(
-        subscription_id: i64,
+        subscription: SubscriptionRef,
         before: Option<&StoredSubscription>,
         topics: &[String],
     ) -> Option<Self> {
@@ -65,7 +66,7 @@ impl Gain {
         let mut topics = parse_patterns("topics", topics).unwrap_or_default();
         topics.retain(|pattern| before.is_none_or(|before| !before.covers(pattern)));
         (!topics.is_empty()).then_some(Self {
-            subscription_id,
+            subscription,
             topics,
         })
     }
@@ -88,7 +89,8 @@ impl Store {
         for (id, new) in with_ids(subscriptions, first_id) {
             // The retained events include the scheduled ones.
             if new.start != Start::Retained {
-                gains.extend(Gain::new(id, None, &new.topics));
+                let name = new.name.as_str().into();
+                gains.extend(Gain::new(SubscriptionRef { id, name }, None, &new.topics));
             }
         }
         let change = Box::pin(self.add_subscriptions(subscriptions, first_id));
@@ -120,7 +122,7 @@ impl Store {
         idle_timeout: Duration,
         change: impl Future<Output = Result<(), Error>>,
     ) -> Result<(), Error> {
-        let gains = Vec::from_iter(Gain::new(stored.id, Some(stored), topics));
+        let gains = Vec::from_iter(Gain::new(stored.reference(), Some(stored), topics));
         self.copy_around(&gains, idle_timeout, change).await
     }
 
@@ -137,7 +139,7 @@ impl Store {
         for stored in &set.list {
             let before = known.get(stored.id);
             if stored.is_claimable() && before.is_none_or(|old| old.topics != stored.topics) {
-                gains.extend(Gain::new(stored.id, before, &stored.patterns()));
+                gains.extend(Gain::new(stored.reference(), before, &stored.patterns()));
             }
         }
         if gains.is_empty() {
@@ -178,11 +180,27 @@ impl Store {
         // A caller's retry would find the change stored, and copy nothing. Every error is retried,
         // because `is_retryable` is false for a lost connection or a rejected write.
         for _ in 1..MAX_ATTEMPTS {
-            if finish().await.is_ok() {
+            let Err(error) = finish().await else {
                 return Ok(());
-            }
+            };
+            tracing::warn!(
+                name: "hare.scheduled_copy_failed",
+                outbox = self.outbox(), error = %Chain(&error),
+                "failed to copy the scheduled events of new subscriptions or topics; retrying"
+            );
         }
-        finish().await
+        finish().await.inspect_err(|error| {
+            for gain in gains {
+                tracing::error!(
+                    name: "hare.scheduled_copy_incomplete",
+                    outbox = self.outbox(), subscription = &*gain.subscription.name,
+                    topics = quote_list(&gain.topics), error = %Chain(error),
+                    "the subscription may lack scheduled events of these topics, and a retry does \
+                     not copy them; if it needs them, call `catch_up_subscription` or run \
+                     `hare-outbox subscriptions catch-up`, which also queues other retained events"
+                );
+            }
+        })
     }
 
     /// Copies the dispatched events that are due after `due_after`, and returns whether a gain
@@ -224,7 +242,7 @@ impl Store {
                         sequences.extend(gain.matches(&event.topic).then_some(event.sequence));
                     }
                     has_events |= !sequences.is_empty();
-                    self.add_missing(gain.subscription_id, &sequences, idle_timeout)
+                    self.add_missing(gain.subscription.id, &sequences, idle_timeout)
                         .await?;
                 }
                 after = match events.get(batch_size(names) - 1) {
