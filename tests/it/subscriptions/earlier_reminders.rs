@@ -149,7 +149,7 @@ async fn fail_over_during_creation(t: &TestDb, rejections: u32) {
     write_scheduled(t, "reminder", "k").await;
     drop(dispatch(t).await);
     t.execute(&format!(
-        "CREATE SEQUENCE copies MINVALUE 0; \
+        "CREATE SEQUENCE copies; \
          CREATE FUNCTION lose_copy() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
            DELETE FROM hare_delivery; \
            RETURN NULL; \
@@ -157,7 +157,7 @@ async fn fail_over_during_creation(t: &TestDb, rejections: u32) {
          CREATE TRIGGER lose_copy AFTER INSERT ON hare_subscription \
            EXECUTE FUNCTION lose_copy(); \
          CREATE FUNCTION reject_copy() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
-           IF nextval('copies') <@ int8range(1, {rejections}, '[]') THEN \
+           IF nextval('copies') <@ int8range(2, 2 + {rejections}) THEN \
              RAISE read_only_sql_transaction; \
            END IF; \
            RETURN NEW; \
@@ -174,6 +174,7 @@ async fn a_failed_repetition_of_the_copy_is_retried(t: TestDb) {
     fail_over_during_creation(&t, 1).await;
     let (relay, _) = relay_for(&t.another_pool(2).await, ["new"]);
     relay.register_subscriptions().await.unwrap();
+    assert_eq!(t.count("copies WHERE last_value = 3").await, 1);
     assert_eq!(logs::take_own("hare.scheduled_copy_failed").len(), 1);
     assert!(logs::take_own("hare.scheduled_copy_incomplete").is_empty());
     assert_eq!(status_of(&t, "new").await.pending, 1);
