@@ -14,6 +14,8 @@ pub use crate::capture::declaration::template::{
 pub use crate::capture::declaration::{
     json_form, name_of_module, ordering_key_of, outbox_column, topic_of,
 };
+#[cfg(feature = "testing")]
+pub use crate::capture::engine::set_chunk_rows;
 pub use crate::capture::{
     AnyEntity, CaptureBehavior, CaptureProfile, CapturedChange, CapturedEntity, ChangeSink, Code,
     Coverage, Declaration, EnvelopeForm, Extensions, JsonForm, OnPool, OperationFormat, Operations,

@@ -74,4 +74,6 @@ pub(super) mod write;
 pub(super) mod written_tables;
 pub(super) mod zero_key;
 
+#[cfg(feature = "testing")]
+pub use find::keys::set_chunk_rows;
 pub(crate) use single_statement::{PORTABLE_HINT, supports_single_statement, trigger_event};

@@ -13,7 +13,7 @@ use super::referenced_values::{ReferencedValues, referenced_values};
 use super::visited::VisitedRows;
 use crate::capture::data::row::Row;
 use crate::capture::data::table_name::{TableName, table_ref};
-use crate::capture::engine::find::keys::{MAX_CHUNK_ROWS, matches_any, scalar_or_tuple};
+use crate::capture::engine::find::keys::{chunk_rows, matches_any, scalar_or_tuple};
 use crate::capture::engine::find::shards;
 use crate::capture::schema::citus;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys, ParentChange};
@@ -219,7 +219,7 @@ impl Parents {
                 let to_operand =
                     |tuple: &Vec<Expr>| scalar_or_tuple(key.operands(tuple.iter().cloned()));
                 tuples
-                    .chunks(MAX_CHUNK_ROWS / key.columns.len().max(1))
+                    .chunks(chunk_rows().div_ceil(key.columns.len().max(1)))
                     .map(|chunk| {
                         let operands = chunk.iter().map(to_operand).collect();
                         matches_any(backend, &child_columns, operands)

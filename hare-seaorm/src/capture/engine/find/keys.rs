@@ -1,5 +1,7 @@
 //! Builds the SQL that matches and sorts rows by their primary keys.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use itertools::Itertools;
 use sea_orm::sea_query::{Expr, ExprTrait, Order, Query, SelectStatement};
 use sea_orm::{Condition, DbBackend, Value};
@@ -15,10 +17,23 @@ use crate::store::write::insert::BIND_LIMIT;
 /// The maximum number of rows that are held in memory, or matched by key in one statement.
 pub(crate) const MAX_CHUNK_ROWS: usize = 5_000;
 
-/// Returns the chunk size for `entity`: [`MAX_CHUNK_ROWS`], or fewer if one statement cannot bind
+static CHUNK_ROWS: AtomicUsize = AtomicUsize::new(MAX_CHUNK_ROWS);
+
+/// Returns [`MAX_CHUNK_ROWS`], unless a test has lowered the chunk size.
+pub(crate) fn chunk_rows() -> usize {
+    CHUNK_ROWS.load(Ordering::Relaxed)
+}
+
+/// Lowers the chunk size for the whole process, so that a test can exceed it with a few rows.
+#[cfg(feature = "testing")]
+pub fn set_chunk_rows(rows: usize) {
+    CHUNK_ROWS.store(rows.clamp(1, MAX_CHUNK_ROWS), Ordering::Relaxed);
+}
+
+/// Returns the chunk size for `entity`: [`chunk_rows`], or fewer if one statement cannot bind
 /// that many keys.
 pub(crate) fn keys_per_chunk(entity: &AnyEntity) -> usize {
-    MAX_CHUNK_ROWS.min(BIND_LIMIT / entity.key().len().max(1))
+    chunk_rows().min(BIND_LIMIT / entity.key().len().max(1))
 }
 
 /// Returns a condition that matches the rows of `keys`.

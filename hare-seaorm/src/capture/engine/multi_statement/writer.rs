@@ -7,7 +7,7 @@ use sea_orm::{DbBackend, DbErr, QueryResult};
 use super::errors::TooManyRows;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::cascade::{DependentRows, find_dependent_rows};
-use crate::capture::engine::find::keys::MAX_CHUNK_ROWS;
+use crate::capture::engine::find::keys::chunk_rows;
 use crate::capture::engine::find::{Reader, RowOrKey};
 use crate::capture::engine::mark;
 use crate::capture::engine::outcome::Outcome;
@@ -90,7 +90,7 @@ impl<'w> Writer<'w> {
     /// Runs a write with a `RETURNING` clause and returns its rows.
     ///
     /// # Errors
-    /// Fails with [`TooManyRows`] if there are more than [`MAX_CHUNK_ROWS`] rows, so that the write
+    /// Fails with [`TooManyRows`] if there are more than [`chunk_rows`] rows, so that the write
     /// can be repeated in batches. The limit does not apply if the caller wants all rows, or needs
     /// the `ExecResult` of one statement. All rows have to stay in memory in the first case, and
     /// the write cannot be split in the second.
@@ -106,7 +106,7 @@ impl<'w> Writer<'w> {
         }
         let rows = self
             .conn
-            .query_at_most(write.statement(), MAX_CHUNK_ROWS)
+            .query_at_most(write.statement(), chunk_rows())
             .await?;
         Ok(rows.ok_or(TooManyRows)?)
     }

@@ -269,7 +269,7 @@ impl Upsert<'_> {
                 name: &key.name,
                 columns: &columns,
             };
-            let chunk_size = keys_per_chunk(self.reader.entity) / columns.len().max(1);
+            let chunk_size = keys_per_chunk(self.reader.entity).div_ceil(columns.len().max(1));
             for chunk in conditions.chunks(chunk_size) {
                 found.extend(self.reader.read_by_unique_key(index, chunk, any_of).await?);
             }
