@@ -30,6 +30,7 @@ mod pool;
 mod poolers;
 mod rights;
 mod row_security;
+mod same_rows;
 mod select_as;
 mod server_settings;
 mod tables;
