@@ -11,6 +11,7 @@
 )]
 
 mod capture;
+mod equivalence;
 mod strategies;
 mod together;
 
@@ -32,6 +33,12 @@ async fn vacuum(t: &TestDb, seed: u64) {
     }
 }
 
+/// Reads a number from the environment.
+fn number(variable: &str) -> Option<u64> {
+    let text = std::env::var(variable).ok()?;
+    Some(text.parse().expect("a number"))
+}
+
 /// The programs to run on one database, and the progress so far.
 struct Run {
     on: String,
@@ -43,13 +50,10 @@ struct Run {
 impl Run {
     /// Reads the seeds from the environment, and falls back to `default_count` programs.
     fn on(database: impl Into<String>, default_count: u64) -> Self {
-        let number = |variable, default| {
-            std::env::var(variable).map_or(default, |number| number.parse().expect("a number"))
-        };
-        let first = number("HARE_TEST_SEED", 1);
+        let first = number("HARE_TEST_SEED").unwrap_or(1);
         Self {
             on: database.into(),
-            seeds: first..first + number("HARE_TEST_PROGRAMS", default_count),
+            seeds: first..first + number("HARE_TEST_PROGRAMS").unwrap_or(default_count),
             passed: 0,
             events: 0,
         }

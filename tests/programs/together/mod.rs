@@ -15,9 +15,11 @@ use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::DatabaseConnection;
 
 use crate::{Run, vacuum};
-use compare::{Failure, Outcome};
+pub use compare::Failure;
+use compare::Outcome;
 use entities::Mode;
 use program::Program;
+pub use run::Fault;
 use run::Runner;
 use tables::Kind;
 

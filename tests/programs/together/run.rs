@@ -34,7 +34,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    fn of(error: &DbErr) -> Self {
+    pub fn of(error: &DbErr) -> Self {
         let driver = match error {
             DbErr::Exec(RuntimeErr::SqlxError(driver))
             | DbErr::Query(RuntimeErr::SqlxError(driver)) => driver.as_database_error(),

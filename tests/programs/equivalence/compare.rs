@@ -1,0 +1,202 @@
+//! The rules that a captured write must satisfy.
+
+use std::collections::BTreeSet;
+
+use hare_seaorm_tests::{Backend, Event};
+use serde_json::Value as Json;
+
+use super::program::{Api, DEFAULT_CHUNK_ROWS, KeyChange, Method, Statement, Write};
+use super::session::Reply;
+use super::tables::{self, CAPTURED, COLUMNS, OWNER, Row, Rows, Schema};
+use crate::together::Failure;
+
+/// The effects of one write.
+pub struct Outcome {
+    pub reply: Reply,
+    pub before: Rows,
+    pub after: Rows,
+    pub events: Vec<Event>,
+}
+
+/// Returns whether the library may refuse `write` with the message `what`. This is the only list of
+/// accepted refusals.
+pub fn may_refuse(
+    backend: Backend,
+    schema: Schema,
+    chunk_rows: usize,
+    api: Api,
+    write: &Write,
+    what: &str,
+) -> bool {
+    let Write { table, clauses, .. } = *write;
+    let is_mysql = backend.is_mysql_family();
+    let is_update = matches!(write.statement, Statement::Update(_));
+    let may_cascade = matches!(schema, Schema::Trees | Schema::Cascades)
+        && (!is_update || clauses.key != KeyChange::None);
+    // The multi-statement strategy cannot rely on `RETURNING` for more than a chunk, or if SeaORM
+    // needs the driver's result of a delete.
+    let needs_result =
+        !is_update && api == Api::BuildersOnConnection && write.method == Method::Many;
+    let lacks_returning = (backend == Backend::Sqlite || tables::is_portable(table))
+        && (chunk_rows < DEFAULT_CHUNK_ROWS || needs_result);
+    let reads_rows_first = is_mysql
+        || lacks_returning
+        || may_cascade
+        || (is_update && tables::has_before_image(table));
+    let has_join_or_with = clauses.has_join || clauses.has_with;
+    let is_select = matches!(write.statement, Statement::InsertSelect(..));
+    let accepted = [
+        ("WITH", has_join_or_with && reads_rows_first),
+        (
+            "ORDER BY or LIMIT",
+            clauses.has_order && table == OWNER && may_cascade,
+        ),
+        (
+            "an expression",
+            clauses.key == KeyChange::Expression && reads_rows_first,
+        ),
+        (
+            "from a SELECT",
+            is_select && clauses.has_on_conflict && is_mysql,
+        ),
+    ];
+    accepted
+        .iter()
+        .any(|(words, applies)| *applies && what.contains(words))
+}
+
+pub fn same_outcome(captured: &Outcome, plain: &Outcome) -> Result<(), Failure> {
+    if captured.reply.is_like(&plain.reply) && captured.after == plain.after {
+        return Ok(());
+    }
+    Err(format!(
+        "the {} differ\nplain:    {:?}\ncaptured: {:?}, {} events\nrows, plain -> captured:\n{}",
+        if captured.reply.is_like(&plain.reply) {
+            "rows"
+        } else {
+            "results"
+        },
+        plain.reply,
+        captured.reply,
+        captured.events.len(),
+        describe_changes(&plain.after, &captured.after),
+    ))
+}
+
+/// Checks that each changed row has exactly one event, with the images of its payload. A write that
+/// failed must have changed nothing.
+pub fn exact_events(write: &Write, outcome: &Outcome) -> Result<(), Failure> {
+    let Outcome {
+        reply,
+        before,
+        after,
+        events,
+    } = outcome;
+    if reply.count().is_none() && (before != after || !events.is_empty()) {
+        return Err(format!(
+            "a failed write had effects\n{reply:?}, {} events\n{}",
+            events.len(),
+            describe_changes(before, after)
+        ));
+    }
+    let mut unexpected = Vec::from_iter(events.iter().map(|event| {
+        let [key, old, new] = ["pk", "before", "after"].map(|field| &event.payload[field]);
+        let [old, new] = [old, new].map(image);
+        describe_event(
+            &event.topic,
+            event.operation(),
+            key,
+            old.as_ref(),
+            new.as_ref(),
+        )
+    }));
+    let is_update = matches!(write.statement, Statement::Update(_));
+    let mut take = |event: &str| {
+        let index = unexpected.iter().position(|emitted| emitted == event);
+        index.map(|index| unexpected.remove(index)).is_some()
+    };
+    let mut missing = Vec::new();
+    for (table, old, new) in pairs(before, after) {
+        // An update also has events for the rows that already had its values.
+        if !CAPTURED.contains(&table) || (old == new && !(is_update && table == write.table)) {
+            continue;
+        }
+        // `ON DELETE SET NULL` can update a row before the same statement deletes it.
+        let orphan = old
+            .filter(|_| new.is_none())
+            .and_then(|row| orphaned(table, row));
+        let orphan = orphan.filter(|row| take(&expected_event(table, old, Some(row))));
+        let event = expected_event(table, orphan.as_ref().or(old), new);
+        if !take(&event) && old != new {
+            missing.push(event);
+        }
+    }
+    let has_event_per_row =
+        is_update && write.table != OWNER && write.clauses.key == KeyChange::None;
+    let is_miscounted = has_event_per_row && reply.count().unwrap_or(0) != events.len() as u64;
+    if missing.is_empty() && unexpected.is_empty() && !is_miscounted {
+        return Ok(());
+    }
+    Err(format!(
+        "the events are wrong\n{reply:?}, {} events\n\
+         missing: {missing:#?}\nunexpected: {unexpected:#?}",
+        events.len()
+    ))
+}
+
+/// Returns `row` after `ON DELETE SET NULL`, if that action can change it.
+fn orphaned(table: &str, row: &Row) -> Option<Row> {
+    let [id, label, parent, owner, n, revision] = *row;
+    (tables::sets_null(table) && parent.is_some()).then_some([id, label, None, owner, n, revision])
+}
+
+fn image(json: &Json) -> Option<Row> {
+    let value = |column| serde_json::from_value(json.get(column).unwrap().clone()).unwrap();
+    (!json.is_null()).then(|| COLUMNS.map(value))
+}
+
+fn expected_event(table: &str, old: Option<&Row>, new: Option<&Row>) -> String {
+    let operation = match (old, new) {
+        (None, _) => "insert",
+        (_, None) => "delete",
+        _ => "update",
+    };
+    let key = new.or(old).expect("a row")[0].into();
+    // The payload `after` omits the old row only from updates.
+    let has_old =
+        tables::has_before_image(table) || (new.is_none() && tables::has_after_image(table));
+    let old = old.filter(|_| has_old);
+    let new = new.filter(|_| tables::has_after_image(table));
+    describe_event(table, operation, &key, old, new)
+}
+
+fn describe_event(
+    table: &str,
+    operation: &str,
+    key: &Json,
+    old: Option<&Row>,
+    new: Option<&Row>,
+) -> String {
+    format!("{operation} {key} of {}", describe_change(table, old, new))
+}
+
+fn describe_change(table: &str, old: Option<&Row>, new: Option<&Row>) -> String {
+    let [old, new] = [old, new].map(|row| row.map_or("none".to_owned(), tables::tuple));
+    format!("{table}: {old} -> {new}")
+}
+
+fn describe_changes(before: &Rows, after: &Rows) -> String {
+    let changes = pairs(before, after).filter(|(_, old, new)| old != new);
+    Vec::from_iter(changes.map(|(table, old, new)| describe_change(table, old, new))).join("\n")
+}
+
+/// Returns each row's table, and its versions in `before` and `after`.
+fn pairs<'r>(
+    before: &'r Rows,
+    after: &'r Rows,
+) -> impl Iterator<Item = (&'static str, Option<&'r Row>, Option<&'r Row>)> {
+    let names = BTreeSet::from_iter(before.keys().chain(after.keys()));
+    names
+        .into_iter()
+        .map(|name| (name.0, before.get(name), after.get(name)))
+}
