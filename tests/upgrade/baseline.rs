@@ -9,7 +9,7 @@ use sea_orm_migration::{MigratorTrait, SchemaManager};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
-use crate::{fines, holds, shipping, tables};
+use crate::{fines, holds, renewals, shipping, tables};
 
 /// Returns the path of a program in Cargo's output directory.
 pub(crate) fn program(name: &str) -> PathBuf {
@@ -95,7 +95,10 @@ impl Baseline {
         let session = t.another_pool(1).await;
         session.execute_unprepared(&dump).await.unwrap();
         session.close().await.unwrap();
-        if Self::since("6ae9f33").contains(&self) {
+        if Self::since("ab0c7f3").contains(&self) {
+            hare_seaorm_migration::install(&t.db).await.unwrap();
+            renewals::Migrator::up(&t.db, None).await.unwrap();
+        } else if Self::since("6ae9f33").contains(&self) {
             holds::Migrator::up(&t.db, None).await.unwrap();
         } else if Self::since("e72e732").contains(&self) {
             fines::Migrator::up(&t.db, None).await.unwrap();
@@ -174,6 +177,15 @@ pub(crate) struct DumpsSince6ae9f33;
 impl DumpsSince6ae9f33 {
     pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
         restore(Baseline::since("6ae9f33"), backend).await
+    }
+}
+
+/// Like [`EveryDump`], for the baselines that have `install`, debouncing and transaction ids.
+pub(crate) struct DumpsSinceAb0c7f3;
+
+impl DumpsSinceAb0c7f3 {
+    pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
+        restore(Baseline::since("ab0c7f3"), backend).await
     }
 }
 

@@ -22,6 +22,12 @@ mod names;
 mod operations;
 mod pauses;
 mod rate_limits;
+#[path = "../released/src/renewals.rs"]
+#[expect(
+    elided_lifetimes_in_paths,
+    reason = "migrations are written as SeaORM's examples do"
+)]
+mod renewals;
 mod scheduling;
 #[path = "../released/src/shipping.rs"]
 #[expect(
@@ -31,6 +37,7 @@ mod scheduling;
 mod shipping;
 mod stored;
 mod stored_handlers;
+mod stored_installed;
 mod stored_life_cycle;
 mod stored_schedule_keys;
 mod stored_subscriptions;

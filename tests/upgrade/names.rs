@@ -9,8 +9,8 @@ use serde_json::Value as Json;
 use tokio::process::Command;
 
 use crate::baseline::{
-    Baseline, DumpsSince6ae9f33, DumpsSince31edf3e, DumpsSinceE9e1b68, DumpsSinceE72e732,
-    EveryDump, program,
+    Baseline, DumpsSince6ae9f33, DumpsSince31edf3e, DumpsSinceAb0c7f3, DumpsSinceE9e1b68,
+    DumpsSinceE72e732, EveryDump, program,
 };
 
 /// Maps each log event, metric or span in a page's tables to its level or kind and its fields.
@@ -201,6 +201,12 @@ const COMMANDS_OF_6AE9F33: [(&str, &str); 6] = [
     ),
 ];
 
+/// The same for ab0c7f3.
+const COMMANDS_OF_AB0C7F3: [(&str, &str); 2] = [
+    ("status", "retry_due outages"),
+    ("subscriptions list --table holds_outbox", "outages"),
+];
+
 async fn assert_prints(t: &TestDb, words: &str, names: &str) {
     let run = Command::new(program("outbox-program"))
         .args(words.split(' '))
@@ -272,6 +278,15 @@ async fn renames_and_switches_are_printed_under_the_same_names(dumps: DumpsSince
 async fn cancellations_and_retries_are_printed_under_the_same_names(dumps: DumpsSince6ae9f33) {
     for t in dumps {
         for (words, names) in COMMANDS_OF_6AE9F33 {
+            assert_prints(&t, words, names).await;
+        }
+    }
+}
+
+#[on_backends(sqlite)]
+async fn outages_and_due_retries_are_printed_under_the_same_names(dumps: DumpsSinceAb0c7f3) {
+    for t in dumps {
+        for (words, names) in COMMANDS_OF_AB0C7F3 {
             assert_prints(&t, words, names).await;
         }
     }

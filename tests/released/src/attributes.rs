@@ -123,6 +123,16 @@ mod since_6ae9f33 {
     }
 }
 
+/// The keys that ab0c7f3 added.
+#[cfg(not(feature = "before-ab0c7f3"))]
+mod since_ab0c7f3 {
+    use super::length;
+
+    entities! {
+        regrouped, "regrouped": [ordering_key = "group:{name}", ordering_key_may_change];
+    }
+}
+
 fn length(text: &str) -> usize {
     text.len()
 }

@@ -38,6 +38,8 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
     crate::life_cycle::fill(db).await?;
     #[cfg(not(feature = "before-6ae9f33"))]
     crate::handlers::fill(db).await?;
+    #[cfg(not(feature = "before-ab0c7f3"))]
+    crate::installed::fill(db).await?;
     leased(db).await
 }
 

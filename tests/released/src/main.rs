@@ -34,10 +34,14 @@ mod fines;
 mod handlers;
 #[cfg(not(feature = "before-6ae9f33"))]
 mod holds;
+#[cfg(not(feature = "before-ab0c7f3"))]
+mod installed;
 #[cfg(not(feature = "before-e72e732"))]
 mod life_cycle;
 #[cfg(not(feature = "before-31edf3e"))]
 mod operations;
+#[cfg(not(feature = "before-ab0c7f3"))]
+mod renewals;
 #[cfg(not(feature = "before-e9e1b68"))]
 mod shipping;
 #[cfg(not(feature = "before-e9e1b68"))]
