@@ -43,9 +43,9 @@ pub(crate) use data::row::{Row, select_rows, value_from_json};
 pub(crate) use data::row_change::RowChange;
 pub(crate) use data::table_name::{TableName, same_name, table_ref};
 pub(crate) use data::value_kind::ValueKind;
-pub(crate) use engine::cascade::lock_and_count;
 pub(crate) use engine::citus::adapt as adapt_to_citus;
 pub(crate) use engine::find::keys::{keys_per_chunk, matches_keys};
+pub(crate) use engine::find::shards::lock_and_count;
 pub(crate) use engine::find::{LockFor, read_by_keys, resolve_stored_keys};
 #[cfg(feature = "rbac")]
 pub(crate) use engine::route::check_permission;

@@ -291,30 +291,40 @@ impl<'a> Conn<'a> {
         self.backend() != DbBackend::MySql && self.inner.has_returning()
     }
 
-    /// Runs a statement and returns its rows, or `None` if there are more than `max_rows`. The
-    /// statement runs to completion in both cases.
-    ///
-    /// By default, all rows are buffered before they are counted. With the `stream` feature, a
-    /// SeaORM transaction or a [`crate::Transaction`] streams the rows instead, and discards the
-    /// excess ones as they arrive.
-    pub(crate) async fn query_at_most(
+    /// Runs a statement, and passes each of its rows to `consume`. All rows are buffered first,
+    /// unless the connection [can stream](Self::can_stream).
+    pub(crate) async fn for_each_row(
         &self,
-        statement: DataStatement<'_>,
-        max_rows: usize,
-    ) -> Result<Option<Vec<QueryResult>>, DbErr> {
+        statement: Statement,
+        consume: &mut (dyn FnMut(QueryResult) -> Result<(), DbErr> + Send),
+    ) -> Result<(), DbErr> {
         #[cfg(feature = "stream")]
-        if let Some(transaction) = self.sea_orm_transaction() {
-            return stream_at_most(transaction, statement, max_rows).await;
+        if let Some(transaction) = self.streaming_transaction() {
+            use futures_util::TryStreamExt;
+
+            let mut rows = sea_orm::StreamTrait::stream_raw(transaction, statement).await?;
+            let mut result = Ok(());
+            // The statement runs to completion even if `consume` fails.
+            while let Some(row) = rows.try_next().await? {
+                result = result.and_then(|()| consume(row));
+            }
+            return result;
         }
-        let rows = self.inner.fetch_all(Sql::Typed(statement)).await?;
-        Ok((rows.len() <= max_rows).then_some(rows))
+        let rows = self.query_all_raw(statement).await?;
+        rows.into_iter().try_for_each(consume)
+    }
+
+    /// Returns true if [`for_each_row`](Self::for_each_row) holds only a few rows in memory.
+    pub(crate) fn can_stream(&self) -> bool {
+        cfg!(feature = "stream") && self.streaming_transaction().is_some()
     }
 
     /// Returns the SeaORM transaction behind this connection, or `None` for a pool or a custom
-    /// connection type.
-    #[cfg(feature = "stream")]
-    fn sea_orm_transaction(&self) -> Option<&'a DatabaseTransaction> {
+    /// connection type. Returns `None` on MySQL too, where a stream would bypass the session's
+    /// handling of cancellations and deadlocks.
+    fn streaming_transaction(&self) -> Option<&'a DatabaseTransaction> {
         match self.kind {
+            _ if self.backend() == DbBackend::MySql => None,
             Kind::Transaction(plain) => plain.sea_orm,
             Kind::CapturingTransaction(session) => Some(session.inner()),
             Kind::Pool(_) | Kind::Unknown(_) => None,
@@ -388,30 +398,6 @@ macro_rules! dispatch {
             Sql::Raw(statement) => $connection.$raw(statement),
         }
     };
-}
-
-/// Streams the rows of a statement. Returns `None` if there are more than `max_rows`, after reading
-/// and discarding the rest.
-#[cfg(feature = "stream")]
-async fn stream_at_most(
-    transaction: &DatabaseTransaction,
-    statement: DataStatement<'_>,
-    max_rows: usize,
-) -> Result<Option<Vec<QueryResult>>, DbErr> {
-    use futures_util::TryStreamExt;
-    use sea_orm::StreamTrait;
-
-    let mut stream = dispatch!(transaction, stream, stream_raw, Sql::Typed(statement)).await?;
-    let mut rows = Vec::new();
-    while let Some(row) = stream.try_next().await? {
-        if rows.len() == max_rows {
-            drop(rows);
-            while stream.try_next().await?.is_some() {}
-            return Ok(None);
-        }
-        rows.push(row);
-    }
-    Ok(Some(rows))
 }
 
 /// Returns the error for a connection type that was not registered.

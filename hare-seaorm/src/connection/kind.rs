@@ -26,9 +26,5 @@ pub(crate) struct PlainTransaction<'a> {
     /// The address of the transaction, which identifies it for as long as it is borrowed.
     pub(super) address: usize,
     /// The SeaORM transaction, or `None` for a registered type.
-    #[cfg_attr(
-        not(feature = "stream"),
-        expect(dead_code, reason = "only streams need it")
-    )]
     pub(super) sea_orm: Option<&'a DatabaseTransaction>,
 }

@@ -255,15 +255,11 @@ pub(crate) fn is_unknown_setting(error: &DbErr, name: &str) -> bool {
     details.postgres_code == "42704" && details.message.contains(name)
 }
 
-/// Returns true if PostgreSQL rejected a write inside a `WITH` clause because of its target.
-///
-/// There are two cases. A table with rules cannot be written in a `WITH` clause. A view lacks the
-/// system column `tableoid`, which single-statement capture reads to identify a row.
-pub(crate) fn is_unsupported_in_cte(error: &DbErr) -> bool {
+/// Returns true if the rules of a PostgreSQL table do not allow a write inside a `WITH` clause, or
+/// one with `RETURNING`.
+pub(crate) fn is_rejected_by_rule(error: &DbErr) -> bool {
     let details = driver_details(error);
-    let has_rules = details.postgres_code == "0A000" && details.routine == Some("RewriteQuery");
-    let is_view = details.postgres_code == "42703" && details.message.contains("tableoid");
-    has_rules || is_view
+    details.postgres_code == "0A000" && details.routine == Some("RewriteQuery")
 }
 
 /// Returns true if PostgreSQL's `LOCK TABLE` failed with `wrong_object_type`, as it does for a

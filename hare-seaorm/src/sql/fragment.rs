@@ -6,13 +6,14 @@
 
 use std::fmt::{self, Write};
 
+use itertools::Itertools;
 use sea_orm::sea_query::{
-    Expr, MysqlQueryBuilder, Order, PostgresQueryBuilder, QueryBuilder, QueryStatementWriter,
-    SqlWriter, SqliteQueryBuilder,
+    Expr, MysqlQueryBuilder, PostgresQueryBuilder, Query, QueryBuilder, QueryStatementWriter,
+    ReturningClause, SqlWriter, SqliteQueryBuilder,
 };
 use sea_orm::{DbBackend, Statement, Value};
 
-use super::tokens::top_level_offsets;
+use super::tokens::{Token, Tokenizer, top_level_offsets};
 
 /// Marks the position of a bound parameter in the text of a [`Fragment`].
 ///
@@ -56,6 +57,16 @@ impl Fragment {
             rendered.dialect = Some(backend);
         }
         rendered
+    }
+
+    /// Renders an expression for `backend`.
+    pub(crate) fn of_expr(expr: Expr, backend: DbBackend) -> Self {
+        Self::of(Query::select().expr(expr), backend).after_keyword("SELECT")
+    }
+
+    /// Renders a `RETURNING` clause, including the keyword. The result is empty on MySQL.
+    pub(crate) fn of_returning(clause: ReturningClause, backend: DbBackend) -> Self {
+        Self::of(Query::delete().returning(clause), backend).after_keyword("DELETE")
     }
 
     /// Creates a fragment without parameters.
@@ -126,20 +137,11 @@ impl Fragment {
                 .is_some_and(|value| *value == value.as_null())
     }
 
-    /// Returns true if both fragments have the same text. Parameter values are not compared.
-    pub(crate) fn has_same_text(&self, other: &Self) -> bool {
-        self.text == other.text
-    }
-
     /// Returns true if `keyword` occurs at the top level. Pass it in upper case, as sea-query
     /// renders it.
     pub(crate) fn has_keyword(&self, keyword: &str) -> bool {
         // Most statements do not contain the keyword at all, and need not be tokenized.
-        if !self.text.contains(keyword) {
-            return false;
-        }
-        let (_, from_keyword) = self.split_at_keyword(&[keyword]);
-        !from_keyword.is_empty()
+        self.text.contains(keyword) && self.find_keyword(&[keyword]) < self.text.len()
     }
 
     /// Returns the bound value if the fragment is a single parameter and nothing else.
@@ -149,25 +151,6 @@ impl Fragment {
         } else {
             None
         }
-    }
-
-    /// Converts an `ORDER BY` clause to the arguments of sea-query's `order_by_expr`.
-    ///
-    /// Returns `None` if the fragment is not an `ORDER BY` clause, or if it ends in `NULLS FIRST`
-    /// or `NULLS LAST`. sea-query renders neither for MySQL.
-    pub(crate) fn as_order(&self, backend: DbBackend) -> Option<(Expr, Order)> {
-        let sort_keys = self.text.trim().strip_prefix("ORDER BY ")?;
-        // Split off the last `ASC` or `DESC`, because `order_by_expr` takes a direction as a
-        // separate argument and appends it. `a ASC, b DESC` becomes the expression `a ASC, b` and
-        // `Order::Desc`.
-        let (expr, order) = match sort_keys.strip_suffix(" DESC") {
-            Some(expr) => (expr, Order::Desc),
-            // `Order::Field` is rendered as a `CASE` without a direction.
-            None if sort_keys.ends_with(" END") => (sort_keys, Order::Asc),
-            None => (sort_keys.strip_suffix(" ASC")?, Order::Asc),
-        };
-        let expr = self.subfragment(expr, self.parameters.clone());
-        Some((expr.into_expr(backend), order))
     }
 
     /// Returns the [text](Self::as_str) and the parameters.
@@ -181,7 +164,21 @@ impl Fragment {
         if self.parameters.is_empty() {
             return Expr::cust(text);
         }
-        Expr::cust_with_values(text, self.parameters)
+        if !self.text.contains(['?', '$', '\'', '[', '#', '-', '/']) {
+            return Expr::cust_with_values(text, self.parameters);
+        }
+        // sea-query would search the text for placeholders, with its own rules for quotes and
+        // comments. Pass the text as opaque operands instead.
+        let texts = self
+            .text
+            .split(PARAMETER_MARKER)
+            .map(|text| Expr::cust(text.to_owned()));
+        let operands = texts
+            .interleave(self.parameters.into_iter().map(Expr::val))
+            .collect_vec();
+        let markers = std::iter::repeat_n(PARAMETER_MARKER, operands.len()).join(" ");
+        let template = Self::from_parts(markers, Vec::new()).with_placeholders(backend, 0);
+        Expr::cust_with_exprs(template, operands)
     }
 
     /// Converts the fragment to a statement that can be executed.
@@ -258,10 +255,79 @@ impl Fragment {
         Some(Self { text, ..self })
     }
 
-    /// Removes trailing whitespace.
+    /// Removes trailing spaces. A newline stays, because it may end a comment.
     pub(crate) fn trim_end(mut self) -> Self {
-        self.text.truncate(self.text.trim_end().len());
+        self.text.truncate(self.text.trim_end_matches(' ').len());
         self
+    }
+
+    /// Appends a space and `clause`, unless that is empty.
+    pub(crate) fn with_clause(mut self, clause: Self) -> Self {
+        if !clause.is_empty() {
+            self.push(" ");
+            self.append(clause);
+        }
+        self
+    }
+
+    /// Inserts each text at its byte offset.
+    pub(crate) fn with_insertions(mut self, mut insertions: Vec<(usize, &str)>) -> Self {
+        insertions.sort_unstable();
+        for (offset, text) in insertions.into_iter().rev() {
+            self.text.insert_str(offset, text);
+        }
+        self
+    }
+
+    /// Removes `keyword`, with which the fragment starts, and the whitespace after it.
+    pub(crate) fn after_keyword(mut self, keyword: &str) -> Self {
+        let rest = self.text[keyword.len()..].trim_start();
+        self.text.drain(..self.text.len() - rest.len());
+        self
+    }
+
+    /// Prepares a whole statement for further clauses: ends a trailing line comment, and removes a
+    /// final semicolon.
+    ///
+    /// # Errors
+    /// Returns the reason and the fix if no clause can be added.
+    pub(crate) fn make_extensible(&mut self) -> Result<(), &'static str> {
+        if !["--", "/*", "#", ";"]
+            .iter()
+            .any(|mark| self.text.contains(mark))
+        {
+            return Ok(());
+        }
+        let is_parameter = |token: &Token<'_>| *token == Token::Symbol(PARAMETER_MARKER);
+        if self.tokens().filter(is_parameter).count() < self.parameters.len()
+            || !ends_at_top_level(&self.text, self.dialect())
+        {
+            return Err(
+                "a comment hides the rest of the statement, or a bracket or quote is not \
+                closed; end a line comment with a newline",
+            );
+        }
+        let suffixes = self.top_level_suffixes();
+        let tail = suffixes
+            .skip_while(|(_, text)| !text.starts_with(';'))
+            .collect_vec();
+        match tail[..] {
+            [] => self.text.push('\n'),
+            [(semicolon, _)] => self.text.truncate(semicolon),
+            _ => return Err("it continues after a semicolon; run each statement separately"),
+        }
+        Ok(())
+    }
+
+    /// Removes and returns the `RETURNING` clause that sea-query has rendered, which may be empty.
+    pub(crate) fn split_off_returning(&mut self) -> Self {
+        if !self.text.contains("RETURNING") {
+            return Self::default();
+        }
+        let ends = [self.find_keyword(&["RETURNING"]), self.text.len()];
+        let [body, returning] = std::mem::take(self).split_at_offsets(ends);
+        *self = body;
+        returning
     }
 
     /// Returns the rest of the fragment after `prefix`, or `None` if it does not start with
@@ -270,12 +336,17 @@ impl Fragment {
         Some(self.subfragment(self.text.strip_prefix(prefix)?, self.parameters.clone()))
     }
 
-    /// Returns the rest of the fragment after the text and the parameters of `prefix`. Returns
-    /// `None` if the fragment does not start with the text of `prefix`. Parameter values are not
-    /// compared.
-    pub(crate) fn strip_prefix_fragment(&self, prefix: &Self) -> Option<Self> {
-        let parameters = self.parameters.get(prefix.parameters.len()..)?.to_vec();
-        Some(self.subfragment(self.text.strip_prefix(&prefix.text)?, parameters))
+    /// Splits the fragment into consecutive parts that end at these byte offsets, and
+    /// [trims](Self::trim_end) each.
+    pub(crate) fn split_at_offsets<const N: usize>(mut self, ends: [usize; N]) -> [Self; N] {
+        let mut parameters = std::mem::take(&mut self.parameters).into_iter();
+        let mut start = 0;
+        ends.map(|end| {
+            let text = &self.text[std::mem::replace(&mut start, end)..end];
+            let markers = text.matches(PARAMETER_MARKER).count();
+            self.subfragment(text, parameters.by_ref().take(markers).collect())
+                .trim_end()
+        })
     }
 
     /// Splits the fragment at a byte offset. Each half keeps the parameters that occur in its text.
@@ -295,17 +366,19 @@ impl Fragment {
     ///
     /// The second half starts with the keyword. It is empty if no keyword occurs.
     pub(crate) fn split_at_keyword(&self, keywords: &[&str]) -> (Self, Self) {
+        self.split_at(self.find_keyword(keywords))
+    }
+
+    /// Returns the offset of the first of `keywords` at the top level, or the length of the text.
+    fn find_keyword(&self, keywords: &[&str]) -> usize {
         let found = self.top_level_suffixes().find(|(offset, suffix)| {
-            // Require a separator before the keyword, so that a qualified name such as `t.limit`
-            // does not match.
-            let follows_separator = *offset == 0
-                || self.text[..*offset].ends_with([' ', ')', '"', '`', PARAMETER_MARKER]);
-            follows_separator
+            // A name such as `t.limit` or `@limit` does not match.
+            !self.text[..*offset].ends_with(['.', '@'])
                 && keywords
                     .iter()
                     .any(|keyword| starts_with_keyword(suffix, keyword))
         });
-        self.split_at(found.map_or(self.text.len(), |(offset, _)| offset))
+        found.map_or(self.text.len(), |(offset, _)| offset)
     }
 
     /// Splits the fragment at every top-level comma. The parts keep their whitespace.
@@ -329,8 +402,15 @@ impl Fragment {
     /// Returns the byte offset of each top-level token, with the text from that offset to the end.
     /// The outermost brackets count as top-level tokens.
     pub(crate) fn top_level_suffixes(&self) -> impl Iterator<Item = (usize, &str)> {
-        top_level_offsets(&self.text, self.dialect.unwrap_or(DbBackend::Postgres))
-            .map(|offset| (offset, &self.text[offset..]))
+        top_level_offsets(&self.text, self.dialect()).map(|offset| (offset, &self.text[offset..]))
+    }
+
+    pub(crate) fn tokens(&self) -> Tokenizer<'_> {
+        Tokenizer::new(&self.text, self.dialect())
+    }
+
+    fn dialect(&self) -> DbBackend {
+        self.dialect.unwrap_or(DbBackend::Postgres)
     }
 
     /// Creates a fragment with `text` and `parameters` that has the same dialect as `self`.
@@ -366,16 +446,6 @@ impl SqlWriter for Fragment {
     }
 }
 
-/// Returns the `RETURNING` clause of a statement, including the keyword. The fragment is empty if
-/// there is no such clause.
-pub(crate) fn returning_clause<S: QueryStatementWriter>(
-    statement: &S,
-    backend: DbBackend,
-) -> Fragment {
-    let (_, returning) = Fragment::of(statement, backend).split_at_keyword(&["RETURNING"]);
-    returning.trim_end()
-}
-
 /// Returns true if `text` starts with `keyword` as a whole word, ignoring ASCII case.
 pub(crate) fn starts_with_keyword(text: &str, keyword: &str) -> bool {
     text.get(..keyword.len())
@@ -403,6 +473,33 @@ pub(crate) fn is_select(sql: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_clause_can_follow_a_comment_or_semicolon_at_the_end_of_a_statement() {
+        for (sql, expected) in [
+            ("a -- why", Some("a -- why\n")),
+            ("a = ';'; -- why", Some("a = ';'")),
+            ("a; b", None),
+            ("a /* why", None),
+            ("a -- why AND b = \0", None),
+        ] {
+            let parameters = vec![Value::from(1); sql.matches(PARAMETER_MARKER).count()];
+            let mut fragment = Fragment::from_parts(sql.to_owned(), parameters);
+            let result = fragment.make_extensible().map(|()| fragment.as_str());
+            assert_eq!(result.ok(), expected, "{sql}");
+        }
+    }
+
+    #[test]
+    fn an_expression_keeps_its_parameters_and_text_that_resembles_them() {
+        let text = "/* it's $1? */ $$a$$ = b[\0]";
+        for backend in [DbBackend::Postgres, DbBackend::MySql] {
+            let expr = Fragment::from_parts(text.to_owned(), vec![7.into()]).into_expr(backend);
+            let rendered = Fragment::of_expr(expr, backend);
+            assert_eq!(rendered.as_str(), "/* it's $1? */ $$a$$ = b[ \0 ]");
+            assert_eq!(rendered.parameters(), [7.into()]);
+        }
+    }
 
     #[test]
     fn a_nul_in_text_is_not_a_parameter() {

@@ -8,8 +8,6 @@ mod fragment;
 mod token_cursor;
 mod tokens;
 
-pub(crate) use fragment::{
-    Fragment, PARAMETER_MARKER, is_select, returning_clause, starts_with_keyword,
-};
+pub(crate) use fragment::{Fragment, PARAMETER_MARKER, is_select, starts_with_keyword};
 pub(crate) use token_cursor::{QualifiedName, TokenCursor};
 pub(crate) use tokens::{Token, Tokenizer};

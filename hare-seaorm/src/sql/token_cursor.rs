@@ -100,7 +100,7 @@ impl<'t, 'a> TokenCursor<'t, 'a> {
 
     /// Like [`take_until`](Self::take_until), but stops before any of `keywords`.
     pub(crate) fn take_until_keyword(&mut self, keywords: &[&str]) -> Self {
-        self.take_until(|token| keywords.iter().any(|keyword| token.is_keyword(keyword)))
+        self.take_until(|token| token.is_any_keyword(keywords))
     }
 
     /// Consumes the tokens up to and including the first top-level `keyword`. If there is none,

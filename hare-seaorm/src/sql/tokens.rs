@@ -29,6 +29,10 @@ impl Token<'_> {
     pub(crate) fn is_keyword(self, keyword: &str) -> bool {
         matches!(self, Self::Word(word) if word.eq_ignore_ascii_case(keyword))
     }
+
+    pub(crate) fn is_any_keyword(self, keywords: &[&str]) -> bool {
+        keywords.iter().any(|keyword| self.is_keyword(keyword))
+    }
 }
 
 /// An iterator over the tokens of SQL text.

@@ -9,6 +9,12 @@ pub(crate) trait AnyModel: Any + Send {
     fn clone_box(&self) -> Box<dyn AnyModel>;
 }
 
+impl Clone for Box<dyn AnyModel> {
+    fn clone(&self) -> Self {
+        self.clone_box()
+    }
+}
+
 /// Wraps a model of the entity `E`, so that it can be used as an [`AnyModel`].
 pub(crate) struct EntityModel<E: EntityTrait>(pub(crate) E::Model);
 

@@ -51,6 +51,14 @@ impl Column {
         Expr::col(self.reference.clone())
     }
 
+    /// Like [`expr`](Self::expr), in a statement that may give the table an alias.
+    pub(crate) fn aliased_expr(&self, alias: Option<&str>) -> Expr {
+        alias.map_or_else(
+            || self.expr(),
+            |alias| Expr::col((alias.to_owned(), self.name)),
+        )
+    }
+
     /// Returns the column for a `SELECT` list, with any cast that the model needs to decode it.
     pub(crate) fn select_expr(&self) -> Expr {
         self.cast_for_select(self.expr())

@@ -44,6 +44,13 @@ pub(crate) fn table_ref(name: &TableName) -> TableRef {
     store::sql::table::table_ref(name.schema.clone(), name.table.clone())
 }
 
+pub(crate) fn with_alias(table: TableRef, alias: Option<&str>) -> TableRef {
+    match alias {
+        Some(alias) => table.alias(alias.to_owned()),
+        None => table,
+    }
+}
+
 /// Returns true if two table, schema or column names are equal.
 ///
 /// The comparison is case-sensitive on PostgreSQL, and ignores ASCII case on other databases.

@@ -5,7 +5,7 @@
 //! outbox.
 //!
 //! One call of a callback receives all changes to its entity, including changes that foreign keys
-//! caused. A bulk write that is split into batches makes one call per batch. The events are still
+//! caused. A write of more than a chunk of rows makes one call per chunk. The events are still
 //! inserted in the dependency order of their rows.
 //!
 //! Invariant: a callback runs on the write's connection and before the write ends, so an error from
@@ -75,6 +75,11 @@ impl EventBatch {
             history_only: Vec::new(),
             recipient_id: None,
         }
+    }
+
+    /// Returns the number of changes that wait for the entity's callback.
+    pub(super) fn pending_changes(&self) -> usize {
+        self.changes.len()
     }
 
     /// Calls the entity's callback (its `extend` function or sink) once with the changes of this

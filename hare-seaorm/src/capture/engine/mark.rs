@@ -17,12 +17,12 @@ use itertools::Itertools;
 use sea_orm::sea_query::Expr;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
-use super::written_tables::tables_of;
+use super::write::Write;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation;
 use crate::capture::schema::registry;
 use crate::capture::sql::regclass;
-use crate::connection::{Conn, DataStatement};
+use crate::connection::Conn;
 use crate::error::Error;
 
 /// The setting that holds the mark.
@@ -95,14 +95,17 @@ pub(super) fn expr<'e>(
 pub(super) fn reject_second_write(
     conn: Conn<'_>,
     entity: &AnyEntity,
-    statement: DataStatement<'_>,
+    write: &Write,
 ) -> Result<(), Error> {
     if !entity.uses_triggers(conn.backend()) {
         return Ok(());
     }
-    let mut tables = tables_of(statement, conn.backend());
-    tables.retain(|name| name.table == entity.table.table);
-    if tables.len() < 2 {
+    let tables = write.tables.iter();
+    if tables
+        .filter(|name| name.table == entity.table.table)
+        .count()
+        < 2
+    {
         return Ok(());
     }
     Err(Error::unsupported(

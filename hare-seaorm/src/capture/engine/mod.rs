@@ -26,8 +26,9 @@
 //! 2. *Lock*: locks the matching rows and reads their before images ([`find`]), and does the same
 //!    for the captured rows that the write cascades to ([`cascade`]). This step is skipped if the
 //!    write can return everything that the events need.
-//! 3. *Write*: runs the statement on exactly the locked rows and reads their after images.
-//! 4. *Emit*: builds the events and inserts them into the outbox ([`emit`]).
+//! 3. *Write*: runs the caller's statement, reads the after images, and verifies that it wrote only
+//!    locked rows ([`scope`]).
+//! 4. *Emit*: builds the events and inserts them into the outbox, a chunk at a time ([`emit`]).
 //!
 //! With the `triggers` option, both strategies add a [`mark`] to the write. On Citus, most writes
 //! need the multi-statement strategy, and [`citus`] makes it use other forms of some statements.
@@ -67,6 +68,7 @@ mod redirect;
 mod retry;
 pub(super) mod route;
 pub(super) mod run;
+mod scope;
 mod single_statement;
 pub(super) mod snapshot;
 pub(super) mod uncaptured;

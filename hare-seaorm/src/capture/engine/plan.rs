@@ -62,12 +62,12 @@ impl Plan {
         let is_captured = is_captured(conn, entity, &write)?;
         let mut is_redirected = false;
         if !conn.is_mock()
-            && let Some(target) = other_table(conn, entity, write.statement()).await?
+            && let Some(target) = other_table(conn, entity, &write).await?
         {
             Box::pin(reject_missed_events(conn, entity, &write, &target)).await?;
             is_redirected = true;
         }
-        let lookup = match write.parent_change(conn.backend()) {
+        let lookup = match write.parent_change() {
             None => CascadeLookup::Done(None),
             Some(change) => match deferred_lookup(conn, entity, &change, is_captured) {
                 Some(deferred) => deferred,
@@ -77,7 +77,8 @@ impl Plan {
         if !is_captured && matches!(lookup, CascadeLookup::Done(None)) {
             return Ok(None);
         }
-        mark::reject_second_write(conn, entity, write.statement())?;
+        write.check_syntax(&entity.table)?;
+        mark::reject_second_write(conn, entity, &write)?;
         Ok(Some(Self {
             entity,
             write,
@@ -90,7 +91,7 @@ impl Plan {
     /// Looks up the foreign keys that the write triggers, in the transaction of `conn`. Returns
     /// `None` if the write cannot cascade to captured rows.
     pub(super) async fn look_up_cascades(&self, conn: Conn<'_>) -> Result<Option<Cascades>, DbErr> {
-        match self.write.parent_change(conn.backend()) {
+        match self.write.parent_change() {
             Some(change) => cascades(conn, self.entity, change).await,
             None => Ok(None),
         }

@@ -19,23 +19,22 @@ use crate::capture::schema::registry::{is_same_table, resolve_table};
 use crate::connection::{Conn, DataStatement};
 use crate::error::Error;
 
-/// Returns the table that `statement` writes, unless it is the table of `entity`.
+/// Returns the table that `write` changes, unless it is the table of `entity`.
 ///
 /// Queries the database only if the names may refer to the same table, but are not equal.
 pub(super) async fn other_table(
     conn: Conn<'_>,
     entity: &AnyEntity,
-    statement: DataStatement<'_>,
+    write: &Write,
 ) -> Result<Option<TableName>, DbErr> {
     let backend = conn.backend();
-    let tables = tables_of(statement, backend);
-    if tables.contains(&entity.table) {
+    if write.tables.contains(&entity.table) {
         return Ok(None);
     }
     // An entity can override `table_ref`, which its statements use.
     let own_insert = Query::insert().into_table(entity.table_ref.clone()).take();
     let own_tables = tables_of(DataStatement::Insert(&own_insert), backend);
-    let (Some(own), Some(target)) = (own_tables.first(), tables.into_iter().next()) else {
+    let (Some(own), Some(target)) = (own_tables.first(), write.tables.first().cloned()) else {
         return Ok(None);
     };
     let is_own = match (&own.schema, &target.schema) {

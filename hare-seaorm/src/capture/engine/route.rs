@@ -7,11 +7,10 @@ use sea_orm::DbErr;
 #[cfg(feature = "rbac")]
 use sea_orm::sea_query::{Query, TableRef};
 
-use super::write::Write;
+use super::write::{Action, Write};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation;
 use crate::capture::data::options::Code;
-use crate::capture::sql::InsertParts;
 use crate::connection::{Conn, Kind, check_driver, unknown_connection};
 use crate::context::is_capture_off;
 use crate::error::Error;
@@ -116,15 +115,12 @@ pub(super) fn is_captured(
     write: &Write,
 ) -> Result<bool, DbErr> {
     let captures = |operation| route(conn, entity, operation).map(|route| route == Route::Captured);
-    match write {
-        Write::Update(_) => captures(Operation::Update),
-        Write::Delete(_) => captures(Operation::Delete),
-        Write::Insert(_) if captures(Operation::Insert)? => Ok(true),
-        Write::Insert(statement) => match InsertParts::of(statement, conn.backend()) {
-            Some(parts) => Ok(parts.may_update() && captures(Operation::Update)?),
-            // The statement could not be parsed. It may be a `REPLACE`, so assume that it changes
-            // or deletes existing rows.
-            None => Ok(captures(Operation::Update)? || captures(Operation::Delete)?),
-        },
+    if captures(write.operation)? {
+        return Ok(true);
+    }
+    match write.action() {
+        Action::Insert(parts) => Ok(parts.may_update() && captures(Operation::Update)?),
+        Action::OpaqueInsert => Ok(captures(Operation::Update)? || captures(Operation::Delete)?),
+        Action::Update(_) | Action::Delete(_) => Ok(false),
     }
 }

@@ -10,7 +10,6 @@ use super::outcome::Outcome;
 use super::plan::{CascadeLookup, Plan};
 use super::single_statement::{self, Attempt, Request};
 use super::write::{ResultMode, Write};
-use super::written_tables::check_written_tables;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::connection::Conn;
 use crate::context::is_capture_off;
@@ -45,11 +44,13 @@ pub(crate) async fn capture(
     write: Write,
     mode: ResultMode,
 ) -> Result<Handled<Outcome>, DbErr> {
+    if capture_off::checks_with_clauses(conn) {
+        write.check_with_clause(conn, true).await?;
+    }
     if is_capture_off() {
         let outcome = Box::pin(capture_off::run_for_entity(conn, entity, write, mode)).await?;
         return Ok(outcome.map_or(Handled::Passthrough, Handled::Captured));
     }
-    check_written_tables(conn, write.statement(), true).await?;
     match Plan::new(conn, entity, write).await? {
         Some(plan) => run(conn, plan, mode).await.map(Handled::Captured),
         None => Ok(Handled::Passthrough),

@@ -1,35 +1,32 @@
 //! Runs a write to an uncaptured table that cascades to captured rows.
 //!
 //! The rows that match the statement's condition are locked first, and the captured rows that
-//! reference them are read. The statement then runs with its own condition.
-//!
-//! If the statement affects more rows than were locked, it is rolled back, because the children of
-//! the extra rows were not read. Affecting fewer rows is not an error: a self-referencing foreign
-//! key can delete a row before the statement reaches it, and a trigger can skip a row.
+//! reference them are read. The statement then runs, and is [verified](super::scope) like a
+//! captured one. The table's primary key is unknown, so the referenced columns identify its rows.
 
-use std::cmp::Ordering;
 use std::sync::Arc;
 
-use sea_orm::sea_query::{InsertStatement, Query};
-use sea_orm::{Condition, DbErr, ExecResult, QueryResult};
+use sea_orm::sea_query::{Expr, ExprTrait};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult};
 
-use super::assignments::without_condition;
-use super::cascade::lock_and_count;
+use super::cascade::UncapturedRows;
+use super::citus::adapt;
+use super::find::keys::{chunk_rows, matches_any, scalar_or_tuple};
+use super::find::shards;
 use super::mark;
-use super::retry::retry_if;
-use super::write::Write;
-use crate::capture::data::table_name::{TableName, table_ref};
+use super::retry::retry_mismatches;
+use super::scope::{Counts, Scope, ambiguous_rows, keeps_condition, restrict, row_list};
+use super::write::{Action, Write};
+use crate::capture::data::operation::Operation;
+use crate::capture::data::table_name::{TableName, table_ref, with_alias};
 use crate::capture::schema::catalog::columns_changed_by_upsert;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::{Cascades, cascades_of_uncaptured};
-use crate::capture::sql::{InsertParts, RowFilter};
+use crate::capture::sql::Clauses;
 use crate::connection::Conn;
 use crate::error::Error;
-use crate::transaction::Written;
-
-/// The `what` field of the error from [`concurrent_change_error`]. It distinguishes that error from
-/// other retryable errors.
-const CASCADING_STATEMENT: &str = "a statement that cascades to captured rows";
+use crate::sql::Fragment;
+use crate::transaction::{Written, atomic};
 
 /// The output of a statement: the driver's result, or the rows of its `RETURNING` clause.
 #[derive(Debug)]
@@ -39,11 +36,28 @@ pub(crate) enum StatementOutput {
 }
 
 impl StatementOutput {
-    fn rows_affected(&self) -> u64 {
-        match self {
-            Self::Result(result) => result.rows_affected(),
-            Self::Rows(rows) => rows.len() as u64,
+    /// Runs `sql`, an edited form of `write`. Returns its output, which is `Rows` if `returns_rows`
+    /// is true, and the number of affected rows.
+    pub(super) async fn of(
+        conn: Conn<'_>,
+        write: &Write,
+        sql: Fragment,
+        returns_rows: bool,
+    ) -> Result<(Self, u64), DbErr> {
+        let statement = sql.into_statement(conn.backend());
+        if returns_rows && !write.returning.is_empty() {
+            let rows = conn.query_all_raw(statement).await?;
+            let affected = rows.len() as u64;
+            return Ok((Self::Rows(rows), affected));
         }
+        let result = conn.execute_raw(statement).await?;
+        let affected = result.rows_affected();
+        let output = if returns_rows {
+            Self::Rows(Vec::new())
+        } else {
+            Self::Result(result)
+        };
+        Ok((output, affected))
     }
 }
 
@@ -65,10 +79,10 @@ pub(crate) async fn look_up_cascades(
     table: &TableName,
     write: &Write,
 ) -> Result<Option<Cascades>, DbErr> {
-    if let Write::Insert(statement) = write {
-        reject_cascading_insert(conn, table, statement).await?;
+    if write.operation == Operation::Insert {
+        reject_cascading_insert(conn, table, write).await?;
     }
-    match write.parent_change(conn.backend()) {
+    match write.parent_change() {
         Some(parent_change) => cascades_of_uncaptured(conn, table, parent_change).await,
         None => Ok(None),
     }
@@ -80,19 +94,18 @@ pub(crate) async fn look_up_cascades(
 async fn reject_cascading_insert(
     conn: Conn<'_>,
     table: &TableName,
-    statement: &InsertStatement,
+    insert: &Write,
 ) -> Result<(), DbErr> {
     let may_cascade = |change| async {
         Ok::<_, DbErr>(cascades_of_uncaptured(conn, table, change).await?.is_some())
     };
-    let verb = match InsertParts::of(statement, conn.backend()) {
-        // The statement could not be parsed. It may be a `REPLACE`, which deletes conflicting rows.
-        None if may_cascade(ParentChange::Delete).await? => "replaces",
-        Some(parts)
+    let verb = match insert.action() {
+        Action::OpaqueInsert if may_cascade(ParentChange::Delete).await? => "replaces",
+        Action::Insert(parts)
             if parts.may_update()
                 && may_cascade(ParentChange::update_of(&parts.changed_columns)).await? =>
         {
-            let changed = columns_changed_by_upsert(conn, table, &parts).await?;
+            let changed = columns_changed_by_upsert(conn, table, parts).await?;
             if !may_cascade(ParentChange::update_of(&changed)).await? {
                 return Ok(());
             }
@@ -114,8 +127,7 @@ async fn reject_cascading_insert(
 /// otherwise.
 ///
 /// # Errors
-/// Returns [`Error::Retryable`] if the statement affects more rows than were locked. On a pool, the
-/// write is retried several times before that error is returned.
+/// Returns [`Error::Retryable`] if the statement keeps affecting other rows than were locked.
 pub(crate) async fn run(
     conn: Conn<'_>,
     table: TableName,
@@ -123,16 +135,19 @@ pub(crate) async fn run(
     cascades: Cascades,
     returns_rows: bool,
 ) -> Result<StatementOutput, DbErr> {
+    write.check_syntax(&table)?;
     let request = Arc::new(CascadingWrite {
         table,
         write,
         cascades,
         returns_rows,
     });
-    // Retrying is safe: an attempt that detects a concurrent change fails before it emits an event,
-    // and is rolled back.
-    retry_if(conn, is_concurrent_change_error, move |conn| {
-        Box::pin(attempt(conn, request))
+    let request = &request;
+    retry_mismatches(&request.table, &request.write, |scope| {
+        adapt(conn, move || {
+            let request = Arc::clone(request);
+            atomic(conn, move |conn| Box::pin(attempt(conn, request, scope)))
+        })
     })
     .await
 }
@@ -141,6 +156,7 @@ pub(crate) async fn run(
 async fn attempt(
     conn: Conn<'_>,
     request: Arc<CascadingWrite>,
+    scope: Scope,
 ) -> Result<Written<StatementOutput>, DbErr> {
     let CascadingWrite {
         table,
@@ -148,77 +164,137 @@ async fn attempt(
         cascades,
         returns_rows,
     } = &*request;
-    let condition = where_condition(conn, table, write)?;
-    let locked_count = lock_and_count(conn, table, condition.clone()).await?;
-    let mut cascade = cascades.find_dependent_rows_where(conn, condition).await?;
-    let mut write = write.clone();
-    write.and_where(mark::expr(conn, cascade.entities()));
-    let output = if *returns_rows {
-        StatementOutput::Rows(write.query_all(conn).await?)
-    } else {
-        StatementOutput::Result(write.execute(conn).await?)
+    let backend = conn.backend();
+    let clauses = supported_clauses(table, write)?;
+    if clauses.alias.is_some() {
+        shards::reject_if_distributed(conn, table).await?;
+    }
+    let lock_for = cascades.statement_lock(conn, clauses, scope).await?;
+    let source = with_alias(table_ref(table), clauses.alias.as_deref());
+    let mut locked = UncapturedRows::new(&cascades.keys, table, &cascades.cause);
+    locked
+        .lock(conn, source, clauses.filter.to_condition(backend), lock_for)
+        .await?;
+    let mut cascade = cascades
+        .find_dependents_of_uncaptured(conn, &locked)
+        .await?;
+
+    let statement = match scope {
+        Scope::Original => clauses.clone(),
+        _ => restrict_to(&locked, clauses, table, backend)?,
     };
-    match output.rows_affected().cmp(&(locked_count as u64)) {
-        // A trigger may have skipped a locked row, whose children then still exist. Check that each
-        // child is gone before its delete event is emitted.
-        Ordering::Less => cascade.require_delete_check(),
-        Ordering::Equal => {}
-        Ordering::Greater => return Err(concurrent_change_error(table).into()),
+    let statement = statement.and_where(mark::expr(conn, cascade.entities()));
+    let sql = statement
+        .into_sql(None)
+        .with_clause(write.returning.clone());
+    let (output, affected) = StatementOutput::of(conn, write, sql, *returns_rows).await?;
+
+    let counts = Counts {
+        backend,
+        table,
+        filter: &clauses.filter,
+        locked: locked.len() as u64,
+        affected,
+        cascades_to_itself: cascade.includes_own_table,
+    };
+    let has_missed_rows = counts.needs_lookup(scope) && may_remain(conn, table, &locked).await?;
+    counts.verify(scope, has_missed_rows)?;
+    if affected < counts.locked {
+        // A trigger may have skipped a locked row, whose children then still exist.
+        cascade.require_delete_check();
     }
     Ok(Written {
-        signals: cascade.emit(conn, None).await?,
+        signals: cascade.emit(conn, &mut std::iter::empty()).await?,
         value: output,
     })
 }
 
-/// Returns the `WHERE` condition of an UPDATE or DELETE. It is empty if the statement has none.
-///
-/// # Errors
-/// Returns [`Error::Unsupported`] if the condition alone does not determine the affected rows.
-fn where_condition(conn: Conn<'_>, table: &TableName, write: &Write) -> Result<Condition, Error> {
-    let backend = conn.backend();
-    let filter = match write {
-        Write::Insert(_) => None,
-        Write::Update(statement) => {
-            let unconditional = without_condition(table_ref(table), statement);
-            RowFilter::of_update(statement, &unconditional, backend)
+/// Returns the clauses of an UPDATE or DELETE whose condition alone determines the affected rows.
+fn supported_clauses<'w>(table: &TableName, write: &'w Write) -> Result<&'w Clauses, Error> {
+    match write.clauses() {
+        Some(clauses) if clauses.is_selectable() && !clauses.filter.has_order_or_limit() => {
+            Ok(clauses)
         }
-        Write::Delete(statement) => {
-            let unconditional = Query::delete().from_table(table_ref(table)).take();
-            RowFilter::of_delete(statement, &unconditional, backend)
-        }
-    };
-    let Some(filter) = filter.filter(|filter| !filter.has_order_or_limit()) else {
-        return Err(Error::unsupported(
+        _ => Err(Error::unsupported(
             format!(
                 "a statement with a join, WITH, ORDER BY or LIMIT on `{table}`, which captured \
                  rows reference,"
             ),
             "the affected rows cannot be determined in advance; select them with a WHERE condition \
              only",
-        ));
-    };
-    let condition = filter
-        .condition
-        .map(|condition| condition.into_expr(backend));
-    Ok(Condition::all().add_option(condition))
-}
-
-/// Returns the error for a statement that affected more rows of `table` than were locked.
-fn concurrent_change_error(table: &TableName) -> Error {
-    Error::Retryable {
-        what: CASCADING_STATEMENT,
-        reason: format!(
-            "it matched more rows of `{table}` than it had locked, because of a concurrent change, \
-             and was rolled back"
-        ),
-        source: None,
+        )),
     }
 }
 
-fn is_concurrent_change_error(error: &DbErr) -> bool {
-    matches!(
-        Error::find(error),
-        Some(Error::Retryable { what, .. }) if *what == CASCADING_STATEMENT
+/// Returns each list of referenced columns, with the values of the rows that have no NULL in it.
+fn referenced_keys(rows: &UncapturedRows) -> impl Iterator<Item = (Vec<Expr>, Vec<Expr>)> {
+    rows.references.iter().map(|names| {
+        let values = rows.tuples(names).into_iter().map(scalar_or_tuple);
+        (
+            names.iter().cloned().map(Expr::col).collect(),
+            values.collect(),
+        )
+    })
+}
+
+/// Returns one of the [`referenced_keys`] that has a value for every row.
+fn complete_key(rows: &UncapturedRows) -> Option<(Vec<Expr>, Vec<Expr>)> {
+    referenced_keys(rows).find(|(_, values)| values.len() == rows.len())
+}
+
+/// Returns true unless the old key of each locked row is gone, which shows that it was written.
+async fn may_remain(
+    conn: Conn<'_>,
+    table: &TableName,
+    locked: &UncapturedRows,
+) -> Result<bool, DbErr> {
+    let Some((columns, values)) = complete_key(locked) else {
+        return Ok(true);
+    };
+    let chunk_size = chunk_rows().div_ceil(columns.len());
+    let columns = scalar_or_tuple(columns);
+    for chunk in values.chunks(chunk_size) {
+        let condition = matches_any(conn.backend(), &columns, chunk.to_vec());
+        if shards::lock_and_count(conn, table, condition).await? > 0 {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Restricts the statement to the `locked` rows.
+fn restrict_to(
+    locked: &UncapturedRows,
+    clauses: &Clauses,
+    table: &TableName,
+    backend: DbBackend,
+) -> Result<Clauses, Error> {
+    if let Some((columns, values)) = complete_key(locked) {
+        let keeps_condition = keeps_condition(&clauses.filter, backend);
+        return restrict(
+            clauses,
+            table,
+            row_list(backend, columns, values),
+            keeps_condition,
+            backend,
+        );
+    }
+    if clauses.filter.is_volatile() {
+        return Err(ambiguous_rows(table));
+    }
+    // No child can reference a key that has a NULL, so the condition alone may select such rows.
+    let lists = referenced_keys(locked).map(|(columns, values)| {
+        let list = row_list(backend, columns.clone(), values);
+        let nulls = columns
+            .into_iter()
+            .map(|column| Fragment::of_expr(column.is_null(), backend));
+        Fragment::joined(" OR ", nulls.chain([list])).parenthesized()
+    });
+    restrict(
+        clauses,
+        table,
+        Fragment::joined(" AND ", lists),
+        true,
+        backend,
     )
 }

@@ -16,47 +16,17 @@ use crate::capture::sql::{assigned_columns, written_tables};
 use crate::connection::{Conn, DataStatement};
 use crate::error::Error;
 
-/// Checks the `WITH` clause of `statement`, and returns the first table that the statement writes.
-///
-/// Returns `None` if the statement writes no table. If `conn` is a mock or does not capture
-/// statements, nothing is checked and the result is `None`.
-///
-/// `is_entity_write` is true if a method or builder of a captured entity runs the statement. That
-/// entity emits the events for the first table, so the first table may be a captured one.
+/// Checks the writes in a SELECT or a standalone `WITH` query, none of which gets events.
 ///
 /// # Errors
 /// Returns the errors of [`check_with_clause`].
-pub(crate) async fn check_written_tables(
-    conn: Conn<'_>,
-    statement: DataStatement<'_>,
-    is_entity_write: bool,
-) -> Result<Option<TableName>, DbErr> {
-    if !conn.captures_statements() || conn.is_mock() {
-        return Ok(None);
+pub(crate) async fn check_query(conn: Conn<'_>, query: DataStatement<'_>) -> Result<(), DbErr> {
+    let tables = tables_of(query, conn.backend());
+    if tables.is_empty() {
+        return Ok(());
     }
-    let tables = tables_of(statement, conn.backend());
-    if tables.len() > target_table_count(statement) {
-        let sql = build_statement(statement, conn.backend()).sql;
-        let tables_without_events = if is_entity_write {
-            &tables[1..]
-        } else {
-            &tables[..]
-        };
-        Box::pin(check_with_clause(conn, tables_without_events, &sql)).await?;
-    }
-    Ok(tables.into_iter().next())
-}
-
-/// Returns 1 for an INSERT, UPDATE or DELETE, which has one target table, and 0 for other
-/// statements. If a statement writes more tables than this, its `WITH` clause must be checked.
-///
-/// A standalone `WITH` query counts as 0 even if its main statement writes, so all of its writes
-/// are checked.
-pub(crate) fn target_table_count(statement: DataStatement<'_>) -> usize {
-    match statement {
-        DataStatement::Insert(_) | DataStatement::Update(_) | DataStatement::Delete(_) => 1,
-        DataStatement::With(_) | DataStatement::Select(_) => 0,
-    }
+    let sql = build_statement(query, conn.backend()).sql;
+    Box::pin(check_with_clause(conn, &tables, &sql)).await
 }
 
 /// Checks that `sql`, a statement whose `WITH` clause writes, changes no captured rows without

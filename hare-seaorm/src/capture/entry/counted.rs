@@ -23,7 +23,7 @@ pub(super) async fn capture_update(
     if statement.get_values().is_empty() {
         return Ok(Handled::Passthrough);
     }
-    let affected = count(conn, entity, Write::Update(statement.clone())).await?;
+    let affected = count(conn, entity, Write::update(statement, conn.backend())).await?;
     Ok(affected.map(|rows| {
         let mut result = UpdateResult::default();
         result.rows_affected = rows;
@@ -51,7 +51,7 @@ pub(super) async fn capture_delete(
     entity: &'static AnyEntity,
     statement: &DeleteStatement,
 ) -> Result<Handled<DeleteResult>, DbErr> {
-    let affected = count(conn, entity, Write::Delete(statement.clone())).await?;
+    let affected = count(conn, entity, Write::delete(statement, conn.backend())).await?;
     Ok(affected.map(|rows| {
         let mut result = DeleteResult::empty();
         result.rows_affected = rows;

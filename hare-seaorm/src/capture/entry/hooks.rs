@@ -52,11 +52,12 @@ use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
 use crate::capture::declaration::CapturedEntity;
 use crate::capture::declaration::behavior::CaptureBehavior;
-use crate::capture::engine::cascade::find_dependent_rows;
-use crate::capture::engine::cascade::reached::existing_keys;
 use crate::capture::engine::citus::adapt;
 use crate::capture::engine::emit::{EventBatch, build_events, write_events};
-use crate::capture::engine::find::{LockFor, select_for_update, shards, with_stored_values};
+use crate::capture::engine::find::{
+    LockFor, RowOrKey, Spool, existing_keys, lock_despite_policies, select_for_update, shards,
+    with_stored_values,
+};
 use crate::capture::engine::mark;
 use crate::capture::engine::route::{Route, check_update, route};
 use crate::capture::engine::run::{Handled, capture};
@@ -119,7 +120,8 @@ where
         if statement.get_values().is_empty() {
             return Ok(active_model);
         }
-        match capture(conn, entity, Write::Update(statement), ResultMode::Rows).await? {
+        let write = Write::update(&statement, conn.backend());
+        match capture(conn, entity, write, ResultMode::Rows).await? {
             Handled::Captured(outcome) => {
                 let updated = outcome.into_model::<A::Entity>()?;
                 Ok(updated.ok_or(DbErr::RecordNotUpdated)?.into_active_model())
@@ -434,11 +436,12 @@ async fn would_delete_cascade(
         }
         return Ok(false);
     }
-    let row = lock_row(conn, entity, key).await?;
-    let cascade = find_dependent_rows(Some(&cascades), conn, row.iter());
-    // Free the row before the dependent rows are read.
-    drop(row);
-    Ok(!cascade.await?.is_empty())
+    let mut rows = Spool::default();
+    rows.extend(lock_row(conn, entity, key).await?.map(RowOrKey::Row));
+    let cascade = cascades
+        .find_dependent_rows(conn, entity, &mut rows)
+        .await?;
+    Ok(!cascade.is_empty())
 }
 
 /// Opens the savepoint of a write whose before-hook reads no row, and announces the row.
@@ -505,8 +508,17 @@ async fn lock_row(
     key: &Key,
 ) -> Result<Option<Row>, DbErr> {
     for condition in shards::split_for_keys(conn, entity, std::slice::from_ref(key)).await? {
-        let select = select_for_update(conn, entity, condition, LockFor::Delete, true).await?;
-        if let Some(row) = conn.query_one(&select).await? {
+        let lock_for = LockFor::Delete;
+        let select = select_for_update(conn, entity, condition.clone(), lock_for, true).await?;
+        let mut row = conn.query_one(&select).await?;
+        if row.is_none()
+            && lock_despite_policies(conn, &entity.table, None, &condition, lock_for).await?
+                == LockFor::Table
+        {
+            let select = select_for_update(conn, entity, condition, LockFor::Table, true).await?;
+            row = conn.query_one(&select).await?;
+        }
+        if let Some(row) = row {
             return Row::read(entity, &row).map(Some);
         }
     }

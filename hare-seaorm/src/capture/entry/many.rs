@@ -219,7 +219,7 @@ where
             return Err(Error::validation(what, error.to_string()).into());
         }
         let conn = Conn::new(db);
-        match count(conn, entity, Write::Insert(insert.clone())).await? {
+        match count(conn, entity, Write::insert(&insert, conn.backend())).await? {
             Handled::Captured(inserted) => Ok(inserted),
             Handled::Passthrough => Ok(conn.execute(&insert).await?.rows_affected()),
         }

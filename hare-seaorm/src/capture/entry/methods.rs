@@ -33,7 +33,7 @@ where
         let active_model = CaptureBehavior::before_save(active_model, db, true).await?;
         let conn = Conn::new(db);
         let insert = Insert::one(active_model);
-        let write = Write::Insert(insert.as_query().clone());
+        let write = Write::insert(insert.as_query(), conn.backend());
         let row = match capture(conn, A::Entity::captured(), write, ResultMode::Rows).await? {
             // SeaORM returns the same error if an insert returns no row.
             Handled::Captured(outcome) => outcome
@@ -78,7 +78,8 @@ where
         if statement.get_values().is_empty() {
             return update.exec(&conn).await;
         }
-        match capture(conn, entity, Write::Update(statement), ResultMode::Rows).await? {
+        let write = Write::update(&statement, conn.backend());
+        match capture(conn, entity, write, ResultMode::Rows).await? {
             Handled::Captured(outcome) => outcome
                 .into_model::<A::Entity>()?
                 .ok_or(DbErr::RecordNotUpdated),

@@ -110,6 +110,19 @@ impl ForeignKeys {
         entities
     }
 
+    /// Returns the keys through which applying `cause` to rows of `table` may emit an event, each
+    /// with its effect on the children.
+    pub(crate) fn leading_to_events<'k>(
+        &'k self,
+        table: &'k TableName,
+        cause: &ParentChange,
+    ) -> Vec<(&'k ForeignKey, ParentChange)> {
+        self.referencing(table)
+            .filter_map(|key| Some((key, cause.effect_on_children(key, self.backend)?)))
+            .filter(|(key, effect)| self.may_emit_through(key, effect))
+            .collect()
+    }
+
     /// Returns true if applying `effect` to child rows of `key` may emit an event, either for those
     /// rows or for rows that they cascade to.
     pub(crate) fn may_emit_through(&self, key: &ForeignKey, effect: &ParentChange) -> bool {
@@ -219,6 +232,9 @@ pub(crate) struct Table {
     /// Whether the server is MariaDB or MySQL with `lower_case_table_names = 0`, the default on
     /// Linux.
     pub(super) has_case_sensitive_name: bool,
+    /// Whether row-level security has separate policies for `SELECT`, `UPDATE` or `DELETE`. A role
+    /// may then see rows that it cannot lock.
+    pub(crate) has_command_policies: bool,
 }
 
 impl Table {
@@ -316,7 +332,7 @@ pub(crate) type AssignedColumn = (String, Option<Value>);
 /// A change to rows that foreign keys may reference.
 ///
 /// It also describes the effect of a foreign key on child rows, which may be parents themselves.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum ParentChange {
     Delete,
     Update(Vec<AssignedColumn>),

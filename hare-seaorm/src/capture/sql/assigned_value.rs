@@ -1,7 +1,7 @@
 //! Recognizes assignments that cannot change their column, such as `SET id = id`.
 
 use sea_orm::DbBackend;
-use sea_orm::sea_query::{Expr, Query, UpdateStatement};
+use sea_orm::sea_query::{Expr, UpdateStatement};
 
 use crate::capture::data::table_name::same_name;
 use crate::sql::{Fragment, QualifiedName, Token, TokenCursor, Tokenizer};
@@ -85,7 +85,7 @@ fn column_reference(tokens: &[Token<'_>], backend: DbBackend) -> Option<Qualifie
 }
 
 /// Returns the name by which a statement refers to the table that follows `keyword`.
-pub(super) fn table_after(keyword: &str, sql: &str, backend: DbBackend) -> QualifiedName {
+pub(crate) fn table_after(keyword: &str, sql: &str, backend: DbBackend) -> QualifiedName {
     let tokens: Vec<_> = Tokenizer::new(sql, backend).collect();
     let mut cursor = TokenCursor::new(&tokens, backend);
     cursor.skip_past(keyword);
@@ -103,10 +103,8 @@ pub(crate) fn may_change(statement: &UpdateStatement, column: &str, backend: DbB
             return false;
         }
         let table = table_after("update", Fragment::of(statement, backend).as_str(), backend);
-        let select = Fragment::of(Query::select().expr(expr.clone()), backend);
-        select.as_str().strip_prefix("SELECT ").is_some_and(|expr| {
-            AssignedValue::of(&table, column, expr, backend) == AssignedValue::Existing
-        })
+        let expr = Fragment::of_expr(expr.clone(), backend);
+        AssignedValue::of(&table, column, expr.as_str(), backend) == AssignedValue::Existing
     };
     let mut assignments = statement.get_values().iter();
     assignments.any(|(name, expr)| name.inner() == column && !is_own_value(expr))
@@ -114,7 +112,7 @@ pub(crate) fn may_change(statement: &UpdateStatement, column: &str, backend: DbB
 
 #[cfg(test)]
 mod tests {
-    use sea_orm::sea_query::IntoTableRef;
+    use sea_orm::sea_query::{IntoTableRef, Query};
 
     use super::AssignedValue::{Existing, Other, Proposed};
     use super::*;

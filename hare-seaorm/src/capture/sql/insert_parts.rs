@@ -1,7 +1,6 @@
 //! Extracts the columns, the rows and the conflict clause of an INSERT.
 
 use sea_orm::DbBackend;
-use sea_orm::sea_query::InsertStatement;
 
 use super::assigned_value::{AssignedValue, table_after};
 use crate::sql::{Fragment, starts_with_keyword};
@@ -27,17 +26,15 @@ pub(crate) struct InsertParts {
 }
 
 impl InsertParts {
-    /// Renders `statement` and splits it into its parts.
+    /// Splits a statement that has no `RETURNING` clause into its parts.
     ///
     /// Returns `None` if the statement does not start with `INSERT`, or if one of its parts has an
     /// unexpected shape.
-    pub(crate) fn of(statement: &InsertStatement, backend: DbBackend) -> Option<Self> {
-        let sql = Fragment::of(statement, backend);
+    pub(crate) fn of(sql: &Fragment, backend: DbBackend) -> Option<Self> {
         // Reject REPLACE, which deletes rows. sea-query represents it as an `InsertStatement` too.
         if !starts_with_keyword(sql.as_str(), "INSERT") {
             return None;
         }
-        let (sql, _returning) = sql.split_at_keyword(&["RETURNING"]);
         let (insert, conflict_clause) = sql.split_at_keyword(&["ON CONFLICT", "ON DUPLICATE KEY"]);
         let conflict = Conflict::parse(&conflict_clause, backend)?;
         let (head, source) = insert.split_at_keyword(&["VALUES", "SELECT", "DEFAULT VALUES"]);
@@ -242,11 +239,17 @@ fn split_quoted_name(text: &str) -> Option<(String, &str)> {
 #[cfg(test)]
 mod tests {
     use sea_orm::Value;
-    use sea_orm::sea_query::{Expr, OnConflict, Query};
+    use sea_orm::sea_query::{Expr, InsertStatement, OnConflict, Query};
 
     use super::*;
 
     const BACKENDS: [DbBackend; 3] = [DbBackend::Postgres, DbBackend::MySql, DbBackend::Sqlite];
+
+    fn parse(insert: &InsertStatement, backend: DbBackend) -> Option<InsertParts> {
+        let mut sql = Fragment::of(insert, backend);
+        sql.split_off_returning();
+        InsertParts::of(&sql, backend)
+    }
 
     fn insert() -> InsertStatement {
         Query::insert()
@@ -260,7 +263,7 @@ mod tests {
     #[test]
     fn the_rows_of_an_insert_are_read() {
         for backend in BACKENDS {
-            let parts = InsertParts::of(&insert(), backend).unwrap();
+            let parts = parse(&insert(), backend).unwrap();
             assert_eq!(parts.columns, ["a,(", "b"]);
             assert_eq!(parts.conflict, Conflict::Fails);
             let rows = parts.rows.unwrap();
@@ -275,7 +278,7 @@ mod tests {
     fn an_insert_of_defaults_has_no_rows_to_read() {
         for backend in BACKENDS {
             let defaults = Query::insert().into_table("t").or_default_values().take();
-            let parts = InsertParts::of(&defaults, backend).unwrap();
+            let parts = parse(&defaults, backend).unwrap();
             assert_eq!((parts.columns, parts.rows), (Vec::new(), None));
             let select = Query::select().column("a").column("b").from("u").take();
             let from_select = Query::insert()
@@ -284,7 +287,7 @@ mod tests {
                 .select_from(select)
                 .unwrap()
                 .take();
-            let parts = InsertParts::of(&from_select, backend).unwrap();
+            let parts = parse(&from_select, backend).unwrap();
             assert_eq!((parts.columns.len(), parts.rows), (2, None));
         }
     }
@@ -310,7 +313,7 @@ mod tests {
         ] {
             let mut upsert = upsert(OnConflict::column("b").update_column("b"));
             upsert.values_panic([Expr::val(3), Expr::cust(value)]);
-            let parts = InsertParts::of(&upsert, backend).expect(value);
+            let parts = parse(&upsert, backend).expect(value);
             assert!(parts.may_update(), "{value}");
             assert_eq!(parts.rows.unwrap()[2][1].as_str().trim(), value.trim());
         }
@@ -320,7 +323,7 @@ mod tests {
     fn the_conflict_clause_is_parsed() {
         for backend in BACKENDS {
             let parse_upsert =
-                |on_conflict: &OnConflict| InsertParts::of(&upsert(on_conflict), backend).unwrap();
+                |on_conflict: &OnConflict| parse(&upsert(on_conflict), backend).unwrap();
             let updates = parse_upsert(
                 OnConflict::column("a,(")
                     .update_columns(["b", "c"])

@@ -1,14 +1,14 @@
 //! Inspects and edits SQL text. Nothing in this module does I/O.
 //!
 //! sea-query does not expose most parts of a statement, such as its condition, its rows or its
-//! conflict clause. [`RowFilter`] and [`InsertParts`] recover them from the rendered statement, a
-//! [`Fragment`](crate::sql::Fragment). They return `None` for a statement of an unexpected shape
-//! and never guess.
+//! conflict clause. [`Clauses`] and [`InsertParts`] recover them from the rendered statement, a
+//! [`Fragment`](crate::sql::Fragment).
 //!
 //! [`written_tables`] and [`redact_literals`] accept any SQL text, including raw SQL from the
 //! application.
 
 mod assigned_value;
+mod clauses;
 pub(crate) mod definition;
 mod insert_parts;
 mod placeholders;
@@ -16,13 +16,18 @@ mod quote;
 mod redact;
 mod rewrite;
 mod row_filter;
+mod subqueries;
+mod volatility;
 mod written_table;
 
-pub(crate) use assigned_value::may_change;
+pub(crate) use assigned_value::{may_change, table_after};
+pub(crate) use clauses::Clauses;
 pub(crate) use insert_parts::{Assignment, Conflict, InsertParts};
 pub(crate) use placeholders::numbered_statement;
 pub(crate) use quote::{MAX_IDENTIFIER_LEN, literal, quoted, quoted_table, regclass};
 pub(crate) use redact::redact_literals;
 pub(crate) use row_filter::RowFilter;
+pub(crate) use subqueries::with_locking_subqueries;
+pub(crate) use volatility::{Volatility, reads_clock};
 pub use written_table::BypassKind;
 pub(crate) use written_table::{WrittenTable, assigned_columns, written_tables};

@@ -1,10 +1,12 @@
-//! Adds conditions and hints to rendered statements, where sea-query's builders cannot.
+//! Adds conditions and probes to rendered statements, where sea-query's builders cannot.
 
-use sea_orm::Value;
+use sea_orm::{DbBackend, Value};
 
+use super::clauses::Clauses;
 use super::insert_parts::Assignment;
+use super::quote::quoted;
 use crate::connection::backticked;
-use crate::sql::Fragment;
+use crate::sql::{Fragment, PARAMETER_MARKER, Token, TokenCursor};
 
 impl Fragment {
     /// Adds `condition` to the `DO UPDATE` clause of a PostgreSQL upsert, so that a conflicting row
@@ -60,6 +62,12 @@ impl Fragment {
             let column = backticked(noop_column);
             assignments = vec![Self::text(format!("{column} = {column}"))];
         }
+        // `DEFAULT` is not an expression, so the probe needs an assignment of its own.
+        let first = Assignment::parse(assignments.first()?)?;
+        if first.expr.tokens().all(|token| token.is_keyword("default")) {
+            let column = backticked(&first.column);
+            assignments.insert(0, Self::text(format!("{column} = {column}")));
+        }
         let mut assignments = assignments.into_iter();
         let first = assignments.next()?;
         let value = Assignment::parse(&first)?.expr;
@@ -80,21 +88,112 @@ impl Fragment {
         Some(upsert)
     }
 
-    /// Adds a `FORCE INDEX` hint to a MySQL UPDATE. Returns `None` if the statement has no `SET`
-    /// clause.
-    pub(crate) fn with_forced_index(self, index: &str) -> Option<Self> {
-        let (head, from_set) = self.split_at_keyword(&["SET"]);
-        if from_set.is_empty() {
+    /// Replaces each parameter with a literal, if that needs no escaping.
+    pub(crate) fn with_simple_values_inline(self, backend: DbBackend) -> Self {
+        let (text, parameters) = self.into_parts();
+        let mut texts = text.split(PARAMETER_MARKER);
+        let mut sql = Self::text(texts.next().unwrap_or_default());
+        for (value, text) in parameters.into_iter().zip(texts) {
+            match simple_literal(&value, backend) {
+                Some(literal) => sql.push(&literal),
+                None => sql.push_value(value),
+            }
+            sql.push(text);
+        }
+        sql
+    }
+}
+
+fn simple_literal(value: &Value, backend: DbBackend) -> Option<String> {
+    let is_postgres = backend == DbBackend::Postgres;
+    let is_simple = |c: char| c.is_ascii_alphanumeric() || " +-./:@_".contains(c);
+    match value {
+        Value::TinyInt(_)
+        | Value::SmallInt(_)
+        | Value::Int(_)
+        | Value::BigInt(_)
+        | Value::TinyUnsigned(_)
+        | Value::SmallUnsigned(_)
+        | Value::Unsigned(_)
+        | Value::BigUnsigned(_) => Some(value.to_string()),
+        Value::String(Some(text)) if text.chars().all(is_simple) => Some(format!("'{text}'")),
+        Value::Uuid(Some(id)) if is_postgres => Some(format!("CAST('{id}' AS uuid)")),
+        Value::Uuid(Some(id)) => Some(format!("x'{}'", id.simple())),
+        Value::Bytes(Some(bytes)) if !is_postgres => Some(format!("x'{}'", hex::encode(bytes))),
+        _ => None,
+    }
+}
+
+impl Clauses {
+    /// Makes a PostgreSQL UPDATE evaluate `probe` just before it writes each row. `probe` must
+    /// always be true, and `table` is the quoted name by which the statement refers to its table.
+    ///
+    /// One assignment `column = value` becomes `column = CASE WHEN probe THEN value END`. If no
+    /// value allows that, `probe` joins the condition. That requires a plan without a join, which
+    /// could filter many rows before the first is written, so the result may be `None`.
+    pub(crate) fn with_update_probe(mut self, table: &str, probe: &str) -> Option<Self> {
+        let mut assignments = self.set.strip_prefix("SET ")?.split_at_commas();
+        for sql in &mut assignments {
+            if let Some(probed) = Assignment::parse(sql).and_then(|it| it.with_probe(table, probe))
+            {
+                *sql = probed;
+                self.set = Fragment::text("SET ").followed_by(Fragment::joined(",", assignments));
+                return Some(self);
+            }
+        }
+        if !self.is_selectable() || !self.filter.is_stable() {
             return None;
         }
-        let hint = Self::text(format!("FORCE INDEX (`{index}`) "));
-        Some(head.followed_by(hint).followed_by(from_set))
+        self.filter.and(Fragment::text(probe));
+        Some(self)
+    }
+}
+
+impl Assignment {
+    /// Wraps the value in a `CASE` that evaluates `probe`. Returns `None` for `DEFAULT` and for a
+    /// row constructor, which take their meaning from the column.
+    fn with_probe(self, table: &str, probe: &str) -> Option<Fragment> {
+        let tokens: Vec<_> = self.expr.tokens().collect();
+        let mut value = &tokens[..];
+        while let [Token::Symbol('('), inner @ .., Token::Symbol(')')] = value {
+            value = inner;
+        }
+        let mut cursor = TokenCursor::new(value, DbBackend::Postgres);
+        let is_row = value.len() < tokens.len()
+            && !cursor.is_at_any(&["select", "with"])
+            && cursor
+                .clone()
+                .take_until(|token| token == Token::Symbol(','))
+                .remaining()
+                != value;
+        if is_row || cursor.is_at_any(&["default", "row"]) {
+            return None;
+        }
+        // A string literal or NULL takes the type of the other branch, and would be `text` without
+        // one: <https://www.postgresql.org/docs/current/typeconv-union-case.html>.
+        let is_untyped = match cursor
+            .take_until_keyword(&["collate", "uescape"])
+            .remaining()
+        {
+            [token] if token.is_keyword("null") => true,
+            tokens => {
+                tokens.iter().all(|token| *token == Token::Literal)
+                    && self.expr.as_str().contains(['\'', '$'])
+            }
+        };
+        let column = quoted(&self.column);
+        let mut sql = Fragment::text(format!("{column} = CASE WHEN {probe} THEN "));
+        sql.append(self.expr);
+        if is_untyped {
+            sql.push(&format!(" ELSE {table}.{column}"));
+        }
+        sql.push(" END");
+        Some(sql)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use sea_orm::DbBackend;
     use sea_orm::sea_query::{Expr, ExprTrait, InsertStatement, OnConflict, Query};
 
     use super::*;

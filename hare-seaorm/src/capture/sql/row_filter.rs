@@ -1,177 +1,139 @@
-//! Extracts the `WHERE`, `ORDER BY` and `LIMIT` clauses of an UPDATE or DELETE.
+//! The clauses that select the rows of an UPDATE or DELETE, and what their result depends on.
 
-use sea_orm::sea_query::{DeleteStatement, UpdateStatement};
 use sea_orm::{Condition, DbBackend};
 
-use crate::sql::Fragment;
+use super::subqueries::with_locking_subqueries;
+use super::volatility::Volatility;
+use crate::capture::data::any_entity::AnyEntity;
+use crate::sql::{Fragment, PARAMETER_MARKER, Token, TokenCursor};
 
-/// The clauses that select the rows of an UPDATE or DELETE.
-#[derive(Debug, Clone, Default, PartialEq)]
+/// The `WHERE`, `ORDER BY` and `LIMIT` clauses of an UPDATE or DELETE.
+#[derive(Debug, Clone)]
 pub(crate) struct RowFilter {
     /// The `WHERE` condition, without the keyword. `None` matches every row.
     pub(crate) condition: Option<Fragment>,
-    /// The `ORDER BY` clause, including the keywords.
-    pub(crate) order: Option<Fragment>,
-    /// The `LIMIT` clause, including the keyword.
-    pub(crate) limit: Option<Fragment>,
+    /// The `ORDER BY` clause, including the keywords. May be empty.
+    pub(super) order: Fragment,
+    /// The `LIMIT` clause, including the keyword. May be empty.
+    pub(super) limit: Fragment,
+    /// The volatility of the caller's condition.
+    pub(crate) volatility: Volatility,
+    /// One entry for each operand of the condition's top-level `AND`: the column if the operand is
+    /// `column = parameter`. Empty if the condition has another form.
+    equalities: Vec<Option<String>>,
 }
 
 impl RowFilter {
-    /// Extracts the filter of an UPDATE. `unfiltered` is the same statement with only its table and
-    /// its assignments.
-    ///
-    /// Returns `None` if `statement` adds anything other than a filter and a `RETURNING` clause,
-    /// such as a `FROM`, a join or a `WITH`.
-    pub(crate) fn of_update(
-        statement: &UpdateStatement,
-        unfiltered: &UpdateStatement,
+    pub(super) fn new(
+        condition: Option<Fragment>,
+        order: Fragment,
+        limit: Fragment,
         backend: DbBackend,
-    ) -> Option<Self> {
-        Self::parse(
-            &Fragment::of(statement, backend),
-            &Fragment::of(unfiltered, backend),
-        )
-    }
-
-    /// Extracts the filter of a DELETE. `unfiltered` is the same statement with only its table.
-    ///
-    /// Returns `None` if `statement` adds anything other than a filter and a `RETURNING` clause.
-    pub(crate) fn of_delete(
-        statement: &DeleteStatement,
-        unfiltered: &DeleteStatement,
-        backend: DbBackend,
-    ) -> Option<Self> {
-        Self::parse(
-            &Fragment::of(statement, backend),
-            &Fragment::of(unfiltered, backend),
-        )
-    }
-
-    /// Returns true if the statement has an `ORDER BY` or a `LIMIT`.
-    pub(crate) fn has_order_or_limit(&self) -> bool {
-        self.order.is_some() || self.limit.is_some()
-    }
-
-    /// Returns the `WHERE` condition for use in another statement. Without a `WHERE` clause,
-    /// returns an empty condition, which matches every row.
-    pub(crate) fn to_condition(&self, backend: DbBackend) -> Condition {
-        let expr = self
-            .condition
-            .clone()
-            .map(|condition| condition.parenthesized().into_expr(backend));
-        Condition::all().add_option(expr)
-    }
-
-    /// Parses the clauses that `statement` has after the text of `unfiltered`.
-    ///
-    /// Returns `None` if `statement` does not start with that text. Returns `None` too if the next
-    /// clause is not `WHERE`, `ORDER BY`, `LIMIT` or `RETURNING`.
-    fn parse(statement: &Fragment, unfiltered: &Fragment) -> Option<Self> {
-        let clauses = statement.strip_prefix_fragment(unfiltered)?;
-        let (clauses, _returning) = clauses.split_at_keyword(&["RETURNING"]);
-        let (clauses, limit) = clauses.split_at_keyword(&["LIMIT"]);
-        let (where_clause, order) = clauses.split_at_keyword(&["ORDER BY"]);
-        let condition = if where_clause.is_empty() {
-            None
-        } else {
-            Some(where_clause.strip_prefix(" WHERE ")?.trim_end())
-        };
-        let non_empty = |clause: Fragment| (!clause.is_empty()).then_some(clause);
-        Some(Self {
+    ) -> Self {
+        let tokens: Vec<_> = condition.iter().flat_map(Fragment::tokens).collect();
+        Self {
+            volatility: Volatility::of(tokens.iter().copied()),
+            equalities: equalities(TokenCursor::new(&tokens, backend)),
             condition,
-            order: non_empty(order),
-            limit: non_empty(limit),
-        })
+            order,
+            limit,
+        }
     }
+
+    pub(crate) fn has_limit(&self) -> bool {
+        !self.limit.is_empty()
+    }
+
+    pub(crate) fn has_order_or_limit(&self) -> bool {
+        !self.order.is_empty() || self.has_limit()
+    }
+
+    /// Returns true if a row that the filter has selected stays selected while it is locked.
+    pub(crate) fn is_stable(&self) -> bool {
+        self.volatility == Volatility::RowOnly && !self.has_limit()
+    }
+
+    /// Returns true if a second evaluation would select other rows, or repeat a side effect.
+    pub(crate) fn is_volatile(&self) -> bool {
+        self.volatility == Volatility::Volatile
+            || (self.has_limit() && Volatility::of(self.order.tokens()) == Volatility::Volatile)
+    }
+
+    /// Returns true if the condition matches at most one primary key of `entity`.
+    pub(crate) fn names_one_key(&self, entity: &AnyEntity) -> bool {
+        let columns = || self.equalities.iter().flatten();
+        entity
+            .key()
+            .all(|key| columns().any(|column| column == key.name))
+    }
+
+    /// Returns true if the filter consists of one primary key of `entity`, and nothing else.
+    pub(crate) fn is_only_a_key(&self, entity: &AnyEntity) -> bool {
+        self.names_one_key(entity)
+            && self.equalities.len() == entity.key().len()
+            && !self.has_order_or_limit()
+    }
+
+    /// Requires `condition` in addition to the current one.
+    pub(crate) fn and(&mut self, condition: Fragment) {
+        let operands = self.condition.take().into_iter().chain([condition]);
+        let operands = operands.map(Fragment::parenthesized);
+        self.condition = Some(Fragment::joined(" AND ", operands));
+    }
+
+    /// Returns the condition for a SELECT, which then sees the same rows as the write.
+    pub(crate) fn to_condition(&self, backend: DbBackend) -> Condition {
+        let condition = self.condition.clone().map(|condition| {
+            with_locking_subqueries(condition.parenthesized(), backend).into_expr(backend)
+        });
+        Condition::all().add_option(condition)
+    }
+
+    /// Returns the `ORDER BY` and `LIMIT` clauses for that SELECT.
+    pub(crate) fn order_and_limit(&self, backend: DbBackend) -> Fragment {
+        let order = with_locking_subqueries(self.order.clone(), backend);
+        Fragment::joined(" ", [order, self.limit.clone()])
+    }
+}
+
+/// Computes [`RowFilter::equalities`].
+fn equalities(mut cursor: TokenCursor<'_, '_>) -> Vec<Option<String>> {
+    // These operators bind less tightly than `AND`, or contain it. `||` means `OR` on MySQL.
+    let mut lookahead = cursor.clone();
+    lookahead.take_until(|token| {
+        token == Token::Symbol('|') || token.is_any_keyword(&["or", "xor", "case", "between"])
+    });
+    let mut columns = Vec::new();
+    while lookahead.is_at_end() && !cursor.is_at_end() {
+        let mut operand = cursor.take_until_keyword(&["and"]);
+        cursor.advance();
+        let column = operand
+            .take_qualified_name()
+            .and_then(|mut name| name.pop());
+        let is_equality = operand.remaining() == ['=', PARAMETER_MARKER].map(Token::Symbol);
+        columns.push(column.filter(|_| is_equality));
+    }
+    columns
 }
 
 #[cfg(test)]
 mod tests {
-    use sea_orm::Value;
-    use sea_orm::sea_query::{Expr, ExprTrait, Order, Query};
-
     use super::*;
-
-    const BACKENDS: [DbBackend; 3] = [DbBackend::Postgres, DbBackend::MySql, DbBackend::Sqlite];
-
-    fn unfiltered_update() -> UpdateStatement {
-        Query::update()
-            .table("t")
-            .value("a", Expr::cust_with_values("a || ?", ["WHERE"]))
-            .take()
-    }
+    use crate::sql::Tokenizer;
 
     #[test]
-    fn the_condition_of_an_update_is_extracted_with_its_parameters() {
-        for backend in [DbBackend::MySql, DbBackend::Sqlite] {
-            let mut inner = Query::select().column("c").from("u").limit(1).take();
-            inner.and_where(Expr::col("d").gt(7));
-            let mut update = unfiltered_update();
-            update
-                .and_where(Expr::col(("t", "b")).eq("x ORDER BY"))
-                .and_where(Expr::col("c").in_subquery(inner));
-            let filter = RowFilter::of_update(&update, &unfiltered_update(), backend).unwrap();
-            let condition = filter.condition.clone().unwrap();
-            let values = condition.parameters();
-            assert_eq!(values[..2], [Value::from("x ORDER BY"), Value::from(7)]);
-            assert_eq!((filter.order, filter.limit), (None, None));
-
-            // The condition is unchanged when it is rendered as part of another statement.
-            let select = Query::select()
-                .column("id")
-                .from("t")
-                .and_where(condition.clone().into_expr(backend))
-                .take();
-            let rendered = Fragment::of(&select, backend);
-            let (_, where_clause) = rendered.split_at_keyword(&["WHERE"]);
-            assert_eq!(where_clause.strip_prefix("WHERE ").unwrap(), condition);
-        }
-    }
-
-    #[test]
-    fn mysql_order_and_limit_are_separated_from_the_condition() {
-        let mut update = unfiltered_update();
-        update
-            .and_where(Expr::col("b").eq(1))
-            .order_by("b", Order::Desc)
-            .limit(3);
-        let filter = RowFilter::of_update(&update, &unfiltered_update(), DbBackend::MySql).unwrap();
-        assert_eq!(filter.condition.unwrap().as_str(), "`b` = \u{0}");
-        assert_eq!(filter.order.unwrap().as_str().trim(), "ORDER BY `b` DESC");
-        assert_eq!(filter.limit.unwrap().parameters(), [Value::from(3_u64)]);
-
-        let mut limit_only = unfiltered_update();
-        limit_only.limit(2);
-        let filter =
-            RowFilter::of_update(&limit_only, &unfiltered_update(), DbBackend::MySql).unwrap();
-        assert_eq!(filter.condition, None);
-        assert!(filter.limit.is_some());
-    }
-
-    #[test]
-    fn an_update_with_a_from_clause_is_not_parsed() {
-        for backend in BACKENDS {
-            let mut update = unfiltered_update();
-            update
-                .from("u")
-                .and_where(Expr::col(("u", "id")).equals(("t", "id")));
-            assert_eq!(
-                RowFilter::of_update(&update, &unfiltered_update(), backend),
-                None
-            );
-        }
-    }
-
-    #[test]
-    fn an_unconditional_delete_has_an_empty_filter() {
-        for backend in BACKENDS {
-            let delete = Query::delete().from_table("t").take();
-            let mut returning = delete.clone();
-            returning.returning_all();
-            assert_eq!(
-                RowFilter::of_delete(&returning, &delete, backend),
-                Some(RowFilter::default())
-            );
+    fn only_an_equality_that_every_row_must_meet_fixes_a_column() {
+        for (condition, expected) in [
+            ("`t`.`a` = \0 AND (b = \0 OR c) AND d = \0", "a d"),
+            ("a = \0 AND b OR c", ""),
+            ("a = \0 AND b || c", ""),
+            ("NOT a = \0 AND b = \0 + c", ""),
+            ("b BETWEEN 1 AND a = \0", ""),
+        ] {
+            let tokens: Vec<_> = Tokenizer::new(condition, DbBackend::MySql).collect();
+            let found = equalities(TokenCursor::new(&tokens, DbBackend::MySql));
+            let found = Vec::from_iter(found.into_iter().flatten());
+            assert_eq!(found.join(" "), expected, "{condition}");
         }
     }
 }

@@ -16,12 +16,13 @@ mod triggers;
 
 use sea_orm::{DbBackend, DbErr};
 
-use super::catalog::{self, Diversion, DiversionKind};
+use super::catalog::{self, Diversion, DiversionKind, Index};
 use super::causes::{Case, format_cases};
 use super::checker::{Checker, format_names};
 use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{Delete, Insert, Update};
+use crate::capture::data::table_name::same_name;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys, ParentChange};
 use crate::capture::schema::labels;
 
@@ -148,18 +149,57 @@ impl Checker<'_> {
         for diversion in catalog::diversions(self.conn, table).await? {
             self.check_diversion(entity, &diversion);
         }
-        self.note_undeclared_unique_columns(entity).await
+        let mut indexes = catalog::indexes(self.conn, table).await?;
+        indexes.retain(Index::is_unique_key);
+        self.check_key_is_unique(entity, &indexes).await?;
+        self.note_undeclared_unique_columns(entity, indexes);
+        Ok(())
+    }
+
+    /// Warns if the table has unique `indexes`, but none makes the key of `entity` unique. Without
+    /// any, the table may be a view, or leave its keys to its partitions.
+    async fn check_key_is_unique(
+        &mut self,
+        entity: &AnyEntity,
+        indexes: &[Index],
+    ) -> Result<(), DbErr> {
+        let AnyEntity { label, table, .. } = entity;
+        let backend = self.conn.backend();
+        let is_key = |name: &String| entity.key().any(|key| same_name(key.name, name, backend));
+        let is_within_key = |index: &Index| index.columns.iter().flatten().all(is_key);
+        if indexes.is_empty() || indexes.iter().any(is_within_key) {
+            return Ok(());
+        }
+        // SQLite lists no index for a key that is the rowid.
+        if backend == DbBackend::Sqlite {
+            let sql = "SELECT name FROM pragma_table_info(?1, ?2) WHERE pk";
+            let key: Vec<String> = catalog::table_rows(self.conn, sql, table).await?;
+            if !key.is_empty() && key.iter().all(is_key) {
+                return Ok(());
+            }
+        }
+        let message = format!(
+            "the primary key of `{label}` is not unique in `{table}`, so events cannot identify a \
+             row, and writes of rows that share a key can be refused: mark every column of the \
+             table's key with `#[sea_orm(primary_key)]`"
+        );
+        self.add_case(
+            Level::Warning,
+            "non-unique key",
+            Case::of(label).part(table),
+            message,
+        );
+        Ok(())
     }
 
     /// Notes the unique columns of a PostgreSQL table that `entity` does not declare as such. A
     /// write to one takes no lock against new foreign keys.
-    async fn note_undeclared_unique_columns(&mut self, entity: &AnyEntity) -> Result<(), DbErr> {
+    fn note_undeclared_unique_columns(&mut self, entity: &AnyEntity, mut indexes: Vec<Index>) {
         let backend = self.conn.backend();
         if backend != DbBackend::Postgres {
-            return Ok(());
+            return;
         }
-        let mut indexes = catalog::indexes(self.conn, &entity.table).await?;
-        indexes.retain(|index| index.is_unique_key() && index.columns.len() == 1);
+        indexes.retain(|index| index.columns.len() == 1);
         let fields = entity.fields_where(|column| {
             !column.is_key
                 && !column.is_unique
@@ -177,7 +217,6 @@ impl Checker<'_> {
             let case = Case::of(&entity.label).detail(format_names(fields));
             self.add_case(Level::Note, "undeclared unique", case, message);
         }
-        Ok(())
     }
 
     /// Warns if the trigger or rule `diversion` fires for an operation that `entity` captures. Such

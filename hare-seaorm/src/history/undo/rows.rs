@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use sea_orm::{ConnectionTrait, DbErr};
+use sea_orm::DbErr;
 
 use super::errors::undo_error;
 use crate::capture::{
@@ -48,10 +48,5 @@ pub(super) async fn execute(
     }
     // The entity does not capture this operation, and `count` has not run the write. Run the plain
     // statement.
-    let result = match &write {
-        Write::Insert(insert) => conn.execute(insert).await?,
-        Write::Update(update) => conn.execute(update).await?,
-        Write::Delete(delete) => conn.execute(delete).await?,
-    };
-    Ok(result.rows_affected())
+    Ok(write.execute(conn).await?.rows_affected())
 }

@@ -185,7 +185,7 @@ async fn probe(
         .take();
     let mut probed: [RecordedRow; 2] = Default::default();
     for row in &mut probed {
-        if execute(conn, entity, Write::Update(update.clone())).await? == 0 {
+        if execute(conn, entity, Write::update(&update, conn.backend())).await? == 0 {
             return Err(DbErr::RecordNotUpdated);
         }
         let stored = lock_rows(conn, entity, vec![key.clone()]).await?;

@@ -339,9 +339,9 @@ pub(super) fn batch_statement(
             for step in batch {
                 insert.values_panic(step.values.iter().map(|(_, value)| value.clone()));
             }
-            Write::Insert(insert)
+            Write::insert(&insert, backend)
         }
-        Operation::Update => Write::Update(
+        Operation::Update => Write::update(
             Query::update()
                 .table(table)
                 .values(first.values.iter().cloned())
@@ -349,14 +349,16 @@ pub(super) fn batch_statement(
                     Condition::any()
                         .add(matches_keys(backend, first.entity, stored_keys))
                         .add_option(first.cascaded_key_condition(foreign_keys, backend)),
-                )
-                .take(),
+                ),
+            backend,
         ),
-        Operation::Delete => Write::Delete(
-            Query::delete()
-                .from_table(table)
-                .cond_where(matches_keys(backend, first.entity, stored_keys))
-                .take(),
+        Operation::Delete => Write::delete(
+            Query::delete().from_table(table).cond_where(matches_keys(
+                backend,
+                first.entity,
+                stored_keys,
+            )),
+            backend,
         ),
     }
 }

@@ -17,7 +17,7 @@ use uuid::Uuid;
 
 use super::key::Key;
 use super::transaction::{Schedule, conflict, require_count};
-use crate::error::{Error, is_unknown_column, is_unknown_or_denied, is_unsupported_in_cte};
+use crate::error::{Error, is_rejected_by_rule, is_unknown_column, is_unknown_or_denied};
 use crate::logs::WarningLimit;
 use crate::store::queue::publish::EventRef;
 use crate::store::sql::clock::{after_statement_start, time_value};
@@ -80,7 +80,7 @@ impl Schedule<'_> {
         let statement = insert_if_new(self.names, key, max_wait, insert);
         let rows = match self.conn.query_all_raw(statement).await {
             // The separate statements of the next attempt work, or explain what is missing.
-            Err(error) if is_unknown_or_denied(&error) || is_unsupported_in_cte(&error) => {
+            Err(error) if is_unknown_or_denied(&error) || is_rejected_by_rule(&error) => {
                 return Err(conflict(Some(error)));
             }
             result => result?,

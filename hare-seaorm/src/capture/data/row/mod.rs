@@ -6,6 +6,7 @@
 //! Rust date type can hold a zero date, so the model gets a placeholder date.
 
 mod from_json;
+mod packed;
 mod zero_dates;
 
 use derive_where::derive_where;
@@ -14,15 +15,18 @@ use sea_orm::sea_query::{ArrayType, ColumnType, Query, SelectStatement};
 use sea_orm::{DbBackend, DbErr, EntityTrait, QueryResult, Value};
 
 pub(crate) use self::from_json::{key_from_json, value_from_json};
+pub(crate) use self::packed::RowPacker;
 use super::any_entity::AnyEntity;
 use super::any_model::{AnyModel, EntityModel};
 use super::column::Column;
 use super::key::{Key, stored_form};
+use super::table_name::with_alias;
 use super::typed_entity::RowParts;
 use crate::error::Error;
 use crate::json::{JsonText, read_json_array, write_value};
 
 /// A row of a captured entity. Its `Debug` output omits the values, to keep them out of logs.
+#[derive(Clone)]
 #[derive_where(Debug)]
 #[derive_where(skip_inner)]
 pub(crate) struct Row {
@@ -208,13 +212,29 @@ pub(crate) fn select_rows(
     backend: DbBackend,
     whole_row: bool,
 ) -> SelectStatement {
-    let mut select = Query::select().from(entity.table_ref.clone()).take();
+    select_rows_as(entity, None, backend, whole_row)
+}
+
+/// Like [`select_rows`], with an optional alias for the table.
+pub(crate) fn select_rows_as(
+    entity: &AnyEntity,
+    alias: Option<&str>,
+    backend: DbBackend,
+    whole_row: bool,
+) -> SelectStatement {
+    let mut select = Query::select()
+        .from(with_alias(entity.table_ref.clone(), alias))
+        .take();
     let replaces_zero_dates = whole_row && backend == DbBackend::MySql;
     for column in entity.columns_to_read(whole_row) {
         if replaces_zero_dates && let Some(placeholder) = zero_dates::placeholder(column) {
-            zero_dates::select_column(&mut select, entity, column, placeholder);
+            let table = alias.unwrap_or(&entity.table.table);
+            zero_dates::select_column(&mut select, table, column, placeholder);
         } else {
-            select.expr_as(column.select_expr(), column.name);
+            select.expr_as(
+                column.cast_for_select(column.aliased_expr(alias)),
+                column.name,
+            );
         }
     }
     select

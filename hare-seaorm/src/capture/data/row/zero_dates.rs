@@ -46,15 +46,11 @@ pub(super) fn placeholder(column: &Column) -> Option<&'static str> {
 /// for any other date.
 pub(super) fn select_column(
     select: &mut SelectStatement,
-    entity: &AnyEntity,
+    table: &str,
     column: &Column,
     placeholder: &str,
 ) {
-    let column_sql = format!(
-        "{}.{}",
-        backticked(&entity.table.table),
-        backticked(column.name)
-    );
+    let column_sql = format!("{}.{}", backticked(table), backticked(column.name));
     let is_zero = format!("MONTH({column_sql}) = 0 OR DAYOFMONTH({column_sql}) = 0");
     let date = format!("IF({is_zero}, {placeholder}, {column_sql})");
     let text = format!("IF({is_zero}, CAST({column_sql} AS CHAR), NULL)");

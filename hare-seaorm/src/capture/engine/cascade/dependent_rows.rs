@@ -1,14 +1,18 @@
 //! The captured rows that a statement cascades to, and the writing of their events.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use sea_orm::DbErr;
 
 use super::reached::ReachedBatch;
+use super::visited::VisitedRows;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Code;
 use crate::capture::engine::emit::{EventBatch, write_events};
+use crate::capture::engine::find::keys::chunk_rows;
+use crate::capture::engine::find::{RowOrKey, Spool};
 use crate::connection::Conn;
+use crate::error::Error;
 use crate::wakeup::SignalBatch;
 
 /// The captured rows that a statement will delete or update through foreign keys.
@@ -18,12 +22,23 @@ use crate::wakeup::SignalBatch;
 #[derive(Default)]
 pub(crate) struct DependentRows {
     /// Children come before their parents.
-    batches: Vec<ReachedBatch>,
+    pub(super) batches: Vec<SpooledBatch>,
+    rows: Spool,
+    pub(super) visited: VisitedRows,
+    /// Whether the cascade reaches any row of the table that the statement writes.
+    pub(crate) includes_own_table: bool,
 }
 
+/// A batch whose rows have moved to a range of the spool.
+pub(super) struct SpooledBatch(ReachedBatch, Range<usize>);
+
 impl DependentRows {
-    pub(super) fn new(batches: Vec<ReachedBatch>) -> Self {
-        Self { batches }
+    /// Moves the rows of `batch` to the spool. The caller adds the result to `batches`.
+    pub(super) fn spool(&mut self, mut batch: ReachedBatch) -> SpooledBatch {
+        let start = self.rows.len();
+        let rows = std::mem::take(&mut batch.rows);
+        self.rows.extend(rows.into_iter().map(RowOrKey::Row));
+        SpooledBatch(batch, start..self.rows.len())
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -32,7 +47,9 @@ impl DependentRows {
 
     /// Returns the entity of each batch of rows.
     pub(crate) fn entities(&self) -> impl Iterator<Item = &'static AnyEntity> {
-        self.batches.iter().map(|batch| batch.entity)
+        self.batches
+            .iter()
+            .map(|SpooledBatch(batch, _)| batch.entity)
     }
 
     /// Makes [`emit`](Self::emit) check that each row is gone before it emits a delete event.
@@ -40,49 +57,63 @@ impl DependentRows {
     /// Call this if the statement may have skipped some of its rows. The children of a skipped row
     /// are not deleted either.
     pub(crate) fn require_delete_check(&mut self) {
-        for batch in &mut self.batches {
+        for SpooledBatch(batch, _) in &mut self.batches {
             batch.may_survive = true;
         }
     }
 
-    /// Writes the events of the dependent rows, followed by `statement_events`, the events of the
-    /// rows that the statement wrote directly. Call this after the statement has run.
+    /// Writes the events of the dependent rows, followed by `statement_events`, which builds those
+    /// of the statement's own rows a chunk at a time. Call this after the statement has run.
     ///
-    /// An entity's `extend` function or sink is called once with all of the entity's changes, just
-    /// before the entity's first batch is written. Returns the wakeup signals for the new events.
+    /// An entity's `extend` function or sink is called once for all of the entity's changes, unless
+    /// they exceed a chunk. Returns the wakeup signals for the new events.
     pub(crate) async fn emit(
-        self,
+        mut self,
         conn: Conn<'_>,
-        statement_events: Option<EventBatch>,
+        statement_events: &mut (dyn Iterator<Item = Result<EventBatch, Error>> + Send),
     ) -> Result<SignalBatch, DbErr> {
-        let statement_batch = match statement_events {
-            Some(events) if self.is_empty() => return write_events(conn, Ok(events)).await,
-            events => events.map(PendingBatch::from_events),
-        };
-        let mut queue: VecDeque<PendingBatch> = self
-            .batches
-            .into_iter()
-            .map(PendingBatch::from_rows)
-            .chain(statement_batch)
-            .collect();
+        let batches = std::mem::take(&mut self.batches);
+        let mut queue = VecDeque::from_iter(batches.into_iter().map(|rows| PendingBatch {
+            events: EventBatch::empty(rows.0.entity),
+            rows: Some(rows),
+        }));
+        if let Some(events) = statement_events.next().transpose()? {
+            queue.push_back(PendingBatch { events, rows: None });
+        }
         let mut signals = SignalBatch::default();
         while let Some(mut batch) = queue.pop_front() {
-            let entity = batch.build(conn).await?.entity;
-            if entity.code != Code::None {
-                // Call the entity's `extend` function or sink once for all of its batches.
-                // `write_events` would call it once per batch, but skips the call for a batch that
-                // has already had it. The later batches stay in the queue and are written in order.
+            self.build(&mut batch, conn).await?;
+            let entity = batch.events.entity;
+            let mut change_count = batch.events.pending_changes();
+            if change_count > 0 {
+                // `write_events` would call the function once per batch, but skips the call for a
+                // batch that has already had it. The later batches are still written in order.
                 let mut later_batches = Vec::new();
                 for later in &mut queue {
-                    if later.events.entity.id == entity.id {
-                        later_batches.push(later.build(conn).await?);
+                    if later.events.entity.id == entity.id && change_count < chunk_rows() {
+                        self.build(later, conn).await?;
+                        change_count += later.events.pending_changes();
+                        later_batches.push(&mut later.events);
                     }
                 }
                 batch.events.run_callback(later_batches, conn).await?;
             }
             signals.join(write_events(conn, Ok(batch.events)).await?);
         }
+        for events in statement_events {
+            signals.join(write_events(conn, events).await?);
+        }
         Ok(signals)
+    }
+
+    /// Builds the events of `pending`, unless they are built already.
+    async fn build(&mut self, pending: &mut PendingBatch, conn: Conn<'_>) -> Result<(), DbErr> {
+        if let Some(SpooledBatch(mut batch, range)) = pending.rows.take() {
+            let rows = self.rows.take_all(range)?;
+            batch.rows = rows.into_iter().filter_map(RowOrKey::into_row).collect();
+            pending.events = batch.into_events(conn, &self.visited).await?;
+        }
+        Ok(())
     }
 }
 
@@ -91,26 +122,5 @@ struct PendingBatch {
     /// Empty until the events are built.
     events: EventBatch,
     /// The rows to build the events from, or `None` once they are built.
-    rows: Option<ReachedBatch>,
-}
-
-impl PendingBatch {
-    fn from_events(events: EventBatch) -> Self {
-        Self { events, rows: None }
-    }
-
-    fn from_rows(rows: ReachedBatch) -> Self {
-        Self {
-            events: EventBatch::empty(rows.entity),
-            rows: Some(rows),
-        }
-    }
-
-    /// Builds the events unless they are built already, and returns them.
-    async fn build(&mut self, conn: Conn<'_>) -> Result<&mut EventBatch, DbErr> {
-        if let Some(rows) = self.rows.take() {
-            self.events = rows.into_events(conn).await?;
-        }
-        Ok(&mut self.events)
-    }
+    rows: Option<SpooledBatch>,
 }

@@ -5,7 +5,7 @@
 //!
 //! 1. The schema lookup returns [`Cascades`] if the write's foreign keys may lead to captured rows.
 //! 2. The caller locks the rows that the statement writes directly.
-//! 3. [`find_dependent_rows`] *walks* the foreign keys from those rows. It locks and reads the
+//! 3. `find_dependent_rows` *walks* the foreign keys from those rows. It locks and reads the
 //!    captured rows that it reaches, and returns them as [`DependentRows`].
 //! 4. The caller runs the statement, and the database performs the cascade.
 //! 5. [`DependentRows::emit`] writes the events of the dependent rows, and then the statement's own
@@ -18,14 +18,13 @@
 //! room 1 runs these locking queries, here simplified:
 //!
 //! ```text
-//! SELECT 1 FROM shelf WHERE room_id IN (1)
-//! SELECT * FROM book  WHERE shelf_id IN (SELECT id FROM shelf WHERE room_id IN (1))
-//! SELECT * FROM loan  WHERE book_id IN (7, 8)
+//! SELECT id FROM shelf WHERE room_id IN (1)
+//! SELECT *  FROM book  WHERE shelf_id IN (4, 5)
+//! SELECT *  FROM loan  WHERE book_id IN (7, 8)
 //! ```
 //!
-//! Rows of a captured table are read, so their children are selected by value: here, books 7 and 8.
-//! Rows of an uncaptured table have no model to be read into. They are only locked, and their
-//! children are selected with a subquery. A foreign key that cannot lead to an event is skipped.
+//! Rows of an uncaptured table have no model, so only their referenced columns are read
+//! ([`uncaptured_rows`]). A foreign key that cannot lead to an event is skipped.
 //!
 //! Parents are locked before their children are read, in a separate statement. A concurrent insert
 //! of a child therefore waits for the parent's lock, and then fails its foreign key check. The
@@ -41,10 +40,11 @@
 
 mod changed_fields;
 mod dependent_rows;
-pub(crate) mod reached;
+mod reached;
 mod referenced_values;
+mod uncaptured_rows;
 mod visited;
 mod walk;
 
 pub(crate) use dependent_rows::DependentRows;
-pub(crate) use walk::{find_dependent_rows, lock_and_count};
+pub(crate) use uncaptured_rows::UncapturedRows;

@@ -1,8 +1,7 @@
 //! A batch of captured rows that a cascade reaches: read before the statement runs, and converted
 //! to events afterwards.
 
-use std::collections::HashSet;
-
+use itertools::Itertools;
 use sea_orm::sea_query::Expr;
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, Value};
 
@@ -15,8 +14,10 @@ use crate::capture::data::row::{Row, value_from_json};
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::table_name::same_name;
 use crate::capture::engine::emit::{EventBatch, build_events};
-use crate::capture::engine::find::keys::reject_duplicate_keys;
-use crate::capture::engine::find::{LockFor, RowOrKey, read_by_keys, select_for_update, shards};
+use crate::capture::engine::find::keys::{non_unique_key, reject_duplicate_keys};
+use crate::capture::engine::find::{
+    LockFor, RowOrKey, existing_keys, read_by_keys, select_for_update, shards,
+};
 use crate::capture::schema::citus::known_layout;
 use crate::capture::schema::foreign_keys::{AssignedColumn, ParentChange};
 use crate::connection::Conn;
@@ -40,9 +41,6 @@ pub(super) struct ReachedBatch {
     pub(super) entity: &'static AnyEntity,
     /// The before images.
     pub(super) rows: Vec<Row>,
-    /// The primary key of each row after an update, set by
-    /// [`compute_new_keys`](Self::compute_new_keys). Empty for a delete.
-    new_keys: Vec<Key>,
     /// What the foreign key does to the rows.
     change: ParentChange,
     /// The columns of all cascading foreign keys of the table. Several foreign keys can update the
@@ -57,22 +55,21 @@ impl ReachedBatch {
     /// Locks and reads the rows that match `condition`, to which a foreign key will apply `change`.
     ///
     /// # Errors
-    /// Returns [`Error::Unsupported`] if `change` gives the rows primary keys that are not known in
-    /// advance, or if SQLite stores one primary key in two formats.
+    /// Returns [`Error::Unsupported`] if two of the rows have the same primary key.
     pub(super) async fn lock(
         conn: Conn<'_>,
         entity: &'static AnyEntity,
-        condition: Condition,
-        change: ParentChange,
+        condition: &Condition,
+        lock_for: LockFor,
+        change: &ParentChange,
         foreign_key_columns: Vec<String>,
     ) -> Result<Self, DbErr> {
         let backend = conn.backend();
-        let lock_for = required_lock(entity, &change, backend)?;
-        let can_be_skipped = backend == DbBackend::Postgres && change == ParentChange::Delete;
+        let can_be_skipped = backend == DbBackend::Postgres && *change == ParentChange::Delete;
         // Citus rejects the check for triggers, so assume that there is one.
         let checks_triggers = can_be_skipped && known_layout(conn, &entity.table).is_none();
         let mut results = Vec::new();
-        for condition in shards::split(conn, &entity.table, condition).await? {
+        for condition in shards::split(conn, &entity.table, condition.clone()).await? {
             let mut select = select_for_update(conn, entity, condition, lock_for, true).await?;
             if checks_triggers {
                 select.expr_as(Expr::cust(HAS_BEFORE_DELETE_TRIGGER), TRIGGER_CHECK_ALIAS);
@@ -89,11 +86,13 @@ impl ReachedBatch {
             .map(|result| Row::read(entity, result))
             .collect::<Result<Vec<_>, _>>()?;
         reject_duplicate_keys(backend, entity, rows.iter().map(Row::key))?;
+        if !rows.iter().map(Row::key).all_unique() {
+            return Err(non_unique_key(entity).into());
+        }
         Ok(Self {
             entity,
             rows,
-            new_keys: Vec::new(),
-            change,
+            change: change.clone(),
             foreign_key_columns,
             may_survive,
         })
@@ -116,34 +115,23 @@ impl ReachedBatch {
         changed_again
     }
 
-    /// Computes the primary keys that the rows will have after an update.
-    ///
-    /// Call this after all foreign keys have been followed, because several foreign keys can each
-    /// change a part of a key.
-    pub(super) fn compute_new_keys(&mut self, visited: &VisitedRows, backend: DbBackend) {
-        if self.change == ParentChange::Delete {
-            return;
-        }
-        self.new_keys = self
-            .rows
-            .iter()
-            .map(|row| key_after_update(row, visited.assigned_columns(row), backend))
-            .collect();
-    }
-
     /// Builds the events of the rows, after the statement has run. There are none if the entity
     /// does not capture the operation.
     ///
     /// # Errors
     /// Returns [`Error::Unsupported`] if a row whose primary key changed cannot be found again.
-    pub(super) async fn into_events(self, conn: Conn<'_>) -> Result<EventBatch, DbErr> {
+    pub(super) async fn into_events(
+        self,
+        conn: Conn<'_>,
+        visited: &VisitedRows,
+    ) -> Result<EventBatch, DbErr> {
         if !self.entity.observes(self.change.operation()) {
             return Ok(build_events(self.entity, &[])?);
         }
         if self.change == ParentChange::Delete {
             self.into_delete_events(conn).await
         } else {
-            self.into_update_events(conn).await
+            self.into_update_events(conn, visited).await
         }
     }
 
@@ -159,10 +147,17 @@ impl ReachedBatch {
     }
 
     /// Reads the after images, and builds an update event for each row that has changed.
-    async fn into_update_events(self, conn: Conn<'_>) -> Result<EventBatch, DbErr> {
+    async fn into_update_events(
+        self,
+        conn: Conn<'_>,
+        visited: &VisitedRows,
+    ) -> Result<EventBatch, DbErr> {
         let entity = self.entity;
-        let lock = Some(LockFor::Update);
-        let mut after_images = read_by_keys(conn, entity, &self.new_keys, true, lock).await?;
+        // Several foreign keys can each change a part of a key.
+        let new_key =
+            |row: &Row| key_after_update(row, visited.assigned_columns(row), conn.backend());
+        let new_keys: Vec<Key> = self.rows.iter().map(new_key).collect();
+        let mut after_images = read_by_keys(conn, entity, &new_keys, true, None).await?;
 
         // If a row is not found under its new key, look for it under its old key. A trigger may
         // have skipped its update. A row that is found under neither key is an error.
@@ -170,12 +165,12 @@ impl ReachedBatch {
             .rows
             .iter()
             .map(Row::key)
-            .zip(&self.new_keys)
+            .zip(&new_keys)
             .filter(|(old, new)| old != *new && !after_images.contains_key(*new))
             .map(|(old, _)| old)
             .collect();
         if !old_keys.is_empty() {
-            let skipped = read_by_keys(conn, entity, &old_keys, true, lock).await?;
+            let skipped = read_by_keys(conn, entity, &old_keys, true, None).await?;
             if skipped.len() < old_keys.len() {
                 return Err(row_not_found_error(entity).into());
             }
@@ -183,7 +178,7 @@ impl ReachedBatch {
         }
 
         let mut changes = Vec::new();
-        for (before, new_key) in self.rows.iter().zip(&self.new_keys) {
+        for (before, new_key) in self.rows.iter().zip(&new_keys) {
             let after = after_images
                 .get(new_key)
                 .or_else(|| after_images.get(&before.key()));
@@ -214,26 +209,12 @@ impl ReachedBatch {
     }
 }
 
-/// Returns the subset of `keys` for which a row exists. After a delete, these are the rows that a
-/// trigger kept.
-pub(crate) async fn existing_keys(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    keys: &[Key],
-) -> Result<HashSet<Key>, DbErr> {
-    // Read whole rows on MySQL, although only the keys are needed. There, one SELECT can read many
-    // whole rows, but reading only keys takes one SELECT per key.
-    let reads_whole_rows = conn.backend() == DbBackend::MySql;
-    let found = read_by_keys(conn, entity, keys, reads_whole_rows, None).await?;
-    Ok(found.into_keys().collect())
-}
-
 /// Returns the lock that `change` needs. Changing the primary key needs the same lock as a delete,
 /// so that no other transaction can add a reference to the old key.
 ///
 /// # Errors
 /// Returns [`Error::Unsupported`] if `change` sets a primary key column to an unknown value.
-fn required_lock(
+pub(super) fn required_lock(
     entity: &AnyEntity,
     change: &ParentChange,
     backend: DbBackend,

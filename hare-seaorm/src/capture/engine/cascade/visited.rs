@@ -1,19 +1,25 @@
-//! Tracks the captured rows that a walk over foreign keys has already reached.
+//! Tracks the rows that a walk over foreign keys has already reached.
 
 use std::any::TypeId;
-use std::collections::HashMap;
 use std::collections::hash_map::Entry;
+use std::collections::{HashMap, HashSet};
 
+use super::uncaptured_rows::UncapturedRow;
+use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::data::operation::Operation;
 use crate::capture::data::row::Row;
+use crate::capture::data::table_name::TableName;
 use crate::capture::schema::foreign_keys::{AssignedColumn, ParentChange};
 
 /// The rows that a walk has reached, each with the columns that foreign keys assign in it.
 ///
 /// Several foreign keys can lead to the same row, and each can assign different columns.
 #[derive(Default)]
-pub(super) struct VisitedRows(HashMap<VisitKey, Vec<AssignedColumn>>);
+pub(super) struct VisitedRows {
+    captured: HashMap<VisitKey, Vec<AssignedColumn>>,
+    uncaptured: HashMap<(TableName, ParentChange), HashSet<UncapturedRow>>,
+}
 
 /// The result of [`VisitedRows::visit`].
 pub(super) enum Visit {
@@ -26,20 +32,37 @@ pub(super) enum Visit {
 }
 
 impl VisitedRows {
-    /// Creates a set in which `rows` are already visited. These are the rows to which the statement
-    /// applies `operation` directly, not through a foreign key.
-    pub(super) fn of_statement<'r>(
-        rows: impl Iterator<Item = &'r Row>,
-        operation: Operation,
-    ) -> Self {
-        let entries = rows.map(|row| (VisitKey::new(row, operation), Vec::new()));
-        Self(entries.collect())
+    /// Records the rows to which the statement applies `operation` directly.
+    pub(super) fn exclude(&mut self, entity: &AnyEntity, operation: Operation, keys: Vec<Key>) {
+        for primary_key in keys {
+            let key = VisitKey {
+                entity: entity.id,
+                operation,
+                primary_key,
+            };
+            self.captured.insert(key, Vec::new());
+        }
+    }
+
+    /// Records that a foreign key applies `change` to `rows` of the uncaptured `table`, and removes
+    /// those for which that was known.
+    pub(super) fn retain_unvisited(
+        &mut self,
+        table: &TableName,
+        change: &ParentChange,
+        rows: &mut Vec<UncapturedRow>,
+    ) {
+        let visited = self
+            .uncaptured
+            .entry((table.clone(), change.clone()))
+            .or_default();
+        rows.retain(|row| visited.insert(row.clone()));
     }
 
     /// Records that a foreign key applies `change` to `row`. A column that is assigned more than
     /// once keeps its first value.
     pub(super) fn visit(&mut self, row: &Row, change: &ParentChange) -> Visit {
-        let recorded = match self.0.entry(VisitKey::new(row, change.operation())) {
+        let recorded = match self.captured.entry(VisitKey::new(row, change.operation())) {
             Entry::Vacant(entry) => {
                 entry.insert(change.assigned().to_vec());
                 return Visit::First;
@@ -58,7 +81,7 @@ impl VisitedRows {
 
     /// Returns the columns that foreign keys assign in `row`, or an empty slice if none does.
     pub(super) fn assigned_columns(&self, row: &Row) -> &[AssignedColumn] {
-        self.0
+        self.captured
             .get(&VisitKey::new(row, Operation::Update))
             .map(Vec::as_slice)
             .unwrap_or_default()

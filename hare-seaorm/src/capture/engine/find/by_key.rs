@@ -2,9 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
+use itertools::Itertools;
 use sea_orm::{DbBackend, DbErr};
 
-use super::keys::{keys_per_chunk, matches_keys};
+use super::keys::{keys_per_chunk, matches_keys, non_unique_key};
 use super::lock::{LockFor, select_for_update};
 use super::mysql::Index;
 use super::paging::Pager;
@@ -22,6 +23,9 @@ use crate::connection::Conn;
 /// locked or written. On MySQL `lock_for` is ignored and the read always takes a shared lock. A
 /// plain read would start the transaction's snapshot, which would hide newer commits from the
 /// caller's later reads (see `mysql.rs`).
+///
+/// # Errors
+/// Fails if a key has several different rows, because any of them could be the wrong one.
 pub(crate) async fn read_by_keys(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
@@ -29,7 +33,6 @@ pub(crate) async fn read_by_keys(
     whole_rows: bool,
     lock_for: Option<LockFor>,
 ) -> Result<HashMap<Key, RowOrKey>, DbErr> {
-    let backend = conn.backend();
     let reader = Reader {
         conn,
         entity,
@@ -37,62 +40,94 @@ pub(crate) async fn read_by_keys(
     };
     let mut found = HashMap::with_capacity(keys.len());
     for chunk in keys.chunks(keys_per_chunk(entity)) {
-        let rows = if backend == DbBackend::MySql {
-            let condition = |keys: &[Key]| matches_keys(backend, entity, keys);
-            reader
-                .read_by_unique_key(Index::PRIMARY, chunk, condition)
-                .await?
-        } else if let Some(lock_for) = lock_for {
-            let mut rows = Vec::new();
-            for condition in shards::split_for_keys(conn, entity, chunk).await? {
-                let select =
-                    select_for_update(conn, entity, condition, lock_for, whole_rows).await?;
-                rows.extend(reader.select(&select).await?);
+        for row in reader.read_chunk(chunk, lock_for).await? {
+            let key = row.key();
+            if let (Some(RowOrKey::Row(other)), Some(row)) = (found.get(&key), row.row())
+                && entity
+                    .model_columns()
+                    .any(|column| other.get(column) != row.get(column))
+            {
+                return Err(non_unique_key(entity).into());
             }
-            rows
-        } else {
-            let mut select = select_rows(entity, backend, whole_rows);
-            select.cond_where(matches_keys(backend, entity, chunk));
-            reader.select(&select).await?
-        };
-        found.extend(rows.into_iter().map(|row| (row.key(), row)));
+            found.insert(key, row);
+        }
     }
     Ok(found)
 }
 
+/// Returns the subset of `keys` for which a row exists.
+pub(crate) async fn existing_keys(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    keys: &[Key],
+) -> Result<HashSet<Key>, DbErr> {
+    // On MySQL, one SELECT can read many whole rows, but reading only keys takes one per key.
+    let whole_rows = conn.backend() == DbBackend::MySql && entity.needs_row_values();
+    let reader = Reader {
+        conn,
+        entity,
+        whole_rows,
+    };
+    let mut existing = HashSet::new();
+    for chunk in keys.chunks(keys_per_chunk(entity)) {
+        existing.extend(
+            reader
+                .read_chunk(chunk, None)
+                .await?
+                .iter()
+                .map(RowOrKey::key),
+        );
+    }
+    Ok(existing)
+}
+
 impl Reader<'_> {
+    /// Reads every row that has one of at most a chunk of `keys`. See [`read_by_keys`] for the lock.
+    pub(super) async fn read_chunk(
+        &self,
+        keys: &[Key],
+        lock_for: Option<LockFor>,
+    ) -> Result<Vec<RowOrKey>, DbErr> {
+        let Self {
+            conn,
+            entity,
+            whole_rows,
+        } = *self;
+        let backend = conn.backend();
+        if backend == DbBackend::MySql {
+            let keys = keys.iter().unique().cloned().collect_vec();
+            let condition = |keys: &[Key]| matches_keys(backend, entity, keys);
+            return self
+                .read_by_unique_key(Index::PRIMARY, &keys, condition)
+                .await;
+        }
+        let Some(lock_for) = lock_for else {
+            let mut select = select_rows(entity, backend, whole_rows);
+            select.cond_where(matches_keys(backend, entity, keys));
+            return self.select(&select).await;
+        };
+        let mut rows = Vec::new();
+        for condition in shards::split_for_keys(conn, entity, keys).await? {
+            let select = select_for_update(conn, entity, condition, lock_for, whole_rows).await?;
+            rows.extend(self.select(&select).await?);
+        }
+        Ok(rows)
+    }
+
     /// Like [`read_by_keys`], but returns the rows in the order of `keys`.
     ///
     /// The database may return a row whose key is not equal to the requested one, for example under
     /// a case-insensitive collation. The keys are read in chunks, and such a row is placed after
     /// the other rows of its chunk.
-    pub(crate) async fn read_in_order(
-        &self,
-        keys: &[Key],
-        lock_for: Option<LockFor>,
-    ) -> Result<Vec<RowOrKey>, DbErr> {
+    pub(crate) async fn read_in_order(&self, keys: &[Key]) -> Result<Vec<RowOrKey>, DbErr> {
         let mut rows = Vec::with_capacity(keys.len());
         for chunk in keys.chunks(keys_per_chunk(self.entity)) {
             let mut found =
-                read_by_keys(self.conn, self.entity, chunk, self.whole_rows, lock_for).await?;
+                read_by_keys(self.conn, self.entity, chunk, self.whole_rows, None).await?;
             rows.extend(chunk.iter().filter_map(|key| found.remove(key)));
             rows.extend(found.into_values());
         }
         Ok(rows)
-    }
-
-    /// Reads the current state of rows that this transaction has already locked, in the order of
-    /// `keys`. `lock_for` is the lock that it holds on them. If `whole_rows` is false, returns
-    /// `keys` without running a statement.
-    pub(crate) async fn read_locked(
-        &self,
-        keys: &[Key],
-        lock_for: LockFor,
-    ) -> Result<Vec<RowOrKey>, DbErr> {
-        if !self.whole_rows {
-            return Ok(keys.iter().cloned().map(RowOrKey::Key).collect());
-        }
-        self.read_in_order(keys, Some(lock_for)).await
     }
 }
 

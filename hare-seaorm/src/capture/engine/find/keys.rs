@@ -3,15 +3,13 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use itertools::Itertools;
-use sea_orm::sea_query::{Expr, ExprTrait, Order, Query, SelectStatement};
+use sea_orm::sea_query::{Expr, ExprTrait, Order, SelectStatement};
 use sea_orm::{Condition, DbBackend, Value};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
-use crate::capture::sql::RowFilter;
 use crate::error::Error;
-use crate::sql::Fragment;
 use crate::store::write::insert::BIND_LIMIT;
 
 /// The maximum number of rows that are held in memory, or matched by key in one statement.
@@ -41,23 +39,37 @@ pub(crate) fn keys_per_chunk(entity: &AnyEntity) -> usize {
 /// Several keys normally become an `IN` list. A single key is compared column by column, because
 /// MariaDB scans the whole table for an `IN` list with only one tuple.
 pub(crate) fn matches_keys(backend: DbBackend, entity: &AnyEntity, keys: &[Key]) -> Condition {
+    matches_columns(backend, entity, keys, Column::expr)
+}
+
+/// Like [`matches_keys`], for a statement in which the table may have an alias.
+pub(crate) fn matches_unqualified(
+    backend: DbBackend,
+    entity: &AnyEntity,
+    keys: &[Key],
+) -> Condition {
+    matches_columns(backend, entity, keys, |column| Expr::col(column.name))
+}
+
+fn matches_columns(
+    backend: DbBackend,
+    entity: &AnyEntity,
+    keys: &[Key],
+    column_expr: fn(&Column) -> Expr,
+) -> Condition {
     if let [key] = keys {
         let parts = entity.key().zip(key.stored_values());
         return parts.fold(Condition::all(), |condition, (column, value)| {
-            condition.add(column.equals(value.clone()))
+            condition.add(column_expr(column).eq(column.value_expr(value.clone())))
         });
     }
+    let columns = scalar_or_tuple(entity.key().map(column_expr).collect());
     let values = keys.iter().map(|key| key_value_expr(entity, key)).collect();
-    matches_any(backend, &key_columns_expr(entity), values)
-}
-
-/// Returns the primary key columns as one expression.
-fn key_columns_expr(entity: &AnyEntity) -> Expr {
-    scalar_or_tuple(entity.key().map(Column::expr).collect())
+    matches_any(backend, &columns, values)
 }
 
 /// Returns the values of `key` as one expression, in the format that the database stores them in.
-fn key_value_expr(entity: &AnyEntity, key: &Key) -> Expr {
+pub(crate) fn key_value_expr(entity: &AnyEntity, key: &Key) -> Expr {
     let parts = entity
         .key()
         .zip(key.stored_values())
@@ -116,27 +128,6 @@ fn has_non_ascii_text(expr: &Expr) -> bool {
     }
 }
 
-/// Returns true if `condition` is the one that SeaORM generates to match one row by primary key.
-///
-/// Builds a sample of SeaORM's condition and compares the two SQL texts. Bound values are ignored.
-pub(crate) fn is_key_condition(
-    entity: &AnyEntity,
-    condition: Option<&Fragment>,
-    backend: DbBackend,
-) -> bool {
-    let unconditional = Query::delete().from_table(entity.table_ref.clone()).take();
-    let mut by_key = unconditional.clone();
-    for column in entity.key() {
-        by_key.and_where(column.expr().eq(0));
-    }
-    let expected =
-        RowFilter::of_delete(&by_key, &unconditional, backend).and_then(|filter| filter.condition);
-    match (expected, condition) {
-        (Some(expected), Some(condition)) => expected.has_same_text(condition),
-        _ => false,
-    }
-}
-
 /// Adds an ascending `ORDER BY` on the primary key to `select`.
 pub(crate) fn order_by_key<'s>(
     entity: &AnyEntity,
@@ -148,10 +139,23 @@ pub(crate) fn order_by_key<'s>(
     select
 }
 
-/// Rejects a write to two rows whose events would have the same primary key.
+/// Returns the error for rows that cannot be distinguished by the key that `entity` declares.
+pub(crate) fn non_unique_key(entity: &AnyEntity) -> Error {
+    Error::cannot(
+        format!("identify a row of `{}`", entity.label),
+        format!(
+            "its primary key (`{}`) is not unique in `{}`; mark every column of the table's key \
+             with `#[sea_orm(primary_key)]`",
+            entity.key().map(|column| column.name).join("`, `"),
+            entity.table
+        ),
+    )
+}
+
+/// Rejects a write to two rows whose primary keys differ only in their format.
 ///
-/// This can only happen on SQLite, which can store one value, such as a timestamp, in several
-/// formats. SQLite treats them as distinct keys, but they decode to the same value.
+/// SQLite can store one value, such as a timestamp, in several formats. It treats them as distinct
+/// keys, but they decode to the same value.
 pub(crate) fn reject_duplicate_keys(
     backend: DbBackend,
     entity: &AnyEntity,

@@ -15,12 +15,13 @@
 
 use sea_orm::sea_query::SelectStatement;
 use sea_orm::sea_query::extension::mysql::{IndexHintScope, MySqlSelectStatementExt};
-use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
+use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult};
 
 use super::keys::order_by_key;
 use super::reader::{Reader, RowOrKey};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::row::select_rows;
+use crate::connection::Conn;
 use crate::error::is_unknown_index;
 use crate::sql::Fragment;
 
@@ -53,19 +54,29 @@ impl Index<'_> {
     }
 }
 
+/// Runs `select` with `FORCE INDEX`. Returns `None` if there is no such index, as on a view.
+pub(crate) async fn query_by_index(
+    conn: Conn<'_>,
+    select: &SelectStatement,
+    index: Index<'_>,
+) -> Result<Option<Vec<QueryResult>>, DbErr> {
+    let mut select = select.clone();
+    select.force_index(index.name.to_owned(), IndexHintScope::All);
+    match conn.query_all(&select).await {
+        Err(error) if is_unknown_index(&error) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
 impl Reader<'_> {
-    /// Runs `select` with `FORCE INDEX`. Returns `None` if there is no such index, as on a view.
+    /// Decodes the result of [`query_by_index`].
     pub(crate) async fn select_by_index(
         &self,
         select: &SelectStatement,
         index: Index<'_>,
     ) -> Result<Option<Vec<RowOrKey>>, DbErr> {
-        let mut select = select.clone();
-        select.force_index(index.name.to_owned(), IndexHintScope::All);
-        match self.select(&select).await {
-            Err(error) if is_unknown_index(&error) => Ok(None),
-            result => result.map(Some),
-        }
+        let rows = query_by_index(self.conn, select, index).await?;
+        rows.map(|rows| self.read_all(&rows)).transpose()
     }
 
     /// Reads the rows that have one of `keys` in `index`, with a shared lock on only these rows.

@@ -198,7 +198,7 @@ impl<'c> Pager<'c> {
     }
 
     /// Returns a condition that matches the rows that sort after `cursor`.
-    pub(super) fn sorts_after(&self, cursor: &Cursor) -> Condition {
+    fn sorts_after(&self, cursor: &Cursor) -> Condition {
         self.sorts_after_in(self.order.iter().copied(), cursor)
     }
 
@@ -252,7 +252,7 @@ impl Cursor {
     /// Returns the position of a key that was read from its row.
     ///
     /// On MySQL, the caller must replace the values of `ENUM` and `SET` columns with ordinals.
-    pub(super) fn at(key: &Key) -> Self {
+    fn at(key: &Key) -> Self {
         Self(key.stored_values().to_vec())
     }
 }

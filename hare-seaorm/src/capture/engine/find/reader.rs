@@ -73,6 +73,13 @@ impl RowOrKey {
         }
     }
 
+    pub(crate) fn into_row(self) -> Option<Row> {
+        match self {
+            Self::Row(row) => Some(row),
+            Self::Key(_) => None,
+        }
+    }
+
     /// Returns an insert with this row as its after image.
     pub(crate) fn inserted(&self, entity: &'static AnyEntity) -> RowChange<'_> {
         match self {

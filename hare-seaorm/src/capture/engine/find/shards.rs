@@ -14,7 +14,7 @@
 //! Tested in `tests/extensions/citus/writes.rs` and `moves.rs`.
 
 use sea_orm::sea_query::{
-    CommonTableExpression, Expr, ExprTrait, Func, Order, Query, WithClause, WithQuery,
+    CommonTableExpression, Expr, ExprTrait, Func, LockType, Order, Query, WithClause, WithQuery,
 };
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany};
 
@@ -67,13 +67,34 @@ pub(crate) async fn split_for_keys(
     }
 }
 
-/// Fails if the table of `entity` is distributed. An `ORDER BY` or `LIMIT` applies to all shards
-/// together, so a write that has one cannot be split, and its shards cannot be pinned.
-pub(super) async fn reject_order_or_limit(conn: Conn<'_>, entity: &AnyEntity) -> Result<(), DbErr> {
-    match current_layout(conn, &entity.table).await? {
+/// Locks the rows of `table` that match `condition`, and returns their number. SQLite has no row
+/// locks, so there the rows are only counted.
+pub(crate) async fn lock_and_count(
+    conn: Conn<'_>,
+    table: &TableName,
+    condition: Condition,
+) -> Result<usize, DbErr> {
+    let mut count = 0;
+    for condition in split(conn, table, condition).await? {
+        let mut select = Query::select();
+        select.expr(Expr::val(1)).from(table_ref(table));
+        select.cond_where(condition);
+        if conn.backend() != DbBackend::Sqlite {
+            select.lock(LockType::Update);
+        }
+        count += conn.query_all(&select).await?.len();
+    }
+    Ok(count)
+}
+
+/// Fails if `table` is distributed. Call this for a write that cannot be split: one with an alias,
+/// or with an `ORDER BY` or `LIMIT`, which applies to all shards together.
+pub(crate) async fn reject_if_distributed(conn: Conn<'_>, table: &TableName) -> Result<(), DbErr> {
+    citus::detect(conn).await?;
+    match current_layout(conn, table).await? {
         None | Some(Layout::Reference | Layout::Local) => Ok(()),
         Some(Layout::SingleShard { .. } | Layout::Distributed { .. }) => Err(Error::unsupported(
-            format!("a write with ORDER BY or LIMIT on `{}`", entity.label),
+            format!("a write with an alias, ORDER BY or LIMIT on `{table}`"),
             "Citus distributes its table; select the primary keys first, and write those rows",
         )
         .into()),

@@ -1,225 +1,147 @@
 //! Runs a captured DELETE.
 //!
 //! If `RETURNING` provides everything that the events need, the caller's statement runs with that
-//! clause added. Otherwise the rows are locked and read first, and then deleted in batches.
+//! clause added. Otherwise the rows are locked and read first.
 //!
 //! Invariant: only rows that no longer exist get a delete event. If the database deletes fewer rows
 //! than were locked, a trigger may have skipped some, so the locked rows are looked up again.
 //! Tested in `tests/it/capture/kept.rs`.
 
-use sea_orm::sea_query::DeleteStatement;
-use sea_orm::{ConnectionTrait, DbBackend, DbErr};
+use std::collections::HashSet;
 
-use super::errors::{concurrent_change_error, unsupported_statement};
-use super::target::{Scope, Target, primary_keys, unconditional_delete, with_condition};
-use super::writer::{Extent, Writer};
-use crate::capture::data::any_entity::AnyEntity;
+use itertools::Itertools;
+use sea_orm::DbErr;
+
+use super::writer::Writer;
+use crate::capture::data::key::Key;
 use crate::capture::data::operation::Operation;
-use crate::capture::engine::cascade::reached::existing_keys;
-use crate::capture::engine::emit::{EventBatch, build_events, emit};
-use crate::capture::engine::find::keys::matches_keys;
-use crate::capture::engine::find::{LockedRows, RowOrKey};
+use crate::capture::engine::cascade::DependentRows;
+use crate::capture::engine::emit::build_events;
+use crate::capture::engine::find::keys::non_unique_key;
+use crate::capture::engine::find::{LockedRows, Spool, existing_keys};
 use crate::capture::engine::outcome::Outcome;
-use crate::capture::engine::write::{ResultMode, Write};
-use crate::capture::sql::RowFilter;
-use crate::error::Error;
+use crate::capture::engine::scope::{Mismatch, Scope};
+use crate::capture::engine::write::ResultMode;
+use crate::capture::sql::Clauses;
+use crate::error::is_rejected_by_rule;
 use crate::transaction::Written;
 
 /// Runs a delete and emits its events. `locked` holds the rows to delete, if the caller has already
 /// locked them.
 pub(super) async fn run(
     writer: &Writer<'_>,
-    statement: &DeleteStatement,
-    extent: Extent,
+    clauses: &Clauses,
     locked: Option<LockedRows>,
 ) -> Result<Written<Outcome>, DbErr> {
-    let is_returning_enough =
-        writer.has_returning() && !writer.needs_result() && writer.cascades.is_none();
-    if extent == Extent::Whole && is_returning_enough {
-        run_with_returning(writer, statement).await
-    } else {
-        run_by_keys(writer, statement, locked).await
+    let Writer {
+        conn,
+        entity,
+        scope,
+        ..
+    } = *writer;
+    if writer.has_returning() && writer.cascades.is_none() {
+        let cascade = DependentRows::default();
+        let statement = writer.marked(clauses.clone(), &cascade);
+        let (rows, outcome) = writer.query(statement, writer.reader()).await?;
+        return emit_deletes(writer, rows, &HashSet::new(), cascade, outcome).await;
     }
-}
 
-/// Runs the caller's statement with `RETURNING`, and emits an event for each returned row.
-async fn run_with_returning(
-    writer: &Writer<'_>,
-    statement: &DeleteStatement,
-) -> Result<Written<Outcome>, DbErr> {
-    let Writer { conn, entity, .. } = *writer;
-    let write = Write::Delete(statement.clone());
-    let returned = writer.query_rows(write, writer.returning()).await?;
-    let events = delete_events(entity, &writer.reader().read_all(&returned)?);
-    emit(conn, events, Outcome::from_rows(returned, writer.mode)).await
-}
-
-/// Locks the rows, unless they are already `locked`, and deletes them batch by batch.
-async fn run_by_keys(
-    writer: &Writer<'_>,
-    statement: &DeleteStatement,
-    locked: Option<LockedRows>,
-) -> Result<Written<Outcome>, DbErr> {
-    let Writer { conn, entity, .. } = *writer;
-    let mut target = Target::of_delete(conn, entity, statement, writer.mode)
-        .ok_or_else(|| unsupported_statement(entity, "a delete with a WITH clause"))?;
-    // Read whole rows if the delete cascades. Child rows are found by the values that they
-    // reference, which need not be in the primary key.
-    target.reader.whole_rows |= writer.cascades.is_some();
-    let mut written = Written::without_events(Outcome::default());
-    let mut batches = target.batches(locked, writer.needs_result()).await?;
-    while let Some(batch) = batches.next().await? {
-        if conn.backend() == DbBackend::Postgres {
-            // Count the locked rows that earlier batches have deleted through foreign keys. An
-            // unbatched DELETE would count them too, because PostgreSQL runs foreign key actions
-            // only after the statement.
-            written.value.affected += (batch.locked_count - batch.rows.len()) as u64;
-        }
-        if !writer.can_skip_batch(&batch.rows) {
-            write_batch(writer, statement, batch.scope, batch.rows, &mut written).await?;
-        }
+    let mut target = writer.target(clauses)?;
+    if let Some(cascades) = writer.cascades {
+        target.lock_for = cascades.statement_lock(conn, clauses, scope).await?;
     }
-    Ok(written)
-}
-
-/// Deletes one batch of locked rows, emits its events and adds its outcome to `written`.
-async fn write_batch(
-    writer: &Writer<'_>,
-    statement: &DeleteStatement,
-    scope: Scope<'_>,
-    mut rows: Vec<RowOrKey>,
-    written: &mut Written<Outcome>,
-) -> Result<(), DbErr> {
-    let Writer { conn, entity, .. } = *writer;
-    let mut delete = match scope {
-        Scope::Keys(filter) => BatchDelete::by_keys(writer, filter, &rows),
-        Scope::Original => BatchDelete::without_fallback(statement.clone()),
+    let mut rows = match locked {
+        Some(locked) => locked.rows,
+        None => target.lock().await?.rows,
     };
-    // Create the future and await it separately. `rows` is not `Sync`, so it must not be borrowed
-    // across the await.
-    let find_dependents = writer.find_dependent_rows(&rows);
-    let mut cascade = find_dependents.await?;
-    delete.statement.and_where_option(writer.mark(&cascade));
+    let mut cascade = writer.find_dependent_rows(&mut rows).await?;
+    let statement = writer.marked(writer.scoped(clauses, &mut rows)?, &cascade);
 
-    let expected = rows.len() as u64;
-    let deleted = delete.execute(writer, expected, &mut written.value).await?;
-    written.value.affected += deleted;
-
-    // If too few rows were deleted, find the rows that still exist, so that they get no event. A
-    // delete by keys on MySQL needs no such check, because a MySQL trigger cannot skip a row. A low
-    // count there means that a foreign key deleted some of `rows` before the statement reached
-    // them.
-    let is_original = matches!(scope, Scope::Original);
-    let may_skip_rows = is_original || conn.backend() != DbBackend::MySql;
-    if deleted < expected && may_skip_rows {
-        let keys = primary_keys(&rows);
-        let skipped = existing_keys(conn, entity, &keys).await?;
-        if !skipped.is_empty() {
-            rows.retain(|row| !skipped.contains(&row.key()));
-            // The children of the skipped rows still exist too, and must get no delete event.
-            cascade.require_delete_check();
-        }
-    }
-    if is_original && deleted > rows.len() as u64 {
-        return Err(concurrent_change_error(entity, "a delete").into());
-    }
-
-    // An entity that does not capture deletes still needs the events of the cascade.
-    let events = if entity.operations.contains(Operation::Delete) {
-        delete_events(entity, &rows)
-    } else {
-        build_events(entity, &[])
-    };
-    // Free the batch before the cascade's events are built.
-    drop(rows);
-    let signals = cascade.emit(conn, Some(events?)).await?;
-    written.signals.join(signals);
-    Ok(())
-}
-
-fn delete_events(entity: &'static AnyEntity, rows: &[RowOrKey]) -> Result<EventBatch, Error> {
-    let changes: Vec<_> = rows.iter().map(|row| row.deleted(entity)).collect();
-    build_events(entity, &changes)
-}
-
-/// The statements that delete one batch.
-struct BatchDelete {
-    statement: DeleteStatement,
-    /// Runs if `statement` deletes fewer rows than the batch has. Only used on MySQL.
-    fallback: Option<DeleteStatement>,
-}
-
-impl BatchDelete {
-    fn without_fallback(statement: DeleteStatement) -> Self {
-        Self {
-            statement,
-            fallback: None,
-        }
-    }
-
-    /// Builds a delete of `rows` by their primary keys.
-    ///
-    /// For many keys of a small table, MySQL scans and locks the whole table, and a DELETE cannot
-    /// force an index. On MySQL the statement therefore also has the caller's condition from
-    /// `filter`, which limits the scan. That condition may no longer match all locked rows, so a
-    /// fallback statement deletes the rest by their keys alone.
-    fn by_keys(writer: &Writer<'_>, filter: &RowFilter, rows: &[RowOrKey]) -> Self {
-        let Writer { conn, entity, .. } = *writer;
-        let mut by_keys = unconditional_delete(entity);
-        by_keys.cond_where(matches_keys(conn.backend(), entity, &primary_keys(rows)));
-        if conn.backend() != DbBackend::MySql {
-            return Self::without_fallback(by_keys);
-        }
-        if let Some(order_by) = &filter.order
-            && let Some((expr, order)) = order_by.as_order(DbBackend::MySql)
-        {
-            // Keep the caller's `ORDER BY`. MySQL checks foreign keys row by row, so the caller may
-            // rely on the order to delete a child before its parent.
-            by_keys.order_by_expr(expr, order);
-        }
-        if filter.condition.is_some()
-            && let Some(statement) = with_condition(&by_keys, filter)
-        {
-            return Self {
-                statement,
-                fallback: Some(by_keys),
-            };
-        }
-        Self::without_fallback(by_keys)
-    }
-
-    /// Deletes the batch, which has `expected` rows, and returns the count that the database
-    /// reports. Stores the returned rows or the `ExecResult` in `outcome` if the caller wants them.
-    async fn execute(
-        mut self,
-        writer: &Writer<'_>,
-        expected: u64,
-        outcome: &mut Outcome,
-    ) -> Result<u64, DbErr> {
-        let Writer { conn, entity, .. } = *writer;
-        if writer.mode == ResultMode::Rows && writer.has_returning() {
-            self.statement.returning(writer.returning());
-            let returned = conn.query_all(&self.statement).await?;
-            let deleted = returned.len() as u64;
-            outcome.rows.extend(returned);
-            return Ok(deleted);
-        }
-        let result = conn.execute(&self.statement).await?;
-        let mut deleted = result.rows_affected();
-        if deleted < expected
-            && let Some(fallback) = &self.fallback
-        {
-            // The fallback deletes nothing if a foreign key has already deleted the rows that
-            // `result` does not count.
-            let deleted_by_fallback = conn.execute(fallback).await?.rows_affected();
-            if deleted_by_fallback > 0 && writer.needs_result() {
-                // Fail, because the caller would receive `result`, which does not count the rows
-                // that the fallback deleted.
-                return Err(concurrent_change_error(entity, "a delete").into());
+    let is_one_row = clauses.filter.names_one_key(entity) && rows.len() <= 1;
+    let needs_keys = scope == Scope::Original && !is_one_row;
+    let (outcome, survivors) =
+        if writer.has_returning() && (needs_keys || writer.mode == ResultMode::Rows) {
+            delete_with_returning(writer, statement, &mut rows).await?
+        } else {
+            let outcome = writer.execute(statement).await?;
+            let counts = writer.counts(clauses, &rows, &outcome, &cascade);
+            let mut survivors = HashSet::new();
+            if counts.affected < counts.locked || (needs_keys && counts.needs_lookup(scope)) {
+                let keys = rows.keys(0..rows.len())?;
+                survivors = existing_keys(conn, entity, &keys).await?;
             }
-            deleted += deleted_by_fallback;
-        }
-        outcome.result = writer.needs_result().then_some(result);
-        Ok(deleted)
+            counts.verify(scope, !survivors.is_empty())?;
+            if counts.affected + survivors.len() as u64 > counts.locked {
+                return Err(non_unique_key(entity).into());
+            }
+            (outcome, survivors)
+        };
+    if !survivors.is_empty() {
+        // The children of the skipped rows still exist too, and must get no delete event.
+        cascade.require_delete_check();
     }
+    emit_deletes(writer, rows, &survivors, cascade, outcome).await
+}
+
+/// Runs the delete, and verifies that it returns only `locked` rows. Returns its outcome, and the
+/// keys of the locked rows that still exist.
+async fn delete_with_returning(
+    writer: &Writer<'_>,
+    statement: Clauses,
+    locked: &mut Spool,
+) -> Result<(Outcome, HashSet<Key>), DbErr> {
+    let is_original = writer.scope == Scope::Original;
+    let mut reader = writer.reader();
+    reader.whole_rows = writer.mode == ResultMode::Rows;
+    let (mut deleted, outcome) = match writer.query(statement, reader).await {
+        // A restricted statement needs no `RETURNING`.
+        Err(error) if is_original && is_rejected_by_rule(&error) => {
+            return Err(Mismatch::retry_with(Scope::Locked));
+        }
+        result => result?,
+    };
+    // A key can occur several times if the entity declares only a part of the table's key.
+    let mut remaining = locked.keys(0..locked.len())?.into_iter().counts();
+    let has_duplicates = remaining.len() < locked.len();
+    for index in 0..deleted.len() {
+        match remaining.get_mut(&deleted.take(index)?.key()) {
+            Some(count @ 1..) => *count -= 1,
+            _ if is_original => return Err(Mismatch::retry_with(Scope::Locked)),
+            _ => return Err(non_unique_key(writer.entity).into()),
+        }
+    }
+    remaining.retain(|_, count| *count > 0);
+    if has_duplicates && !remaining.is_empty() {
+        return Err(non_unique_key(writer.entity).into());
+    }
+    // A cascade or a trigger may have deleted a row before the statement reached it.
+    let keys = Vec::from_iter(remaining.into_keys());
+    Ok((
+        outcome,
+        existing_keys(writer.conn, writer.entity, &keys).await?,
+    ))
+}
+
+/// Emits the events of `cascade`, and then a delete event for each of `rows` except `survivors`.
+async fn emit_deletes(
+    writer: &Writer<'_>,
+    mut rows: Spool,
+    survivors: &HashSet<Key>,
+    cascade: DependentRows,
+    outcome: Outcome,
+) -> Result<Written<Outcome>, DbErr> {
+    let entity = writer.entity;
+    let mut chunks = rows.chunks(entity);
+    // An entity that does not capture deletes still needs the events of the cascade.
+    chunks.retain(|_| entity.operations.contains(Operation::Delete));
+    let mut batches = chunks.into_iter().map(|range| {
+        let mut rows = rows.take_all(range)?;
+        rows.retain(|row| survivors.is_empty() || !survivors.contains(&row.key()));
+        let changes: Vec<_> = rows.iter().map(|row| row.deleted(entity)).collect();
+        build_events(entity, &changes)
+    });
+    Ok(Written {
+        signals: cascade.emit(writer.conn, &mut batches).await?,
+        value: outcome,
+    })
 }

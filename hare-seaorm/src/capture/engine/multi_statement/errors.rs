@@ -1,35 +1,7 @@
 //! Errors that several kinds of write share.
 
-use std::sync::Arc;
-
-use sea_orm::DbErr;
-
 use crate::capture::data::any_entity::AnyEntity;
 use crate::error::Error;
-
-/// A statement returned more rows than may be held in memory.
-///
-/// This error is internal: it rolls the attempt back, and the write is repeated in batches.
-#[derive(Debug, thiserror::Error)]
-#[error("the statement affects too many rows to hold in memory")]
-pub(super) struct TooManyRows;
-
-impl TooManyRows {
-    /// Returns `true` if `error` was converted from this type.
-    pub(super) fn is(error: &DbErr) -> bool {
-        matches!(error, DbErr::TryIntoErr { source, .. } if source.is::<Self>())
-    }
-}
-
-impl From<TooManyRows> for DbErr {
-    fn from(error: TooManyRows) -> Self {
-        DbErr::TryIntoErr {
-            from: "a statement",
-            into: "chunks",
-            source: Arc::new(error),
-        }
-    }
-}
 
 /// Returns the error for a statement whose affected rows cannot be determined. `description` is a
 /// noun phrase, such as "a delete with a WITH clause".

@@ -2,8 +2,8 @@
 //!
 //! PostgreSQL and SQLite return the new rows with `RETURNING`. On MySQL they are read back by key.
 
-use sea_orm::sea_query::{InsertStatement, Query};
-use sea_orm::{ConnectionTrait, DbBackend, DbErr};
+use sea_orm::sea_query::Query;
+use sea_orm::{DbBackend, DbErr};
 
 use super::mysql_insert::insert_and_read;
 use super::resolve::ResolvedInsert;
@@ -22,51 +22,37 @@ pub(super) async fn run(
     writer: &Writer<'_>,
     insert: &ResolvedInsert<'_>,
 ) -> Result<Written<Outcome>, DbErr> {
-    let ResolvedInsert {
-        statement, parts, ..
-    } = insert;
+    let parts = insert.parts;
     match (writer.conn.backend(), &parts.conflict) {
-        (DbBackend::MySql, Conflict::Fails) => run_on_mysql(writer, statement, parts).await,
+        (DbBackend::MySql, Conflict::Fails) => run_on_mysql(writer, parts).await,
         (DbBackend::MySql, _) => upsert::mysql::run(writer, insert).await,
         // The caller needs the driver's `ExecResult`. Only SQLite takes this arm, because
         // `needs_result` is false on PostgreSQL.
-        _ if writer.needs_result() => {
-            upsert::sqlite::run_with_exec_result(writer, statement, parts).await
-        }
+        _ if writer.needs_result() => upsert::sqlite::run_with_exec_result(writer, parts).await,
         (_, Conflict::Updates(assignments)) if insert.is_on_citus => {
-            upsert::citus::run(writer, statement, assignments).await
+            upsert::citus::run(writer, assignments).await
         }
         (DbBackend::Postgres, Conflict::Updates(assignments)) => {
-            upsert::postgres::run(writer, statement, assignments).await
+            upsert::postgres::run(writer, assignments).await
         }
-        (_, Conflict::Updates(assignments)) => {
-            upsert::sqlite::run(writer, statement, assignments).await
-        }
-        (_, Conflict::Fails | Conflict::Skips) => run_with_returning(writer, statement).await,
+        (_, Conflict::Updates(assignments)) => upsert::sqlite::run(writer, assignments).await,
+        (_, Conflict::Fails | Conflict::Skips) => run_with_returning(writer).await,
     }
 }
 
 /// Runs an insert with `RETURNING`, and emits an event for each returned row, in that order.
-async fn run_with_returning(
-    writer: &Writer<'_>,
-    statement: &InsertStatement,
-) -> Result<Written<Outcome>, DbErr> {
+async fn run_with_returning(writer: &Writer<'_>) -> Result<Written<Outcome>, DbErr> {
     let Writer { conn, entity, .. } = *writer;
-    let mut statement = statement.clone();
-    statement.returning(Query::returning().exprs(writer.inserted_columns()));
-    let returned = conn.query_all(&statement).await?;
+    let returning = Query::returning().exprs(writer.inserted_columns());
+    let returned = writer.query_all(returning).await?;
     let events = insert_events(entity, &writer.reader().read_all(&returned)?);
     emit(conn, events, Outcome::from_rows(returned, writer.mode)).await
 }
 
 /// Runs an insert without a conflict clause on MySQL, reads its rows back and emits their events.
-async fn run_on_mysql(
-    writer: &Writer<'_>,
-    statement: &InsertStatement,
-    parts: &InsertParts,
-) -> Result<Written<Outcome>, DbErr> {
+async fn run_on_mysql(writer: &Writer<'_>, parts: &InsertParts) -> Result<Written<Outcome>, DbErr> {
     let Writer { conn, entity, .. } = *writer;
-    let inserted = insert_and_read(&writer.reader(), statement, parts).await?;
+    let inserted = insert_and_read(&writer.reader(), &writer.plan.write, parts).await?;
     let events = insert_events(entity, &inserted.rows);
     emit(conn, events, inserted.into_outcome(entity, writer.mode)?).await
 }

@@ -15,15 +15,18 @@
 //! Images come from the stored row, as the statement left it, and never from the model in memory.
 //! MySQL reads the row back with a lock, because a plain read would see the transaction's snapshot.
 //!
-//! Rows that are read before the write are locked, and the write is restricted to their keys, in
-//! their stored form (`capture/data/key.rs`). A row that starts to match in between is not written,
-//! and emits no event.
+//! Invariant: an UPDATE or DELETE takes effect as one statement, with the caller's assignments and
+//! the rows that the caller's filter selects. Only the events are split into chunks. If rows were
+//! read beforehand, `engine/scope.rs` ensures that no others are written. Tested against plain
+//! SeaORM in `tests/programs/together/` and `tests/databases/same_rows/`.
 
 mod delete;
 mod errors;
 mod insert;
 mod mysql_insert;
+mod mysql_update;
 mod resolve;
+mod statement_time;
 mod target;
 mod update;
 mod upsert;
@@ -33,34 +36,27 @@ use std::sync::Arc;
 
 use sea_orm::DbErr;
 
-use self::errors::TooManyRows;
 use self::resolve::{Resolved, ResolvedStatement, resolve};
-use self::writer::{Extent, Writer};
+use self::writer::Writer;
 use super::outcome::Outcome;
 use super::plan::Plan;
-use super::retry::retry_deadlocks;
+use super::retry::{retry_deadlocks, retry_mismatches};
+use super::scope::Scope;
 use super::write::ResultMode;
 use crate::connection::Conn;
 use crate::transaction::Written;
 
 /// Runs a write in several statements, inside a transaction or savepoint.
-///
-/// The first attempt writes all rows with one statement, where `RETURNING` makes that possible. If
-/// the statement returns too many rows to hold in memory, the attempt is rolled back. A second
-/// attempt then locks the rows and writes them in batches.
 pub(super) async fn run(conn: Conn<'_>, plan: Plan, mode: ResultMode) -> Result<Outcome, DbErr> {
     let entity = plan.entity;
     let plan = Arc::new(plan);
-    let run_with = |extent| {
+    let run_with = |scope| {
         let plan = Arc::clone(&plan);
         retry_deadlocks(conn, entity, move |conn| {
-            Box::pin(attempt(conn, plan, mode, extent))
+            Box::pin(attempt(conn, plan, mode, scope))
         })
     };
-    match run_with(Extent::Whole).await {
-        Err(error) if TooManyRows::is(&error) => run_with(Extent::ByKeys).await,
-        outcome => outcome,
-    }
+    retry_mismatches(&entity.table, &plan.write, run_with).await
 }
 
 /// Resolves the schema, writes the rows and emits their events, in the transaction of `conn`.
@@ -68,14 +64,15 @@ async fn attempt(
     conn: Conn<'_>,
     plan: Arc<Plan>,
     mode: ResultMode,
-    extent: Extent,
+    scope: Scope,
 ) -> Result<Written<Outcome>, DbErr> {
     let Resolved {
         cascades,
         statement,
+        locked,
     } = resolve(conn, &plan, mode).await?;
     // The foreign key lookup has taken SQLite's write lock, if there was a change to look up.
-    let conn = if conn.may_be_deferred() && plan.write.parent_change(conn.backend()).is_some() {
+    let conn = if conn.may_be_deferred() && plan.write.parent_change().is_some() {
         conn.with_write_lock()
     } else {
         conn
@@ -85,19 +82,17 @@ async fn attempt(
         entity: plan.entity,
         cascades: cascades.as_deref(),
         mode,
+        plan: &plan,
+        scope,
     };
     let has_no_events = !plan.is_captured && cascades.is_none();
     if has_no_events && writer.can_run_without_capture() {
-        let outcome = writer.run_without_capture(&plan.write).await?;
+        let outcome = writer.run_without_capture().await?;
         return Ok(Written::without_events(outcome));
     }
     match statement {
         ResolvedStatement::Insert(insert) => insert::run(&writer, &insert).await,
-        ResolvedStatement::Update { statement, locked } => {
-            update::run(&writer, statement, extent, locked).await
-        }
-        ResolvedStatement::Delete { statement, locked } => {
-            delete::run(&writer, statement, extent, locked).await
-        }
+        ResolvedStatement::Update(clauses) => update::run(&writer, clauses, locked).await,
+        ResolvedStatement::Delete(clauses) => delete::run(&writer, clauses, locked).await,
     }
 }

@@ -5,14 +5,16 @@ use sea_orm::sea_query::{Expr, ExprTrait, InsertStatement, Query};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, ExecResult, Value};
 
 use super::errors::inserted_row_not_found;
+use super::statement_time::StatementTime;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::engine::find::mysql::Index;
 use crate::capture::engine::find::{Reader, RowOrKey};
 use crate::capture::engine::outcome::Outcome;
-use crate::capture::engine::write::ResultMode;
+use crate::capture::engine::scope::{Mismatch, Scope};
+use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::engine::zero_key::{ZeroKey, reject_replaced_zero};
-use crate::capture::sql::InsertParts;
+use crate::capture::sql::{InsertParts, with_locking_subqueries};
 use crate::connection::backticked;
 use crate::error::Error;
 use crate::sql::Fragment;
@@ -91,7 +93,7 @@ pub(super) enum KeySource {
 /// because generated keys are only consecutive if the statement generates all of its keys.
 pub(super) async fn insert_and_read(
     reader: &Reader<'_>,
-    statement: &InsertStatement,
+    write: &Write,
     parts: &InsertParts,
 ) -> Result<InsertedRows, DbErr> {
     let Reader { conn, entity, .. } = *reader;
@@ -113,16 +115,21 @@ pub(super) async fn insert_and_read(
         }],
     };
     let is_single_group = groups.len() == 1;
+    let time = StatementTime::of(conn, write, !is_single_group).await?;
     let mut inserted = InsertedRows::default();
     for group in groups {
         let result = if is_single_group {
-            conn.execute(statement).await?
+            write.execute(conn).await?
         } else {
-            conn.execute(&build_insert(entity, &parts.columns, group.rows))
+            let insert = build_insert(entity, &parts.columns, group.rows);
+            conn.execute_raw(time.apply(conn.backend().build(&insert), None))
                 .await?
         };
         let rows = match group.key_source {
             KeySource::Explicit(keys) => {
+                if parts.select.is_some() && result.rows_affected() != keys.len() as u64 {
+                    return Err(Mismatch::retry_with(Scope::Original));
+                }
                 check_explicit_keys(reader, &keys, &result).await?;
                 read_by_explicit_keys(reader, &keys).await?
             }
@@ -235,11 +242,12 @@ async fn read_selected_keys(
         .key()
         .map(|column| backticked(column.name))
         .join(", ");
-    let mut query = Fragment::text(format!("WITH `hare_rows` ({columns}) AS ("));
-    query.append(select.clone());
-    query.push(&format!(
-        " LOCK IN SHARE MODE) SELECT {key} FROM `hare_rows`"
+    let mut query = Fragment::text(format!("WITH `hare_rows` ({columns}) AS "));
+    query.append(with_locking_subqueries(
+        select.clone().parenthesized(),
+        conn.backend(),
     ));
+    query.push(&format!(" SELECT {key} FROM `hare_rows`"));
     let rows = conn
         .query_all_raw(query.into_statement(conn.backend()))
         .await?;
@@ -248,7 +256,7 @@ async fn read_selected_keys(
 
 /// Reads the rows with these keys, in the order of the keys. Fails if one is missing.
 async fn read_by_explicit_keys(reader: &Reader<'_>, keys: &[Key]) -> Result<Vec<RowOrKey>, DbErr> {
-    let rows = reader.read_in_order(keys, None).await?;
+    let rows = reader.read_in_order(keys).await?;
     if rows.len() != keys.len() {
         return Err(inserted_row_not_found(reader.entity).into());
     }

@@ -9,22 +9,21 @@
 
 use std::borrow::Cow;
 
-use sea_orm::sea_query::{DeleteStatement, InsertStatement, UpdateStatement};
 use sea_orm::{DbBackend, DbErr};
 
 use super::errors::unsupported_statement;
-use super::target::Target;
+use super::target::target_of;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::find::LockedRows;
 use crate::capture::engine::plan::{CascadeLookup, Plan};
-use crate::capture::engine::write::{ResultMode, Write};
+use crate::capture::engine::write::{Action, ResultMode};
 use crate::capture::schema::catalog::{columns_changed_by_upsert, may_be_referenced};
 use crate::capture::schema::citus::current_layout;
 use crate::capture::schema::lookup::{
     Cascades, acquire_sqlite_write_lock, block_new_foreign_keys, cascades_of_locked,
     check_upsert_and_read_indexes, reject_cascading_upsert,
 };
-use crate::capture::sql::{Conflict, InsertParts};
+use crate::capture::sql::{Clauses, Conflict, InsertParts};
 use crate::connection::{Conn, MysqlIndex};
 use crate::error::Error;
 
@@ -33,25 +32,20 @@ pub(super) struct Resolved<'p> {
     /// The foreign keys that the write triggers, if they lead to captured rows.
     pub(super) cascades: Option<Cow<'p, Cascades>>,
     pub(super) statement: ResolvedStatement<'p>,
+    /// The rows of the statement, if the lookup had to lock them first.
+    pub(super) locked: Option<LockedRows>,
 }
 
-/// The statement of an attempt. `locked` holds its rows if the lookup had to lock them first.
+/// The statement of an attempt.
 pub(super) enum ResolvedStatement<'p> {
     Insert(ResolvedInsert<'p>),
-    Update {
-        statement: &'p UpdateStatement,
-        locked: Option<LockedRows>,
-    },
-    Delete {
-        statement: &'p DeleteStatement,
-        locked: Option<LockedRows>,
-    },
+    Update(&'p Clauses),
+    Delete(&'p Clauses),
 }
 
 /// An insert or upsert that capture supports.
 pub(super) struct ResolvedInsert<'p> {
-    pub(super) statement: &'p InsertStatement,
-    pub(super) parts: InsertParts,
+    pub(super) parts: &'p InsertParts,
     /// The table's indexes. They are only read for an upsert of several rows on MariaDB or MySQL.
     pub(super) indexes: Option<Vec<MysqlIndex>>,
     /// Whether this is an upsert of a table that Citus manages.
@@ -74,16 +68,21 @@ pub(super) async fn resolve<'p>(
             (cascades.map(Cow::Owned), locked)
         }
     };
-    let statement = match &plan.write {
-        Write::Insert(statement) => {
-            ResolvedStatement::Insert(resolve_insert(conn, plan, statement, mode).await?)
+    let statement = match plan.write.action() {
+        Action::Insert(parts) => {
+            ResolvedStatement::Insert(resolve_insert(conn, plan, parts, mode).await?)
         }
-        Write::Update(statement) => ResolvedStatement::Update { statement, locked },
-        Write::Delete(statement) => ResolvedStatement::Delete { statement, locked },
+        Action::OpaqueInsert => {
+            let description = "a REPLACE or an insert with a WITH clause";
+            return Err(unsupported_statement(plan.entity, description).into());
+        }
+        Action::Update(clauses) => ResolvedStatement::Update(clauses),
+        Action::Delete(clauses) => ResolvedStatement::Delete(clauses),
     };
     Ok(Resolved {
         cascades,
         statement,
+        locked,
     })
 }
 
@@ -103,20 +102,13 @@ async fn lock_rows_and_look_up(
     mode: ResultMode,
 ) -> Result<(Option<Cascades>, Option<LockedRows>), DbErr> {
     let entity = plan.entity;
-    let Some(cause) = plan.write.parent_change(conn.backend()) else {
+    let Some((cause, clauses)) = plan.write.parent_change().zip(plan.write.clauses()) else {
         return Ok((None, None));
     };
     if !may_be_referenced(conn, entity, &cause).await? {
         return Ok((None, None));
     }
-    let target = match &plan.write {
-        Write::Update(statement) => Target::of_update(conn, entity, statement),
-        Write::Delete(statement) => Target::of_delete(conn, entity, statement, mode),
-        Write::Insert(_) => None,
-    };
-    let Some(target) = target else {
-        return Ok((plan.look_up_cascades(conn).await?, None));
-    };
+    let target = target_of(conn, plan, clauses, mode)?;
     let locked = target.lock().await?;
     let cascades = cascades_of_locked(conn, entity, cause).await?;
     // Discard `locked` if it was read as keys only and the write cascades. Child rows are found by
@@ -125,17 +117,14 @@ async fn lock_rows_and_look_up(
     Ok((cascades, is_reusable.then_some(locked)))
 }
 
-/// Parses an insert, and rejects it if the rows that it changes cannot be determined.
+/// Rejects an insert if the rows that it changes cannot be determined.
 async fn resolve_insert<'p>(
     conn: Conn<'_>,
     plan: &Plan,
-    statement: &'p InsertStatement,
+    parts: &'p InsertParts,
     mode: ResultMode,
 ) -> Result<ResolvedInsert<'p>, DbErr> {
     let entity = plan.entity;
-    let parts = InsertParts::of(statement, conn.backend()).ok_or_else(|| {
-        unsupported_statement(entity, "a REPLACE or an insert with a WITH clause")
-    })?;
     let is_on_citus = parts.may_update() && current_layout(conn, &entity.table).await?.is_some();
     // Whether `insert::run` reads rows from the entity's table, and not only from `RETURNING`.
     let reads_table = match conn.backend() {
@@ -147,7 +136,7 @@ async fn resolve_insert<'p>(
         return Err(redirected_insert(entity).into());
     }
     if conn.backend() == DbBackend::MySql {
-        reject_upsert_from_select(entity, &parts)?;
+        reject_upsert_from_select(entity, parts)?;
     }
     let is_refusal = |error: &DbErr| matches!(Error::find(error), Some(Error::Unsupported { .. }));
     let check = async |changed: &[String]| {
@@ -155,7 +144,7 @@ async fn resolve_insert<'p>(
         if conn.backend() != DbBackend::Postgres || is_on_citus {
             reject_key_change(entity, changed, is_on_citus)?;
         }
-        check_upsert(conn, entity, &parts, changed).await
+        check_upsert(conn, entity, parts, changed).await
     };
     let indexes = match check(&parts.changed_columns).await {
         // The catalog may show that the offending column keeps its value.
@@ -163,13 +152,12 @@ async fn resolve_insert<'p>(
             // These locks also block new unique indexes.
             acquire_sqlite_write_lock(conn, entity).await?;
             block_new_foreign_keys(conn, entity).await?;
-            let changed = columns_changed_by_upsert(conn, &entity.table, &parts).await?;
+            let changed = columns_changed_by_upsert(conn, &entity.table, parts).await?;
             check(&changed).await?
         }
         result => result?,
     };
     Ok(ResolvedInsert {
-        statement,
         parts,
         indexes,
         is_on_citus,

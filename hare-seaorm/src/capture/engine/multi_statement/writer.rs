@@ -1,19 +1,22 @@
 //! The state and the operations that all kinds of write share during one attempt.
 
-use futures_util::future::BoxFuture;
-use sea_orm::sea_query::{Expr, ReturningClause};
-use sea_orm::{DbBackend, DbErr, QueryResult};
+use sea_orm::sea_query::{Expr, Query, ReturningClause};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, Statement};
 
-use super::errors::TooManyRows;
+use super::target::target_of;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::engine::cascade::{DependentRows, find_dependent_rows};
-use crate::capture::engine::find::keys::chunk_rows;
-use crate::capture::engine::find::{Reader, RowOrKey};
+use crate::capture::engine::cascade::DependentRows;
+use crate::capture::engine::find::keys::key_value_expr;
+use crate::capture::engine::find::{Reader, Spool, Target};
 use crate::capture::engine::mark;
 use crate::capture::engine::outcome::Outcome;
-use crate::capture::engine::write::{ResultMode, Write};
+use crate::capture::engine::plan::Plan;
+use crate::capture::engine::scope::{Counts, Scope, keeps_condition, restrict, row_list};
+use crate::capture::engine::write::ResultMode;
 use crate::capture::schema::lookup::Cascades;
+use crate::capture::sql::Clauses;
 use crate::connection::Conn;
+use crate::error::Error;
 
 /// The context of one attempt at a write, which runs in one transaction or savepoint.
 pub(super) struct Writer<'w> {
@@ -22,6 +25,8 @@ pub(super) struct Writer<'w> {
     /// The foreign keys that the write triggers, if they lead to captured rows.
     pub(super) cascades: Option<&'w Cascades>,
     pub(super) mode: ResultMode,
+    pub(super) plan: &'w Plan,
+    pub(super) scope: Scope,
 }
 
 impl<'w> Writer<'w> {
@@ -50,9 +55,12 @@ impl<'w> Writer<'w> {
             .chain(mark::expr(self.conn, [self.entity]))
     }
 
-    /// Returns the [`mark`] for a statement that also changes the rows of `cascade`.
-    pub(super) fn mark(&self, cascade: &DependentRows) -> Option<Expr> {
-        mark::expr(self.conn, cascade.entities().chain([self.entity]))
+    /// Adds the [`mark`] to a statement that also changes the rows of `cascade`.
+    pub(super) fn marked(&self, statement: Clauses, cascade: &DependentRows) -> Clauses {
+        statement.and_where(mark::expr(
+            self.conn,
+            cascade.entities().chain([self.entity]),
+        ))
     }
 
     /// Returns `true` if `RETURNING` can be used on this database.
@@ -79,63 +87,143 @@ impl<'w> Writer<'w> {
 
     /// Runs a write without capturing it. Requires
     /// [`can_run_without_capture`](Self::can_run_without_capture).
-    pub(super) async fn run_without_capture(&self, write: &Write) -> Result<Outcome, DbErr> {
+    pub(super) async fn run_without_capture(&self) -> Result<Outcome, DbErr> {
         if self.mode != ResultMode::Rows {
-            return Ok(Outcome::from_result(write.execute(self.conn).await?));
+            return Ok(Outcome::from_result(
+                self.plan.write.execute(self.conn).await?,
+            ));
         }
-        let rows = self.query_rows(write.clone(), self.returning()).await?;
+        let rows = self.query_all(self.returning()).await?;
         Ok(Outcome::from_rows(rows, self.mode))
     }
 
-    /// Runs a write with a `RETURNING` clause and returns its rows.
-    ///
-    /// # Errors
-    /// Fails with [`TooManyRows`] if there are more than [`chunk_rows`] rows, so that the write
-    /// can be repeated in batches. The limit does not apply if the caller wants all rows, or needs
-    /// the `ExecResult` of one statement. All rows have to stay in memory in the first case, and
-    /// the write cannot be split in the second.
-    pub(super) async fn query_rows(
+    /// Runs the caller's statement with `returning`, and buffers its rows.
+    pub(super) async fn query_all(
         &self,
-        mut write: Write,
         returning: ReturningClause,
     ) -> Result<Vec<QueryResult>, DbErr> {
-        write.and_where(mark::expr(self.conn, [self.entity]));
-        write.set_returning(returning);
-        if self.mode == ResultMode::Rows || self.needs_result() {
-            return write.query_all(self.conn).await;
-        }
-        let rows = self
-            .conn
-            .query_at_most(write.statement(), chunk_rows())
-            .await?;
-        Ok(rows.ok_or(TooManyRows)?)
+        let sql = self.plan.write.with_returning(returning);
+        self.conn
+            .query_all_raw(sql.into_statement(self.conn.backend()))
+            .await
     }
 
-    /// Returns `true` if a batch of locked rows needs no statement. That is the case for an empty
-    /// batch, unless the caller wants an `ExecResult`, which only running a statement can produce.
-    pub(super) fn can_skip_batch(&self, rows: &[RowOrKey]) -> bool {
-        rows.is_empty() && !self.needs_result()
+    /// Describes the rows to lock before the statement with `clauses` runs.
+    pub(super) fn target(&self, clauses: &'w Clauses) -> Result<Target<'w>, Error> {
+        let mut target = target_of(self.conn, self.plan, clauses, self.mode)?;
+        // Child rows are found by the values that they reference, which need not be in the key.
+        target.reader.whole_rows |= self.cascades.is_some();
+        Ok(target)
     }
 
     /// Locks and reads the captured rows that a write of `rows` will cascade to.
-    ///
-    /// This is not an `async fn`, because the future must not borrow `rows`: `Row` is not `Sync`,
-    /// so such a future would not be `Send`.
-    pub(super) fn find_dependent_rows(
+    pub(super) async fn find_dependent_rows(
         &self,
-        rows: &[RowOrKey],
-    ) -> BoxFuture<'w, Result<DependentRows, DbErr>> {
-        let rows = rows.iter().filter_map(RowOrKey::row);
-        find_dependent_rows(self.cascades, self.conn, rows)
+        rows: &mut Spool,
+    ) -> Result<DependentRows, DbErr> {
+        match self.cascades {
+            Some(cascades) => {
+                Box::pin(cascades.find_dependent_rows(self.conn, self.entity, rows)).await
+            }
+            None => Ok(DependentRows::default()),
+        }
     }
-}
 
-/// How an attempt runs an UPDATE or DELETE.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Extent {
-    /// Write all rows with one statement where `RETURNING` provides what the events need. This can
-    /// fail with [`TooManyRows`].
-    Whole,
-    /// Lock the rows first, and write them in batches of keys.
-    ByKeys,
+    /// Returns the caller's statement, restricted to the `locked` rows if the [`Scope`] says so.
+    pub(super) fn scoped(&self, clauses: &Clauses, locked: &mut Spool) -> Result<Clauses, Error> {
+        if self.scope == Scope::Original {
+            return Ok(clauses.clone());
+        }
+        let (entity, backend) = (self.entity, self.conn.backend());
+        let columns = entity.key().map(|column| Expr::col(column.name)).collect();
+        let keys = locked.keys(0..locked.len())?.into_iter();
+        let values = keys.map(|key| key_value_expr(entity, &key)).collect();
+        let keeps_condition = keeps_condition(&clauses.filter, backend);
+        restrict(
+            clauses,
+            &entity.table,
+            row_list(backend, columns, values),
+            keeps_condition,
+            backend,
+        )
+    }
+
+    /// Runs an UPDATE or DELETE without `RETURNING`.
+    pub(super) async fn execute(&self, statement: Clauses) -> Result<Outcome, DbErr> {
+        let statement = statement.into_sql(None).into_statement(self.conn.backend());
+        Ok(Outcome::from_result(
+            self.conn.execute_raw(statement).await?,
+        ))
+    }
+
+    /// Collects the facts by which the `outcome` of [`execute`](Self::execute) is verified.
+    pub(super) fn counts(
+        &self,
+        clauses: &'w Clauses,
+        locked: &Spool,
+        outcome: &Outcome,
+        cascade: &DependentRows,
+    ) -> Counts<'w> {
+        Counts {
+            backend: self.conn.backend(),
+            table: &self.entity.table,
+            filter: &clauses.filter,
+            locked: locked.len() as u64,
+            affected: outcome.affected,
+            cascades_to_itself: cascade.includes_own_table,
+        }
+    }
+
+    /// Runs an UPDATE or DELETE with `RETURNING`, and decodes its rows with `reader`.
+    pub(super) async fn query(
+        &self,
+        statement: Clauses,
+        reader: Reader<'_>,
+    ) -> Result<(Spool, Outcome), DbErr> {
+        let Self { conn, entity, .. } = *self;
+        let backend = conn.backend();
+        let returning = if backend == DbBackend::Postgres && !statement.is_selectable() {
+            // An unqualified column could also belong to a table of the `FROM` clause.
+            let qualifier = self.plan.write.qualifier();
+            let columns = entity.columns_to_read(reader.whole_rows);
+            Query::returning().exprs(
+                columns.map(|column| column.cast_for_select(column.aliased_expr(Some(&qualifier)))),
+            )
+        } else {
+            entity.returning(backend, reader.whole_rows)
+        };
+        let is_buffered = self.mode == ResultMode::Rows || statement.filter.names_one_key(entity);
+        let statement = statement.into_sql(Some(returning)).into_statement(backend);
+        let (mut rows, mut outcome) = (Spool::default(), Outcome::default());
+        if is_buffered {
+            let returned = conn.query_all_raw(statement).await?;
+            rows.extend(reader.read_all(&returned)?);
+            outcome = Outcome::from_rows(returned, self.mode);
+        } else {
+            let mut add = |row| reader.read(&row).map(|row| rows.push(row));
+            conn.for_each_row(statement, &mut add).await?;
+            outcome.affected = rows.len() as u64;
+        }
+        outcome.result = self.last_exec_result().await?;
+        Ok((rows, outcome))
+    }
+
+    /// Returns the `ExecResult` of the write with `RETURNING` that has just run on SQLite, or
+    /// `None` if the caller does not need it. The result is always `None` on PostgreSQL.
+    ///
+    /// SQLite [keeps the row count][changes] until the next `INSERT`, `UPDATE` or `DELETE`, so a
+    /// statement that does nothing reports it. That cannot be a `SELECT`, because sqlx reports zero
+    /// for [read-only statements][readonly] from 0.9.1 on.
+    ///
+    /// [changes]: https://www.sqlite.org/c3ref/changes.html
+    /// [readonly]: https://www.sqlite.org/c3ref/stmt_readonly.html
+    async fn last_exec_result(&self) -> Result<Option<ExecResult>, DbErr> {
+        if !self.needs_result() {
+            return Ok(None);
+        }
+        // No other connection sees the `temp` schema, so this takes no lock.
+        let no_op = "DROP INDEX IF EXISTS temp.hare_no_such_index";
+        let no_op = Statement::from_string(DbBackend::Sqlite, no_op);
+        self.conn.execute_raw(no_op).await.map(Some)
+    }
 }

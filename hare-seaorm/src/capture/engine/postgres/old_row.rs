@@ -1,4 +1,4 @@
-//! SQL that makes a PostgreSQL upsert return the old version of each row that it updates.
+//! SQL that makes a PostgreSQL upsert or UPDATE return the old version of each row that it updates.
 //!
 //! Before version 18, `RETURNING` can only return the new version of a row. The workaround relies
 //! on the order in which an upsert processes each conflicting row: it locks the row, evaluates the
@@ -12,9 +12,14 @@
 //! If a trigger skips an update, `RETURNING` is not evaluated for that row, and the saved value is
 //! still there for the next row. A second setting, `hare_seaorm.row`, therefore identifies the row
 //! that the value belongs to.
+//!
+//! An UPDATE saves the row in its `SET` clause. The executor computes a row's new values, writes
+//! the row and evaluates `RETURNING` before it fetches the next row. After a concurrent update, it
+//! computes the values again from the latest version (see "EvalPlanQual" in
+//! <https://github.com/postgres/postgres/blob/master/src/backend/executor/README>). The statement
+//! thus keeps its own plan, and needs neither a join nor a unique key.
 
-use sea_orm::sea_query::audit::AuditTrait;
-use sea_orm::sea_query::{Expr, InsertStatement, PostgresQueryBuilder, Query};
+use sea_orm::sea_query::{Expr, PostgresQueryBuilder, Query};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
@@ -26,9 +31,9 @@ use crate::capture::sql::quoted;
 /// existed.
 pub(crate) const PLACEHOLDER_IMAGE: &str = "'1'";
 
-/// The two expressions that pass a value from an old row to the upsert's `RETURNING` clause.
+/// The two expressions that pass a value from an old row to the write's `RETURNING` clause.
 pub(crate) struct OldRowSql {
-    /// A condition for `DO UPDATE` that saves the value. It is always true.
+    /// A condition that saves the value. It is always true.
     pub(crate) condition: String,
     /// An expression for `RETURNING`. It evaluates to the saved value as text for an updated row,
     /// and to an empty string for an inserted row.
@@ -36,12 +41,22 @@ pub(crate) struct OldRowSql {
 }
 
 impl OldRowSql {
-    /// Returns the expressions that save and return `image`.
+    /// Returns the expressions that save and return `image` in an UPDATE.
+    pub(crate) fn of_update(image: &str) -> Self {
+        Self {
+            condition: format!(
+                "set_config('hare_seaorm.row_before', CAST({image} AS text), true) IS NOT NULL"
+            ),
+            returning: "current_setting('hare_seaorm.row_before', true)".to_owned(),
+        }
+    }
+
+    /// Returns the expressions that save and return `image` in an upsert.
     ///
     /// `image` is SQL that may read the old row. It must never evaluate to an empty string, which
-    /// marks an inserted row. `table` comes from [`upsert_table`], and `assignments` are those of
+    /// marks an inserted row. `table` is the quoted name or alias, and `assignments` are those of
     /// `DO UPDATE`.
-    pub(crate) fn of(
+    pub(crate) fn of_upsert(
         entity: &AnyEntity,
         table: &str,
         assignments: &[Assignment],
@@ -58,18 +73,20 @@ impl OldRowSql {
                 Some((predicted, format!("{table}.{}", quoted(column.name))))
             })
             .unzip();
+        let Self {
+            condition,
+            returning,
+        } = Self::of_update(image);
         Self {
             condition: format!(
-                "set_config('hare_seaorm.row', {}, true) IS NOT NULL AND \
-                 set_config('hare_seaorm.row_before', CAST({image} AS text), true) IS NOT NULL",
+                "set_config('hare_seaorm.row', {}, true) IS NOT NULL AND {condition}",
                 row_identity(predicted_key)
             ),
             // `concat` evaluates its arguments in order, so `hare_seaorm.row` is read before it is
             // cleared.
             returning: format!(
                 "concat(CASE current_setting('hare_seaorm.row', true) WHEN {} \
-                 THEN current_setting('hare_seaorm.row_before', true) END, \
-                 set_config('hare_seaorm.row', '', true))",
+                 THEN {returning} END, set_config('hare_seaorm.row', '', true))",
                 row_identity(returned_key)
             ),
         }
@@ -101,20 +118,9 @@ fn value_after_update(table: &str, column: &Column, assignments: &[Assignment]) 
     (assignment.expr.as_str().trim() == excluded).then_some(excluded)
 }
 
-/// Returns the quoted name by which the expressions of an upsert refer to its target table.
+/// Returns SQL for a JSON object that holds `columns` of the old row, keyed by field name.
 ///
-/// The name is taken from the statement, which may target a different table than the entity's. The
-/// entity's table is the default if the statement cannot be analysed.
-pub(crate) fn upsert_table(entity: &AnyEntity, statement: &InsertStatement) -> String {
-    let audit = statement.audit().ok();
-    let target = audit.as_ref().and_then(|audit| audit.requests.first());
-    let name = target.map(|request| request.schema_table.1.to_string());
-    quoted(name.as_deref().unwrap_or(&entity.table.table))
-}
-
-/// Returns SQL for a JSON object that holds `columns` of the conflicting row, keyed by field name.
-///
-/// `table` comes from [`upsert_table`]. `encode` receives SQL for a column's [`old_value`], and
+/// `table` is the quoted name or alias. `encode` receives SQL for a column's [`old_value`], and
 /// returns SQL for its JSON form. Returns `None` if a column has no model field or cannot be
 /// encoded.
 pub(crate) fn image<'c>(
@@ -133,7 +139,7 @@ pub(crate) fn image<'c>(
     ))
 }
 
-/// Returns SQL for a column of the conflicting row, in the form that the model reads.
+/// Returns SQL for a column of the old row, in the form that the model reads.
 pub(crate) fn old_value(table: &str, column: &Column) -> Option<String> {
     let stored = Expr::cust(format!("{table}.{}", quoted(column.name)));
     // To get the expression as text, render it as a SELECT and remove the keyword.

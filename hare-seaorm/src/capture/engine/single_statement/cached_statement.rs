@@ -59,8 +59,7 @@ impl CachedStatement {
         let event_rows = select_all_events(entity, &target, &write.returned, &captured)?;
 
         let aliases: Vec<String> = write.returned.aliases().collect();
-        let mut sql = write.leading_ctes;
-        sql.push(&format!(
+        let mut sql = Template::from_text(format!(
             "\"hare_written\" ({}{}) AS (",
             aliases.join(", "),
             write.extra_aliases

@@ -35,7 +35,7 @@ pub(super) struct EventSpec {
     pub(super) changed: Option<Changed>,
     /// A condition on `hare_written` that selects the rows with this operation. `None` selects all.
     pub(super) row_filter: Option<&'static str>,
-    /// The before image, if the write returns it as JSON. Only an upsert does.
+    /// The before image, if the write returns it as JSON.
     pub(super) before: Option<JsonImage>,
     /// The conditions of `skip_unchanged`. `None` if every row with this operation gets an event.
     pub(super) changes: Option<ChangeConditions>,

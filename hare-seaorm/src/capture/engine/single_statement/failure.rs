@@ -7,7 +7,6 @@ use super::cache::StatementCache;
 use super::event::insert_start;
 use super::key_change;
 use super::request::Attempt;
-use super::rewrite::KEY_CHANGED;
 use super::table::TableKind;
 use super::target::declared_name;
 use crate::capture::data::any_entity::AnyEntity;
@@ -15,8 +14,7 @@ use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::engine::emit::WRITING_EVENT;
 use crate::connection::{Conn, Kind};
 use crate::error::{
-    Error, ErrorLocation, error_location, is_rejected_by_extension, is_unknown_setting,
-    is_unsupported_in_cte,
+    Error, ErrorLocation, error_location, is_rejected_by_extension, is_rejected_by_rule,
 };
 
 /// The fix for a table that an extension manages.
@@ -25,9 +23,8 @@ pub(crate) const PORTABLE_HINT: &str = "set `strategy = \"portable\"` in `#[hare
 
 /// Handles the `error` of the statement `sql`.
 ///
-/// The multi-statement strategy avoids two errors. One occurs if the table has rules or is a view,
-/// which is then recorded in `cache`. The other occurs if another transaction changed the key of a
-/// matching row. On a pool, both lead to [`Attempt::Fallback`].
+/// The multi-statement strategy avoids the error for a table with rules, which is then recorded in
+/// `cache`. On a pool, it leads to [`Attempt::Fallback`].
 ///
 /// # Errors
 /// - If the multi-statement strategy avoids the error but `conn` is a transaction, returns
@@ -43,14 +40,17 @@ pub(super) fn fall_back_or_fail(
     sql: &str,
     error: DbErr,
 ) -> Result<Attempt, DbErr> {
-    if is_unsupported_in_cte(&error) {
+    if is_rejected_by_rule(&error) {
         cache.set_table_kind(TableKind::HasRules);
-        let reason = "the table now has rules or was replaced by a view";
-        return fall_back_on_pool(conn, "a captured write", reason, error);
-    }
-    if is_unknown_setting(&error, KEY_CHANGED) {
-        let reason = "another transaction changed the key of a matching row";
-        return fall_back_on_pool(conn, "an update", reason, error);
+        if matches!(conn.kind(), Kind::Pool(_)) {
+            return Ok(Attempt::Fallback);
+        }
+        // A transaction cannot fall back, because the failed statement has aborted it.
+        return Err(DbErr::from(Error::Retryable {
+            what: "a captured write",
+            reason: "the table now has rules; roll back and retry the transaction".to_owned(),
+            source: Some(error),
+        }));
     }
     if let Some(refusal) = key_change::refusal(entity, &error) {
         return Err(refusal.into());
@@ -67,25 +67,6 @@ pub(super) fn fall_back_or_fail(
         Some(outbox) => Err(Error::writing_to(&outbox.table.table, WRITING_EVENT, error).into()),
         None => Err(error),
     }
-}
-
-/// Returns [`Attempt::Fallback`] on a pool, and [`Error::Retryable`] in a transaction.
-///
-/// A transaction cannot fall back, because the failed statement has aborted it.
-fn fall_back_on_pool(
-    conn: Conn<'_>,
-    what: &'static str,
-    reason: &str,
-    error: DbErr,
-) -> Result<Attempt, DbErr> {
-    if matches!(conn.kind(), Kind::Pool(_)) {
-        return Ok(Attempt::Fallback);
-    }
-    Err(DbErr::from(Error::Retryable {
-        what,
-        reason: format!("{reason}; roll back and retry the transaction"),
-        source: Some(error),
-    }))
 }
 
 /// Returns the outbox or history table whose INSERT made the statement `sql` fail, if any did.

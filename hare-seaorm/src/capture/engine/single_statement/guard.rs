@@ -81,7 +81,7 @@ pub(super) async fn fired_silently(conn: Conn<'_>, request: &Request<'_>) -> Res
 fn guard_condition(request: &Request<'_>) -> Option<Expr> {
     let cause = request
         .write
-        .parent_change(DbBackend::Postgres)
+        .parent_change()
         .filter(|_| request.checks_cascades)?;
     Some(no_cascade_condition(request.entity, &cause))
 }

@@ -3,14 +3,12 @@
 //! PostgreSQL builds the events, so the library never sees them. It checks the JSON values that the
 //! caller's statement binds instead.
 
-use sea_orm::sea_query::Expr;
-use sea_orm::{DbBackend, Value};
+use sea_orm::Value;
 
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::operation::Operation;
 use crate::capture::data::options::{EnvelopeForm, Payload};
-use crate::capture::engine::assignments::assigned_expr;
-use crate::capture::engine::write::Write;
-use crate::capture::sql::InsertParts;
+use crate::capture::engine::write::{Action, Write};
 use crate::error::Error;
 use crate::json::{EncodeError, MAX_JSON_DEPTH, check_depth, write_value};
 
@@ -35,7 +33,7 @@ pub(super) fn check_json_depth(
     parameters: &[Value],
 ) -> Result<(), Error> {
     // Events that hold only keys contain no documents, and a DELETE stores none.
-    if entity.payload == Payload::Keys || matches!(write, Write::Delete(_)) {
+    if entity.payload == Payload::Keys || write.operation == Operation::Delete {
         return Ok(());
     }
     for parameter in parameters {
@@ -81,26 +79,23 @@ fn check_document(entity: &AnyEntity, document: &Value) -> Result<(), DepthViola
 ///
 /// The list is empty if there are none, or if they cannot be determined from the statement.
 fn fields_set_to(entity: &AnyEntity, write: &Write, value: &Value) -> Vec<&'static str> {
-    match write {
-        Write::Insert(statement) => {
-            let Some(insert) = InsertParts::of(statement, DbBackend::Postgres) else {
-                return Vec::new();
+    match write.action() {
+        Action::Insert(insert) => entity.fields_where(|column| {
+            let Some(index) = insert.position(column.name) else {
+                return false;
             };
-            entity.fields_where(|column| {
-                let Some(index) = insert.position(column.name) else {
-                    return false;
-                };
-                insert
-                    .rows
-                    .iter()
-                    .flatten()
-                    .filter_map(|row| row.get(index))
-                    .any(|expr| expr.parameters().contains(value))
-            })
-        }
-        Write::Update(statement) => entity.fields_where(|column| {
-            matches!(assigned_expr(statement, column), Some(Expr::Value(bound)) if bound == value)
+            insert
+                .rows
+                .iter()
+                .flatten()
+                .filter_map(|row| row.get(index))
+                .any(|expr| expr.parameters().contains(value))
         }),
-        Write::Delete(_) => Vec::new(),
+        Action::Update(_) => entity.fields_where(|column| {
+            write
+                .assignment(column)
+                .is_some_and(|assignment| assignment.value.as_ref() == Some(value))
+        }),
+        Action::OpaqueInsert | Action::Delete(_) => Vec::new(),
     }
 }

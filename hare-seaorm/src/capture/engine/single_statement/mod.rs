@@ -34,6 +34,7 @@ mod outbox_columns;
 mod request;
 mod returned;
 mod rewrite;
+mod saved_row;
 mod shape;
 mod table;
 mod target;
@@ -41,7 +42,7 @@ mod template;
 pub(crate) mod trigger_event;
 mod unchanged;
 
-use sea_orm::{ConnectionTrait, DbBackend, DbErr};
+use sea_orm::{ConnectionTrait, DbErr};
 
 use self::assemble::{AssembledStatement, assemble};
 use self::cache::StatementCache;
@@ -50,8 +51,9 @@ use self::json_depth::check_json_depth;
 use self::shape::StatementShape;
 use self::table::TableKind;
 use super::outcome::Outcome;
-use super::write::{ResultMode, Write};
+use super::write::ResultMode;
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::operation::Operation;
 use crate::capture::schema::catalog::may_change_a_key;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::upsert_may_cascade;
@@ -81,8 +83,9 @@ pub(super) async fn run(conn: Conn<'_>, request: &Request<'_>) -> Result<Attempt
         return Ok(Attempt::Fallback);
     }
 
-    let (text, parameters) = request.write.render(DbBackend::Postgres).into_parts();
-    check_json_depth(entity, request.write, &parameters)?;
+    let body = &request.write.body;
+    let (text, parameters) = (body.as_str().to_owned(), body.parameters());
+    check_json_depth(entity, request.write, parameters)?;
 
     let shape = StatementShape::new(conn, request, table_kind, text).await;
     let Some(cached) = cache.get_or_build(shape, request) else {
@@ -96,7 +99,7 @@ pub(super) async fn run(conn: Conn<'_>, request: &Request<'_>) -> Result<Attempt
         return Ok(Attempt::Fallback);
     }
 
-    let assembled = assemble(conn, entity, &cached, &parameters)?;
+    let assembled = assemble(conn, entity, &cached, parameters)?;
     if assembled.exceeds_bind_limit() {
         return Ok(Attempt::Fallback);
     }
@@ -136,7 +139,7 @@ pub(super) fn expects_no_cascade(conn: Conn<'_>, entity: &AnyEntity, cause: &Par
 /// DELETE could still fire the table's statement-level triggers.
 fn is_cascading_delete(request: &Request<'_>, cache: &StatementCache) -> bool {
     request.checks_cascades
-        && matches!(request.write, Write::Delete(_))
+        && request.write.operation == Operation::Delete
         && cache.cascades_on_delete()
 }
 

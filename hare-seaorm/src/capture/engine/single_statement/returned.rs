@@ -19,7 +19,7 @@ pub(super) struct ReturnedColumns<'e> {
     written: Vec<&'e Column>,
     /// The columns that are returned for [`RowVersion::Old`]. Empty unless the write is an UPDATE
     /// whose events have a before image, or whose old and new rows are compared.
-    pub(super) old: Vec<&'e Column>,
+    old: Vec<&'e Column>,
 }
 
 /// A version of a row that the write returns.
@@ -65,20 +65,17 @@ impl<'e> ReturnedColumns<'e> {
 
     /// Returns the write's `RETURNING` clause: the written columns, the old columns, then `extra`.
     ///
-    /// `written_expr` and `old_expr` return the expression for one column. `old_expr` also receives
-    /// the column's index among the old columns.
+    /// `written_expr` returns the expression for a written column. Old columns need PostgreSQL 18.
     pub(super) fn returning_clause(
         &self,
         written_expr: impl Fn(&Column) -> Expr,
-        old_expr: impl Fn(usize, &Column) -> Expr,
         extra: Option<Expr>,
     ) -> ReturningClause {
         let written = self.written.iter().map(|column| written_expr(column));
         let old = self
             .old
             .iter()
-            .enumerate()
-            .map(|(index, column)| old_expr(index, column));
+            .map(|column| column.cast_for_select(column.aliased_expr(Some("old"))));
         Query::returning().exprs(written.chain(old).chain(extra))
     }
 

@@ -40,14 +40,12 @@ enum Slot {
 }
 
 impl Template {
-    /// Creates a template from a part of the caller's statement.
-    ///
-    /// The parameters of `sql` must be consecutive parameters of the caller's statement, starting
-    /// at `first_index`. Their current values are not stored.
-    pub(super) fn from_caller_sql(sql: &Fragment, first_index: usize) -> Self {
+    /// Creates a template from SQL that has the parameters of the caller's statement, in the same
+    /// order. Their current values are not stored.
+    pub(super) fn from_caller_sql(sql: &Fragment) -> Self {
         Self {
             text: sql.as_str().to_owned(),
-            slots: (first_index..first_index + sql.parameters().len())
+            slots: (0..sql.parameters().len())
                 .map(Slot::CallerParameter)
                 .collect(),
         }
@@ -219,14 +217,14 @@ mod tests {
         }
         template.push_headers();
         template.push(", ");
-        template.append(Template::from_caller_sql(&Fragment::value(7), 1));
+        template.append(Template::from_caller_sql(&Fragment::value(7)));
         let metadata = EventMetadata {
             occurred_at: "1".to_owned(),
             headers: "{}".to_owned(),
             has_transaction_id: false,
         };
         let statement = template
-            .bind(&[5.into(), 6.into()], &metadata)
+            .bind(&[6.into()], &metadata)
             .into_statement(DbBackend::Postgres);
         assert_eq!(statement.sql, "SELECT 'it''s', $1, $2, $3");
         assert_eq!(

@@ -12,12 +12,12 @@ use crate::capture::engine::plan::Plan;
 use crate::capture::engine::run::{Handled, run};
 use crate::capture::engine::uncaptured::{self, StatementOutput};
 use crate::capture::engine::write::{ResultMode, Write};
-use crate::capture::engine::written_tables::{check_written_tables, tables_of};
+use crate::capture::engine::written_tables::check_query;
 use crate::capture::schema::registry::resolve_table;
 use crate::connection::{Conn, DataStatement};
 use crate::context::is_capture_off;
 use crate::error::Error;
-use crate::sql::returning_clause;
+use crate::sql::Fragment;
 
 /// A connection wrapper that captures inserts, updates and deletes, and passes all other statements
 /// through.
@@ -92,14 +92,23 @@ impl<'a> CapturingConnection<'a> {
             return Ok(Handled::Passthrough);
         }
         let is_from_builder = matches!(self.source, EntitySource::Builder { .. });
-        if is_capture_off() {
-            return Box::pin(self.run_without_capture(statement, is_from_builder, returns)).await;
+        if !is_from_builder && !self.conn.captures_statements() {
+            return Ok(Handled::Passthrough);
         }
-        // Check the written tables even for a `SELECT`. Its `WITH` clause may write captured rows.
-        let table = check_written_tables(self.conn, statement, is_from_builder).await?;
-        let Some(mut write) = Write::of(statement) else {
+        let Some(mut write) = Write::of(statement, self.conn.backend()) else {
+            // The `WITH` clause of a query may write captured rows.
+            if capture_off::checks_with_clauses(self.conn) {
+                check_query(self.conn, statement).await?;
+            }
             return Ok(Handled::Passthrough);
         };
+        if capture_off::checks_with_clauses(self.conn) {
+            write.check_with_clause(self.conn, is_from_builder).await?;
+        }
+        if is_capture_off() {
+            return Box::pin(self.run_without_capture(write, returns)).await;
+        }
+        let table = write.tables.first().cloned();
         let (entity, mode) = match (self.source, table) {
             (EntitySource::Builder { entity, mode }, _) => (entity, mode),
             (EntitySource::Table, None) => return Ok(Handled::Passthrough),
@@ -111,12 +120,12 @@ impl<'a> CapturingConnection<'a> {
                 None => return self.run_on_uncaptured_table(name, write, returns).await,
             },
         };
+        let has_returning = !write.returning.is_empty();
         let mut returning_check = Ok(());
         if !is_from_builder {
-            // Name the table as the entity does. The statement may say `public.loan` where the
-            // entity says `loan`, or vice versa.
-            write.set_table(entity.table_ref.clone());
-            if returns == ReturnKind::Rows {
+            // The statement may say `public.loan` where the entity says `loan`, or vice versa.
+            write.tables[0].clone_from(&entity.table);
+            if returns == ReturnKind::Rows && has_returning {
                 returning_check = check_returning(entity, &write, self.conn.backend());
             }
         }
@@ -131,6 +140,10 @@ impl<'a> CapturingConnection<'a> {
                 let outcome = run(self.conn, plan, mode).await?;
                 StatementOutput::Result(outcome.into_result(self.conn).await?)
             }
+            ReturnKind::Rows if !has_returning => {
+                run(self.conn, plan, ResultMode::Count).await?;
+                StatementOutput::Rows(Vec::new())
+            }
             ReturnKind::Rows => {
                 StatementOutput::Rows(run(self.conn, plan, ResultMode::Rows).await?.rows)
             }
@@ -141,26 +154,18 @@ impl<'a> CapturingConnection<'a> {
     /// Implements [`run`](Self::run) inside `without_capture`.
     async fn run_without_capture(
         &self,
-        statement: DataStatement<'_>,
-        is_from_builder: bool,
+        write: Write,
         returns: ReturnKind,
     ) -> Result<Handled<StatementOutput>, DbErr> {
         let conn = self.conn;
-        capture_off::reject_unmarkable_with_clause(conn, statement, is_from_builder).await?;
-        let Some(write) = Write::of(statement) else {
-            return Ok(Handled::Passthrough);
-        };
         let table = match self.source {
-            EntitySource::Builder { entity, .. } => Some(entity.table.clone()),
-            EntitySource::Table if conn.captures_statements() => {
-                tables_of(statement, conn.backend()).into_iter().next()
-            }
-            EntitySource::Table => None,
+            EntitySource::Builder { entity, .. } => Some(&entity.table),
+            EntitySource::Table => write.tables.first(),
         };
         let Some(table) = table else {
             return Ok(Handled::Passthrough);
         };
-        let output = capture_off::run(conn, &table, write, returns == ReturnKind::Rows).await?;
+        let output = capture_off::run(conn, table, &write, returns == ReturnKind::Rows).await?;
         Ok(output.map_or(Handled::Passthrough, Handled::Captured))
     }
 
@@ -192,11 +197,7 @@ impl<'a> CapturingConnection<'a> {
 /// the entity. The caller of a statement with a custom clause, such as `RETURNING id + 1`, would
 /// therefore receive values that it did not request.
 fn check_returning(entity: &AnyEntity, write: &Write, backend: DbBackend) -> Result<(), Error> {
-    let requested = match write {
-        Write::Insert(statement) => returning_clause(statement, backend),
-        Write::Update(statement) => returning_clause(statement, backend),
-        Write::Delete(statement) => returning_clause(statement, backend),
-    };
+    let requested = write.returning.as_str().trim_end();
     let with_enum_cast = |column: &Column| column.returning_enum_expr(backend);
     let with_all_casts = |column: &Column| column.unnamed_returning_expr(backend);
     let supported = [
@@ -207,10 +208,7 @@ fn check_returning(entity: &AnyEntity, write: &Write, backend: DbBackend) -> Res
         // All columns, with a cast only on enums.
         Query::returning().exprs(entity.columns.iter().map(with_enum_cast)),
     ];
-    // Compare the clauses as rendered SQL. sea-query renders a clause only as part of a statement,
-    // so attach each supported clause to a dummy `DELETE`.
-    let mut scratch = Query::delete().from_table(entity.table_ref.clone()).take();
-    let is_requested = |clause| returning_clause(&*scratch.returning(clause), backend) == requested;
+    let is_requested = |clause| Fragment::of_returning(clause, backend).as_str() == requested;
     if supported.into_iter().any(is_requested) {
         return Ok(());
     }

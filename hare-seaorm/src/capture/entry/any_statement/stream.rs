@@ -12,12 +12,11 @@ use sea_orm::{
 
 use crate::capture::data::table_name::TableName;
 use crate::capture::engine::mark::may_have_triggers;
-use crate::capture::engine::write::Write;
-use crate::capture::engine::written_tables::{check_with_clause, tables_of, target_table_count};
+use crate::capture::engine::write::{Action, Write};
+use crate::capture::engine::written_tables::{check_with_clause, tables_of};
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::cascades_of_uncaptured;
 use crate::capture::schema::registry;
-use crate::capture::sql::InsertParts;
 use crate::connection::{Conn, Connection, Transaction, downcast_statement};
 use crate::context::is_capture_off;
 use crate::error::Error;
@@ -89,12 +88,15 @@ where
 {
     let backend = ConnectionTrait::get_database_backend(db);
     let data_statement = downcast_statement(statement);
-    let tables = data_statement.map_or(Vec::new(), |statement| tables_of(statement, backend));
+    let write = data_statement.and_then(|statement| Write::of(statement, backend));
+    let parent_change = write.as_ref().map(change_to_existing_rows);
+    let (tables, target_count) = match (write, data_statement) {
+        (Some(write), _) => (write.tables, 1),
+        (None, Some(query)) => (tables_of(query, backend), 0),
+        (None, None) => (Vec::new(), 0),
+    };
     // Any written table beyond the statement's target belongs to a `WITH` clause.
-    let has_writing_cte = tables.len() > data_statement.map_or(0, target_table_count);
-    let parent_change = data_statement
-        .and_then(Write::of)
-        .map(|write| change_to_existing_rows(&write, backend));
+    let has_writing_cte = tables.len() > target_count;
     let statement = backend.build(statement);
     Box::pin(async move {
         // A stream cannot set a mark, so capture triggers would ignore `without_capture`.
@@ -111,15 +113,12 @@ where
 }
 
 /// Returns what `write` may do to rows that foreign keys reference.
-fn change_to_existing_rows(write: &Write, backend: DbBackend) -> ParentChange {
-    match write {
-        Write::Insert(statement) => match InsertParts::of(statement, backend) {
-            Some(parts) => ParentChange::update_of(&parts.changed_columns),
-            // The statement may be a `REPLACE`, which deletes the rows that it conflicts with.
-            None => ParentChange::Delete,
-        },
-        _ => write
-            .parent_change(backend)
+fn change_to_existing_rows(write: &Write) -> ParentChange {
+    match write.action() {
+        Action::Insert(parts) => ParentChange::update_of(&parts.changed_columns),
+        Action::OpaqueInsert => ParentChange::Delete,
+        Action::Update(_) | Action::Delete(_) => write
+            .parent_change()
             .unwrap_or(ParentChange::Update(Vec::new())),
     }
 }

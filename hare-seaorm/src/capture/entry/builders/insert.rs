@@ -129,12 +129,11 @@ macro_rules! shared_methods {
             C: ConnectionTrait,
             A: 'a,
         {
-            let statement = self.inner.as_query().clone();
+            let write = Write::insert(self.inner.as_query(), db.get_database_backend());
             Box::pin(async move {
                 if self.is_empty() {
                     return Ok(0);
                 }
-                let write = Write::Insert(statement);
                 match count(Conn::new(db), A::Entity::captured(), write).await? {
                     Handled::Captured(affected) => Ok(affected),
                     Handled::Passthrough => self.inner.exec_without_returning(db).await,
@@ -303,12 +302,11 @@ where
         C: ConnectionTrait,
         A: 'a,
     {
-        let statement = self.inner.as_query().clone();
+        let write = Write::insert(self.inner.as_query(), db.get_database_backend());
         Box::pin(async move {
             if self.is_empty {
                 return Ok(TryInsertResult::Empty);
             }
-            let write = Write::Insert(statement);
             match count(Conn::new(db), A::Entity::captured(), write).await? {
                 Handled::Captured(affected) => Ok(TryInsertResult::Inserted(affected)),
                 Handled::Passthrough => self.inner.exec_without_returning(db).await,

@@ -117,15 +117,16 @@ async fn current_version(conn: Conn<'_>) -> Result<Option<Version>, DbErr> {
     }
 }
 
-/// Computes the version from the catalog rows of foreign keys, tables and columns. It hashes the
-/// `xmin` of each row: the id of the transaction that last wrote it. Any DDL that rewrites one of
-/// the rows therefore changes the version.
+/// Computes the version from the catalog rows of foreign keys, policies, tables and columns. It
+/// hashes the `xmin` of each row: the id of the transaction that last wrote it. Any DDL that
+/// rewrites one of the rows therefore changes the version.
 async fn postgres_version(conn: Conn<'_>) -> Result<Option<Version>, DbErr> {
     let sql = "\
         SELECT concat_ws('/', current_database(), pg_catalog.pg_postmaster_start_time(), \
             current_setting('port'), current_schemas(true), \
             current_setting('session_replication_role')), \
             concat_ws('/', k.count, k.sum, k.max, \
+            (SELECT sum(hashint8(xmin::text::bigint)) FROM pg_catalog.pg_policy), \
             (SELECT sum(hashint8(xmin::text::bigint)) FROM pg_catalog.pg_class \
                 WHERE relkind IN ('r', 'p', 'v')), \
             (SELECT sum(hashint8(xmin::text::bigint)) FROM pg_catalog.pg_attribute \

@@ -103,7 +103,9 @@ async fn read_postgres(conn: Conn<'_>, filter: &str) -> Result<Vec<ForeignKey>, 
                 WHEN 'text'::regtype THEN (SELECT 'text' FROM pg_catalog.pg_attribute \
                     WHERE attrelid = k.conrelid AND attnum = x.own \
                         AND atttypid NOT IN ('text'::regtype, 'varchar'::regtype)) END, \
-            EXISTS (SELECT FROM pg_catalog.pg_extension WHERE extname = 'citus') \
+            EXISTS (SELECT FROM pg_catalog.pg_extension WHERE extname = 'citus'), \
+            k.conrelid IN (SELECT polrelid FROM pg_catalog.pg_policy WHERE polcmd <> '*'), \
+            k.confrelid IN (SELECT polrelid FROM pg_catalog.pg_policy WHERE polcmd <> '*') \
         FROM pg_catalog.pg_constraint k \
         JOIN named cx ON cx.base = k.conrelid \
         JOIN named px ON px.base = k.confrelid \
@@ -126,6 +128,8 @@ async fn read_postgres(conn: Conn<'_>, filter: &str) -> Result<Vec<ForeignKey>, 
             column.key.kept_on_delete = column.key.columns.clone();
         }
         column.key.has_citus = row.try_get_by_index(16)?;
+        column.key.child.has_command_policies = row.try_get_by_index(17)?;
+        column.key.parent.has_command_policies = row.try_get_by_index(18)?;
         column.key.comparisons = vec![decode_postgres_comparison(row)?];
         // The query returns a key once for its child table and again for each view of that table.
         // Keep a view's copy only if an entity captures the view. The table's copy is always kept,
@@ -348,6 +352,7 @@ fn decode_table(row: &QueryResult, index: usize) -> Result<Table, DbErr> {
         },
         is_visible: row.try_get_by_index(index + 2)?,
         has_case_sensitive_name: false,
+        has_command_policies: false,
     })
 }
 

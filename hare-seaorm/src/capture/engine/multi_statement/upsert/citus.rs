@@ -10,7 +10,7 @@
 //!
 //! Tested in `tests/extensions/citus/writes.rs`.
 
-use sea_orm::sea_query::{Expr, InsertStatement, Query};
+use sea_orm::sea_query::{Expr, Query, ReturningClause};
 use sea_orm::{ConnectionTrait, DbErr};
 
 use super::events::{BeforeImages, UpsertedRow, upsert_events};
@@ -19,8 +19,7 @@ use crate::capture::engine::find::{LockFor, read_by_keys};
 use crate::capture::engine::multi_statement::errors::concurrent_change_error;
 use crate::capture::engine::multi_statement::writer::Writer;
 use crate::capture::engine::outcome::Outcome;
-use crate::capture::engine::postgres::old_row::upsert_table;
-use crate::capture::sql::Assignment;
+use crate::capture::sql::{Assignment, quoted};
 use crate::transaction::Written;
 
 const SAVEPOINT: &str = "hare_upsert";
@@ -31,13 +30,12 @@ const MAX_RUNS: usize = 20;
 /// Runs an `INSERT ... ON CONFLICT DO UPDATE` that changes no primary key, and emits its events.
 pub(crate) async fn run(
     writer: &Writer<'_>,
-    statement: &InsertStatement,
     assignments: &[Assignment],
 ) -> Result<Written<Outcome>, DbErr> {
     let Writer { conn, entity, .. } = *writer;
     let columns: Vec<Expr> = writer.inserted_columns().collect();
     let is_new_index = columns.len();
-    let statement = returning_is_new(statement, &upsert_table(entity, statement), columns);
+    let returning = returning_is_new(&quoted(&writer.plan.write.qualifier()), columns);
 
     let needs_before_images = entity.needs_old_rows();
     let mut before_images = BeforeImages::new();
@@ -46,7 +44,7 @@ pub(crate) async fn run(
             conn.execute_unprepared(&format!("SAVEPOINT {SAVEPOINT}"))
                 .await?;
         }
-        let returned = conn.query_all(&statement).await?;
+        let returned = writer.query_all(returning.clone()).await?;
         let mut upserted = Vec::with_capacity(returned.len());
         for row in &returned {
             upserted.push(UpsertedRow {
@@ -73,16 +71,10 @@ pub(crate) async fn run(
     Err(concurrent_change_error(entity, "an upsert").into())
 }
 
-/// Returns `upsert` with a `RETURNING` clause of `columns`, followed by whether the row is new.
-fn returning_is_new(
-    upsert: &InsertStatement,
-    quoted_table: &str,
-    mut columns: Vec<Expr>,
-) -> InsertStatement {
+/// Returns a `RETURNING` clause of `columns`, followed by whether the row is new.
+fn returning_is_new(quoted_table: &str, mut columns: Vec<Expr>) -> ReturningClause {
     columns.push(Expr::cust(format!("{quoted_table}.xmax = 0")));
-    let mut upsert = upsert.clone();
-    upsert.returning(Query::returning().exprs(columns));
-    upsert
+    Query::returning().exprs(columns)
 }
 
 #[cfg(test)]
@@ -101,7 +93,7 @@ mod tests {
             .columns(["id", "status"])
             .values_panic([1.into(), "new".into()])
             .on_conflict(OnConflict::column("id").update_column("status").to_owned());
-        let upsert = returning_is_new(&upsert, r#""sale""#, vec![Expr::col("id")]);
+        upsert.returning(returning_is_new(r#""sale""#, vec![Expr::col("id")]));
         insta::assert_snapshot!(DbBackend::Postgres.build(&upsert).sql);
     }
 }

@@ -3,7 +3,7 @@
 //! The statement saves each conflicting row before it updates the row, and returns the saved value
 //! in an extra `RETURNING` column. `engine/postgres/old_row.rs` explains the technique.
 
-use sea_orm::sea_query::{ColumnType, Expr, InsertStatement, Query};
+use sea_orm::sea_query::{ColumnType, Expr, Query};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use super::events::{BeforeImages, UpsertedRow, upsert_events};
@@ -15,30 +15,27 @@ use crate::capture::engine::find::RowOrKey;
 use crate::capture::engine::multi_statement::writer::Writer;
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::postgres::json::decodable_json_of;
-use crate::capture::engine::postgres::old_row::{
-    OldRowSql, PLACEHOLDER_IMAGE, image, upsert_table,
-};
-use crate::capture::sql::Assignment;
-use crate::sql::Fragment;
+use crate::capture::engine::postgres::old_row::{OldRowSql, PLACEHOLDER_IMAGE, image};
+use crate::capture::sql::{Assignment, quoted};
 use crate::transaction::Written;
 
 /// Runs an `INSERT ... ON CONFLICT DO UPDATE` and emits its events.
 pub(crate) async fn run(
     writer: &Writer<'_>,
-    statement: &InsertStatement,
     assignments: &[Assignment],
 ) -> Result<Written<Outcome>, DbErr> {
     let Writer { conn, entity, .. } = *writer;
     let needs_before_images = entity.needs_old_rows();
-    let old_row = old_row_sql(entity, statement, assignments, needs_before_images);
+    let write = &writer.plan.write;
+    let table = quoted(&write.qualifier());
+    let old_row = old_row_sql(entity, &table, assignments, needs_before_images);
 
     let mut columns: Vec<Expr> = writer.inserted_columns().collect();
     let old_row_index = columns.len();
     columns.push(Expr::cust(old_row.returning));
-    let mut statement = statement.clone();
-    statement.returning(Query::returning().exprs(columns));
-    let sql =
-        Fragment::of(&statement, DbBackend::Postgres).with_update_condition(&old_row.condition);
+    let sql = write
+        .with_returning(Query::returning().exprs(columns))
+        .with_update_condition(&old_row.condition);
     let returned = conn
         .query_all_raw(sql.into_statement(DbBackend::Postgres))
         .await?;
@@ -66,19 +63,18 @@ pub(crate) async fn run(
 /// events need before images, and otherwise only a marker that the row existed.
 fn old_row_sql(
     entity: &AnyEntity,
-    statement: &InsertStatement,
+    table: &str,
     assignments: &[Assignment],
     needs_before_images: bool,
 ) -> OldRowSql {
-    let table = upsert_table(entity, statement);
     let row_json = if needs_before_images {
         let to_json = |kind: &ValueKind, value: &str| Some(column_json(kind, value));
-        image(&table, entity.model_columns(), to_json)
+        image(table, entity.model_columns(), to_json)
     } else {
         None
     };
     let saved = row_json.as_deref().unwrap_or(PLACEHOLDER_IMAGE);
-    OldRowSql::of(entity, &table, assignments, saved)
+    OldRowSql::of_upsert(entity, table, assignments, saved)
 }
 
 /// Returns SQL that converts the expression `value` to JSON for a before image.

@@ -7,7 +7,7 @@
 use std::collections::HashSet;
 
 use itertools::Itertools;
-use sea_orm::sea_query::InsertStatement;
+use sea_orm::sea_query::ReturningClause;
 use sea_orm::{ConnectionTrait, DbErr};
 
 use super::events::{BeforeImages, UpsertedRow, upsert_events};
@@ -27,18 +27,15 @@ const DRY_RUN_SAVEPOINT: &str = "hare_rehearsal";
 /// Runs an upsert and emits its events, for a caller that wants the rows or their count.
 pub(crate) async fn run(
     writer: &Writer<'_>,
-    statement: &InsertStatement,
     assignments: &[Assignment],
 ) -> Result<Written<Outcome>, DbErr> {
     let Writer { conn, entity, .. } = *writer;
-    let mut statement = statement.clone();
-    statement.returning(writer.returning());
     let before_images = {
         // These keys only serve to find existing rows. New rows may get other keys in the real run.
-        let keys = dry_run(writer, &statement).await?;
+        let keys = dry_run(writer, writer.returning()).await?;
         read_before_images(writer, &keys).await?
     };
-    let returned = conn.query_all(&statement).await?;
+    let returned = writer.query_all(writer.returning()).await?;
 
     let mut seen_keys = HashSet::with_capacity(returned.len());
     let mut upserted = Vec::with_capacity(returned.len());
@@ -61,7 +58,6 @@ pub(crate) async fn run(
 /// read back by those keys.
 pub(crate) async fn run_with_exec_result(
     writer: &Writer<'_>,
-    statement: &InsertStatement,
     parts: &InsertParts,
 ) -> Result<Written<Outcome>, DbErr> {
     let Reader {
@@ -69,15 +65,13 @@ pub(crate) async fn run_with_exec_result(
         entity,
         whole_rows,
     } = writer.reader();
-    let mut returning_keys = statement.clone();
-    returning_keys.returning(entity.returning(conn.backend(), false));
-    let keys = dry_run(writer, &returning_keys).await?;
+    let keys = dry_run(writer, entity.returning(conn.backend(), false)).await?;
     let before_images = if parts.may_update() {
         read_before_images(writer, &keys).await?
     } else {
         BeforeImages::new()
     };
-    let result = conn.execute(statement).await?;
+    let result = writer.plan.write.execute(conn).await?;
     let distinct_keys: Vec<Key> = keys.iter().unique().cloned().collect();
     let mut after_images = read_by_keys(conn, entity, &distinct_keys, whole_rows, None).await?;
 
@@ -97,13 +91,13 @@ pub(crate) async fn run_with_exec_result(
     emit(conn, events, Outcome::from_result(result)).await
 }
 
-/// Runs a statement that has a `RETURNING` clause and rolls it back. Returns the keys of the rows
+/// Runs the caller's statement with `returning`, and rolls it back. Returns the keys of the rows
 /// that it wrote.
-async fn dry_run(writer: &Writer<'_>, statement: &InsertStatement) -> Result<Vec<Key>, DbErr> {
+async fn dry_run(writer: &Writer<'_>, returning: ReturningClause) -> Result<Vec<Key>, DbErr> {
     let Writer { conn, entity, .. } = *writer;
     conn.execute_unprepared(&format!("SAVEPOINT {DRY_RUN_SAVEPOINT}"))
         .await?;
-    let rows = conn.query_all(statement).await?;
+    let rows = writer.query_all(returning).await?;
     let keys = rows
         .iter()
         .map(|row| entity.read_key(row))

@@ -10,13 +10,14 @@
 //! Each row goes into the short buffer `@hare_last`, which is flushed to `@hare_rows` when it is
 //! full. Both are binary, because text would be validated on every append.
 
-use sea_orm::sea_query::{Expr, InsertStatement, MysqlQueryBuilder, Query};
+use sea_orm::sea_query::{Expr, MysqlQueryBuilder, Query};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, Statement};
 use serde_json::value::RawValue;
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::engine::multi_statement::errors::unsupported_statement;
+use crate::capture::engine::multi_statement::statement_time::StatementTime;
 use crate::capture::sql::InsertParts;
 use crate::connection::{Conn, backticked};
 use crate::error::{Error, is_too_large};
@@ -42,9 +43,10 @@ pub(super) struct ConflictingRow {
 pub(super) async fn execute_recording_conflicts(
     conn: Conn<'_>,
     entity: &AnyEntity,
-    statement: &InsertStatement,
+    statement: Fragment,
     parts: &InsertParts,
     has_explicit_keys: bool,
+    time: &StatementTime,
 ) -> Result<ExecResult, DbErr> {
     let sql = add_recording(entity, statement, parts, has_explicit_keys).ok_or_else(|| {
         unsupported_statement(
@@ -54,7 +56,8 @@ pub(super) async fn execute_recording_conflicts(
     })?;
     conn.execute_unprepared("SET @hare_rows = x'', @hare_last = x''")
         .await?;
-    match conn.execute_raw(add_merge_hint(entity, sql)).await {
+    let statement = time.apply(sql.into_statement(DbBackend::MySql), merge_hint(entity));
+    match conn.execute_raw(statement).await {
         Err(error) if is_too_large(&error) => Err(too_large_error(entity).into()),
         result => result,
     }
@@ -87,7 +90,7 @@ pub(super) async fn read_conflicts(
 /// conflict. Returns `None` if the statement or the type of a column is not supported.
 fn add_recording(
     entity: &AnyEntity,
-    statement: &InsertStatement,
+    statement: Fragment,
     parts: &InsertParts,
     has_explicit_keys: bool,
 ) -> Option<Fragment> {
@@ -109,8 +112,7 @@ fn add_recording(
          OR (LENGTH(@hare_last) > {MAX_BUFFER_BYTES} AND (@hare_rows := CONCAT(@hare_rows, @hare_last)) IS NOT NULL \
          AND (@hare_last := SUBSTRING(@hare_last, LENGTH(@hare_last) + 1)) IS NULL)"
     );
-    Fragment::of(statement, DbBackend::MySql)
-        .with_conflict_probe(&record, no_op_column(entity, parts))
+    statement.with_conflict_probe(&record, no_op_column(entity, parts))
 }
 
 /// Returns SQL for a JSON object with one field per column, whose value is the expression from
@@ -164,20 +166,14 @@ fn no_op_column(entity: &AnyEntity, parts: &InsertParts) -> Option<&'static str>
         .find(|name| parts.position(name).is_some())
 }
 
-/// Adds the hint that an upsert needs if the table is a view. The upsert assigns session variables
+/// Returns the hint that an upsert needs if the table is a view. It assigns session variables
 /// to record its conflicts. Without the hint, MySQL does not merge a view into such a statement,
 /// and an unmerged view is not insertable (error 1471). See
 /// <https://dev.mysql.com/doc/refman/8.4/en/derived-table-optimization.html>.
-fn add_merge_hint(entity: &AnyEntity, upsert: Fragment) -> Statement {
-    let mut statement = upsert.into_statement(DbBackend::MySql);
+fn merge_hint(entity: &AnyEntity) -> Option<String> {
     let table = backticked(&entity.table.table);
     // A `*/` in the table's name would end the hint early.
-    if let Some(rest) = statement.sql.strip_prefix("INSERT ")
-        && !table.contains("*/")
-    {
-        statement.sql = format!("INSERT /*+ MERGE({table}) */ {rest}");
-    }
-    statement
+    (!table.contains("*/")).then(|| format!("MERGE({table})"))
 }
 
 /// Returns the error for conflicting rows that do not fit in the session variables.

@@ -10,7 +10,7 @@ mod unique_key;
 use std::collections::{HashMap, HashSet};
 
 use itertools::Itertools;
-use sea_orm::sea_query::{InsertStatement, OnConflict};
+use sea_orm::sea_query::OnConflict;
 use sea_orm::{Condition, DbBackend, DbErr, ExecResult};
 
 use self::conflicts::{ConflictingRow, execute_recording_conflicts, read_conflicts};
@@ -28,6 +28,7 @@ use crate::capture::engine::multi_statement::mysql_insert::{
     read_by_generated_keys,
 };
 use crate::capture::engine::multi_statement::resolve::ResolvedInsert;
+use crate::capture::engine::multi_statement::statement_time::StatementTime;
 use crate::capture::engine::multi_statement::writer::Writer;
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::ResultMode;
@@ -43,7 +44,7 @@ pub(crate) async fn run(
     insert: &ResolvedInsert<'_>,
 ) -> Result<Written<Outcome>, DbErr> {
     let Writer { conn, entity, .. } = *writer;
-    let parts = &insert.parts;
+    let parts = insert.parts;
     // Only an upsert from a SELECT lists no rows, and `resolve` has already rejected it.
     let rows = parts.rows.as_deref().unwrap_or_default();
     let zero = ZeroKey::of(conn, entity, parts).await?;
@@ -62,13 +63,18 @@ pub(crate) async fn run(
     };
 
     let mut written = WrittenRows::default();
-    if upsert.can_run_as_one_statement(rows)? {
-        upsert.execute(insert.statement, rows, &mut written).await?;
-    } else {
+    let write = &writer.plan.write;
+    let is_split = !upsert.can_run_as_one_statement(rows)?;
+    let time = StatementTime::of(conn, write, is_split).await?;
+    if is_split {
         for row in rows.chunks(1) {
             let statement = upsert.statement_for(row);
-            upsert.execute(&statement, row, &mut written).await?;
+            upsert.execute(statement, row, &time, &mut written).await?;
         }
+    } else {
+        upsert
+            .execute(write.body.clone(), rows, &time, &mut written)
+            .await?;
     }
 
     let events = written.events(entity, parts.assignments());
@@ -139,7 +145,7 @@ impl Upsert<'_> {
     }
 
     /// Builds an upsert of only `rows`, which handles conflicts as the caller's statement does.
-    fn statement_for(&self, rows: &[Vec<Fragment>]) -> InsertStatement {
+    fn statement_for(&self, rows: &[Vec<Fragment>]) -> Fragment {
         let mut statement = build_insert(self.reader.entity, &self.parts.columns, rows);
         statement.on_conflict(match &self.parts.conflict {
             Conflict::Updates(assignments) => {
@@ -154,22 +160,29 @@ impl Upsert<'_> {
                 OnConflict::new().do_nothing_on(key).to_owned()
             }
         });
-        statement
+        Fragment::of(&statement, DbBackend::MySql)
     }
 
     /// Executes `statement`, which upserts `rows`, and adds the rows that it wrote to `written`.
     async fn execute(
         &self,
-        statement: &InsertStatement,
+        statement: Fragment,
         rows: &[Vec<Fragment>],
+        time: &StatementTime,
         written: &mut WrittenRows,
     ) -> Result<(), DbErr> {
         let Reader { conn, entity, .. } = self.reader;
         let proposed_keys = self.proposed_keys(rows)?;
         let has_explicit_keys = matches!(proposed_keys, ProposedKeys::Explicit(_));
-        let result =
-            execute_recording_conflicts(conn, entity, statement, self.parts, has_explicit_keys)
-                .await?;
+        let result = execute_recording_conflicts(
+            conn,
+            entity,
+            statement,
+            self.parts,
+            has_explicit_keys,
+            time,
+        )
+        .await?;
         let conflicts = read_conflicts(conn, entity).await?;
         let conflict_keys: Vec<Key> = conflicts
             .iter()
@@ -245,7 +258,7 @@ impl Upsert<'_> {
         // Do not look up the keys that were not inserted. If the conflict was on another unique
         // key, the proposed key may have no row, and the lookup would take a gap lock.
         keys.retain(|key| !not_inserted.contains(key));
-        let mut found = self.reader.read_in_order(&keys, None).await?;
+        let mut found = self.reader.read_in_order(&keys).await?;
         found.retain(|row| !not_inserted.contains(&row.key()));
         Ok(found)
     }

@@ -1,0 +1,154 @@
+//! Converts rows to bytes and back, so that a large write need not hold them in memory.
+//!
+//! The format is private to one [`RowPacker`]. A packed row is a sequence of fields, each with a
+//! tag and a length: the index of its prototype, and then four fields for each column.
+//!
+//! Invariant: an unpacked row has exactly the values of the original. Each value is decoded once
+//! while it is packed, and stays in memory if the result differs.
+
+use sea_orm::Value;
+
+use super::{Row, value_from_json, zero_dates};
+use crate::capture::data::column::Column;
+use crate::json::{JsonText, write_value};
+
+const ABSENT: u8 = 0;
+const TEXT: u8 = 1;
+const BYTES: u8 = 2;
+const INTEGER: u8 = 3;
+const FLOAT: u8 = 4;
+const NULL: u8 = 5;
+/// The value in the JSON form of its column.
+const JSON: u8 = 6;
+/// An index into one of the packer's lists.
+const INDEX: u8 = 7;
+
+/// Packs and unpacks rows of any entities.
+#[derive(Default)]
+pub(crate) struct RowPacker {
+    /// One row of each entity. A type-erased model can only be created by overwriting a clone.
+    prototypes: Vec<Row>,
+    /// The values that have no exact encoding.
+    kept: Vec<Value>,
+}
+
+impl RowPacker {
+    /// Packs `row`. Returns `None` if a field has a custom type that cannot be restored from its
+    /// value.
+    pub(crate) fn pack(&mut self, row: &Row) -> Option<Vec<u8>> {
+        let is_same_entity = |other: &Row| other.entity.id == row.entity.id;
+        let prototype = self.prototypes.iter().position(is_same_entity);
+        let prototype = prototype.unwrap_or_else(|| {
+            self.prototypes.push(row.clone());
+            self.prototypes.len() - 1
+        });
+        let mut out = Vec::new();
+        write_field(&mut out, INDEX, &prototype.to_le_bytes())?;
+        for column in row.entity.model_columns() {
+            let value = row.get(column);
+            let scratch = &mut self.prototypes[prototype];
+            column.typed.set(&mut *scratch.model, value.clone()).ok()?;
+            // A type such as `HashSet` serialises one value in several ways.
+            if !matches!(value, Value::Json(_)) && scratch.get(column) != value {
+                return None;
+            }
+            self.pack_value(&mut out, column, Some(value))?;
+            self.pack_value(&mut out, column, row.stored_form(column))?;
+            for text in [
+                row.document(column.field),
+                row.compared_document(column.field),
+            ] {
+                self.pack_value(&mut out, column, text.map(|text| text.as_str().into()))?;
+            }
+        }
+        Some(out)
+    }
+
+    /// Restores a row. Returns `None` unless `bytes` came from this packer.
+    pub(crate) fn unpack(&self, mut bytes: &[u8]) -> Option<Row> {
+        let (_, prototype) = read_field(&mut bytes)?;
+        let prototype = self.prototypes.get(read_index(prototype)?)?;
+        let mut row = Row::new(prototype.entity, prototype.model.clone_box(), Vec::new());
+        for column in prototype.entity.model_columns() {
+            let mut next = || match read_field(&mut bytes)? {
+                (ABSENT, _) => Some(None),
+                (tag, content) => self.unpack_value(column, tag, content).map(Some),
+            };
+            column.typed.set(&mut *row.model, next()??).ok()?;
+            row.stored_forms
+                .extend(next()?.map(|form| (column.name, form)));
+            for documents in [&mut row.documents, &mut row.compared_documents] {
+                if let Some(Value::String(Some(text))) = next()? {
+                    documents.push((column.field, JsonText::from_trusted(text)));
+                }
+            }
+            if zero_dates::placeholder(column).is_some() && row.document(column.field).is_some() {
+                row.zero_date_field.get_or_insert(column.field);
+            }
+        }
+        Some(row)
+    }
+
+    fn pack_value(
+        &mut self,
+        out: &mut Vec<u8>,
+        column: &Column,
+        value: Option<Value>,
+    ) -> Option<()> {
+        match value {
+            None => write_field(out, ABSENT, &[]),
+            Some(Value::String(Some(text))) => write_field(out, TEXT, text.as_bytes()),
+            Some(Value::Bytes(Some(bytes))) => write_field(out, BYTES, &bytes),
+            Some(Value::BigInt(Some(number))) => write_field(out, INTEGER, &number.to_le_bytes()),
+            Some(Value::Double(Some(number))) => write_field(out, FLOAT, &number.to_le_bytes()),
+            Some(value) => {
+                let tag = if value.is_some() { JSON } else { NULL };
+                let mut json = String::new();
+                // `==` would ignore a decimal's scale and a timestamp's offset.
+                let is_exact = write_value(&mut json, &value).is_ok()
+                    && self
+                        .unpack_value(column, tag, json.as_bytes())
+                        .is_some_and(|decoded| format!("{decoded:?}") == format!("{value:?}"));
+                if is_exact {
+                    return write_field(out, tag, json.as_bytes());
+                }
+                self.kept.push(value);
+                write_field(out, INDEX, &(self.kept.len() - 1).to_le_bytes())
+            }
+        }
+    }
+
+    fn unpack_value(&self, column: &Column, tag: u8, content: &[u8]) -> Option<Value> {
+        match tag {
+            TEXT => Some(str::from_utf8(content).ok()?.into()),
+            BYTES => Some(content.into()),
+            INTEGER => Some(i64::from_le_bytes(content.try_into().ok()?).into()),
+            FLOAT => Some(f64::from_le_bytes(content.try_into().ok()?).into()),
+            NULL | JSON => value_from_json(column, str::from_utf8(content).ok()?, tag == NULL),
+            _ => self.kept.get(read_index(content)?).cloned(),
+        }
+    }
+}
+
+fn write_field(out: &mut Vec<u8>, tag: u8, content: &[u8]) -> Option<()> {
+    out.push(tag);
+    if tag != ABSENT {
+        out.extend_from_slice(&u32::try_from(content.len()).ok()?.to_le_bytes());
+        out.extend_from_slice(content);
+    }
+    Some(())
+}
+
+/// Removes the first field from `bytes`, and returns its tag and content.
+fn read_field<'b>(bytes: &mut &'b [u8]) -> Option<(u8, &'b [u8])> {
+    let tag = *bytes.split_off_first()?;
+    if tag == ABSENT {
+        return Some((tag, &[]));
+    }
+    let length = u32::from_le_bytes(bytes.split_off(..4)?.try_into().ok()?);
+    Some((tag, bytes.split_off(..length as usize)?))
+}
+
+fn read_index(content: &[u8]) -> Option<usize> {
+    content.try_into().ok().map(usize::from_le_bytes)
+}

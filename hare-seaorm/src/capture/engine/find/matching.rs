@@ -1,0 +1,205 @@
+//! Locks and reads the rows that the filter of an UPDATE or DELETE selects.
+
+use std::collections::{HashMap, HashSet};
+
+use sea_orm::sea_query::{Expr, Func, Order, SelectStatement};
+use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult};
+
+use super::keys::{keys_per_chunk, matches_unqualified, non_unique_key, reject_duplicate_keys};
+use super::lock::LockFor;
+use super::reader::{Reader, RowOrKey};
+use super::shards;
+use super::spool::Spool;
+use crate::capture::data::key::Key;
+use crate::capture::data::row::select_rows_as;
+use crate::capture::schema::lookup::acquire_sqlite_write_lock;
+use crate::capture::sql::Clauses;
+use crate::sql::Fragment;
+
+/// The name under which [`Target::digest`] is selected.
+pub(crate) const DIGEST_ALIAS: &str = "hare_digest";
+
+/// The rows that an UPDATE or DELETE selects, and how to lock and read them.
+pub(crate) struct Target<'c> {
+    pub(crate) reader: Reader<'c>,
+    /// Must be [selectable](Clauses::is_selectable).
+    pub(crate) clauses: &'c Clauses,
+    pub(crate) lock_for: LockFor,
+    /// An integer expression to evaluate for each locked row.
+    pub(crate) digest: Option<Expr>,
+}
+
+/// The rows of a [`Target`] before the write. They are locked until the transaction ends.
+#[derive(Default)]
+pub(crate) struct LockedRows {
+    pub(crate) rows: Spool,
+    /// The values of [`Target::digest`].
+    pub(crate) digests: HashSet<i64>,
+}
+
+impl Target<'_> {
+    /// Locks and reads all selected rows.
+    pub(crate) async fn lock(&self) -> Result<LockedRows, DbErr> {
+        let Reader { conn, entity, .. } = self.reader;
+        acquire_sqlite_write_lock(conn, entity).await?;
+        let filter = &self.clauses.filter;
+        let condition = filter.to_condition(conn.backend());
+        let conditions = if filter.has_order_or_limit() || self.clauses.alias.is_some() {
+            shards::reject_if_distributed(conn, &entity.table).await?;
+            vec![condition]
+        } else if filter.is_only_a_key(entity) {
+            shards::split_for_key(conn, entity, condition).await?
+        } else {
+            shards::split(conn, &entity.table, condition).await?
+        };
+        let mut locked = LockedRows::default();
+        for condition in conditions {
+            self.lock_where(condition, &mut locked).await?;
+        }
+        let rows = &mut locked.rows;
+        if conn.backend() == DbBackend::Sqlite
+            && rows.len() > 1
+            && rows.get(0)?.key().may_differ_on_sqlite()
+        {
+            let keys = rows.keys(0..rows.len())?;
+            reject_duplicate_keys(conn.backend(), entity, keys.into_iter())?;
+        }
+        Ok(locked)
+    }
+
+    /// Adds the rows that match `condition` to `locked`.
+    ///
+    /// If the result cannot be streamed and has more than a chunk of rows, this starts over. It
+    /// then locks the keys, and reads their rows a chunk at a time.
+    async fn lock_where(&self, condition: Condition, locked: &mut LockedRows) -> Result<(), DbErr> {
+        let Reader { conn, entity, .. } = self.reader;
+        let filter = &self.clauses.filter;
+        let LockedRows { rows, digests } = locked;
+        let mut read = |reader: Reader<'_>, row: &QueryResult| {
+            if self.digest.is_some() {
+                digests.insert(row.try_get("", DIGEST_ALIAS)?);
+            }
+            reader.read(row)
+        };
+        if conn.can_stream() && !filter.names_one_key(entity) {
+            let query = self.locking_query(self.reader, condition, None);
+            let mut add = |row| read(self.reader, &row).map(|row| rows.push(row));
+            return conn.for_each_row(query, &mut add).await;
+        }
+
+        let chunk_size = keys_per_chunk(entity);
+        let limit = (self.reader.whole_rows && !filter.has_limit()).then_some(chunk_size + 1);
+        let query = self.locking_query(self.reader, condition.clone(), limit);
+        let results = conn.query_all_raw(query).await?;
+        if Some(results.len()) != limit {
+            for row in results {
+                rows.push(read(self.reader, &row)?);
+            }
+            return Ok(());
+        }
+        drop(results);
+
+        let reader = self.reader.keys_only();
+        let mut keys = Vec::new();
+        let mut add = |row| read(reader, &row).map(|row| keys.push(row.key()));
+        let query = self.locking_query(reader, condition, None);
+        conn.for_each_row(query, &mut add).await?;
+        for keys in keys.chunks(chunk_size) {
+            rows.extend(self.read_again(self.reader, keys).await?);
+        }
+        Ok(())
+    }
+
+    /// Reads a chunk of the locked rows by their current `keys`. Omits a row that is not found.
+    ///
+    /// # Errors
+    /// Fails if other rows have the same keys, and the filter cannot exclude them.
+    pub(crate) async fn read_again(
+        &self,
+        reader: Reader<'_>,
+        keys: &[Key],
+    ) -> Result<Vec<RowOrKey>, DbErr> {
+        let mut rows = reader.read_chunk(keys, None).await?;
+        if rows.len() <= keys.len() {
+            // Keep the order of the statement, in which a consumer can repeat its changes.
+            let positions: HashMap<&Key, usize> = keys.iter().zip(0..).collect();
+            rows.sort_by_cached_key(|row| positions.get(&row.key()).copied());
+            return Ok(rows);
+        }
+        // A stable filter still excludes the rows that it did not select.
+        if self.clauses.filter.is_stable() {
+            let backend = reader.conn.backend();
+            let condition = self.clauses.filter.to_condition(backend);
+            let condition = condition.add(matches_unqualified(backend, reader.entity, keys));
+            rows = self.read_where(reader, condition).await?;
+        }
+        if rows.len() != keys.len() {
+            return Err(non_unique_key(reader.entity).into());
+        }
+        Ok(rows)
+    }
+
+    /// Locks and reads the few rows that match `condition`.
+    pub(crate) async fn read_where(
+        &self,
+        reader: Reader<'_>,
+        condition: Condition,
+    ) -> Result<Vec<RowOrKey>, DbErr> {
+        let query = self.locking_query(reader, condition, None);
+        reader.read_all(&reader.conn.query_all_raw(query).await?)
+    }
+
+    /// Returns a SELECT of the rows or their keys, and of the digest, under the statement's alias.
+    pub(crate) fn select(&self, whole_rows: bool) -> SelectStatement {
+        let Reader { conn, entity, .. } = self.reader;
+        let alias = self.clauses.alias.as_deref();
+        let mut select = select_rows_as(entity, alias, conn.backend(), whole_rows);
+        if let Some(digest) = &self.digest {
+            select.expr_as(digest.clone(), DIGEST_ALIAS);
+        }
+        select
+    }
+
+    /// Builds the query that locks the rows of `condition`. `limit` applies unless the filter has
+    /// its own.
+    fn locking_query(
+        &self,
+        reader: Reader<'_>,
+        condition: Condition,
+        limit: Option<usize>,
+    ) -> sea_orm::Statement {
+        let backend = reader.conn.backend();
+        let filter = &self.clauses.filter;
+        let mut select = self.select(reader.whole_rows);
+        select.cond_where(condition);
+        if !filter.has_order_or_limit() && !filter.names_one_key(reader.entity) {
+            self.order_by_key(&mut select);
+        }
+        let mut sql = Fragment::of(&select, backend).with_clause(filter.order_and_limit(backend));
+        // On MySQL, any limit overrides the session's `sql_select_limit`, which a write ignores.
+        let limit = limit.or((backend == DbBackend::MySql).then_some(usize::MAX >> 1));
+        if let Some(limit) = limit.filter(|_| !filter.has_limit()) {
+            // The filter may already bind as many values as the database accepts.
+            sql.push(&format!(" LIMIT {limit}"));
+        }
+        sql.push(self.lock_for.clause(backend));
+        sql.into_statement(backend)
+    }
+
+    /// Sorts by primary key, so that two writes of the same rows wait for each other instead of
+    /// deadlocking.
+    fn order_by_key(&self, select: &mut SelectStatement) {
+        for column in self.reader.entity.key() {
+            let column = column.aliased_expr(self.clauses.alias.as_deref());
+            let sort_key = match self.reader.conn.backend() {
+                // MySQL locks every row that it scans, so it must use the index of the write.
+                DbBackend::MySql => return,
+                // Hide the column from the planner. With stale statistics, it would scan the whole
+                // primary key to save the sort.
+                DbBackend::Postgres => Func::coalesce([column]).into(),
+                _ => column,
+            };
+            select.order_by_expr(sort_key, Order::Asc);
+        }
+    }
+}

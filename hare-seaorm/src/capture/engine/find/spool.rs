@@ -1,0 +1,117 @@
+//! Holds the rows of a write until their events are built.
+//!
+//! A statement writes all of its rows at once, but their events are built a chunk at a time. The
+//! first chunk of rows stays in memory, and the others are packed into a [`SpillFile`]. A temporary
+//! table would need a privilege, and a way to fill it on each database.
+
+use std::ops::Range;
+
+use super::keys::{chunk_rows, keys_per_chunk};
+use super::reader::RowOrKey;
+use super::spill_file::{Record, SpillFile};
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::key::Key;
+use crate::capture::data::row::{Row, RowPacker};
+use crate::error::Error;
+
+/// The size of the spill file's buffer, for each row of a chunk.
+const BUFFER_BYTES_PER_ROW: usize = 1024;
+
+/// A list of rows that needs little memory for each row beyond a chunk.
+#[derive(Default)]
+pub(crate) struct Spool {
+    slots: Vec<Slot>,
+    packer: RowPacker,
+    spill: Option<SpillFile>,
+}
+
+enum Slot {
+    Key(Key),
+    Row(Box<Row>),
+    Packed(Record),
+    Taken,
+}
+
+impl Spool {
+    pub(crate) fn len(&self) -> usize {
+        self.slots.len()
+    }
+
+    /// Returns the index range of each chunk, for a spool with rows of `entity`.
+    pub(crate) fn chunks(&self, entity: &AnyEntity) -> Vec<Range<usize>> {
+        let size = keys_per_chunk(entity);
+        let starts = (0..self.len()).step_by(size);
+        Vec::from_iter(starts.map(|start| start..self.len().min(start + size)))
+    }
+
+    pub(crate) fn push(&mut self, row: RowOrKey) {
+        let slot = match row {
+            RowOrKey::Key(key) => Slot::Key(key),
+            RowOrKey::Row(row) => self
+                .pack(&row)
+                .map_or_else(|| Slot::Row(Box::new(row)), Slot::Packed),
+        };
+        self.slots.push(slot);
+    }
+
+    pub(crate) fn extend(&mut self, rows: impl IntoIterator<Item = RowOrKey>) {
+        rows.into_iter().for_each(|row| self.push(row));
+    }
+
+    /// Returns the primary keys of the rows in `range`.
+    pub(crate) fn keys(&mut self, range: Range<usize>) -> Result<Vec<Key>, Error> {
+        let key = |index: usize| match &self.slots[index] {
+            Slot::Row(row) => Ok(row.key()),
+            _ => self.get(index).map(|row| row.key()),
+        };
+        range.map(key).collect()
+    }
+
+    /// Returns a copy of a row.
+    pub(crate) fn get(&mut self, index: usize) -> Result<RowOrKey, Error> {
+        match (&self.slots[index], &mut self.spill) {
+            (Slot::Key(key), _) => Ok(RowOrKey::Key(key.clone())),
+            (Slot::Row(row), _) => Ok(RowOrKey::Row(Row::clone(row))),
+            (Slot::Packed(record), Some(spill)) => {
+                let bytes = spill.read(*record).map_err(read_error)?;
+                let row = self.packer.unpack(&bytes).map(RowOrKey::Row);
+                row.ok_or_else(|| read_error("the file is corrupt"))
+            }
+            _ => unreachable!("a row was read after it had been taken from its spool"),
+        }
+    }
+
+    /// Returns a row, which must not be read again.
+    pub(crate) fn take(&mut self, index: usize) -> Result<RowOrKey, Error> {
+        match std::mem::replace(&mut self.slots[index], Slot::Taken) {
+            Slot::Key(key) => Ok(RowOrKey::Key(key)),
+            Slot::Row(row) => Ok(RowOrKey::Row(*row)),
+            slot => {
+                self.slots[index] = slot;
+                self.get(index)
+            }
+        }
+    }
+
+    /// [Takes](Self::take) the rows in `range`.
+    pub(crate) fn take_all(&mut self, range: Range<usize>) -> Result<Vec<RowOrKey>, Error> {
+        range.map(|index| self.take(index)).collect()
+    }
+
+    /// Packs the next row, unless it belongs to the first chunk or cannot be packed.
+    fn pack(&mut self, row: &Row) -> Option<Record> {
+        if self.len() < chunk_rows() {
+            return None;
+        }
+        let create = || SpillFile::new(chunk_rows() * BUFFER_BYTES_PER_ROW);
+        let bytes = self.packer.pack(row)?;
+        Some(self.spill.get_or_insert_with(create).push(bytes))
+    }
+}
+
+fn read_error(cause: impl std::fmt::Display) -> Error {
+    Error::cannot(
+        "read the rows of a large write from its temporary file",
+        format!("{cause}; check the disk of `TMPDIR`, or write fewer rows at a time"),
+    )
+}

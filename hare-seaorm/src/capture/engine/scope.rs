@@ -1,0 +1,236 @@
+//! Decides whether an UPDATE or DELETE wrote the rows that capture had locked, and how to repeat it
+//! if not.
+//!
+//! The caller's statement normally runs unchanged. It can then write a row that the locking SELECT
+//! did not return, for example one that another transaction has just inserted. That row has no
+//! before image, so the attempt fails with a [`Mismatch`] and is rolled back.
+//!
+//! The next attempt is *restricted* to the rows that it locks, because a busy table could otherwise
+//! defeat every attempt. That is equivalent to the caller's statement if one of these holds:
+//!
+//! - The SELECT evaluates the filter as the write does. The restricted statement then writes the
+//!   rows that the original would have written at the time of the SELECT.
+//! - The statement keeps its filter, and writes as many rows as the original has just written.
+//!
+//! The first is not known on MySQL if the filter reads other rows, which may come from the
+//! snapshot. Neither is it known there if the statement cascades to its own table, because InnoDB
+//! [cascades row by row](https://dev.mysql.com/doc/refman/8.4/en/ansi-diff-foreign-keys.html).
+//!
+//! Invariant: a mismatch is detected before any event is built, so no user code runs twice. Tested
+//! in `tests/databases/same_rows/`.
+
+use std::sync::Arc;
+
+use sea_orm::sea_query::Expr;
+use sea_orm::{DbBackend, DbErr};
+
+use super::find::keys::{matches_any, scalar_or_tuple};
+use super::write::Write;
+use crate::capture::data::table_name::TableName;
+use crate::capture::sql::{Clauses, RowFilter, Volatility};
+use crate::error::Error;
+use crate::sql::Fragment;
+use crate::store::write::insert::bind_limit;
+
+/// Which rows an attempt may write, if it locks rows first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// The caller's statement runs unchanged.
+    Original,
+    /// The statement is [restricted](restrict) to the locked rows.
+    Locked,
+    /// Like `Locked`, and it must write this many rows, as the original did.
+    LockedWithCount(u64),
+}
+
+impl Scope {
+    /// Returns the scope of the first attempt. A volatile filter is evaluated only once, by the
+    /// SELECT.
+    pub(super) fn first(write: &Write) -> Self {
+        match write.clauses() {
+            Some(clauses) if clauses.filter.is_volatile() => Self::Locked,
+            _ => Self::Original,
+        }
+    }
+}
+
+/// The internal error of an attempt that may have written other rows than it had locked.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error("the statement may have written other rows than were locked")]
+pub(super) struct Mismatch {
+    pub(super) next: Scope,
+    /// Whether the cause may be the statement's own cascade, which no retry removes.
+    is_self_inflicted: bool,
+}
+
+impl Mismatch {
+    pub(super) fn retry_with(next: Scope) -> DbErr {
+        Self {
+            next,
+            is_self_inflicted: false,
+        }
+        .into()
+    }
+
+    pub(super) fn find(error: &DbErr) -> Option<Self> {
+        match error {
+            DbErr::TryIntoErr { source, .. } => source.downcast_ref().copied(),
+            _ => None,
+        }
+    }
+
+    /// Returns the caller's error, after the last attempt at a write of `table`.
+    pub(super) fn into_final_error(self, table: &TableName) -> Error {
+        if self.is_self_inflicted {
+            return Error::unsupported(
+                format!("a write of `{table}` whose cascade changes which rows it selects"),
+                "its rows cannot be determined in advance; select their primary keys first, and \
+                 write those rows",
+            );
+        }
+        Error::Retryable {
+            what: "a bulk write",
+            reason: format!(
+                "it did not match the rows of `{table}` that it had locked, and was rolled back; \
+                 retry the transaction, or select the primary keys first if the filter is not \
+                 deterministic"
+            ),
+            source: None,
+        }
+    }
+}
+
+impl From<Mismatch> for DbErr {
+    fn from(mismatch: Mismatch) -> Self {
+        DbErr::TryIntoErr {
+            from: "a statement",
+            into: "events",
+            source: Arc::new(mismatch),
+        }
+    }
+}
+
+/// The result of a statement that does not return its rows.
+pub(super) struct Counts<'a> {
+    pub(super) backend: DbBackend,
+    pub(super) table: &'a TableName,
+    pub(super) filter: &'a RowFilter,
+    pub(super) locked: u64,
+    pub(super) affected: u64,
+    /// Whether the statement's cascade reaches rows of `table`.
+    pub(super) cascades_to_itself: bool,
+}
+
+impl Counts<'_> {
+    /// Returns true if [`verify`](Self::verify) depends on a lookup of the locked rows.
+    pub(super) fn needs_lookup(&self, scope: Scope) -> bool {
+        scope == Scope::Original && self.affected == self.locked && !self.filter.is_stable()
+    }
+
+    /// Fails with a [`Mismatch`] unless the statement wrote only locked rows.
+    ///
+    /// That follows if it wrote each locked row, and no more rows than those. A stable filter
+    /// implies the first part. Otherwise, `has_missed_rows` is the result of the lookup.
+    pub(super) fn verify(&self, scope: Scope, has_missed_rows: bool) -> Result<(), DbErr> {
+        let Self {
+            locked, affected, ..
+        } = *self;
+        let is_mysql = self.backend == DbBackend::MySql;
+        let is_self_inflicted = is_mysql && self.cascades_to_itself;
+        let reads_snapshot = is_mysql && self.filter.volatility >= Volatility::OtherRows;
+        let next = match scope {
+            Scope::Original if self.wrote_only_locked_rows(has_missed_rows) => return Ok(()),
+            Scope::Original if !is_self_inflicted && !reads_snapshot => Scope::Locked,
+            Scope::Original if affected <= locked => Scope::LockedWithCount(affected),
+            Scope::Original => Scope::Original,
+            _ if affected > locked => return Err(ambiguous_rows(self.table).into()),
+            Scope::LockedWithCount(expected) if affected != expected => Scope::Original,
+            Scope::Locked | Scope::LockedWithCount(_) => return Ok(()),
+        };
+        Err(Mismatch {
+            next,
+            is_self_inflicted,
+        }
+        .into())
+    }
+
+    fn wrote_only_locked_rows(&self, has_missed_rows: bool) -> bool {
+        // SQLite has one writer, so no other row can start to match.
+        if self.affected == 0 || (self.backend == DbBackend::Sqlite && self.filter.is_stable()) {
+            return self.affected <= self.locked;
+        }
+        // Only PostgreSQL counts a row that the statement's own cascade reaches first.
+        let may_omit_rows =
+            self.cascades_to_itself && self.locked > 1 && self.backend != DbBackend::Postgres;
+        self.affected == self.locked && !has_missed_rows && !may_omit_rows
+    }
+}
+
+/// Returns the condition `columns IN (rows)`.
+pub(super) fn row_list(backend: DbBackend, columns: Vec<Expr>, rows: Vec<Expr>) -> Fragment {
+    let render = |expr| Fragment::of_expr(expr, backend);
+    // PostgreSQL expands a list of tuples to nested `OR`s, which it plans in quadratic time.
+    if backend == DbBackend::Postgres && columns.len() > 1 && !rows.is_empty() {
+        let mut sql = render(Expr::tuple(columns));
+        sql.push(" IN (VALUES ");
+        sql.append(Fragment::joined(", ", rows.into_iter().map(render)));
+        sql.push(")");
+        return sql;
+    }
+    render(matches_any(backend, &scalar_or_tuple(columns), rows).into())
+}
+
+/// Returns true if a restricted statement keeps the condition of `filter`.
+///
+/// A second evaluation could reject rows that the first one chose. The condition therefore stays
+/// only if that cannot happen, or if the SELECT may have read MySQL's snapshot.
+pub(super) fn keeps_condition(filter: &RowFilter, backend: DbBackend) -> bool {
+    match filter.volatility {
+        Volatility::RowOnly => true,
+        Volatility::OtherRows => backend == DbBackend::MySql,
+        Volatility::Clock | Volatility::Volatile => false,
+    }
+}
+
+/// Restricts a write of `table` to the rows that match `is_locked`.
+///
+/// # Errors
+/// Fails if the statement would exceed the bind limit.
+pub(super) fn restrict(
+    clauses: &Clauses,
+    table: &TableName,
+    mut is_locked: Fragment,
+    keeps_condition: bool,
+    backend: DbBackend,
+) -> Result<Clauses, Error> {
+    let mut clauses = clauses.clone();
+    if !keeps_condition {
+        clauses.filter.condition = None;
+    } else if backend == DbBackend::MySql {
+        // Hide the list from the optimizer. The original's plan determines the locks, the order of
+        // the rows and the verdict of `sql_safe_updates`.
+        is_locked = Fragment::text("COALESCE").followed_by(is_locked.parenthesized());
+    }
+    let bound = clauses.clone().into_sql(None).parameters().len();
+    let fits = |list: &Fragment| bound + list.parameters().len() <= bind_limit(backend);
+    if !fits(&is_locked) {
+        is_locked = is_locked.with_simple_values_inline(backend);
+    }
+    if !fits(&is_locked) {
+        return Err(Error::unsupported(
+            format!("a write of this many rows of `{table}` with a filter whose result varies"),
+            "one statement cannot list all of their keys; write fewer rows at a time",
+        ));
+    }
+    clauses.filter.and(is_locked);
+    Ok(clauses)
+}
+
+/// Returns the error for a statement that cannot be restricted to the locked rows of `table`.
+pub(super) fn ambiguous_rows(table: &TableName) -> Error {
+    Error::unsupported(
+        format!("a write of `{table}` with a filter whose result varies"),
+        "the declared or referenced key is not unique, or is NULL, so it cannot identify the \
+         selected rows; select the table's primary keys first, and write those rows",
+    )
+}

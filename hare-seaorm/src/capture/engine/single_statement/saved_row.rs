@@ -1,0 +1,139 @@
+//! Passes what the events need of each old row through the extra column `was` of `hare_written`.
+//!
+//! `was` is empty for an inserted row. For an updated row, it holds the before image, or a
+//! placeholder if events have no before image. It can have several parts: the image, its
+//! `hare_exact` entries, the [`Fingerprints`] of `skip_unchanged`, and those of the fixed columns.
+//! They are separated by `chr(1)`, which JSON cannot contain.
+
+use super::event::{Changed, EventSpec, JsonImage};
+use super::returned::{ReturnedColumns, RowVersion};
+use super::unchanged::{ChangeConditions, Fingerprints};
+use super::{exact, key_change};
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::column::Column;
+use crate::capture::data::operation::Operation;
+use crate::capture::data::options::Payload;
+use crate::capture::engine::postgres::json::json_of;
+use crate::capture::engine::postgres::old_row::{self, PLACEHOLDER_IMAGE};
+
+/// A condition on `hare_written` that selects the updated rows.
+pub(super) const WAS_UPDATED: &str = "\"hare_written\".\"was\" <> ''";
+
+/// The SQL that writes and reads `was`.
+pub(super) struct SavedRow {
+    /// Builds the text from the old row.
+    pub(super) text: String,
+    pub(super) event: EventSpec,
+    /// Conditions that raise an error if a fixed column has changed.
+    pub(super) postconditions: Vec<String>,
+}
+
+/// Builds the SQL for a write that assigns `fields` in `table`, and adds the columns that it needs
+/// to `returned`. Returns `None` if a value of the old row cannot be encoded in SQL.
+pub(super) fn save_old_row<'e>(
+    entity: &'e AnyEntity,
+    table: &str,
+    fields: Vec<&'static str>,
+    returned: &mut ReturnedColumns<'e>,
+) -> Option<SavedRow> {
+    let before_image = if entity.payload == Payload::BeforeAndAfter {
+        Some(BeforeImage::new(entity, table)?)
+    } else {
+        None
+    };
+    let mut saved = match &before_image {
+        Some(image) => image.save.clone(),
+        None if entity.compares_rows() => format!("{PLACEHOLDER_IMAGE} || chr(1)"),
+        None => PLACEHOLDER_IMAGE.to_owned(),
+    };
+    // Appends a part to `was`, and returns SQL that reads it back. The image has the first two.
+    let mut part_count = 2;
+    let mut passed = Vec::new();
+    let mut pass = |fingerprint: String| {
+        passed.push(fingerprint);
+        part_count += 1;
+        format!("split_part(\"hare_written\".\"was\", chr(1), {part_count})")
+    };
+    let old_value = |column: &Column| old_row::old_value(table, column);
+    let mut changes = None;
+    if entity.skips_unchanged() {
+        let old = Fingerprints::of(entity, old_value)?;
+        let compared = pass(old.compared);
+        // Without history copies, both fingerprints cover the same columns.
+        let tracked = if entity.history.is_some() {
+            pass(old.tracked)
+        } else {
+            compared.clone()
+        };
+        let read = Fingerprints { compared, tracked };
+        returned.add(RowVersion::Written, entity.tracked_columns());
+        changes = Some(ChangeConditions::new(entity, returned, &read)?);
+    }
+    let mut postconditions = Vec::new();
+    if entity.has_fixed_columns() {
+        let old = key_change::fingerprints(entity, old_value)?;
+        let read: Vec<String> = old.into_iter().map(pass).collect();
+        postconditions.push(key_change::postcondition(
+            entity,
+            returned,
+            &read,
+            WAS_UPDATED,
+        )?);
+    }
+    if !passed.is_empty() {
+        saved = format!("concat({saved}, chr(1), {})", passed.join(", chr(1), "));
+    }
+    let event = EventSpec {
+        changed: Some(Changed::Assigned(fields)),
+        before: before_image.map(|image| image.read),
+        changes,
+        ..EventSpec::for_all_rows(Operation::Update)
+    };
+    Some(SavedRow {
+        text: saved,
+        event,
+        postconditions,
+    })
+}
+
+/// SQL that passes the before image of an updated row through the text column `was`.
+struct BeforeImage {
+    /// Builds the text from the old row.
+    save: String,
+    /// Reads the image back from `was`.
+    read: JsonImage,
+}
+
+impl BeforeImage {
+    /// Builds the SQL for a write of `table`. Returns `None` if a column can only be encoded in
+    /// Rust.
+    fn new(entity: &AnyEntity, table: &str) -> Option<Self> {
+        let image = old_row::image(table, entity.image_columns(), json_of)?;
+        let has_entries = exact::is_possible(entity);
+        if !has_entries && !entity.compares_rows() {
+            return Some(Self {
+                save: image,
+                read: JsonImage {
+                    json: "CAST(\"hare_written\".\"was\" AS json)",
+                    exact: "NULL",
+                },
+            });
+        }
+        // The text also has to carry the image's `hare_exact` entries, which list the columns that
+        // hold JSON `null` rather than SQL NULL. JSON text cannot contain `chr(1)`, so that
+        // character can separate the two parts. The second part may be empty, but must exist if
+        // fingerprints follow it.
+        let entries = if has_entries {
+            exact::entries(entity, |column| old_row::old_value(table, column))?
+        } else {
+            "''".to_owned()
+        };
+        Some(Self {
+            save: format!("concat({image}, chr(1), {entries})"),
+            read: JsonImage {
+                json: "CAST(split_part(\"hare_written\".\"was\", chr(1), 1) AS json)",
+                exact: "nullif(split_part(\"hare_written\".\"was\", chr(1), 2), '')",
+            },
+        })
+    }
+}
