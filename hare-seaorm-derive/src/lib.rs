@@ -136,8 +136,8 @@ mod template;
 /// ```
 ///
 /// An `extend_many` function takes a `Vec` of changes and returns a `Vec` with one
-/// `Option<Extension>` per change, in the same order. If a bulk write is split into chunks, the
-/// function is called once per chunk.
+/// `Option<Extension>` per change, in the same order. For a write of more than 5,000 rows, the
+/// function is called once per chunk of rows.
 ///
 /// ## Unchanged rows
 ///

@@ -76,6 +76,7 @@ use crate::store::sql::layout::NeededIndex;
 ///   from each end, and cannot detect values from before a `json_with` mask.
 /// - SeaORM cannot decode a field from the type of its column. Fields with `select_as` or a custom
 ///   type are skipped. On SQLite, only floats and decimals are checked.
+/// - An entity declares only a part of its table's key.
 /// - Several entities capture one table, or an entity is on one of the library's tables.
 /// - Events are undelivered under an entity's former label, or another entity now has that label.
 /// - A trigger, rule or `ON CONFLICT REPLACE` constraint can skip or change captured rows. The

@@ -126,8 +126,8 @@ impl<E: CapturedEntity> CapturedChange<E> {
 
     /// Returns the time of the write, according to the application's clock.
     ///
-    /// The rows of one statement normally share a timestamp. If a large write is split into chunks,
-    /// each chunk has its own.
+    /// The rows of one statement normally share a timestamp. The events of a large write are built
+    /// in chunks, each of which has its own.
     pub fn occurred_at(&self) -> DateTimeUtc {
         self.occurred_at
     }

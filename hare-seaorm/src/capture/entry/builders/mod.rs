@@ -26,8 +26,10 @@
 //! | Primary key set by an expression | MySQL, MariaDB |
 //! | Primary key set by an expression, with `before_and_after` | SQLite |
 //! | Primary key set by an expression, if foreign keys cascade the change | All databases |
-//! | `Update::many` or `Delete::many` with a `LIMIT` and over 65,535 key values | MySQL, MariaDB |
-//! | Update or delete with `ORDER BY` or `LIMIT` | A table that Citus distributes |
+//! | Delete whose cascade makes more of its own table's rows match | MySQL, MariaDB |
+//! | Update or delete with an alias, `ORDER BY` or `LIMIT` | A table that Citus distributes |
+//! | Custom SQL with a second statement, or whose comment hides a bound value | All databases |
+//! | Write that must read back a row whose declared key is not unique | All databases |
 //! | Write to a row with `0000-00-00` in its primary key | MySQL, MariaDB |
 //! | Write to two rows whose primary keys differ only in storage format | SQLite |
 //!
@@ -44,9 +46,9 @@
 //!   and UUIDs, but not in a collation that ignores case or trailing spaces, or for PostgreSQL's
 //!   `numeric`.
 //!
-//! PostgreSQL 18 and later support an update with a join under `before_and_after`. The exceptions
-//! are a plain SeaORM transaction, a table with `BEFORE UPDATE` triggers, and the multi-statement
-//! [strategy](crate::capture::Strategy).
+//! PostgreSQL supports an update with a join under `before_and_after`, except with the
+//! multi-statement [strategy](crate::capture::Strategy). It may also reject one that assigns
+//! nothing but `DEFAULT`.
 //!
 //! A [`Connection`](crate::Connection) or [`Transaction`](crate::Transaction) also rejects a
 //! sea-query statement that:

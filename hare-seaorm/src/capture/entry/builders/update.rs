@@ -37,12 +37,8 @@ pub struct ValidatedUpdateOne<A: ActiveModelTrait> {
 /// The capturing version of [`sea_orm::UpdateMany`]. A matching row produces an event even if its
 /// values do not change.
 ///
-/// On MySQL and MariaDB, the library first locks the matching rows and then updates exactly those
-/// rows. It does the same on other databases with `payload = "before_and_after"`. A row that starts
-/// to match between the two steps is neither updated nor captured.
-///
-/// An update of more than 5,000 rows runs in chunks, all in one transaction. On PostgreSQL it
-/// normally remains a single statement.
+/// The update is one statement, whatever its size. If the library has to lock and read the rows
+/// first, and another row starts to match in between, it rolls the statement back and repeats it.
 #[derive(Debug, Clone)]
 #[must_use = "nothing is updated until you execute the builder"]
 pub struct UpdateMany<E: EntityTrait> {
