@@ -256,10 +256,12 @@ pub(crate) fn is_unknown_setting(error: &DbErr, name: &str) -> bool {
 }
 
 /// Returns true if the rules of a PostgreSQL table do not allow a write inside a `WITH` clause, or
-/// one with `RETURNING`.
+/// one with `RETURNING`. Also returns true if a statement read `tableoid` from a view.
 pub(crate) fn is_rejected_by_rule(error: &DbErr) -> bool {
     let details = driver_details(error);
-    details.postgres_code == "0A000" && details.routine == Some("RewriteQuery")
+    let has_rules = details.postgres_code == "0A000" && details.routine == Some("RewriteQuery");
+    let is_view = details.postgres_code == "42703" && details.message.contains("tableoid");
+    has_rules || is_view
 }
 
 /// Returns true if PostgreSQL's `LOCK TABLE` failed with `wrong_object_type`, as it does for a

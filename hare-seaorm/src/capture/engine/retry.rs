@@ -17,9 +17,6 @@ use crate::transaction::{Written, atomic};
 /// The maximum number of attempts at a write, including the first.
 const MAX_ATTEMPTS: usize = 10;
 
-/// The maximum number of attempts that end in a [`Mismatch`].
-const MAX_MISMATCHES: usize = 6;
-
 /// Runs `attempt` at a write of `table` until it ends without a [`Mismatch`]. `attempt` must undo
 /// its writes if it fails, so this also works inside the caller's transaction.
 pub(super) async fn retry_mismatches<T, F: Future<Output = Result<T, DbErr>>>(
@@ -35,7 +32,7 @@ pub(super) async fn retry_mismatches<T, F: Future<Output = Result<T, DbErr>>>(
             return result;
         };
         mismatches += 1;
-        if mismatches == MAX_MISMATCHES {
+        if mismatches == MAX_ATTEMPTS {
             return Err(mismatch.into_final_error(table).into());
         }
         log_retry(&mismatch);
@@ -87,6 +84,6 @@ fn log_retry(error: &(dyn std::error::Error + 'static)) {
     tracing::debug!(
         name: "hare.write_retried",
         error = %Chain(error),
-        "a write conflicted with another transaction and is retried"
+        "a write was rolled back and is retried"
     );
 }

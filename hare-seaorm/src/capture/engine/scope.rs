@@ -10,7 +10,8 @@
 //!
 //! - The SELECT evaluates the filter as the write does. The restricted statement then writes the
 //!   rows that the original would have written at the time of the SELECT.
-//! - The statement keeps its filter, and writes as many rows as the original has just written.
+//! - The statement keeps its filter, and writes as many rows as the original has just written. Under
+//!   a `LIMIT`, these rows must also sort first.
 //!
 //! The first is not known on MySQL if the filter reads other rows, which may come from the
 //! snapshot. Neither is it known there if the statement cascades to its own table, because InnoDB
@@ -41,6 +42,9 @@ pub(super) enum Scope {
     Locked,
     /// Like `Locked`, and it must write this many rows, as the original did.
     LockedWithCount(u64),
+    /// Like `Locked`, after the original wrote more than this many locked rows. If the number stays
+    /// the same, the SELECT may be unable to see the others, as under a PostgreSQL policy.
+    LockedAfterSurplus(u64),
 }
 
 impl Scope {
@@ -89,7 +93,7 @@ impl Mismatch {
             );
         }
         Error::Retryable {
-            what: "a bulk write",
+            what: "a captured write",
             reason: format!(
                 "it did not match the rows of `{table}` that it had locked, and was rolled back; \
                  retry the transaction, or select the primary keys first if the filter is not \
@@ -137,15 +141,19 @@ impl Counts<'_> {
         } = *self;
         let is_mysql = self.backend == DbBackend::MySql;
         let is_self_inflicted = is_mysql && self.cascades_to_itself;
-        let reads_snapshot = is_mysql && self.filter.volatility >= Volatility::OtherRows;
+        let is_select_exact = !is_self_inflicted && !may_read_snapshot(self.filter, self.backend);
         let next = match scope {
             Scope::Original if self.wrote_only_locked_rows(has_missed_rows) => return Ok(()),
-            Scope::Original if !is_self_inflicted && !reads_snapshot => Scope::Locked,
-            Scope::Original if affected <= locked => Scope::LockedWithCount(affected),
-            Scope::Original => Scope::Original,
+            Scope::Original => match (is_select_exact, affected > locked) {
+                (true, false) => Scope::Locked,
+                (true, true) => Scope::LockedAfterSurplus(locked),
+                (false, false) => Scope::LockedWithCount(affected),
+                (false, true) => Scope::Original,
+            },
             _ if affected > locked => return Err(ambiguous_rows(self.table).into()),
             Scope::LockedWithCount(expected) if affected != expected => Scope::Original,
-            Scope::Locked | Scope::LockedWithCount(_) => return Ok(()),
+            Scope::LockedAfterSurplus(previous) if locked == previous => Scope::Original,
+            _ => return Ok(()),
         };
         Err(Mismatch {
             next,
@@ -180,16 +188,8 @@ pub(super) fn row_list(backend: DbBackend, columns: Vec<Expr>, rows: Vec<Expr>) 
     render(matches_any(backend, &scalar_or_tuple(columns), rows).into())
 }
 
-/// Returns true if a restricted statement keeps the condition of `filter`.
-///
-/// A second evaluation could reject rows that the first one chose. The condition therefore stays
-/// only if that cannot happen, or if the SELECT may have read MySQL's snapshot.
-pub(super) fn keeps_condition(filter: &RowFilter, backend: DbBackend) -> bool {
-    match filter.volatility {
-        Volatility::RowOnly => true,
-        Volatility::OtherRows => backend == DbBackend::MySql,
-        Volatility::Clock | Volatility::Volatile => false,
-    }
+fn may_read_snapshot(filter: &RowFilter, backend: DbBackend) -> bool {
+    backend == DbBackend::MySql && filter.volatility >= Volatility::OtherRows
 }
 
 /// Restricts a write of `table` to the rows that match `is_locked`.
@@ -199,37 +199,53 @@ pub(super) fn keeps_condition(filter: &RowFilter, backend: DbBackend) -> bool {
 pub(super) fn restrict(
     clauses: &Clauses,
     table: &TableName,
-    mut is_locked: Fragment,
-    keeps_condition: bool,
+    is_locked: Fragment,
     backend: DbBackend,
 ) -> Result<Clauses, Error> {
-    let mut clauses = clauses.clone();
-    if !keeps_condition {
-        clauses.filter.condition = None;
-    } else if backend == DbBackend::MySql {
-        // Hide the list from the optimizer. The original's plan determines the locks, the order of
-        // the rows and the verdict of `sql_safe_updates`.
+    let fitting = |is_locked| {
+        let restricted = add_restriction(clauses, is_locked, backend);
+        let count = restricted.clone().into_sql(None).parameters().len();
+        (count <= bind_limit(backend)).then_some(restricted)
+    };
+    fitting(is_locked.clone())
+        .or_else(|| fitting(is_locked.with_simple_values_inline(backend)))
+        .ok_or_else(|| Error::unsupported(
+            format!("this write of so many rows of `{table}`"),
+            "capture has to list their keys, which do not fit in one statement; write fewer rows \
+             at a time",
+        ))
+}
+
+fn add_restriction(clauses: &Clauses, mut is_locked: Fragment, backend: DbBackend) -> Clauses {
+    let is_mysql = backend == DbBackend::MySql;
+    let mut restricted = clauses.clone();
+    let filter = &mut restricted.filter;
+    // A second evaluation could reject rows that the first one chose. An operand therefore stays
+    // only if that cannot happen, or if the SELECT may have read it from MySQL's snapshot.
+    let is_kept =
+        |operand| operand == Volatility::RowOnly || (is_mysql && operand == Volatility::OtherRows);
+    let has_removed = filter.retain(is_kept, backend);
+    if may_read_snapshot(filter, backend)
+        && !filter.is_volatile()
+        && let Some(sorts_first) = clauses.sorts_first(is_locked.clone())
+    {
+        filter.and(sorts_first);
+    }
+    if is_mysql && !has_removed && !filter.has_limit() {
+        // Hide the list from the optimizer. The original's plan determines the locks, and the order
+        // of the rows.
         is_locked = Fragment::text("COALESCE").followed_by(is_locked.parenthesized());
     }
-    let bound = clauses.clone().into_sql(None).parameters().len();
-    let fits = |list: &Fragment| bound + list.parameters().len() <= bind_limit(backend);
-    if !fits(&is_locked) {
-        is_locked = is_locked.with_simple_values_inline(backend);
-    }
-    if !fits(&is_locked) {
-        return Err(Error::unsupported(
-            format!("a write of this many rows of `{table}` with a filter whose result varies"),
-            "one statement cannot list all of their keys; write fewer rows at a time",
-        ));
-    }
-    clauses.filter.and(is_locked);
-    Ok(clauses)
+    // If a key is not unique, the limit would hide that from the count.
+    filter.lift_limit();
+    filter.and(is_locked);
+    restricted
 }
 
 /// Returns the error for a statement that cannot be restricted to the locked rows of `table`.
 pub(super) fn ambiguous_rows(table: &TableName) -> Error {
     Error::unsupported(
-        format!("a write of `{table}` with a filter whose result varies"),
+        format!("this write of `{table}`"),
         "the declared or referenced key is not unique, or is NULL, so it cannot identify the \
          selected rows; select the table's primary keys first, and write those rows",
     )

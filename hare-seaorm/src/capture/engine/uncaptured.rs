@@ -15,7 +15,7 @@ use super::find::keys::{chunk_rows, matches_any, scalar_or_tuple};
 use super::find::shards;
 use super::mark;
 use super::retry::retry_mismatches;
-use super::scope::{Counts, Scope, ambiguous_rows, keeps_condition, restrict, row_list};
+use super::scope::{Counts, Scope, ambiguous_rows, restrict, row_list};
 use super::write::{Action, Write};
 use crate::capture::data::operation::Operation;
 use crate::capture::data::table_name::{TableName, table_ref, with_alias};
@@ -197,7 +197,10 @@ async fn attempt(
         affected,
         cascades_to_itself: cascade.includes_own_table,
     };
-    let has_missed_rows = counts.needs_lookup(scope) && may_remain(conn, table, &locked).await?;
+    // Policies can let a delete write other rows than it can lock.
+    let needs_lookup = counts.needs_lookup(scope)
+        || (scope == Scope::Original && cascades.is_delete_under_policies());
+    let has_missed_rows = needs_lookup && may_remain(conn, table, &locked).await?;
     counts.verify(scope, has_missed_rows)?;
     if affected < counts.locked {
         // A trigger may have skipped a locked row, whose children then still exist.
@@ -270,14 +273,7 @@ fn restrict_to(
     backend: DbBackend,
 ) -> Result<Clauses, Error> {
     if let Some((columns, values)) = complete_key(locked) {
-        let keeps_condition = keeps_condition(&clauses.filter, backend);
-        return restrict(
-            clauses,
-            table,
-            row_list(backend, columns, values),
-            keeps_condition,
-            backend,
-        );
+        return restrict(clauses, table, row_list(backend, columns, values), backend);
     }
     if clauses.filter.is_volatile() {
         return Err(ambiguous_rows(table));
@@ -290,11 +286,7 @@ fn restrict_to(
             .map(|column| Fragment::of_expr(column.is_null(), backend));
         Fragment::joined(" OR ", nulls.chain([list])).parenthesized()
     });
-    restrict(
-        clauses,
-        table,
-        Fragment::joined(" AND ", lists),
-        true,
-        backend,
-    )
+    let mut restricted = clauses.clone();
+    restricted.filter.and(Fragment::joined(" AND ", lists));
+    Ok(restricted)
 }

@@ -71,6 +71,38 @@ impl Clauses {
         self
     }
 
+    /// Returns a MySQL condition that holds if the `ORDER BY` and `LIMIT` can select only rows that
+    /// match `is_chosen`. Returns `None` unless the statement has both clauses.
+    pub(crate) fn sorts_first(&self, is_chosen: Fragment) -> Option<Fragment> {
+        let RowFilter {
+            condition,
+            order,
+            limit,
+            ..
+        } = self.filter.clone();
+        if order.is_empty() || limit.is_empty() {
+            return None;
+        }
+        let table = ["UPDATE", "DELETE FROM"]
+            .iter()
+            .find_map(|verb| self.target.strip_prefix(verb))?;
+        Some(Fragment::joined(
+            " ",
+            [
+                Fragment::text("(SELECT MIN(hare_chosen) FROM (SELECT"),
+                is_chosen,
+                Fragment::text("AS hare_chosen FROM"),
+                table,
+                Fragment::text("WHERE"),
+                condition.unwrap_or_else(|| Fragment::text("TRUE")),
+                order,
+                Fragment::text(", hare_chosen DESC"),
+                limit,
+                Fragment::text(") AS hare_first)"),
+            ],
+        ))
+    }
+
     /// Joins the clauses to a statement.
     pub(crate) fn into_sql(self, returning: Option<ReturningClause>) -> Fragment {
         let returning = returning.map(|clause| Fragment::of_returning(clause, self.backend));

@@ -106,6 +106,7 @@ impl Fragment {
 
 fn simple_literal(value: &Value, backend: DbBackend) -> Option<String> {
     let is_postgres = backend == DbBackend::Postgres;
+    let is_mysql = backend == DbBackend::MySql;
     let is_simple = |c: char| c.is_ascii_alphanumeric() || " +-./:@_".contains(c);
     match value {
         Value::TinyInt(_)
@@ -117,6 +118,9 @@ fn simple_literal(value: &Value, backend: DbBackend) -> Option<String> {
         | Value::Unsigned(_)
         | Value::BigUnsigned(_) => Some(value.to_string()),
         Value::String(Some(text)) if text.chars().all(is_simple) => Some(format!("'{text}'")),
+        Value::String(Some(text)) if is_mysql => Some(format!("_utf8mb4 x'{}'", hex::encode(text))),
+        Value::ChronoDate(Some(date)) if is_mysql => Some(format!("'{date}'")),
+        Value::ChronoDateTime(Some(time)) if is_mysql => Some(format!("'{time}'")),
         Value::Uuid(Some(id)) if is_postgres => Some(format!("CAST('{id}' AS uuid)")),
         Value::Uuid(Some(id)) => Some(format!("x'{}'", id.simple())),
         Value::Bytes(Some(bytes)) if !is_postgres => Some(format!("x'{}'", hex::encode(bytes))),
@@ -144,7 +148,10 @@ impl Clauses {
         if !self.is_selectable() || !self.filter.is_stable() {
             return None;
         }
-        self.filter.and(Fragment::text(probe));
+        // A view may hide a join. It has no `tableoid`, so the statement then fails and falls back.
+        self.filter.and(Fragment::text(format!(
+            "{table}.tableoid IS NOT NULL AND {probe}"
+        )));
         Some(self)
     }
 }

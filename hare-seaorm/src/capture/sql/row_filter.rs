@@ -1,11 +1,14 @@
 //! The clauses that select the rows of an UPDATE or DELETE, and what their result depends on.
 
+use itertools::Itertools;
+use sea_orm::sea_query::Expr;
 use sea_orm::{Condition, DbBackend};
 
 use super::subqueries::with_locking_subqueries;
 use super::volatility::Volatility;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::sql::{Fragment, PARAMETER_MARKER, Token, TokenCursor};
+use crate::capture::data::table_name::same_name;
+use crate::sql::{Fragment, PARAMETER_MARKER, Token, TokenCursor, Tokenizer, starts_with_keyword};
 
 /// The `WHERE`, `ORDER BY` and `LIMIT` clauses of an UPDATE or DELETE.
 #[derive(Debug, Clone)]
@@ -16,7 +19,7 @@ pub(crate) struct RowFilter {
     pub(super) order: Fragment,
     /// The `LIMIT` clause, including the keyword. May be empty.
     pub(super) limit: Fragment,
-    /// The volatility of the caller's condition.
+    /// The volatility of the caller's condition, and of an order that decides which rows it writes.
     pub(crate) volatility: Volatility,
     /// One entry for each operand of the condition's top-level `AND`: the column if the operand is
     /// `column = parameter`. Empty if the condition has another form.
@@ -31,8 +34,9 @@ impl RowFilter {
         backend: DbBackend,
     ) -> Self {
         let tokens: Vec<_> = condition.iter().flat_map(Fragment::tokens).collect();
+        let deciding_order = order.tokens().filter(|_| !limit.is_empty());
         Self {
-            volatility: Volatility::of(tokens.iter().copied()),
+            volatility: Volatility::of(tokens.iter().copied().chain(deciding_order)),
             equalities: equalities(TokenCursor::new(&tokens, backend)),
             condition,
             order,
@@ -56,7 +60,6 @@ impl RowFilter {
     /// Returns true if a second evaluation would select other rows, or repeat a side effect.
     pub(crate) fn is_volatile(&self) -> bool {
         self.volatility == Volatility::Volatile
-            || (self.has_limit() && Volatility::of(self.order.tokens()) == Volatility::Volatile)
     }
 
     /// Returns true if the condition matches at most one primary key of `entity`.
@@ -81,6 +84,38 @@ impl RowFilter {
         self.condition = Some(Fragment::joined(" AND ", operands));
     }
 
+    /// Removes those operands of the condition's top-level `AND` whose volatility is not `kept`.
+    /// Returns true if there were any.
+    pub(crate) fn retain(&mut self, kept: impl Fn(Volatility) -> bool, backend: DbBackend) -> bool {
+        let Some(mut rest) = self.condition.take() else {
+            return false;
+        };
+        let tokens: Vec<_> = rest.tokens().collect();
+        let can_split = is_conjunction(TokenCursor::new(&tokens, backend));
+        let mut operands = Vec::new();
+        while can_split
+            && let (operand, tail) = rest.split_at_keyword(&["AND"])
+            && !tail.is_empty()
+        {
+            operands.push(operand.trim_end());
+            rest = tail.after_keyword("AND");
+        }
+        operands.push(rest);
+        let count = operands.len();
+        operands.retain(|operand| kept(Volatility::of(operand.tokens())));
+        let has_removed = operands.len() < count;
+        self.condition = (!operands.is_empty()).then(|| Fragment::joined(" AND ", operands));
+        has_removed
+    }
+
+    /// Replaces a `LIMIT` with one that no statement reaches. It still satisfies MySQL's
+    /// `sql_safe_updates`, and is still an error where the caller's is.
+    pub(crate) fn lift_limit(&mut self) {
+        if self.has_limit() {
+            self.limit = Fragment::text(format!("LIMIT {}", i64::MAX));
+        }
+    }
+
     /// Returns the condition for a SELECT, which then sees the same rows as the write.
     pub(crate) fn to_condition(&self, backend: DbBackend) -> Condition {
         let condition = self.condition.clone().map(|condition| {
@@ -89,22 +124,56 @@ impl RowFilter {
         Condition::all().add_option(condition)
     }
 
-    /// Returns the `ORDER BY` and `LIMIT` clauses for that SELECT.
-    pub(crate) fn order_and_limit(&self, backend: DbBackend) -> Fragment {
-        let order = with_locking_subqueries(self.order.clone(), backend);
-        Fragment::joined(" ", [order, self.limit.clone()])
+    /// Returns the `ORDER BY` and `LIMIT` clauses for a SELECT of the columns of `entity`.
+    pub(crate) fn order_and_limit(
+        &self,
+        entity: &AnyEntity,
+        alias: Option<&str>,
+        backend: DbBackend,
+    ) -> Fragment {
+        if self.order.is_empty() {
+            return self.limit.clone();
+        }
+        // A bare name would refer to the SELECT's output, which may be cast to another type.
+        let table = Expr::col(alias.unwrap_or(&entity.table.table).to_owned());
+        let qualifier = format!("{}.", Fragment::of_expr(table, backend));
+        let is_column = |text: &str| {
+            let tokens = Tokenizer::new(text, backend).take(2).collect_vec();
+            let name = TokenCursor::new(&tokens, backend)
+                .take_identifier()
+                .unwrap_or_default();
+            !matches!(tokens.get(1), Some(Token::Symbol('.' | '(')))
+                && entity
+                    .columns
+                    .iter()
+                    .any(|column| same_name(column.name, &name, backend))
+        };
+        let mut insertions = Vec::new();
+        for ((_, previous), (offset, text)) in self.order.top_level_suffixes().tuple_windows() {
+            if (previous.starts_with(',') || starts_with_keyword(previous, "BY")) && is_column(text)
+            {
+                insertions.push((offset, qualifier.as_str()));
+            }
+        }
+        let order = self.order.clone().with_insertions(insertions);
+        with_locking_subqueries(order, backend).with_clause(self.limit.clone())
     }
+}
+
+/// Returns true if each top-level `AND` of a condition separates two operands that must both hold.
+fn is_conjunction(mut cursor: TokenCursor<'_, '_>) -> bool {
+    // These operators bind less tightly than `AND`, or contain it. `||` means `OR` on MySQL.
+    cursor.take_until(|token| {
+        token == Token::Symbol('|') || token.is_any_keyword(&["or", "xor", "case", "between"])
+    });
+    cursor.is_at_end()
 }
 
 /// Computes [`RowFilter::equalities`].
 fn equalities(mut cursor: TokenCursor<'_, '_>) -> Vec<Option<String>> {
-    // These operators bind less tightly than `AND`, or contain it. `||` means `OR` on MySQL.
-    let mut lookahead = cursor.clone();
-    lookahead.take_until(|token| {
-        token == Token::Symbol('|') || token.is_any_keyword(&["or", "xor", "case", "between"])
-    });
+    let can_split = is_conjunction(cursor.clone());
     let mut columns = Vec::new();
-    while lookahead.is_at_end() && !cursor.is_at_end() {
+    while can_split && !cursor.is_at_end() {
         let mut operand = cursor.take_until_keyword(&["and"]);
         cursor.advance();
         let column = operand
@@ -119,7 +188,6 @@ fn equalities(mut cursor: TokenCursor<'_, '_>) -> Vec<Option<String>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sql::Tokenizer;
 
     #[test]
     fn only_an_equality_that_every_row_must_meet_fixes_a_column() {

@@ -6,7 +6,7 @@ use crate::sql::Token;
 /// result depends only on their arguments. An omission costs only a verification.
 #[rustfmt::skip]
 const PURE_WORDS: &[&str] = &[
-    "abs", "all", "and", "any", "between", "binary", "case", "cast", "char", "char_length",
+    "abs", "all", "and", "any", "between", "binary", "by", "case", "cast", "char", "char_length",
     "coalesce", "concat", "date_add", "date_sub", "decimal", "else", "greatest", "if", "ifnull",
     "ilike", "in", "json_contains", "json_extract", "json_unquote", "least", "left", "length",
     "like", "lower", "mod", "not", "nullif", "numeric", "or", "right", "round", "row", "substr",

@@ -25,6 +25,7 @@ use crate::capture::data::operation::Operation::{Delete, Insert, Update};
 use crate::capture::data::table_name::same_name;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys, ParentChange};
 use crate::capture::schema::labels;
+use crate::capture::sql::regclass;
 
 impl Checker<'_> {
     /// Reports a problem if entities of different tables write to one outbox under the same label.
@@ -153,6 +154,37 @@ impl Checker<'_> {
         indexes.retain(Index::is_unique_key);
         self.check_key_is_unique(entity, &indexes).await?;
         self.note_undeclared_unique_columns(entity, indexes);
+        self.note_write_only_rows(entity).await
+    }
+
+    /// Notes PostgreSQL policies that may let a role write rows that it cannot select. `SELECT`
+    /// policies apply to every write that reads a column, as each captured one does
+    /// (<https://www.postgresql.org/docs/current/sql-createpolicy.html>).
+    async fn note_write_only_rows(&mut self, entity: &AnyEntity) -> Result<(), DbErr> {
+        let AnyEntity { label, table, .. } = entity;
+        let condition = format!(
+            "EXISTS (SELECT FROM pg_catalog.pg_policy w \
+             WHERE w.polrelid = {} AND w.polcmd IN ('w', 'd') AND w.polpermissive \
+             AND NOT EXISTS (SELECT FROM pg_catalog.pg_policy r \
+             WHERE r.polrelid = w.polrelid AND r.polcmd IN ('r', '*') AND r.polpermissive \
+             AND pg_get_expr(r.polqual, r.polrelid) IN ('true', pg_get_expr(w.polqual, w.polrelid))))",
+            regclass(entity)
+        );
+        if self.conn.backend() == DbBackend::Postgres
+            && catalog::holds(self.conn, &condition).await?
+        {
+            let message = format!(
+                "the policies of `{table}` may allow writing rows that cannot be selected, which \
+                 an update or delete of `{label}` skips even without a filter: make a SELECT policy \
+                 cover those rows"
+            );
+            self.add_case(
+                Level::Note,
+                "write-only rows",
+                Case::of(label).part(table),
+                message,
+            );
+        }
         Ok(())
     }
 

@@ -15,6 +15,7 @@ use crate::capture::data::row_change::RowChange;
 use crate::capture::data::table_name::same_name;
 use crate::capture::engine::emit::{EventBatch, build_events};
 use crate::capture::engine::find::keys::{non_unique_key, reject_duplicate_keys};
+use crate::capture::engine::find::mysql::select_all_rows;
 use crate::capture::engine::find::{
     LockFor, RowOrKey, existing_keys, read_by_keys, select_for_update, shards,
 };
@@ -71,6 +72,7 @@ impl ReachedBatch {
         let mut results = Vec::new();
         for condition in shards::split(conn, &entity.table, condition.clone()).await? {
             let mut select = select_for_update(conn, entity, condition, lock_for, true).await?;
+            select_all_rows(&mut select, backend);
             if checks_triggers {
                 select.expr_as(Expr::cust(HAS_BEFORE_DELETE_TRIGGER), TRIGGER_CHECK_ALIAS);
             }
@@ -85,8 +87,8 @@ impl ReachedBatch {
             .iter()
             .map(|result| Row::read(entity, result))
             .collect::<Result<Vec<_>, _>>()?;
-        reject_duplicate_keys(backend, entity, rows.iter().map(Row::key))?;
         if !rows.iter().map(Row::key).all_unique() {
+            reject_duplicate_keys(backend, entity, rows.iter().map(Row::key))?;
             return Err(non_unique_key(entity).into());
         }
         Ok(Self {

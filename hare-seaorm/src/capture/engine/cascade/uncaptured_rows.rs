@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use super::referenced_values::ReferencedValues;
 use crate::capture::data::table_name::TableName;
+use crate::capture::engine::find::mysql::select_all_rows;
 use crate::capture::engine::find::{LockFor, shards};
 use crate::capture::schema::foreign_keys::{ForeignKeys, ParentChange};
 use crate::connection::Conn;
@@ -60,6 +61,7 @@ impl UncapturedRows {
         for column in &self.columns {
             select.exprs(forms_of(Expr::col(column.clone()), backend));
         }
+        select_all_rows(&mut select, backend);
         if let Some(lock) = lock_for.lock(backend) {
             select.lock(lock);
         }

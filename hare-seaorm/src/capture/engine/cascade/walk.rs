@@ -18,7 +18,7 @@ use crate::capture::engine::scope::Scope;
 use crate::capture::schema::citus;
 use crate::capture::schema::foreign_keys::{ForeignKey, ParentChange};
 use crate::capture::schema::lookup::Cascades;
-use crate::capture::sql::Clauses;
+use crate::capture::sql::{Clauses, Volatility};
 use crate::connection::Conn;
 use crate::error::Error;
 
@@ -63,6 +63,12 @@ impl Cascades {
         Ok(walk.found)
     }
 
+    /// Returns true if the statement deletes from a table that has separate policies per command.
+    pub(crate) fn is_delete_under_policies(&self) -> bool {
+        let mut keys = self.keys.referencing(&self.table);
+        self.cause == ParentChange::Delete && keys.any(|key| key.parent.has_command_policies)
+    }
+
     /// Returns the lock for the rows of the cascading statement itself, which has `clauses`.
     ///
     /// If policies keep a deletable row from being locked, the first attempt ends in a mismatch.
@@ -73,12 +79,12 @@ impl Cascades {
         clauses: &Clauses,
         scope: Scope,
     ) -> Result<LockFor, DbErr> {
-        let mut keys = self.keys.referencing(&self.table);
-        let has_policies = keys.any(|key| key.parent.has_command_policies);
-        if scope == Scope::Original || self.cause != ParentChange::Delete || !has_policies {
+        if scope == Scope::Original || !self.is_delete_under_policies() {
             return Ok(LockFor::Delete);
         }
-        let condition = clauses.filter.to_condition(conn.backend());
+        let mut filter = clauses.filter.clone();
+        filter.retain(|operand| operand != Volatility::Volatile, conn.backend());
+        let condition = filter.to_condition(conn.backend());
         let alias = clauses.alias.as_deref();
         lock_despite_policies(conn, &self.table, alias, &condition, LockFor::Delete).await
     }

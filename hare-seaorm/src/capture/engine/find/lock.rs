@@ -20,7 +20,8 @@ pub(crate) enum LockFor {
     Update,
     /// A delete, or an update of the primary key. New references to the locked rows have to wait.
     Delete,
-    /// Any write, after [`lock_despite_policies`] has locked the table. The rows need no lock.
+    /// A write whose rows cannot be locked. In a transaction, [`lock_despite_policies`] has locked
+    /// the table instead.
     Table,
 }
 

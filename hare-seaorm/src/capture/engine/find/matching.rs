@@ -173,9 +173,10 @@ impl Target<'_> {
         let mut select = self.select(reader.whole_rows);
         select.cond_where(condition);
         if !filter.has_order_or_limit() && !filter.names_one_key(reader.entity) {
-            self.order_by_key(&mut select);
+            self.add_lock_order(&mut select);
         }
-        let mut sql = Fragment::of(&select, backend).with_clause(filter.order_and_limit(backend));
+        let order = filter.order_and_limit(reader.entity, self.clauses.alias.as_deref(), backend);
+        let mut sql = Fragment::of(&select, backend).with_clause(order);
         // On MySQL, any limit overrides the session's `sql_select_limit`, which a write ignores.
         let limit = limit.or((backend == DbBackend::MySql).then_some(usize::MAX >> 1));
         if let Some(limit) = limit.filter(|_| !filter.has_limit()) {
@@ -188,7 +189,7 @@ impl Target<'_> {
 
     /// Sorts by primary key, so that two writes of the same rows wait for each other instead of
     /// deadlocking.
-    fn order_by_key(&self, select: &mut SelectStatement) {
+    fn add_lock_order(&self, select: &mut SelectStatement) {
         for column in self.reader.entity.key() {
             let column = column.aliased_expr(self.clauses.alias.as_deref());
             let sort_key = match self.reader.conn.backend() {

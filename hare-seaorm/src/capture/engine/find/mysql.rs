@@ -54,6 +54,13 @@ impl Index<'_> {
     }
 }
 
+/// Keeps MySQL's `sql_select_limit` from truncating `select`. A write ignores that setting.
+pub(crate) fn select_all_rows(select: &mut SelectStatement, backend: DbBackend) {
+    if backend == DbBackend::MySql {
+        select.limit(i64::MAX.unsigned_abs());
+    }
+}
+
 /// Runs `select` with `FORCE INDEX`. Returns `None` if there is no such index, as on a view.
 pub(crate) async fn query_by_index(
     conn: Conn<'_>,
@@ -61,6 +68,7 @@ pub(crate) async fn query_by_index(
     index: Index<'_>,
 ) -> Result<Option<Vec<QueryResult>>, DbErr> {
     let mut select = select.clone();
+    select_all_rows(&mut select, DbBackend::MySql);
     select.force_index(index.name.to_owned(), IndexHintScope::All);
     match conn.query_all(&select).await {
         Err(error) if is_unknown_index(&error) => Ok(None),

@@ -39,7 +39,12 @@ pub(super) async fn run(
         scope,
         ..
     } = *writer;
-    if writer.has_returning() && writer.cascades.is_none() {
+    // SQLite's `ExecResult` takes two statements either way, and a virtual table has no `RETURNING`.
+    let prefers_select = writer.has_returning()
+        && writer.needs_result()
+        && clauses.is_selectable()
+        && clauses.filter.is_stable();
+    if writer.has_returning() && writer.cascades.is_none() && !prefers_select {
         let cascade = DependentRows::default();
         let statement = writer.marked(clauses.clone(), &cascade);
         let (rows, outcome) = writer.query(statement, writer.reader()).await?;
@@ -58,7 +63,7 @@ pub(super) async fn run(
     let statement = writer.marked(writer.scoped(clauses, &mut rows)?, &cascade);
 
     let is_one_row = clauses.filter.names_one_key(entity) && rows.len() <= 1;
-    let needs_keys = scope == Scope::Original && !is_one_row;
+    let needs_keys = scope == Scope::Original && !is_one_row && !prefers_select;
     let (outcome, survivors) =
         if writer.has_returning() && (needs_keys || writer.mode == ResultMode::Rows) {
             delete_with_returning(writer, statement, &mut rows).await?

@@ -18,7 +18,7 @@
 //! Invariant: an UPDATE or DELETE takes effect as one statement, with the caller's assignments and
 //! the rows that the caller's filter selects. Only the events are split into chunks. If rows were
 //! read beforehand, `engine/scope.rs` ensures that no others are written. Tested against plain
-//! SeaORM in `tests/programs/together/` and `tests/databases/same_rows/`.
+//! SeaORM in `tests/programs/equivalence/` and `tests/databases/same_rows/`.
 
 mod delete;
 mod errors;

@@ -54,7 +54,7 @@ pub(super) async fn may_have_missed_rows(
         if unchanged.is_empty() {
             continue;
         }
-        if filter.has_limit() || bound + unchanged.len() * entity.key().len() > bind_limit(MYSQL) {
+        if filter.has_limit() || bound + unchanged.len() * entity.key().len() >= bind_limit(MYSQL) {
             return Ok(true);
         }
         let matching = read_digests(target, &unchanged, filter.to_condition(MYSQL)).await?;

@@ -11,7 +11,7 @@ use crate::capture::engine::find::{Reader, Spool, Target};
 use crate::capture::engine::mark;
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::plan::Plan;
-use crate::capture::engine::scope::{Counts, Scope, keeps_condition, restrict, row_list};
+use crate::capture::engine::scope::{Counts, Scope, restrict, row_list};
 use crate::capture::engine::write::ResultMode;
 use crate::capture::schema::lookup::Cascades;
 use crate::capture::sql::Clauses;
@@ -138,12 +138,10 @@ impl<'w> Writer<'w> {
         let columns = entity.key().map(|column| Expr::col(column.name)).collect();
         let keys = locked.keys(0..locked.len())?.into_iter();
         let values = keys.map(|key| key_value_expr(entity, &key)).collect();
-        let keeps_condition = keeps_condition(&clauses.filter, backend);
         restrict(
             clauses,
             &entity.table,
             row_list(backend, columns, values),
-            keeps_condition,
             backend,
         )
     }

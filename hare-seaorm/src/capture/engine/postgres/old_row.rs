@@ -47,7 +47,10 @@ impl OldRowSql {
             condition: format!(
                 "set_config('hare_seaorm.row_before', CAST({image} AS text), true) IS NOT NULL"
             ),
-            returning: "current_setting('hare_seaorm.row_before', true)".to_owned(),
+            // Clear the setting, so that no other row can get this value.
+            returning: "concat(current_setting('hare_seaorm.row_before', true), \
+                        set_config('hare_seaorm.row_before', '', true))"
+                .to_owned(),
         }
     }
 
@@ -73,10 +76,7 @@ impl OldRowSql {
                 Some((predicted, format!("{table}.{}", quoted(column.name))))
             })
             .unzip();
-        let Self {
-            condition,
-            returning,
-        } = Self::of_update(image);
+        let condition = Self::of_update(image).condition;
         Self {
             condition: format!(
                 "set_config('hare_seaorm.row', {}, true) IS NOT NULL AND {condition}",
@@ -86,7 +86,8 @@ impl OldRowSql {
             // cleared.
             returning: format!(
                 "concat(CASE current_setting('hare_seaorm.row', true) WHEN {} \
-                 THEN {returning} END, set_config('hare_seaorm.row', '', true))",
+                 THEN current_setting('hare_seaorm.row_before', true) END, \
+                 set_config('hare_seaorm.row', '', true))",
                 row_identity(returned_key)
             ),
         }

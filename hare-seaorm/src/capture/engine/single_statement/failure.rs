@@ -48,7 +48,8 @@ pub(super) fn fall_back_or_fail(
         // A transaction cannot fall back, because the failed statement has aborted it.
         return Err(DbErr::from(Error::Retryable {
             what: "a captured write",
-            reason: "the table now has rules; roll back and retry the transaction".to_owned(),
+            reason: "the table now has rules or is a view; roll back and retry the transaction"
+                .to_owned(),
             source: Some(error),
         }));
     }

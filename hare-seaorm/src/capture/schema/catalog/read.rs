@@ -56,6 +56,8 @@ async fn read_postgres(conn: Conn<'_>, filter: &str) -> Result<Vec<ForeignKey>, 
     // - `conpfeqop` has the operators with which the key compares its columns.
     // - Schema and column names are selected with subqueries instead of joins. With those catalogs
     //   in the join, planning takes fifty times as long as execution.
+    let with_policies = "SELECT polrelid FROM pg_catalog.pg_policy WHERE polcmd IN ('r', 'w', 'd') \
+        AND (SELECT relrowsecurity FROM pg_catalog.pg_class WHERE oid = polrelid)";
     let sql = format!(
         "WITH named (base, oid) AS (\
             SELECT oid, oid FROM pg_catalog.pg_class WHERE relkind IN ('r', 'p') \
@@ -104,8 +106,8 @@ async fn read_postgres(conn: Conn<'_>, filter: &str) -> Result<Vec<ForeignKey>, 
                     WHERE attrelid = k.conrelid AND attnum = x.own \
                         AND atttypid NOT IN ('text'::regtype, 'varchar'::regtype)) END, \
             EXISTS (SELECT FROM pg_catalog.pg_extension WHERE extname = 'citus'), \
-            k.conrelid IN (SELECT polrelid FROM pg_catalog.pg_policy WHERE polcmd <> '*'), \
-            k.confrelid IN (SELECT polrelid FROM pg_catalog.pg_policy WHERE polcmd <> '*') \
+            k.conrelid IN ({with_policies}), \
+            k.confrelid IN ({with_policies}) \
         FROM pg_catalog.pg_constraint k \
         JOIN named cx ON cx.base = k.conrelid \
         JOIN named px ON px.base = k.confrelid \
