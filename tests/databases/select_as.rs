@@ -142,3 +142,16 @@ async fn enqueue_returns_a_custom_column_with_a_cast(t: TestDb) {
     let event = outbox::enqueue(&t.db, message).await.unwrap().event;
     assert_eq!(event.shard.as_deref(), Some("7"));
 }
+
+#[on_backends(mariadb, mysql)]
+async fn a_limited_delete_sorts_by_the_column_and_not_by_its_cast(t: TestDb) {
+    t.execute(CREATE).await;
+    t.execute("INSERT INTO cast_meter VALUES (1, 0, 10), (2, 0, 9)")
+        .await;
+    let mut delete = meter::Entity::delete_many();
+    sea_orm::QueryTrait::query(&mut delete)
+        .order_by("reading", sea_orm::Order::Asc)
+        .limit(1);
+    assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 1);
+    assert_eq!(t.event().await.payload["pk"], 2);
+}

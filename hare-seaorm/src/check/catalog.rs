@@ -334,7 +334,7 @@ pub(super) async fn no_pad_types(
     table_rows(conn, sql, table).await
 }
 
-/// Returns true if an SQL condition on the session's settings holds.
+/// Returns true if an SQL condition holds.
 pub(super) async fn holds(conn: Conn<'_>, condition: &str) -> Result<bool, DbErr> {
     let query = Statement::from_string(conn.backend(), format!("SELECT {condition}"));
     let row = conn.query_one_raw(query).await?;

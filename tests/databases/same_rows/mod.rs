@@ -14,4 +14,6 @@ mod safeguards;
 mod statistics;
 mod syntax;
 mod tables;
+mod values;
+mod verification;
 mod write;

@@ -184,7 +184,7 @@ async fn every_common_type_matches_the_expected_json_byte_for_byte(t: TestDb) {
         aware: Set(day.and_hms_opt(12, 0, 0).unwrap().and_utc()),
         nothing: Set(None),
     };
-    new.insert(&t.db).await.unwrap();
+    new.clone().insert(&t.db).await.unwrap();
     // SQLite stores a decimal as a floating-point number, which loses its scale.
     let price = if t.backend == Backend::Sqlite {
         "12.5"
@@ -204,6 +204,24 @@ async fn every_common_type_matches_the_expected_json_byte_for_byte(t: TestDb) {
     );
     let found = after(&t).await;
     assert_eq!(found, expected);
+
+    // Rows beyond a chunk are packed, and pass through a temporary file.
+    hare_seaorm::__private::set_chunk_rows(1);
+    let copies = (1..10).map(|id| common::ActiveModel {
+        id: Set(id),
+        ..new.clone()
+    });
+    sea_orm::Insert::many(copies)
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap();
+    common::Entity::delete_many().exec(&t.db).await.unwrap();
+    let events = t.take_events().await;
+    let (_, columns) = expected.split_once(',').unwrap();
+    assert_eq!(events.len(), 10);
+    for event in events {
+        assert!(event.text.contains(columns), "{}", event.text);
+    }
 }
 
 #[on_every_backend]

@@ -183,10 +183,7 @@ impl Assignment {
             .remaining()
         {
             [token] if token.is_keyword("null") => true,
-            tokens => {
-                tokens.iter().all(|token| *token == Token::Literal)
-                    && self.expr.as_str().contains(['\'', '$'])
-            }
+            tokens => tokens.iter().all(|token| *token == Token::Literal) && has_string(&self.expr),
         };
         let column = quoted(&self.column);
         let mut sql = Fragment::text(format!("{column} = CASE WHEN {probe} THEN "));
@@ -197,6 +194,13 @@ impl Assignment {
         sql.push(" END");
         Some(sql)
     }
+}
+
+/// Returns true if `sql` has a string literal, as opposed to only numbers.
+fn has_string(sql: &Fragment) -> bool {
+    let mut tokens = sql.tokens();
+    std::iter::from_fn(|| tokens.next_with_span())
+        .any(|(token, span)| token == Token::Literal && sql.as_str()[span].ends_with(['\'', '$']))
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ mod field_types;
 mod mysql_keys;
 mod nested_writes;
 mod plain_connection;
+mod row_identity;
 mod secret_names;
 mod server_writes;
 mod triggers;
@@ -22,10 +23,8 @@ use super::checker::{Checker, format_names};
 use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{Delete, Insert, Update};
-use crate::capture::data::table_name::same_name;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys, ParentChange};
 use crate::capture::schema::labels;
-use crate::capture::sql::regclass;
 
 impl Checker<'_> {
     /// Reports a problem if entities of different tables write to one outbox under the same label.
@@ -155,73 +154,6 @@ impl Checker<'_> {
         self.check_key_is_unique(entity, &indexes).await?;
         self.note_undeclared_unique_columns(entity, indexes);
         self.note_write_only_rows(entity).await
-    }
-
-    /// Notes PostgreSQL policies that may let a role write rows that it cannot select. `SELECT`
-    /// policies apply to every write that reads a column, as each captured one does
-    /// (<https://www.postgresql.org/docs/current/sql-createpolicy.html>).
-    async fn note_write_only_rows(&mut self, entity: &AnyEntity) -> Result<(), DbErr> {
-        let AnyEntity { label, table, .. } = entity;
-        let condition = format!(
-            "EXISTS (SELECT FROM pg_catalog.pg_policy w \
-             WHERE w.polrelid = {} AND w.polcmd IN ('w', 'd') AND w.polpermissive \
-             AND NOT EXISTS (SELECT FROM pg_catalog.pg_policy r \
-             WHERE r.polrelid = w.polrelid AND r.polcmd IN ('r', '*') AND r.polpermissive \
-             AND pg_get_expr(r.polqual, r.polrelid) IN ('true', pg_get_expr(w.polqual, w.polrelid))))",
-            regclass(entity)
-        );
-        if self.conn.backend() == DbBackend::Postgres
-            && catalog::holds(self.conn, &condition).await?
-        {
-            let message = format!(
-                "the policies of `{table}` may allow writing rows that cannot be selected, which \
-                 an update or delete of `{label}` skips even without a filter: make a SELECT policy \
-                 cover those rows"
-            );
-            self.add_case(
-                Level::Note,
-                "write-only rows",
-                Case::of(label).part(table),
-                message,
-            );
-        }
-        Ok(())
-    }
-
-    /// Warns if the table has unique `indexes`, but none makes the key of `entity` unique. Without
-    /// any, the table may be a view, or leave its keys to its partitions.
-    async fn check_key_is_unique(
-        &mut self,
-        entity: &AnyEntity,
-        indexes: &[Index],
-    ) -> Result<(), DbErr> {
-        let AnyEntity { label, table, .. } = entity;
-        let backend = self.conn.backend();
-        let is_key = |name: &String| entity.key().any(|key| same_name(key.name, name, backend));
-        let is_within_key = |index: &Index| index.columns.iter().flatten().all(is_key);
-        if indexes.is_empty() || indexes.iter().any(is_within_key) {
-            return Ok(());
-        }
-        // SQLite lists no index for a key that is the rowid.
-        if backend == DbBackend::Sqlite {
-            let sql = "SELECT name FROM pragma_table_info(?1, ?2) WHERE pk";
-            let key: Vec<String> = catalog::table_rows(self.conn, sql, table).await?;
-            if !key.is_empty() && key.iter().all(is_key) {
-                return Ok(());
-            }
-        }
-        let message = format!(
-            "the primary key of `{label}` is not unique in `{table}`, so events cannot identify a \
-             row, and writes of rows that share a key can be refused: mark every column of the \
-             table's key with `#[sea_orm(primary_key)]`"
-        );
-        self.add_case(
-            Level::Warning,
-            "non-unique key",
-            Case::of(label).part(table),
-            message,
-        );
-        Ok(())
     }
 
     /// Notes the unique columns of a PostgreSQL table that `entity` does not declare as such. A

@@ -1,4 +1,4 @@
-//! `ORDER BY` and `LIMIT` in writes that capture replaces with writes by primary key.
+//! `ORDER BY` and `LIMIT` in writes whose rows capture reads first.
 
 use std::collections::BTreeSet;
 
