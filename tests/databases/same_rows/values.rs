@@ -103,7 +103,10 @@ async fn a_cascade_follows_an_uncaptured_key_of_any_type(t: TestDb) {
         .await;
         let filter = Expr::cust("id <> (SELECT 2)");
         let delete = Query::delete().from_table("owner").and_where(filter).take();
-        let result = Connection::new(t.db.clone()).execute(&delete).await;
+        // A used connection would have prepared its statements for the previous type.
+        let result = Connection::new(t.another_pool(1).await)
+            .execute(&delete)
+            .await;
         assert_eq!(result.expect(column_type).rows_affected(), 2);
         let keys = t
             .take_events()

@@ -140,7 +140,7 @@ async fn a_limited_delete_that_cascades_to_its_own_rows_is_refused(t: TestDb) {
         if case.api == Api::Plain {
             outcome.assert(2, [4]);
         } else {
-            outcome.assert_error("cascade changes which rows it selects");
+            outcome.assert_error("changes which rows it selects");
         }
     })
     .await;
@@ -238,7 +238,9 @@ async fn the_check_notes_a_write_policy_that_no_select_policy_covers(t: TestDb) 
     ] {
         t.execute(&format!("CREATE POLICY {policy} USING (tenant = 1)"))
             .await;
-        let report = hare_seaorm::capture::check(&t.db).await.unwrap();
+        let report = hare_seaorm::capture::check_only(&t.db, |label| label == "shop.Lot")
+            .await
+            .unwrap();
         let mut notes = report.notes().iter();
         assert_eq!(
             notes.any(|note| note.contains("cannot be selected")),

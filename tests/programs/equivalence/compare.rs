@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use hare_seaorm_tests::{Backend, Event};
+use sea_orm::DbBackend;
 use serde_json::Value as Json;
 
-use super::program::{Api, DEFAULT_CHUNK_ROWS, KeyChange, Method, Statement, Write};
+use super::program::{KeyChange, Statement, Write};
 use super::session::Reply;
 use super::tables::{self, CAPTURED, COLUMNS, OWNER, Row, Rows, Schema};
 use crate::together::Failure;
@@ -20,31 +21,27 @@ pub struct Outcome {
 
 /// Returns whether the library may refuse `write` with the message `what`. This is the only list of
 /// accepted refusals.
-pub fn may_refuse(
-    backend: Backend,
-    schema: Schema,
-    chunk_rows: usize,
-    api: Api,
-    write: &Write,
-    what: &str,
-) -> bool {
+pub fn may_refuse(backend: Backend, schema: Schema, write: &Write, what: &str) -> bool {
     let Write { table, clauses, .. } = *write;
     let is_mysql = backend.is_mysql_family();
     let is_update = matches!(write.statement, Statement::Update(_));
     let may_cascade = matches!(schema, Schema::Trees | Schema::Cascades)
         && (!is_update || clauses.key != KeyChange::None);
-    // The multi-statement strategy cannot rely on `RETURNING` for more than a chunk, or if SeaORM
-    // needs the driver's result of a delete.
-    let needs_result =
-        !is_update && api == Api::BuildersOnConnection && write.method == Method::Many;
-    let lacks_returning = (backend == Backend::Sqlite || tables::is_portable(table))
-        && (chunk_rows < DEFAULT_CHUNK_ROWS || needs_result);
+    let is_multi_statement = backend == Backend::Sqlite || tables::is_portable(table);
     let reads_rows_first = is_mysql
-        || lacks_returning
         || may_cascade
-        || (is_update && tables::has_before_image(table));
+        || (is_update && is_multi_statement && tables::has_before_image(table));
     let has_join_or_with = clauses.has_join || clauses.has_with;
     let is_select = matches!(write.statement, Statement::InsertSelect(..));
+    let sql = match &write.statement {
+        Statement::Update(update) => DbBackend::MySql.build(update).sql,
+        Statement::Delete(delete) => DbBackend::MySql.build(delete).sql,
+        _ => String::new(),
+    };
+    let reads_own_table = backend == Backend::MySql
+        && sql
+            .split_once(" WHERE ")
+            .is_some_and(|(_, filter)| filter.contains(&format!("FROM `{table}`")));
     let accepted = [
         ("WITH", has_join_or_with && reads_rows_first),
         (
@@ -54,6 +51,11 @@ pub fn may_refuse(
         (
             "an expression",
             clauses.key == KeyChange::Expression && reads_rows_first,
+        ),
+        // InnoDB cascades row by row, and MySQL can fill a derived table in mid-statement.
+        (
+            "changes which rows it selects",
+            is_mysql && ((schema == Schema::Trees && !is_update) || reads_own_table),
         ),
         (
             "from a SELECT",

@@ -133,19 +133,11 @@ impl Runner<'_> {
     }
 
     /// Checks the rules that need no plain run.
-    fn check_capture(&self, api: Api, write: &Write, outcome: &Outcome) -> Result<(), Failure> {
-        let chunk_rows = self.program.chunk_rows;
+    fn check_capture(&self, write: &Write, outcome: &Outcome) -> Result<(), Failure> {
         match &outcome.reply {
             _ if self.subject == Side::Plain => Ok(()),
             Reply::Unsupported(what)
-                if !compare::may_refuse(
-                    self.t.backend,
-                    self.schema,
-                    chunk_rows,
-                    api,
-                    write,
-                    what,
-                ) =>
+                if !compare::may_refuse(self.t.backend, self.schema, write, what) =>
             {
                 Err(format!("unexpected refusal: {what}"))
             }
@@ -175,7 +167,7 @@ impl Runner<'_> {
             for ((write, captured), plain) in step.writes.iter().zip(captured).zip(&plain) {
                 self.set_context(step.caller, write, &captured.before);
                 compare::same_outcome(captured, plain)?;
-                self.check_capture(step.caller.api, write, captured)?;
+                self.check_capture(write, captured)?;
                 tally.add(captured);
             }
         }
@@ -276,7 +268,7 @@ impl Runner<'_> {
                 format!("{failure}\nand if plain starts after the commit, {second}")
             })?;
         }
-        self.check_capture(caller.api, write, &captured)?;
+        self.check_capture(write, &captured)?;
         tally.add(&captured);
         tally.waited += usize::from(waited);
         Ok(())

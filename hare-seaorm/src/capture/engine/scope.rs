@@ -63,7 +63,8 @@ impl Scope {
 #[error("the statement may have written other rows than were locked")]
 pub(super) struct Mismatch {
     pub(super) next: Scope,
-    /// Whether the cause may be the statement's own cascade, which no retry removes.
+    /// Whether the cause may be the statement's own effects, which no retry removes. MySQL cascades,
+    /// and can evaluate a subquery, between two rows.
     is_self_inflicted: bool,
 }
 
@@ -87,7 +88,7 @@ impl Mismatch {
     pub(super) fn into_final_error(self, table: &TableName) -> Error {
         if self.is_self_inflicted {
             return Error::unsupported(
-                format!("a write of `{table}` whose cascade changes which rows it selects"),
+                format!("a write of `{table}` that changes which rows it selects"),
                 "its rows cannot be determined in advance; select their primary keys first, and \
                  write those rows",
             );
@@ -140,7 +141,8 @@ impl Counts<'_> {
             locked, affected, ..
         } = *self;
         let is_mysql = self.backend == DbBackend::MySql;
-        let is_self_inflicted = is_mysql && self.cascades_to_itself;
+        let is_self_inflicted =
+            is_mysql && (self.cascades_to_itself || self.filter.reads_table(&self.table.table));
         let is_select_exact = !is_self_inflicted && !may_read_snapshot(self.filter, self.backend);
         let next = match scope {
             Scope::Original if self.wrote_only_locked_rows(has_missed_rows) => return Ok(()),

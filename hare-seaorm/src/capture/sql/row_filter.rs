@@ -62,6 +62,16 @@ impl RowFilter {
         self.volatility == Volatility::Volatile
     }
 
+    /// Returns true if a subquery of the condition may read the table `name`.
+    pub(crate) fn reads_table(&self, name: &str) -> bool {
+        let tokens = self.condition.iter().flat_map(Fragment::tokens);
+        self.volatility >= Volatility::OtherRows
+            && tokens.tuple_windows().any(|(token, next)| {
+                matches!(token, Token::Word(word) | Token::Quoted(word, _) if word == name)
+                    && next != Token::Symbol('.')
+            })
+    }
+
     /// Returns true if the condition matches at most one primary key of `entity`.
     pub(crate) fn names_one_key(&self, entity: &AnyEntity) -> bool {
         let columns = || self.equalities.iter().flatten();

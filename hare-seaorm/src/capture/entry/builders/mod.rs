@@ -26,7 +26,7 @@
 //! | Primary key set by an expression | MySQL, MariaDB |
 //! | Primary key set by an expression, with `before_and_after` | SQLite |
 //! | Primary key set by an expression, if foreign keys cascade the change | All databases |
-//! | Delete whose own cascade changes what its filter or `LIMIT` selects | MySQL, MariaDB |
+//! | Write whose own effects change what its filter or `LIMIT` selects | MySQL, MariaDB |
 //! | Update or delete with an alias, `ORDER BY` or `LIMIT` | A table that Citus distributes |
 //! | Custom SQL with a second statement, or whose comment hides a bound value | All databases |
 //! | Write that must read back a row whose declared key is not unique | All databases |
