@@ -274,7 +274,6 @@ async fn insert_before_parked(t: &TestDb, column: &'static str) -> Result<(), Db
 
 /// Returns the privileges that `docs/reference/privileges.md` documents for `action`.
 fn expected(t: &TestDb, action: Action) -> Vec<&'static str> {
-    const WHOLE_TABLE: &str = "SELECT ON widget";
     const MODEL_COLUMNS: &str = "SELECT (id, name, size, note) ON widget";
     const KEY: &str = "SELECT (id) ON widget";
     match action {
@@ -283,13 +282,6 @@ fn expected(t: &TestDb, action: Action) -> Vec<&'static str> {
                 // SeaORM itself returns the row.
                 (Payload::Keys, Write::Insert | Write::Update) => MODEL_COLUMNS,
                 (Payload::Keys, _) => KEY,
-                // The row is located by its physical position, a system column that needs SELECT on
-                // the whole table.
-                (Payload::Both, Write::Update | Write::UpdateMany)
-                    if t.backend == Backend::Postgres =>
-                {
-                    WHOLE_TABLE
-                }
                 _ => MODEL_COLUMNS,
             };
             let writes = match write {

@@ -170,7 +170,7 @@ fn insert_after_the_read(db: &mut DatabaseConnection, t: &TestDb, id: i32) {
 }
 
 #[on_backends(postgres)]
-async fn a_row_inserted_after_the_read_is_not_updated(t: Shop) {
+async fn a_row_inserted_after_the_read_is_updated_with_its_before_image(t: Shop) {
     // The multi-statement strategy reads the row before it updates it.
     let change = |id| widget::portable::ActiveModel {
         id: Unchanged(id),
@@ -191,14 +191,15 @@ async fn a_row_inserted_after_the_read_is_not_updated(t: Shop) {
             }
             _ => ActiveModelTrait::update(change(id), &db).await.map(drop),
         };
-        assert_eq!(updated, Err(DbErr::RecordNotUpdated));
+        assert_eq!(updated, Ok::<_, DbErr>(()));
+        let payload = t.event().await.payload;
+        assert_eq!(payload["pk"], id);
         assert_eq!(
-            t.count(&format!("widget WHERE id = {id} AND size = 1"))
-                .await,
-            1
+            [&payload["before"]["size"], &payload["after"]["size"]],
+            [1, 2]
         );
     }
-    assert_eq!(t.take_events().await, []);
+    assert_eq!(t.count("widget WHERE size = 2").await, 4);
 }
 
 #[on_backends(postgres)]

@@ -231,7 +231,7 @@ async fn a_generic_update_without_returning_is_captured_but_counts_no_row_on_a_p
     detector.assert_none();
 }
 
-// With before images, only PostgreSQL 18 and later support an update with a join.
+// With before images, only PostgreSQL supports an update with a join.
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_update_from_another_table_is_refused(t: Shop) {
     let (db, _detector) = watched(&t).await;
@@ -243,7 +243,7 @@ async fn an_update_from_another_table_is_refused(t: Shop) {
         .and_where(Expr::col((Entity, Column::Id)).equals(("plain", "id")))
         .take();
     let result = db.execute(&update).await;
-    if t.is_postgres_from(18).await {
+    if t.backend == hare_seaorm_tests::Backend::Postgres {
         assert_eq!(result.unwrap().rows_affected(), 0, "`plain` is empty");
         return;
     }

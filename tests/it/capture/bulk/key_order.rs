@@ -114,10 +114,9 @@ async fn a_backfill_is_linear_if_only_the_partitions_have_a_key(t: TestDb) {
     assert_linear(&t, &format!(") {PARTITIONS}; {keys}")).await;
 }
 
-// PostgreSQL takes about a minute to plan the statements with 5,000 composite keys.
 #[on_backends(sqlite, matrix(postgres))]
-async fn a_large_write_sorts_its_rows_only_twice(t: TestDb) {
-    // With more than two chunks of 5,000 rows, paging would take a third sort.
+async fn a_large_write_sorts_its_rows_only_once(t: TestDb) {
+    // Paging would take a sort for each chunk of 5,000 rows.
     create(&t, KEY, 10_002, 1_000).await;
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
@@ -127,7 +126,7 @@ async fn a_large_write_sorts_its_rows_only_twice(t: TestDb) {
     assert_eq!(update.exec(&db).await.unwrap().rows_affected, 10_002);
     let mut scans = statements.take_all();
     scans.retain(|sql| sql.contains(r#""note" <>"#) && sql.contains("ORDER BY"));
-    assert_eq!(scans.len(), 2);
+    assert_eq!(scans.len(), 1);
     assert_eq!(t.count("hare_outbox").await, 10_002);
 }
 

@@ -73,17 +73,17 @@ async fn a_chunked_update_emits_one_event_per_row(t: Shop) {
             _ => update!(keys),
         };
         assert_eq!(affected, 5_100);
-        // The update reads its keys with two statements. For each chunk it reads the before images,
-        // updates the rows and reads the after images. The full chunk takes two INSERTs of events,
-        // before which MariaDB and MySQL read `max_allowed_packet`. The other chunk takes one.
+        // The update is one statement. The events of the full chunk take two INSERTs, and the
+        // others one. SQLite reads the before images with one statement. MariaDB and MySQL read
+        // `max_allowed_packet`, the keys, and each image once per chunk. If they need before
+        // images, they first try to read them together with the keys.
         let expected = match (t.backend, module) {
             (Backend::Postgres, _) => 1,
-            (Backend::MariaDb | Backend::MySql, "both") => 12,
-            (Backend::MariaDb | Backend::MySql, "after") => 10,
-            (Backend::MariaDb | Backend::MySql, _) => 8,
-            (Backend::Sqlite, "both") => 9,
-            // The original update matches too many rows, and is then repeated by key.
-            (Backend::Sqlite, _) => 8,
+            (Backend::MariaDb | Backend::MySql, "both") => 11,
+            (Backend::MariaDb | Backend::MySql, "after") => 8,
+            (Backend::MariaDb | Backend::MySql, _) => 6,
+            (Backend::Sqlite, "both") => 5,
+            (Backend::Sqlite, _) => 4,
         };
         let sql = statements.take();
         assert_eq!(sql.len(), expected, "{module}");

@@ -474,8 +474,8 @@ async fn an_update_from_another_table_is_refused_where_rows_are_read_first(t: Sh
     let update = update
         .filter(Expr::col((plain::Entity, plain::Column::Name)).equals((Entity, Column::Name)));
     let result = update.exec(&t.db).await;
-    if t.is_postgres_from(18).await {
-        // `RETURNING old` makes the read unnecessary.
+    if t.backend == hare_seaorm_tests::Backend::Postgres {
+        // The statement returns its old rows itself.
         assert_eq!(result.unwrap().rows_affected, 1);
         let payload = t.event().await.payload;
         assert_eq!(
@@ -538,17 +538,18 @@ async fn an_update_with_order_and_limit_emits_events_for_exactly_the_updated_row
     assert_eq!(low.iter().map(|row| row.size).collect::<Vec<_>>(), [3, 1]);
 }
 
-/// PostgreSQL has no such statement, but capture replaces it with statements that run.
 #[on_backends(postgres)]
-async fn an_update_with_a_limit_writes_no_more_rows_than_that(t: Shop) {
+async fn an_update_with_a_limit_is_a_syntax_error_as_without_capture(t: Shop) {
     insert_widgets!(t, both, [5, 3]);
     let mut update = Entity::update_many().col_expr(Column::Note, Expr::val("low"));
     QueryTrait::query(&mut update).limit(1);
-    assert_eq!(update.exec(&t.db).await.unwrap().rows_affected, 1);
-    let low = Entity::find().filter(Column::Note.eq("low"));
-    let low = low.all(&t.db).await.unwrap();
-    assert_eq!(low.len(), 1);
-    assert_eq!(keys(&t.take_events().await), [json!(low[0].id)]);
+    let plain = sea_orm::ConnectionTrait::execute(&t.db, update.as_query())
+        .await
+        .unwrap_err();
+    let captured = update.exec(&t.db).await.unwrap_err();
+    assert_eq!(captured.to_string(), plain.to_string());
+    assert_eq!(t.count("widget WHERE note = 'low'").await, 0);
+    assert_eq!(t.events().await, []);
 }
 
 /// Inserts a row of an uncaptured entity.

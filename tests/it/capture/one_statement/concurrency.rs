@@ -1,6 +1,5 @@
 //! With two concurrent sessions, before images are accurate and no row is missed.
 
-use hare_seaorm::Error;
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::shop::widget::both::{ActiveModel, Column, Entity};
 use hare_seaorm_tests::{Shop, TestDb, on_backends};
@@ -112,22 +111,18 @@ async fn a_row_that_stops_matching_meanwhile_is_left_alone(t: Shop) {
     assert_eq!(t.events().await, []);
 }
 
-// This includes PostgreSQL 18, because the server version is unknown in a plain transaction.
 #[on_backends(postgres, postgres18)]
-async fn a_concurrent_key_change_is_a_retryable_error_in_a_plain_transaction(t: Shop) {
+async fn a_concurrent_key_change_is_followed_in_a_plain_transaction(t: Shop) {
     t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1)")
         .await;
     let db = t.db.clone();
     let grown = blocked_by(&t, "UPDATE widget SET id = 9", async move {
         let txn = db.begin().await.unwrap();
         let grown = grow().exec(&txn).await;
-        txn.rollback().await.unwrap();
+        txn.commit().await.unwrap();
         grown
     });
-    let error = grown.await.unwrap_err();
-    assert!(
-        Error::find(&error).is_some_and(Error::is_retryable),
-        "{error:?}"
-    );
-    assert_eq!(t.events().await, []);
+    assert_eq!(grown.await.unwrap().rows_affected, 1);
+    let payload = t.event().await.payload;
+    assert_eq!([&payload["before"]["id"], &payload["after"]["id"]], [9, 9]);
 }

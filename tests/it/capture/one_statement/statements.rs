@@ -74,9 +74,8 @@ async fn every_write_is_one_statement(t: Shop) {
         ran.iter().all(|sql| sql.starts_with("WITH \"hare_")),
         "{ran:#?}"
     );
-    // An update reads its before images while it locks the rows, even on servers that support
-    // `RETURNING old.*`. See `rewrite_update`.
-    assert!(ran.iter().any(|sql| sql.contains("FOR NO KEY UPDATE")));
+    // An update needs no separate read for its before images.
+    assert!(!ran.iter().any(|sql| sql.contains("FOR NO KEY UPDATE")));
     assert_eq!(t.take_events().await.len(), events);
 
     let txn = one.begin().await.unwrap();
