@@ -10,8 +10,8 @@
 //!
 //! - The SELECT evaluates the filter as the write does. The restricted statement then writes the
 //!   rows that the original would have written at the time of the SELECT.
-//! - The statement keeps its filter, and writes as many rows as the original has just written. Under
-//!   a `LIMIT`, these rows must also sort first.
+//! - The statement keeps its filter, and writes as many rows as the original has just written.
+//!   Under a `LIMIT`, these rows must also sort first.
 //!
 //! The first is not known on MySQL if the filter reads other rows, which may come from the
 //! snapshot. Neither is it known there if the statement cascades to its own table, because InnoDB
@@ -63,8 +63,8 @@ impl Scope {
 #[error("the statement may have written other rows than were locked")]
 pub(super) struct Mismatch {
     pub(super) next: Scope,
-    /// Whether the cause may be the statement's own effects, which no retry removes. MySQL cascades,
-    /// and can evaluate a subquery, between two rows.
+    /// Whether the cause may be the statement's own effects, which no retry removes. MySQL can
+    /// cascade or evaluate a subquery between two rows.
     is_self_inflicted: bool,
 }
 

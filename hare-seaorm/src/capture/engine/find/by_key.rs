@@ -82,7 +82,7 @@ pub(crate) async fn existing_keys(
 }
 
 impl Reader<'_> {
-    /// Reads every row that has one of at most a chunk of `keys`. See [`read_by_keys`] for the lock.
+    /// Reads every row of at most a chunk of `keys`. See [`read_by_keys`] for the lock.
     pub(super) async fn read_chunk(
         &self,
         keys: &[Key],

@@ -39,7 +39,7 @@ pub(super) async fn run(
         scope,
         ..
     } = *writer;
-    // SQLite's `ExecResult` takes two statements either way, and a virtual table has no `RETURNING`.
+    // SQLite's `ExecResult` takes two statements either way, and virtual tables lack `RETURNING`.
     let prefers_select = writer.has_returning()
         && writer.needs_result()
         && clauses.is_selectable()
