@@ -140,10 +140,8 @@ impl Counts<'_> {
         let Self {
             locked, affected, ..
         } = *self;
-        let is_mysql = self.backend == DbBackend::MySql;
-        let is_self_inflicted =
-            is_mysql && (self.cascades_to_itself || self.filter.reads_table(&self.table.table));
-        let is_select_exact = !is_self_inflicted && !may_read_snapshot(self.filter, self.backend);
+        let is_select_exact =
+            !self.affects_own_selection() && !may_read_snapshot(self.filter, self.backend);
         let next = match scope {
             Scope::Original if self.wrote_only_locked_rows(has_missed_rows) => return Ok(()),
             Scope::Original => match (is_select_exact, affected > locked) {
@@ -157,11 +155,21 @@ impl Counts<'_> {
             Scope::LockedAfterSurplus(previous) if locked == previous => Scope::Original,
             _ => return Ok(()),
         };
-        Err(Mismatch {
+        Err(self.mismatch(next))
+    }
+
+    /// Returns the error that repeats this statement with the scope `next`.
+    pub(super) fn mismatch(&self, next: Scope) -> DbErr {
+        Mismatch {
             next,
-            is_self_inflicted,
+            is_self_inflicted: self.affects_own_selection(),
         }
-        .into())
+        .into()
+    }
+
+    fn affects_own_selection(&self) -> bool {
+        self.backend == DbBackend::MySql
+            && (self.cascades_to_itself || self.filter.reads_table(&self.table.table))
     }
 
     fn wrote_only_locked_rows(&self, has_missed_rows: bool) -> bool {

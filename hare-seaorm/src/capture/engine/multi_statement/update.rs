@@ -241,7 +241,7 @@ impl<'s> Update<'s> {
             return Ok(Spool::default());
         }
         if counts.affected < counts.locked {
-            return Err(Mismatch::retry_with(Scope::first(&self.writer.plan.write)));
+            return Err(counts.mismatch(Scope::first(&self.writer.plan.write)));
         }
         let reader = self.writer.reader();
         if !reader.whole_rows && !self.changes_key() && !self.needs_before_images {
