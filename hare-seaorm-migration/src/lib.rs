@@ -78,6 +78,8 @@ mod m20270101_000001_hare_extend_schedule;
 mod m20270101_000002_hare_drop_history_lane;
 mod m20270101_000003_hare_vacuum_outbox;
 mod m20270101_000004_hare_vacuum_delivery;
+mod m20270103_000001_hare_add_earlier_causes;
+mod m20270103_000002_hare_add_pending_copy;
 mod outbox_table;
 mod skipped;
 #[cfg(feature = "sql")]
@@ -261,6 +263,7 @@ pub fn subscription_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![
         Box::new(m20261227_000002_hare_create_subscription::Migration),
         Box::new(m20270101_000004_hare_vacuum_delivery::Migration),
+        Box::new(m20270103_000002_hare_add_pending_copy::Migration),
     ]
 }
 
@@ -274,5 +277,6 @@ pub fn schedule_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![
         Box::new(m20261230_000001_hare_create_schedule::Migration),
         Box::new(m20270101_000001_hare_extend_schedule::Migration),
+        Box::new(m20270103_000001_hare_add_earlier_causes::Migration),
     ]
 }

@@ -142,6 +142,8 @@ async fn released_sql_steps_keep_their_numbers() {
         "15 m20270101_000002_hare_drop_history_lane",
         "16 m20270101_000003_hare_vacuum_outbox",
         "17 m20270101_000004_hare_vacuum_delivery",
+        "18 m20270103_000001_hare_add_earlier_causes",
+        "19 m20270103_000002_hare_add_pending_copy",
     ];
     assert_eq!(steps("0").await, released);
     assert_eq!(steps("3").await, released[3..]);

@@ -132,6 +132,18 @@ impl<'a> TableDdl<'a> {
         self.ensure(Goal::NoTable, &sql).await.map(drop)
     }
 
+    /// Adds the column `name` if it is missing.
+    pub(crate) async fn add_column(&self, name: &str, column: ColumnDef) -> Result<(), DbErr> {
+        let sql = self.sql(Table::alter().table(self.table_ref()).add_column(column));
+        self.ensure(Goal::Column(name), &sql).await.map(drop)
+    }
+
+    /// Drops the column if it exists.
+    pub(crate) async fn drop_column(&self, name: &'static str) -> Result<(), DbErr> {
+        let sql = self.sql(Table::alter().table(self.table_ref()).drop_column(name));
+        self.ensure(Goal::NoColumn(name), &sql).await.map(drop)
+    }
+
     /// Creates the index if it is missing, and rebuilds it if it is `INVALID`.
     pub(crate) async fn create_index(&self, mut index: IndexCreateStatement) -> Result<(), DbErr> {
         let spec = index.get_index_spec().clone();

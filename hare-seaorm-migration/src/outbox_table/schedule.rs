@@ -4,7 +4,6 @@ use sea_orm_migration::prelude::*;
 use sea_orm_migration::sea_orm::DbBackend;
 
 use super::OutboxTable;
-use crate::ddl::Goal;
 use crate::dialect::Dialect;
 
 const TABLE: &str = "hare_schedule";
@@ -12,12 +11,15 @@ const TABLE: &str = "hare_schedule";
 /// The columns of [`OutboxTable::extend_schedule_table`]. The library checks for the last one.
 const EXTENSION: [&str; 3] = ["late_events", "cause_id", "due_by"];
 
+const EARLIER_CAUSES: &str = "earlier_causes";
+
 impl OutboxTable {
     /// Creates `hare_schedule` in this outbox's schema, if it is missing.
     ///
     /// All outboxes of a schema share this table. Use this method for an outbox that has a
     /// [`schema`](Self::schema), and then call
-    /// [`extend_schedule_table`](Self::extend_schedule_table). In the default schema,
+    /// [`extend_schedule_table`](Self::extend_schedule_table) and
+    /// [`add_earlier_causes`](Self::add_earlier_causes). In the default schema,
     /// [`recommended_migrations`](crate::recommended_migrations) creates the table.
     ///
     /// # Errors
@@ -67,8 +69,7 @@ impl OutboxTable {
             dialect.timestamp_column(due_by),
         ];
         for (name, column) in EXTENSION.into_iter().zip(columns) {
-            let sql = ddl.sql(Table::alter().table(ddl.table_ref()).add_column(column));
-            ddl.ensure(Goal::Column(name), &sql).await?;
+            ddl.add_column(name, column).await?;
         }
         Ok(())
     }
@@ -83,10 +84,33 @@ impl OutboxTable {
     ) -> Result<(), DbErr> {
         let ddl = self.sibling(manager, TABLE);
         for name in EXTENSION.into_iter().rev() {
-            let sql = ddl.sql(Table::alter().table(ddl.table_ref()).drop_column(name));
-            ddl.ensure(Goal::NoColumn(name), &sql).await?;
+            ddl.drop_column(name).await?;
         }
         Ok(())
+    }
+
+    /// Adds the nullable column `earlier_causes` to `hare_schedule`, if it is missing.
+    ///
+    /// It records the undelivered reminders whose successors have run, so that their retries do not
+    /// count as superseded. Earlier versions can still use the table.
+    ///
+    /// # Errors
+    /// Returns the database's error if a statement fails.
+    pub async fn add_earlier_causes(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        let column = Dialect::detect(manager).await?.text_column(EARLIER_CAUSES);
+        self.sibling(manager, TABLE)
+            .add_column(EARLIER_CAUSES, column)
+            .await
+    }
+
+    /// Drops the column of [`add_earlier_causes`](Self::add_earlier_causes).
+    ///
+    /// # Errors
+    /// Returns the database's error if a statement fails.
+    pub async fn drop_earlier_causes(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        self.sibling(manager, TABLE)
+            .drop_column(EARLIER_CAUSES)
+            .await
     }
 
     /// Drops the table of [`create_schedule_table`](Self::create_schedule_table). The scheduled

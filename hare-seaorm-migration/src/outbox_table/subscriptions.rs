@@ -16,14 +16,15 @@ use crate::dialect::Dialect;
 
 const SUBSCRIPTIONS: &str = "hare_subscription";
 const DELIVERIES: &str = "hare_delivery";
+const PENDING_COPY: &str = "pending_copy";
 
 impl OutboxTable {
     /// Creates `hare_subscription` and `hare_delivery` in this outbox's schema, if they are
     /// missing.
     ///
     /// All outboxes of a schema share these tables. Use this method for an outbox that has a
-    /// [`schema`](Self::schema), and [`recommended_migrations`](crate::recommended_migrations)
-    /// otherwise.
+    /// [`schema`](Self::schema), and then call [`add_pending_copy`](Self::add_pending_copy). In the
+    /// default schema, [`recommended_migrations`](crate::recommended_migrations) creates them.
     ///
     /// # Errors
     /// Returns the database's error if a statement fails.
@@ -50,6 +51,30 @@ impl OutboxTable {
         let unchecked = ["id".to_owned()];
         self.sibling(manager, SUBSCRIPTIONS)
             .create_with_unchecked(subscription_table(&dialect), vec![name], &unchecked)
+            .await
+    }
+
+    /// Adds the nullable column `pending_copy` to `hare_subscription`, if it is missing.
+    ///
+    /// It records that a new subscription or topic still needs the scheduled events, so that any
+    /// relay can finish copying them. Earlier versions can still use the table.
+    ///
+    /// # Errors
+    /// Returns the database's error if a statement fails.
+    pub async fn add_pending_copy(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        let column = Dialect::detect(manager).await?.text_column(PENDING_COPY);
+        self.sibling(manager, SUBSCRIPTIONS)
+            .add_column(PENDING_COPY, column)
+            .await
+    }
+
+    /// Drops the column of [`add_pending_copy`](Self::add_pending_copy).
+    ///
+    /// # Errors
+    /// Returns the database's error if a statement fails.
+    pub async fn drop_pending_copy(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        self.sibling(manager, SUBSCRIPTIONS)
+            .drop_column(PENDING_COPY)
             .await
     }
 
