@@ -7,6 +7,7 @@ use uuid::Uuid;
 
 use crate::receiver::Delivery;
 use crate::routes::Answer;
+use crate::writers::SHARED_PREFIX;
 
 /// An event of the outbox. Only its id identifies it: sequences are reused after a failover.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,7 +16,7 @@ pub(crate) struct Event {
     pub(crate) id: Uuid,
     pub(crate) topic: String,
     pub(crate) key: Option<String>,
-    /// The preceding event of its key.
+    /// The preceding event of its key. The events of a shared key have no order.
     pub(crate) previous: Option<Uuid>,
 }
 
@@ -78,7 +79,8 @@ pub(crate) fn stale_keys(
 ) -> Vec<(Uuid, Uuid)> {
     let keyed = events
         .iter()
-        .filter_map(|event| Some((event.id, event.key.as_deref()?)));
+        .filter_map(|event| Some((event.id, event.key.as_deref()?)))
+        .filter(|(_, key)| !key.starts_with(SHARED_PREFIX));
     let key_of: HashMap<Uuid, &str> = keyed.clone().collect();
     let last_event: HashMap<&str, Uuid> = keyed.map(|(id, key)| (key, id)).collect();
     let mut last_delivery = HashMap::new();
@@ -156,14 +158,14 @@ pub(crate) fn duplicates(deliveries: &[Delivery], killed: &HashMap<u32, Instant>
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use std::time::Duration;
 
     use super::*;
     use crate::receiver::Sent;
     use crate::routes::Route;
 
-    fn event(sequence: i64, key: Option<&str>) -> Event {
+    pub(crate) fn event(sequence: i64, key: Option<&str>) -> Event {
         Event {
             sequence,
             id: Uuid::now_v7(),
@@ -180,7 +182,7 @@ mod tests {
         }
     }
 
-    fn sent(relay: u32, event: &Event, answer: Answer) -> Delivery {
+    pub(crate) fn sent(relay: u32, event: &Event, answer: Answer) -> Delivery {
         Delivery {
             sent: Sent {
                 relay,
@@ -188,6 +190,9 @@ mod tests {
                 route: Route::Default,
                 topic: event.topic.clone(),
                 at: SystemTime::UNIX_EPOCH,
+                duration: Duration::ZERO,
+                call_size: 1,
+                lease_until: SystemTime::UNIX_EPOCH,
                 sequence: event.sequence,
                 id: event.id,
                 key: event.key.clone(),

@@ -2,6 +2,7 @@
 //!
 //! They depend on chance and on the machine's load, so the faults go on until all have occurred.
 
+use std::collections::{HashMap, HashSet};
 use std::time::{Duration, SystemTime};
 
 use crate::campaign::Campaign;
@@ -10,6 +11,7 @@ use crate::handlers::{self, Mode, SLOW};
 use crate::receiver::Delivery;
 use crate::routes::{Answer, HANGING_TOPIC, Route, THROTTLING_TOPIC};
 use crate::topology::Topology;
+use crate::writers::SHARED_PREFIX;
 
 /// How often a situation has occurred, and how often it must.
 #[derive(Debug)]
@@ -113,6 +115,11 @@ fn required_calls(deliveries: &[Delivery]) -> Vec<Requirement> {
         Requirement::new("calls were throttled", throttled, 1),
         Requirement::new("calls were answered as unavailable", unavailable, 1),
         Requirement::new("calls had a wrong clock", skewed.count(), 1),
+        Requirement::new(
+            "events of shared keys were late",
+            late_events(deliveries),
+            1,
+        ),
     ];
     for (is_batched, what) in [
         (true, "slow calls in batches"),
@@ -125,6 +132,23 @@ fn required_calls(deliveries: &[Delivery]) -> Vec<Requirement> {
         requirements.push(Requirement::new(what, slow.count(), 1));
     }
     requirements
+}
+
+/// Counts the events of shared keys whose first calls followed that of a later event.
+fn late_events(deliveries: &[Delivery]) -> usize {
+    let (mut seen, mut newest) = (HashSet::new(), HashMap::new());
+    let is_late = |Delivery { sent, .. }: &&Delivery| {
+        let key = sent
+            .key
+            .as_ref()
+            .filter(|key| key.starts_with(SHARED_PREFIX));
+        key.filter(|_| seen.insert(sent.id)).is_some_and(|key| {
+            let newest = newest.entry(key.clone()).or_insert(sent.sequence);
+            *newest = sent.sequence.max(*newest);
+            sent.sequence < *newest
+        })
+    };
+    deliveries.iter().filter(is_late).count()
 }
 
 fn is_an_hour_off(delivery: &Delivery) -> bool {

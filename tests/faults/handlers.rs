@@ -8,7 +8,7 @@ use hare_seaorm::delivery::{DeliveryError, Receipt};
 use hare_seaorm::outbox::Model;
 use uuid::Uuid;
 
-use crate::writers::JOB_PREFIX;
+use crate::writers::{JOB_PREFIX, SHARED_PREFIX};
 
 /// The duration of the slowest handlers, which outlast the recording of other calls' outcomes.
 pub(crate) const SLOW: Duration = Duration::from_millis(350);
@@ -56,6 +56,8 @@ pub(crate) fn duration(id: Uuid, key: Option<&str>) -> Duration {
     let is_job = key.is_some_and(|key| key.starts_with(JOB_PREFIX));
     // The low bits of an id are random.
     match id.as_u128() % 100 {
+        // A late event must be able to commit during the call.
+        _ if key.is_some_and(|key| key.starts_with(SHARED_PREFIX)) => Duration::from_millis(20),
         0..8 if is_job => SLOW,
         8..20 if is_job => Duration::from_millis(80),
         20..22 => Duration::from_millis(20),

@@ -8,12 +8,14 @@
 //!
 //! The relays route events to two more receivers. One often hangs until `delivery_timeout`, and the
 //! other throttles. Some ordering keys span all three. The [`handlers`] have mixed durations.
+//! Overlapping transactions write some shared keys, and no key may have two calls at once.
 //!
 //! The relays' connections also go silent, a lagging replica is promoted, and the primary turns
 //! read-only in a switchover. A failover discards events: those may arrive, but need not.
 //!
 //! A second campaign has the same faults, but delivers to three subscriptions, and adds a fourth
-//! halfway. No relay declares all four, and a cleanup deletes events throughout.
+//! halfway. No relay declares all four, some have a batch handler, and a cleanup deletes events
+//! throughout.
 //!
 //! On Galera, Group Replication and Citus clusters, nodes die and rejoin instead, and no event may
 //! be lost.
@@ -37,6 +39,7 @@ mod durable_claim;
 mod handlers;
 mod listening;
 mod lost_leases;
+mod overlaps;
 mod receiver;
 mod reckoning;
 mod relays;

@@ -33,10 +33,16 @@ pub(crate) struct Sent {
     pub(crate) topic: String,
     /// The start of the call, by the relay's clock.
     pub(crate) at: SystemTime,
+    /// The time from that start until the relay has sent the event.
+    pub(crate) duration: Duration,
+    /// The number of events in the call.
+    pub(crate) call_size: usize,
     pub(crate) sequence: i64,
     pub(crate) id: Uuid,
     pub(crate) key: Option<String>,
     pub(crate) lease_token: Uuid,
+    /// The end of the lease before any renewal, by the database's clock.
+    pub(crate) lease_until: SystemTime,
 }
 
 /// One attempt to deliver an event.

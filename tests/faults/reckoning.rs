@@ -17,12 +17,13 @@ use uuid::Uuid;
 use crate::campaign::{Campaign, Tally};
 use crate::compare::{Event, Violations, compare, duplicates, stale_keys};
 use crate::consumers::Consumers;
+use crate::overlaps::overlaps;
 use crate::receiver::Delivery;
 use crate::replaying::replay_all;
 use crate::routes::Route;
 use crate::subscribers::Subscriber;
 use crate::topology::Topology;
-use crate::writers::{JOB_PREFIX, Outcome, Transaction, account};
+use crate::writers::{JOB_PREFIX, Outcome, SHARED_PREFIX, Transaction, account};
 
 impl<T: Topology> Campaign<T> {
     /// Compares the committed events with the deliveries.
@@ -83,7 +84,7 @@ impl<T: Topology> Campaign<T> {
     }
 
     /// Checks that `consumer` has received all `events`, in order per key, and no others except for
-    /// `discarded` ones. Each key must end on its last event.
+    /// `discarded` ones. Each key must end on its last event, and have one call at a time.
     pub(crate) async fn check_deliveries(
         &self,
         consumer: &str,
@@ -93,10 +94,17 @@ impl<T: Topology> Campaign<T> {
     ) {
         let violations = compare(events, discarded, deliveries);
         let stale = stale_keys(events, deliveries, &self.relays.lost_leases());
+        // A node of a cluster can lack the claims of another.
+        let mut overlapping = Vec::new();
+        if self.servers.endpoints().len() == 1 {
+            let lost_leases = self.relays.lost_leases().into_keys().collect();
+            overlapping = overlaps(deliveries, &lost_leases, &self.relays.killed);
+        }
         let duplicates = duplicates(deliveries, &self.relays.killed);
         println!(
             "{consumer}: {} delivered; {} duplicates by kills ({:.1} per kill), {} by missing \
-             responses, {} by other causes; lost {}, invented {}, out of order {}, stale keys {}",
+             responses, {} by other causes; lost {}, invented {}, out of order {}, stale keys {}, \
+             overlapping calls {}",
             events.len() - violations.lost.len(),
             duplicates.by_kills,
             duplicates.by_kills as f64 / self.tally.kills.max(1) as f64,
@@ -106,12 +114,14 @@ impl<T: Topology> Campaign<T> {
             violations.invented.len(),
             violations.out_of_order.len(),
             stale.len(),
+            overlapping.len(),
         );
-        if violations != Violations::default() || !stale.is_empty() {
+        if violations != Violations::default() || !stale.is_empty() || !overlapping.is_empty() {
             let pairs = violations
                 .out_of_order
                 .iter()
                 .chain(&stale)
+                .chain(&overlapping)
                 .take(3)
                 .flat_map(|(event, before)| [event, before]);
             let others = [&violations.lost, &violations.invented]
@@ -123,7 +133,8 @@ impl<T: Topology> Campaign<T> {
             }
             panic!(
                 "HARE_TEST_SEED={}: events of `{consumer}` are lost, invented or \
-                 out of order, or a key ends on an old event\n{histories}faults:\n{}",
+                 out of order, or a key ends on an old event or has two calls at once\n\
+                 {histories}faults:\n{}",
                 self.seed,
                 self.timeline.join("\n")
             );
@@ -204,7 +215,8 @@ impl<T: Topology> Campaign<T> {
         let mut count_by_key = BTreeMap::new();
         let keyed = format!(
             "SELECT ordering_key, topic, payload FROM {} \
-             WHERE ordering_key NOT LIKE '{JOB_PREFIX}%' ORDER BY sequence",
+             WHERE ordering_key NOT LIKE '{JOB_PREFIX}%' \
+             AND ordering_key NOT LIKE '{SHARED_PREFIX}%' ORDER BY sequence",
             self.consumers.committed()
         );
         for event in self.t.rows(&keyed).await {
@@ -306,7 +318,10 @@ pub(crate) async fn read_events(db: &DatabaseConnection, consumers: Consumers) -
             sequence: row.try_get_by_index(0).unwrap(),
             id,
             topic: row.try_get_by_index(3).unwrap(),
-            previous: key.clone().and_then(|key| last_of_key.insert(key, id)),
+            previous: key
+                .clone()
+                .filter(|key| !key.starts_with(SHARED_PREFIX))
+                .and_then(|key| last_of_key.insert(key, id)),
             key,
         }
     };

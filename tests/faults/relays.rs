@@ -117,7 +117,7 @@ fn log_lost_lease(token: Uuid) {
 /// Returns the delivery of the relay with the number `relay`.
 fn router(relay: u32, port: u16) -> TopicRouter {
     let delivery = |route: Route| {
-        let function = move |event: Model| deliver(event, None, route, relay, port);
+        let function = move |event: Model| deliver(event, Call::new(1), None, route, relay, port);
         Mode::of(relay).wrap(CallableDelivery::new(function))
     };
     // Hanging events are held for long, so kills often hit them. The limit keeps the number of
@@ -136,12 +136,24 @@ fn router(relay: u32, port: u16) -> TopicRouter {
 /// Returns a subscription of the relay with the number `relay`. Its limits have the same purpose as
 /// those in [`router`].
 fn subscription(subscriber: Subscriber, relay: u32, port: u16) -> Subscription {
-    let delivery = CallableDelivery::new(move |event: Model| {
+    let handle = move |event: Model, call| {
         let route = subscriber.route(&event.topic);
-        deliver(event, Some(subscriber), route, relay, port)
-    });
-    let delivery = Mode::of(relay).wrap(delivery);
-    let subscription = Subscription::new(subscriber.name(), delivery).topics(subscriber.topics());
+        deliver(event, call, Some(subscriber), route, relay, port)
+    };
+    let subscription = if subscriber == Subscriber::Search && Mode::of(relay) != Mode::Inline {
+        let handle_all = move |events: Vec<Model>| async move {
+            let call = Call::new(events.len());
+            for event in events {
+                handle(event, call).await?;
+            }
+            Ok::<_, DeliveryError>(())
+        };
+        Subscription::typed(subscriber.name(), handle_all).batch_size(10)
+    } else {
+        let delivery = CallableDelivery::new(move |event| handle(event, Call::new(1)));
+        Subscription::new(subscriber.name(), Mode::of(relay).wrap(delivery))
+    };
+    let subscription = subscription.topics(subscriber.topics());
     match subscriber {
         Subscriber::Search => subscription,
         Subscriber::Partner => subscription.max_in_flight(30),
@@ -152,20 +164,42 @@ fn subscription(subscriber: Subscriber, relay: u32, port: u16) -> Subscription {
     }
 }
 
+/// A call of a handler.
+#[derive(Clone, Copy)]
+struct Call {
+    started_at: Instant,
+    size: usize,
+}
+
+impl Call {
+    fn new(size: usize) -> Self {
+        Self {
+            started_at: Instant::now(),
+            size,
+        }
+    }
+}
+
 async fn deliver(
     event: Model,
+    call: Call,
     subscriber: Option<Subscriber>,
     route: Route,
     relay: u32,
     port: u16,
 ) -> Result<(), DeliveryError> {
-    let started_at = Instant::now();
-    let sent = Sent {
+    let mut sent = Sent {
         relay,
         subscriber,
         route,
         topic: event.topic,
         at: SystemTime::now(),
+        duration: Duration::ZERO,
+        call_size: call.size,
+        lease_until: event
+            .lease_until
+            .expect("a claimed event has a lease")
+            .into(),
         sequence: event.sequence,
         id: event.id,
         key: event.ordering_key,
@@ -175,14 +209,16 @@ async fn deliver(
     if !duration.is_zero() {
         tokio::time::sleep(duration).await;
     }
-    let line = serde_json::to_string(&sent).unwrap() + "\n";
     let connection = TcpStream::connect(("127.0.0.1", port)).await;
     let mut connection = BufReader::new(connection.map_err(DeliveryError::unavailable)?);
     // After a freeze, the relay polls this call once more before it times out. It may then be
     // killed before it can log its lost lease, so the late duplicate would have no explanation.
-    if started_at.elapsed() > DELIVERY_TIMEOUT {
+    // The margin lets the event arrive before a batch that has timed out is sent again.
+    if call.started_at.elapsed() > DELIVERY_TIMEOUT.mul_f64(0.9) {
         return std::future::pending().await;
     }
+    sent.duration = sent.at.elapsed().unwrap_or_default();
+    let line = serde_json::to_string(&sent).unwrap() + "\n";
     let mut answer = String::new();
     connection
         .write_all(line.as_bytes())

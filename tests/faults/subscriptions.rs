@@ -54,7 +54,14 @@ impl<T: Topology> Campaign<T> {
             new.filter(|event| arrived.contains(&event.id)).count()
         });
         let deleted = self.t.count("deleted_event").await.try_into().unwrap();
+        let searched = self.deliveries_to(Subscriber::Search);
+        let batched = searched.iter().filter(|one| one.sent.call_size > 1);
         requirements.extend([
+            Requirement::new(
+                "events shared a call of a batch handler",
+                batched.count(),
+                1,
+            ),
             Requirement::new("new events of Archive", new, MIN_EVENTS),
             Requirement::new("events deleted", deleted, MIN_EVENTS),
         ]);

@@ -5,11 +5,13 @@
 //!
 //! A *job* is a key that one writer uses for a few transactions. Jobs end throughout a campaign, so
 //! their last deliveries happen during the faults, and no later event hides a stale one.
+//!
+//! The writers of a *shared* key take no lock, so its events commit out of order.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use hare_seaorm::capture::{CaptureProfile, Strategy, backfill};
 use hare_seaorm::{Error, OutboxMessage, outbox};
@@ -65,6 +67,14 @@ const COMMITS_PER_BURST: u32 = 50;
 /// Starts the ordering key of a job.
 pub(crate) const JOB_PREFIX: &str = "job-";
 const COMMITS_PER_JOB: u32 = 5;
+
+/// Starts a shared ordering key.
+pub(crate) const SHARED_PREFIX: &str = "shared-";
+/// How long all writers use the same shared key. An old key would have a backlog, behind which no
+/// event is late.
+const SHARED_KEY_LIFE: Duration = Duration::from_millis(500);
+/// Exceeds the relays' poll interval.
+const LATE_COMMIT_DELAY: Duration = Duration::from_millis(250);
 
 /// A writer's record of a transaction.
 #[derive(Debug)]
@@ -256,6 +266,15 @@ async fn begin_and_write(
     ids: &mut Vec<Uuid>,
 ) -> Result<hare_seaorm::Transaction, DbErr> {
     let transaction = hare_seaorm::begin(db).await?;
+    if rng.random_ratio(1, 4) {
+        let period = UNIX_EPOCH.elapsed().unwrap().as_millis() / SHARED_KEY_LIFE.as_millis();
+        let key = format!("{SHARED_PREFIX}{period}");
+        let line = OutboxMessage::new("shop.mail", &"")?.ordering_key(key);
+        ids.push(outbox::enqueue(&transaction, line).await?.event.id);
+        if rng.random_ratio(1, 5) {
+            tokio::time::sleep(LATE_COMMIT_DELAY).await;
+        }
+    }
     // Lock the keys in sorted order, to avoid deadlocks.
     let keys: BTreeSet<u32> = (0..rng.random_range(0..4))
         .map(|_| {

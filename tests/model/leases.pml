@@ -9,7 +9,8 @@
  * Time is coarse, so compare a counterexample with the code. Paths are in hare-seaorm/src.
  *
  * Not modelled: several keys in a batch, skipped events, zero retention, time that passes within a
- * statement's transaction, and a send that arrives after it has returned.
+ * statement's transaction, and a send that arrives after it has returned. late_commits.pml has the
+ * events that commit out of order.
  *
  * Faults, defined with -D. Each is 0 by default.
  *   CRASHES    Database crashes or failovers. Each undoes any suffix of the unflushed commits.
@@ -238,6 +239,7 @@ inline end_claim() {
 #define RUNNING (C.pc != Idle && C.pc != Lock)
 #define IN_LANE(q) (c[q].unsent || c[q].flying)
 #define HAS_OUTCOME (C.delivered || C.failed || C.released)
+#define AFTER_RECORD (C.to_release -> Release : Fail)
 #define RECORDING (C.pc == ByToken || C.pc == Renew || C.pc == Query || C.pc == Lanes || \
   C.pc == Single || C.pc == Recorded)
 /* To save states, the relays are symmetric, steps without a statement go first, and a logged loss
@@ -282,7 +284,7 @@ proctype relay(byte r) provided (!logged && (LOCAL(r) || !LOCAL(1 - r))) {
        C.to_publish = C.delivered; C.to_fail = C.failed; C.to_release = C.released;
        C.settling = (C.delivered | C.failed | C.released) & C.renewed;
        C.delivered = 0; C.failed = 0; C.released = 0;
-       C.pc = (C.to_publish -> ByToken : Fail); clear() }
+       C.pc = (C.to_publish -> ByToken : AFTER_RECORD); clear() }
   :: d_step { C.pc == ByToken && !down ->
        publish(C.to_publish, C.is_fresh);
        if
@@ -309,24 +311,24 @@ proctype relay(byte r) provided (!logged && (LOCAL(r) || !LOCAL(1 - r))) {
   :: d_step { RECORDING && (down || CAN_FAIL) -> clear_record(); C.pc = ByToken; clear() }
   :: d_step { RECORDING && CAN_FAIL ->
        printf("%d gives up recording\n", r); record_loss(r, (NO_DOUBT -> 0 : C.to_publish));
-       clear_record(); C.to_publish = 0; C.pc = Fail; clear() }
+       clear_record(); C.to_publish = 0; C.pc = AFTER_RECORD; clear() }
   :: d_step { C.pc == Recorded ->
        record_loss(r, C.lost);
-       if :: C.has_conflict -> C.pc = Repeat :: else -> C.to_publish = 0; C.pc = Fail fi;
+       if :: C.has_conflict -> C.pc = Repeat :: else -> C.to_publish = 0; C.pc = AFTER_RECORD fi;
        clear_record(); clear() }
   :: d_step { C.pc == Repeat && !down ->
-       release(C.to_publish); C.to_publish = 0; C.pc = Fail; clear() }
-  :: d_step { C.pc == Repeat && CAN_FAIL -> C.to_publish = 0; C.pc = Fail; clear() }
+       release(C.to_publish); C.to_publish = 0; C.pc = AFTER_RECORD; clear() }
+  :: d_step { C.pc == Repeat && CAN_FAIL -> C.to_publish = 0; C.pc = AFTER_RECORD; clear() }
+  :: d_step { C.pc == Release && !down ->
+       release(C.to_release); C.to_release = 0; C.pc = Fail; clear() }
+  :: d_step { C.pc == Release && CAN_FAIL -> C.to_release = 0; C.pc = Fail; clear() }
   :: d_step { C.pc == Fail && C.to_fail && !down && (C.to_fail == C.head || DEAD_FOLLOWERS) ->
        fail(DEAD); clear() }
   /* A retry, a deferral or an outage, or a follower that would become a dead letter. */
   :: d_step { C.pc == Fail && C.to_fail && !down -> fail(PENDING); clear() }
   :: d_step { C.pc == Fail && C.to_fail && CAN_FAIL ->
        record_loss(r, (NO_DOUBT -> 0 : C.to_fail)); C.to_fail = 0; clear() }
-  :: d_step { C.pc == Fail && !C.to_fail -> C.pc = (C.to_release -> Release : Done); clear() }
-  :: d_step { C.pc == Release && !down ->
-       release(C.to_release); C.to_release = 0; C.pc = Done; clear() }
-  :: d_step { C.pc == Release && CAN_FAIL -> C.to_release = 0; C.pc = Done; clear() }
+  :: d_step { C.pc == Fail && !C.to_fail -> C.pc = Done; clear() }
   :: d_step { C.pc == Done ->
        C.renewed = C.renewed & ~C.settling; C.settling = 0; C.pc = Ready;
        if :: !IN_LANE(r) && !HAS_OUTCOME -> end_claim() :: else fi; clear() }

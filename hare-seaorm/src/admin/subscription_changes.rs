@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use itertools::Itertools;
 
 use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::{
-    SubscriptionSet, about_subscription, definition_problems, name_problem,
+    StoredSubscription, SubscriptionSet, about_subscription, definition_problems, name_problem,
 };
 use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns, quote, quote_list};
 use crate::relay::{Scope, is_inside_delivery};
@@ -27,19 +28,16 @@ impl OutboxAdmin {
     /// events that are not due yet. For the others, [catch up](Self::catch_up_subscription). A
     /// starting relay adds the patterns that it [declares](crate::Subscription::topics) again, so
     /// change its code first. The call waits for the events in flight, like
-    /// [`remove_subscription`](Self::remove_subscription).
+    /// [`remove_subscription`](Self::remove_subscription). The subscription's deliveries pause while
+    /// the call searches the outbox for the scheduled events of new patterns.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if a pattern is invalid, or if the subscription does not exist or
     /// is still getting the retained events. Returns
     /// [`Error::Database`] or [`Error::Retryable`] if a statement fails.
     ///
-    /// If the call logs `hare.scheduled_copy_incomplete`, a retry does not copy the missing
-    /// scheduled events. Use [`catch_up_subscription`](Self::catch_up_subscription).
-    ///
     /// # Cancel safety
-    /// If the call is cancelled or fails, some events of other topics may remain, or the
-    /// subscription may have scheduled events of a topic that was not stored. Call it again.
+    /// If the call is cancelled or fails, some events of other topics may remain. Call it again.
     pub async fn set_subscription_topics<T: Into<String>>(
         &self,
         name: &str,
@@ -47,7 +45,9 @@ impl OutboxAdmin {
     ) -> Result<u64, Error> {
         let topics: Vec<String> = patterns.into_iter().map(Into::into).collect();
         ConfigError::check(definition_problems(name, &topics))?;
-        let (store, set) = self.subscriptions_to_change().await?;
+        let (store, _) = self.subscriptions_to_change().await?;
+        let has_name = |stored: &StoredSubscription| *stored.name == *name;
+        let set = store.finish_copies(&has_name, IDLE_TIMEOUT).await?;
         let stored = set.require(name)?;
         set.require_no_switch_back()?;
         // The copy would keep adding events of the old topics.
@@ -55,10 +55,11 @@ impl OutboxAdmin {
             let problem = "it is still getting the retained events: wait for that, or remove it";
             return Err(refusal(name, problem));
         }
-        let change = Box::pin(store.set_topics(&set, stored, &topics));
+        let change = |copy| store.set_topics(&set, stored, &topics, copy).boxed();
         store
             .with_scheduled_events(stored, &topics, IDLE_TIMEOUT, change)
             .await?;
+        self.outbox.wake_relays().await;
         let list = quote_list(&topics);
         self.record_change(format!(
             "Set the topics of the subscription {name} to {list}"
@@ -263,7 +264,7 @@ async fn check_switch_back(store: &Store, set: &SubscriptionSet) -> Result<(), E
     }
     let outbox = store.name_in_operations().await?;
     for stored in &set.list {
-        if !stored.is_started {
+        if !stored.has_initial_events() {
             let problem = "it is still getting its initial events: wait for that, or remove it";
             return Err(refusal(&stored.name, problem));
         }

@@ -8,8 +8,8 @@ use super::OutboxAdmin;
 use super::subscription_changes::IDLE_TIMEOUT;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::{
-    NewSubscription, Start, SubscriptionSet, abandoned_problems, about_subscription,
-    definition_problems,
+    NewSubscription, Start, StoredSubscription, SubscriptionSet, abandoned_problems,
+    about_subscription, definition_problems,
 };
 use crate::outbox::topics::quote_list;
 
@@ -30,9 +30,6 @@ impl OutboxAdmin {
     /// tables are missing, if the subscription exists with other topics, or if it would leave out
     /// [topics of direct relays](CreateSubscription::together_with). It returns
     /// [`Error::Database`] if a statement fails.
-    ///
-    /// If the call logs `hare.scheduled_copy_incomplete`, a retry does not copy the missing
-    /// scheduled events. Use [`catch_up_subscription`](Self::catch_up_subscription).
     ///
     /// # Cancel safety
     /// If cancelled, the subscription may or may not exist. Creating it again is harmless.
@@ -136,6 +133,11 @@ impl CreateSubscription<'_> {
         admin.require_table().await?;
         let (store, set) = admin.stored_subscriptions().await?;
         let missing = missing_from(&set, &all)?;
+        if set.has_pending_copies() {
+            let is_listed =
+                |stored: &StoredSubscription| all.iter().any(|new| *stored.name == *new.name);
+            store.finish_copies(&is_listed, IDLE_TIMEOUT).await?;
+        }
         if missing.is_empty() {
             return Ok(false);
         }

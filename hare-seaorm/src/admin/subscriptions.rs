@@ -26,7 +26,7 @@ pub struct SubscriptionStatus {
     pub topics: Vec<String>,
     /// How it was started.
     pub start: Start,
-    /// Whether it has got all its retained events, or its whole backfill.
+    /// Whether it has got all its retained events or its whole backfill, and its scheduled events.
     pub is_started: bool,
     /// When it was stored.
     pub created_at: DateTimeUtc,
@@ -78,7 +78,7 @@ impl OutboxAdmin {
                 former_names: stored.former_names.clone(),
                 topics: stored.patterns(),
                 start: stored.start,
-                is_started: stored.is_started,
+                is_started: stored.has_initial_events(),
                 created_at: stored.created_at,
                 served_at: backlog.served_at,
                 is_unserved: backlog.is_unserved,

@@ -80,7 +80,9 @@ impl SubscriptionState {
             Condition::Lagging => self.backlog.lag.is_some_and(|lag| lag >= OVERDUE_AFTER),
             Condition::Retrying => self.failures.is_retrying,
             Condition::Paused => self.is_paused,
-            Condition::Starting => !self.stored.is_started && !self.failures.has_start_failed,
+            Condition::Starting => {
+                !self.stored.has_initial_events() && !self.failures.has_start_failed
+            }
         }
     }
 

@@ -39,6 +39,7 @@ pub struct DeliveryError {
     is_untried: bool,
     is_permanent: bool,
     is_aborted: bool,
+    is_timeout: bool,
     /// Whether it is the result of a batch handler's call that had several events.
     is_shared: bool,
     retry_after: Option<Duration>,
@@ -153,6 +154,17 @@ impl DeliveryError {
         self.is_aborted
     }
 
+    /// Marks the error as the result of a call that the relay has cancelled after its timeout.
+    pub(super) fn timed_out(mut self) -> Self {
+        self.is_timeout = true;
+        self
+    }
+
+    /// Returns `true` if the error was marked with [`timed_out`](Self::timed_out).
+    pub(crate) fn is_timeout(&self) -> bool {
+        self.is_timeout
+    }
+
     /// Marks the error as the result of one call that had this many events.
     pub(super) fn shared_by(mut self, events: usize) -> Self {
         self.is_shared = events > 1;
@@ -196,6 +208,7 @@ impl DeliveryError {
             is_untried: false,
             is_permanent: false,
             is_aborted: false,
+            is_timeout: false,
             is_shared: false,
             retry_after: None,
             answer: None,

@@ -108,7 +108,7 @@ pub(super) async fn send_within(
     let sending = pin!(PoolPermit::scope(pool_permit.cloned(), sending));
     tokio::time::timeout(timeout, sending)
         .await
-        .map_err(|_| DeliveryError::failed(timeout_text(timeout, pool_permit)))?
+        .map_err(|_| DeliveryError::failed(timeout_text(timeout, pool_permit)).timed_out())?
         .map_err(|panic| DeliveryError::failed(panic_text(&*panic)))?
 }
 

@@ -108,6 +108,8 @@ pub(crate) struct StoredSubscription {
     pub(crate) is_started: bool,
     /// Whether its events are being returned to the outbox, for direct relays.
     pub(crate) is_switching_back: bool,
+    /// The JSON text that describes the scheduled events that it is still to get.
+    pub(crate) pending_copy: Option<String>,
     /// A random number that changes with any of the fields above, and with a catch-up.
     pub(crate) revision: i64,
     pub(crate) created_at: DateTimeUtc,
@@ -152,10 +154,17 @@ impl StoredSubscription {
         BTreeSet::from_iter(&own) == BTreeSet::from_iter(patterns)
     }
 
+    /// Returns whether it has its retained events or its backfill, and its scheduled events.
+    pub(crate) fn has_initial_events(&self) -> bool {
+        self.is_started && self.pending_copy.is_none()
+    }
+
     /// Returns whether relays may claim its events. They must not while older events of the same
     /// keys are still to be copied.
     pub(crate) fn is_claimable(&self) -> bool {
-        (self.is_started || self.start != Start::Retained) && !self.is_switching_back
+        (self.is_started || self.start != Start::Retained)
+            && self.pending_copy.is_none()
+            && !self.is_switching_back
     }
 }
 
@@ -186,6 +195,10 @@ impl SubscriptionSet {
             return -self.last_change();
         }
         self.list.iter().map(|stored| stored.revision).sum()
+    }
+
+    pub(crate) fn has_pending_copies(&self) -> bool {
+        self.list.iter().any(|stored| stored.pending_copy.is_some())
     }
 
     /// Returns the number of the last change by an operator, or 0.

@@ -7,12 +7,14 @@ use crate::store::schedule::Cancellation;
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub struct Enqueued<M> {
-    /// The stored event. If the message [is superseded](Self::is_superseded), it is not stored.
+    /// The stored event. A successor that is not [new](Self::is_new) is not stored.
     pub event: M,
     /// Whether this call wrote the event.
     ///
-    /// If false, the message is superseded, or its idempotency key was already in use. In the
-    /// second case, `event` is the existing event, unchanged.
+    /// It is false if the message's idempotency key was already in use, and `event` is then the
+    /// existing event, unchanged. It is also false for a handler's
+    /// [successor](super::OutboxMessage::schedule_key) that is superseded, or that an earlier call
+    /// has scheduled and a relay has already claimed.
     pub is_new: bool,
     /// What happened to the previous events with the message's
     /// [schedule key](super::OutboxMessage::schedule_key).

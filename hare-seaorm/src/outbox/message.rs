@@ -190,7 +190,8 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     ///
     /// The handler of an event can schedule its successor with the same key. If the application has
     /// cancelled or replaced that event meanwhile, the successor
-    /// [is not written](super::Enqueued::is_superseded).
+    /// [is not written](super::Enqueued::is_superseded). If the handler runs again, it replaces its
+    /// successor, or writes nothing if a relay has already claimed that one.
     ///
     /// The message needs [`not_before`](Self::not_before) or [`delay`](Self::delay). The key must
     /// have 1 to 255 characters, and is stored in the table `hare_schedule` of
@@ -210,6 +211,11 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     /// The key is also the [ordering key](Self::ordering_key), unless you set another. A retry
     /// therefore never delivers an old value after a new one. A debounced message is never
     /// [superseded](super::Enqueued::is_superseded).
+    ///
+    /// The message also deletes the earlier values that await a retry or are dead letters, in the
+    /// subscriptions in which they have failed. A value that is in flight is deleted if it fails.
+    /// If it has another ordering key, or fails while your transaction is open, it can stay until
+    /// the next message.
     ///
     /// ```
     /// # use std::time::Duration;

@@ -163,7 +163,8 @@ pub(super) async fn write<E: OutboxEntity>(
         let enqueued = &mut written[index];
         match effect {
             Replaced::Previous(result) => enqueued.replaced = result,
-            Replaced::Nothing => (enqueued.is_new, enqueued.is_superseded) = (false, true),
+            Replaced::Overtaken => enqueued.is_new = false,
+            Replaced::Superseded => (enqueued.is_new, enqueued.is_superseded) = (false, true),
         }
     }
     Ok(written)

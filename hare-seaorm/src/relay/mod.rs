@@ -338,6 +338,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// - Every receiver that has due events is unavailable, or must wait more than a second for its
     ///   rate limit.
     ///
+    /// If a batch handler keeps failing, the events that it has not been given are deferred.
+    ///
     /// # Errors
     ///
     /// Returns the same errors as [`poll_once`](Self::poll_once). Outcomes that were recorded

@@ -124,9 +124,6 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// subscriptions leave out [topics of direct relays](Self::abandon_topics). Returns
     /// [`Error::Database`] if a statement fails.
     ///
-    /// If the call logs `hare.scheduled_copy_incomplete`, a retry does not copy the missing
-    /// scheduled events. Use a [catch-up](crate::admin::OutboxAdmin::catch_up_subscription).
-    ///
     /// # Cancel safety
     /// If cancelled, the subscriptions may or may not be stored. Calling it again is harmless.
     pub async fn register_subscriptions(&self) -> Result<(), Error> {

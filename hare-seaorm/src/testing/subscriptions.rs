@@ -69,7 +69,7 @@ async fn read<E: OutboxEntity>(
     let store = Store::new::<E>(db.clone(), None, Clock::default());
     let stored = store.require_subscription(name).await?;
     assert!(
-        stored.is_started,
+        stored.has_initial_events(),
         "the subscription `{name}` does not have its initial events yet: call `poll_once` on its \
          relay first"
     );

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use hare_seaorm::outbox::enqueue;
 use hare_seaorm::relay::Retention;
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
+use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::DatabaseConnection;
@@ -290,6 +291,31 @@ async fn one_relay_per_tenant_keeps_working(t: Payroll) {
     for tenant in tenants {
         tenant.drop().await;
     }
+}
+
+#[on_backends(postgres)]
+async fn a_tenants_relay_does_not_end_a_copy_whose_events_it_cannot_see(t: Payroll) {
+    let reminder = OutboxMessage::new("other.reminder", &1).unwrap();
+    enqueue(&t.db, reminder.delay(60 * MINUTE)).await.unwrap();
+    let owner = admin(&t.db);
+    let creation = owner.create_subscription("first").topics(["none"]);
+    creation.await.unwrap();
+    t.execute("ALTER TABLE hare_delivery ADD CONSTRAINT no_copy CHECK (false)")
+        .await;
+    owner.create_subscription("shared").await.unwrap_err();
+    t.execute("ALTER TABLE hare_delivery DROP CONSTRAINT no_copy")
+        .await;
+
+    let tenant = granted_role(&t).await;
+    protect(&t, "hare_outbox", &["USING (topic = current_user)"]).await;
+    protect(&t, "hare_delivery", &["USING (topic = current_user)"]).await;
+    assert_hidden(
+        flush(&subscriber(&tenant.db, "shared")).await,
+        "hare_outbox",
+    );
+    flush(&subscriber(&t.db, "shared")).await.unwrap();
+    assert_eq!(t.count("hare_delivery").await, 1);
+    tenant.drop().await;
 }
 
 #[on_backends(postgres)]

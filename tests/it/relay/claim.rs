@@ -519,7 +519,7 @@ async fn keyed_events_after_a_long_keyless_queue_are_delivered_once_and_in_order
 }
 
 #[on_every_backend]
-async fn a_batch_costs_a_claim_and_one_statement_per_outcome(t: TestDb) {
+async fn a_batch_costs_a_claim_a_check_and_one_statement_per_outcome(t: TestDb) {
     let [_, _, failing, _, _] = write_keys(&t, ["a", "a", "b", "b", ""]).await;
     let mut db = t.another_pool(2).await;
     let mut seen = Seen::watch(&mut db);
@@ -569,5 +569,10 @@ async fn a_batch_costs_a_claim_and_one_statement_per_outcome(t: TestDb) {
     };
     let lookup = usize::from(t.backend.is_mysql_family());
     // A relay's first claim is followed by a query for subscriptions.
-    assert_eq!(statements.len(), claim + 1 + 4 + lookup, "{statements:#?}");
+    assert_eq!(count("checking claimed keys"), 1);
+    assert_eq!(
+        statements.len(),
+        claim + 1 + 1 + 4 + lookup,
+        "{statements:#?}"
+    );
 }

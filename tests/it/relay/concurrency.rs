@@ -1,41 +1,60 @@
 //! Several relays on one table.
 
 use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use hare_seaorm::delivery::DeliveryError;
-use hare_seaorm::outbox::{Model, enqueue};
+use hare_seaorm::outbox::{self, Model, enqueue};
+use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{CallableDelivery, MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
+use sea_orm::{ColumnTrait, EntityTrait, PaginatorTrait, QueryFilter};
 use tokio::task::JoinSet;
 
 use super::bench::{
-    manual_delivery, message, relay, row, sequences, write, write_keys, write_messages,
+    LEASED, manual_delivery, message, relay, relay_with_clock, row, sequences, set, write,
+    write_keys, write_messages,
 };
 
-/// Polls with several relays at once until nothing is left.
-async fn drain(t: &TestDb, relays: impl IntoIterator<Item = OutboxRelay>) {
+/// Whether the relays of a test steal each other's leases.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Leases {
+    Kept,
+    Stolen,
+}
+
+/// An event whose lease is stolen often enough counts as a poison event, and blocks its key.
+async fn retry_stolen_events(relay: &OutboxRelay) {
+    let (dead, all) = (relay.dead_letters(), DeadLetterFilter::all());
+    for letter in dead.list(&all, 100, None).await.unwrap() {
+        let error = letter.last_error.unwrap_or_default();
+        assert!(error.starts_with("never settled"), "{error}");
+    }
+    dead.retry(&all).await.unwrap();
+}
+
+/// Polls with several relays at once until nothing is left. A failure shows the remaining rows.
+async fn drain(t: &TestDb, relays: impl IntoIterator<Item = OutboxRelay>, leases: Leases) {
+    let unpublished = || outbox::Entity::find().filter(outbox::Column::PublishedAt.is_null());
     let mut polling = JoinSet::new();
     for relay in relays {
         let db = t.db.clone();
         polling.spawn(async move {
-            loop {
-                relay.poll_once().await.unwrap();
-                let left = sea_orm::PaginatorTrait::count(
-                    sea_orm::QueryFilter::filter(
-                        <hare_seaorm::outbox::Entity as sea_orm::EntityTrait>::find(),
-                        sea_orm::ColumnTrait::is_null(&hare_seaorm::outbox::Column::PublishedAt),
-                    ),
-                    &db,
-                );
-                if left.await.unwrap() == 0 {
-                    break;
+            while unpublished().count(&db).await.unwrap() > 0 {
+                if relay.poll_once().await.unwrap().dead_lettered > 0 && leases == Leases::Stolen {
+                    retry_stolen_events(&relay).await;
                 }
             }
         });
     }
-    within(async { while polling.join_next().await.transpose().unwrap().is_some() {} }).await;
+    let draining =
+        within(async { while polling.join_next().await.transpose().unwrap().is_some() {} });
+    if AssertUnwindSafe(draining).catch_unwind().await.is_err() {
+        panic!("remaining: {:#?}", unpublished().all(&t.db).await.unwrap());
+    }
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
@@ -45,6 +64,7 @@ async fn four_relays_deliver_each_event_once(t: TestDb) {
     drain(
         &t,
         (0..4).map(|_| relay(&t.db, receiver.clone()).batch_size(5)),
+        Leases::Kept,
     )
     .await;
     let mut delivered = sequences(&receiver.take());
@@ -60,6 +80,7 @@ async fn three_relays_deliver_a_key_in_order(t: TestDb) {
     drain(
         &t,
         (0..3).map(|_| relay(&t.db, receiver.clone()).batch_size(3)),
+        Leases::Kept,
     )
     .await;
     assert_eq!(sequences(&receiver.take()), written);
@@ -218,7 +239,7 @@ async fn order_survives_relays_that_steal_from_each_other(t: TestDb) {
         }
         relay
     });
-    drain(&t, relays).await;
+    drain(&t, relays, Leases::Stolen).await;
     let arrivals = std::mem::take(&mut *arrivals.lock().unwrap());
     let mut first: BTreeMap<String, Vec<i64>> = BTreeMap::new();
     for event in arrivals {
@@ -229,4 +250,35 @@ async fn order_survives_relays_that_steal_from_each_other(t: TestDb) {
     }
     assert_eq!(first, by_key);
     pool.close().await.unwrap();
+}
+
+/// The relay has lost the head of a lane, so it must release the rest although it has sent it.
+#[on_backends(postgres)]
+async fn a_release_that_loses_a_deadlock_is_repeated(t: TestDb) {
+    let [head, _] = write_keys(&t, ["a", "a"]).await;
+    let (delivery, mut sends) = manual_delivery();
+    let (relay, clock) = relay_with_clock(&t.db, delivery);
+    let receiving = async {
+        sends.accept(1).await;
+        let follower = sends.next().await;
+        set(&t, head, "lease_token = NULL, lease_until = NULL").await;
+        t.execute(
+            "CREATE SEQUENCE releases; \
+             CREATE FUNCTION lose_deadlock() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
+               IF nextval('releases') = 1 THEN RAISE deadlock_detected; END IF; \
+               RETURN NEW; \
+             END $$; \
+             CREATE TRIGGER lose_deadlock BEFORE UPDATE ON hare_outbox FOR EACH ROW \
+               WHEN (NEW.lease_token IS NULL AND NEW.published_at IS NULL) \
+               EXECUTE FUNCTION lose_deadlock()",
+        )
+        .await;
+        // In the second half of a lease, the relay checks each event before it records any.
+        clock.advance(Duration::from_secs(6));
+        follower.accept();
+    };
+    let (polled, ()) = tokio::join!(within(relay.poll_once()), receiving);
+    polled.unwrap();
+    assert_eq!(t.count(LEASED).await, 0);
+    assert_eq!(t.count("releases WHERE last_value = 2").await, 1);
 }

@@ -26,6 +26,7 @@ mod handlers;
 mod headers;
 mod health;
 mod lanes;
+mod late_commits;
 mod lease;
 mod lifecycle;
 pub(crate) mod logs;

@@ -46,6 +46,13 @@ fn retained_relay(db: &DatabaseConnection, name: &str, delivery: &MemoryDelivery
 /// The session's setting stands for a connection to the old primary after a switchover.
 #[on_backends(postgres)]
 async fn a_copy_reads_no_events_from_a_read_only_server(t: TestDb) {
+    let creator = OutboxAdmin::new(t.db.clone());
+    creator.create_subscription("mail").await.unwrap();
+    let copy = r#"{"topics":["*"],"due_after_us":0,"position":null,"needs_all_rows":true}"#;
+    t.execute(&format!(
+        "UPDATE hare_subscription SET pending_copy = '{copy}'"
+    ))
+    .await;
     let db = t.another_pool(1).await;
     let demote = "SET default_transaction_read_only = on";
     db.execute_unprepared(demote).await.unwrap();
@@ -53,7 +60,12 @@ async fn a_copy_reads_no_events_from_a_read_only_server(t: TestDb) {
     let error = admin.create_subscription("mail").await.unwrap_err();
     assert!(error.to_string().contains("may lack events"), "{error}");
     // The pool has replaced the connection.
-    assert!(admin.create_subscription("mail").await.unwrap());
+    assert!(!admin.create_subscription("mail").await.unwrap());
+    assert_eq!(
+        t.count("hare_subscription WHERE pending_copy IS NULL")
+            .await,
+        1
+    );
 }
 
 /// A trigger undoes the last page once, as a failover does that keeps the relay's lease.

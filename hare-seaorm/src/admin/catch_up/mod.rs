@@ -135,7 +135,11 @@ impl CatchUp<'_> {
         let work = async {
             let scanned = scan.run().await;
             // A new revision makes relays drop their floors, which would delay the events.
-            scanned.and(store.replace_topics(&scan.stored, &stored.patterns()).await)
+            scanned.and(
+                store
+                    .replace_topics(&scan.stored, &stored.patterns(), None)
+                    .await,
+            )
         };
         let result = while_held(&queue, work).await;
         let counts = scan.counts;
@@ -166,7 +170,7 @@ fn problem(stored: &StoredSubscription, patterns: &[TopicPattern]) -> Option<Str
             "a catch-up waits for the events in flight: run it outside the delivery".to_owned(),
         );
     }
-    if !stored.is_started {
+    if !stored.has_initial_events() {
         return Some("it is still getting its initial events: wait for that".to_owned());
     }
     let is_foreign = |pattern: &&TopicPattern| {

@@ -86,6 +86,10 @@ impl Leases {
         (leases, OwnedTask::spawn(Box::pin(renewer.run(since))))
     }
 
+    pub(in crate::relay) fn token(&self) -> Uuid {
+        self.token
+    }
+
     /// Returns whether the relay is sure to hold all leases of the claim.
     pub(in crate::relay) fn are_held(&self) -> bool {
         let now = self.store.clock().monotonic();

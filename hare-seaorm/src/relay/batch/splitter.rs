@@ -1,30 +1,113 @@
-//! Sizes the calls of a batch handler after a failure, to find the events that cause it.
+//! Sizes and paces the calls of a batch handler after failures. No I/O.
 //!
-//! A failed call halves the size, and the second successful call in a row doubles it. One failing
-//! event therefore costs about 3 × log2(n) calls. If every call fails, the size stays at 1, so n
-//! events cost n + log2(n) calls.
+//! | A call | Effect |
+//! |---|---|
+//! | fails with several events | The size is halved |
+//! | times out with several events | The size restarts at 1, and grows to at most half of it |
+//! | succeeds after another success | The size doubles |
+//! | fails with one event, as [`MAX_FAILURES`] new events have in a row | The handler is paused |
+//!
+//! One failing event therefore costs about 3 × log2(n) calls, and a handler that fails for every
+//! event gets one call per [`PAUSE`]. Tested in `tests/it/subscriptions/handlers/`.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::outcomes::loggable_text;
+use crate::backoff::Backoff;
 use crate::delivery::{DeliveryError, Receipt};
+use crate::outbox::OutboxEvent;
 use crate::store::Store;
 
-/// The size of the next call.
+/// The number of events that must fail their first attempts in a row, before the handler is blamed.
+const MAX_FAILURES: u32 = 10;
+
+/// The wait after each failed call of such a handler.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// The delay of the other events in that call's batch, if claims must reach the events behind them.
+const DEFERRAL: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
+
+/// The number of successful calls near a [`Ceiling`] after which it doubles.
+const CEILING_CALLS: u32 = 100;
+
+/// The number of remembered events above which they are forgotten. Another relay may have delivered
+/// them.
+const MAX_TIMED_OUT_EVENTS: usize = 20_000;
+
+/// Statistics from the recent calls of a batch handler, used to size and pace the next one.
 #[derive(Debug, Default)]
 pub(in crate::relay) struct Splitter {
-    /// `None` until a call has been split.
-    size: Option<usize>,
-    /// Whether a call has succeeded since the last split.
+    split: Option<Split>,
+    ceiling: Option<Ceiling>,
+    /// The events that have failed their first attempts since the last successful call.
+    failures: u32,
+    /// The batches that have been deferred in a row.
+    deferrals: u32,
+    paused_until: Option<Instant>,
+    /// The sequences of the events whose last calls have timed out.
+    timed_out: HashSet<i64>,
+}
+
+/// The search for the events that have made a call fail.
+#[derive(Debug)]
+struct Split {
+    size: usize,
+    /// The size of the first call that failed. The search ends when `size` has reached it again.
+    failed_size: usize,
+    /// Whether a call has succeeded since the last one that was split.
     has_succeeded: bool,
+}
+
+/// A limit on the size, because a larger call has timed out.
+#[derive(Debug)]
+struct Ceiling {
+    size: usize,
+    successes: u32,
 }
 
 impl Splitter {
     /// Returns the most events that the next call may have.
     pub(in crate::relay) fn size(&self) -> usize {
-        self.size.unwrap_or(usize::MAX)
+        let split = self.split.as_ref().map(|split| split.size);
+        let ceiling = self.ceiling.as_ref().map(|ceiling| ceiling.size);
+        split.into_iter().chain(ceiling).min().unwrap_or(usize::MAX)
     }
 
-    /// Records the results of a batch handler's call. Returns `true` if they do not show which
-    /// event has failed. The caller must then discard them, and send all the events again.
+    /// Returns the time before which the handler gets no further batch.
+    pub(in crate::relay) fn paused_until(&self) -> Option<Instant> {
+        self.paused_until
+    }
+
+    /// Returns whether the next failure is blamed on the handler.
+    pub(in crate::relay) fn suspects_handler(&self) -> bool {
+        self.failures + 1 >= MAX_FAILURES
+    }
+
+    /// Makes the next call small, unless a split is in progress. A batch has `events` events.
+    pub(in crate::relay) fn start_small(&mut self, events: usize) {
+        self.split.get_or_insert(Split {
+            size: 1,
+            failed_size: events,
+            has_succeeded: false,
+        });
+    }
+
+    /// Records that a batch has given all its events a result, so that the next can be sent whole.
+    /// After a timeout, the size has to grow step by step.
+    pub(in crate::relay) fn end_split(&mut self) {
+        self.split.take_if(|_| self.ceiling.is_none());
+    }
+
+    /// Returns whether the last call with this event has timed out.
+    pub(in crate::relay) fn has_timed_out(&self, sequence: i64) -> bool {
+        self.timed_out.contains(&sequence)
+    }
+
+    /// Records the results of a call. Returns `true` if they do not show which event has failed.
+    /// The caller must then discard them, and send all the events again.
     ///
     /// An outage splits no call. A `throttled` error splits it only if an event `is_overdue`,
     /// because the error would then count as an attempt.
@@ -43,13 +126,11 @@ impl Splitter {
         let shared = Vec::from_iter(errors.filter(is_inconclusive));
         let Some(&error) = shared.first() else {
             if results.iter().all(Result::is_ok) {
-                let factor = if self.has_succeeded { 2 } else { 1 };
-                self.size = self.size.map(|size| size.saturating_mul(factor));
-                self.has_succeeded = true;
+                self.record_success(results.len());
             }
             return false;
         };
-        if self.size.is_none() {
+        if self.split.is_none() || error.is_timeout() {
             tracing::warn!(
                 name: "hare.batch_split", target: "hare_seaorm::relay::serve",
                 outbox = store.outbox(), subscription = store.subscription_name(),
@@ -57,8 +138,100 @@ impl Splitter {
                 "a call of a batch handler failed; calling it again with fewer events"
             );
         }
-        self.size = Some(shared.len().div_ceil(2));
-        self.has_succeeded = false;
+        let half = shared.len().div_ceil(2);
+        if error.is_timeout() {
+            self.ceiling = Some(Ceiling {
+                size: half,
+                successes: 0,
+            });
+        }
+        self.split = Some(Split {
+            size: if error.is_timeout() { 1 } else { half },
+            failed_size: self
+                .split
+                .as_ref()
+                .map_or(shared.len(), |it| it.failed_size),
+            has_succeeded: false,
+        });
         true
+    }
+
+    fn record_success(&mut self, events: usize) {
+        (self.failures, self.deferrals) = (0, 0);
+        self.split.take_if(|split| {
+            if std::mem::replace(&mut split.has_succeeded, true) {
+                split.size *= 2;
+            }
+            split.size >= split.failed_size
+        });
+        if let Some(ceiling) = self.ceiling.as_mut().filter(|it| events > it.size / 2) {
+            ceiling.successes = (ceiling.successes + 1) % CEILING_CALLS;
+            if ceiling.successes == 0 {
+                ceiling.size = ceiling.size.saturating_mul(2);
+            }
+        }
+    }
+
+    /// Records the events of a call that has timed out and is split.
+    pub(in crate::relay) fn record_timeout(&mut self, sequences: impl IntoIterator<Item = i64>) {
+        if self.timed_out.len() > MAX_TIMED_OUT_EVENTS {
+            self.timed_out.clear();
+        }
+        self.timed_out.extend(sequences);
+    }
+
+    /// Records the final result of an event. A first attempt that times out alone explains the
+    /// earlier timeout, so the size of the calls was not the cause.
+    pub(in crate::relay) fn record_event(
+        &mut self,
+        event: &impl OutboxEvent,
+        error: Option<&DeliveryError>,
+    ) {
+        match error {
+            Some(error) if error.is_timeout() => {
+                if event.attempts() == 0 {
+                    (self.split, self.ceiling) = (None, None);
+                }
+                self.record_timeout([event.sequence()]);
+            }
+            Some(error) if error.is_not_started() => {}
+            _ => drop(self.timed_out.remove(&event.sequence())),
+        }
+    }
+
+    /// Records the `error` of a call that had only `event`. Returns whether the handler is blamed,
+    /// so that the batch must end.
+    pub(in crate::relay) fn record_failure(
+        &mut self,
+        event: &impl OutboxEvent,
+        error: &DeliveryError,
+    ) -> bool {
+        // These errors blame the event, or already slow the calls down.
+        if error.is_permanent()
+            || error.is_timeout()
+            || error.is_unavailable()
+            || error.is_throttled()
+            || error.is_not_started()
+        {
+            return false;
+        }
+        // The retries of a few poison events must not pause a handler that works.
+        self.failures = MAX_FAILURES.min(self.failures + u32::from(event.attempts() == 0));
+        self.failures == MAX_FAILURES
+    }
+
+    pub(in crate::relay) fn pause(&mut self, now: Instant) {
+        self.paused_until = Some(now + PAUSE);
+    }
+
+    /// Returns the delay for the rest of a batch that the handler's failure has ended. It is `None`
+    /// unless the batch `may_hide_events`.
+    pub(in crate::relay) fn deferral(&mut self, may_hide_events: bool) -> Option<Duration> {
+        self.deferrals = if may_hide_events {
+            self.deferrals.saturating_add(1)
+        } else {
+            0
+        };
+        may_hide_events.then(|| DEFERRAL.delay(self.deferrals))
     }
 }

@@ -129,7 +129,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         );
         if kind != BatchKind::Isolated {
             // If this fails, the leases expire.
-            drop(store.release_keeping_count(token, sequences).await);
+            drop(self.queue.release_keeping_count(token, sequences).await);
         }
     }
 
@@ -345,6 +345,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let key_locks = &context.state.key_locks;
         let (mut lanes, contended) = key_locks.lock(subscription, &sender.control.leases, lanes);
         let is_contended = !contended.is_empty();
+        let checked = sender.remove_conflicting_lanes(&mut lanes).await;
         if self.queue.options.previous_events {
             let check = || warn_if_not_indexed(store);
             let checked = &context.state.previous_index_checked;
@@ -363,6 +364,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
                 sender
                     .send_as_calls(lanes, held_work, claims_continue)
                     .await
+            } else if self.queue.options.has_batch_handler {
+                sender.send_to_batch_handler(lanes).await
             } else {
                 sender.send_in_rounds(lanes).await
             };
@@ -373,7 +376,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             }
             sent
         };
-        join(sending, releasing).await.0
+        checked.and(join(sending, releasing).await.0)
     }
 
     /// Takes the possible poison events out of the lanes, unless the batch may deliver them.
@@ -392,13 +395,9 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             return;
         }
         // Release them at once, so that they are not held while other events are delivered.
-        let store = &self.queue.store;
         leases.forget(&suspects);
-        if store
-            .release_keeping_count(batch.token, &suspects)
-            .await
-            .is_err()
-        {
+        let releasing = self.queue.release_keeping_count(batch.token, &suspects);
+        if releasing.await.is_err() {
             outcomes.released.extend(suspects);
         }
     }

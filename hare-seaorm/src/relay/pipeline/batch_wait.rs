@@ -2,7 +2,7 @@
 //!
 //! A postponed claim is like one that found nothing: the pipeline holds no lease, turn or memory,
 //! and waits for demand or its timer. The wait runs from the time at which the oldest event was
-//! written, by the database's clock. A restart or another relay therefore does not extend it.
+//! written or became due, by the database's clock. A restart or another relay does not extend it.
 //!
 //! Invariant: only events that a claim could take fill a batch or end the wait. Tested in
 //! `tests/it/subscriptions/handlers/batches.rs`.

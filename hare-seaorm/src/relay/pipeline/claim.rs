@@ -332,7 +332,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
                 let token = claim.request.lease.token;
                 let sequences = claim.claimed.sequences();
                 batches
-                    .drive_during(store.release(token, &sequences))
+                    .drive_during(self.queue.release(token, &sequences))
                     .await?;
                 checked?;
                 // Each subscription has its own signal. Its batches in flight start no more sends.
@@ -352,7 +352,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
                     request = claim.request;
                     let sequences = claim.claimed.sequences();
                     batches
-                        .drive_during(store.release(request.lease.token, &sequences))
+                        .drive_during(self.queue.release(request.lease.token, &sequences))
                         .await?;
                     request.filter.topics = topics?;
                     request.lease.token = Uuid::now_v7();

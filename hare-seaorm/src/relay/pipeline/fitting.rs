@@ -61,7 +61,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let token = request.lease.token;
         if let Some(&first_excess) = excess.first() {
             self.planner().rewind(first_excess);
-            let releasing = self.queue.store.release(token, &excess);
+            let releasing = self.queue.release(token, &excess);
             batches.drive_during(releasing).await?;
         }
         Ok(Batch {
@@ -95,7 +95,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
                 biased;
                 permit = self.queue.context.memory.oversized_slot(self.queue.class) => *slot = permit,
                 () = self.stop.requested() => {
-                    return store.release(batch.token, &sequences).await.map(|()| Vec::new());
+                    return self.queue.release(batch.token, &sequences).await.map(|()| Vec::new());
                 }
             }
         }
@@ -112,7 +112,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             }
         }
         // If this fails, the leases expire.
-        drop(store.release(batch.token, &sequences).await);
+        drop(self.queue.release(batch.token, &sequences).await);
         self.planner().rewind(0);
         Err(error)
     }

@@ -12,6 +12,7 @@ mod batch_wait;
 mod calls;
 mod claim;
 mod control;
+mod exclusion;
 mod fitting;
 mod in_flight;
 mod keys;
@@ -35,7 +36,6 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 use tracing::{Instrument, debug_span};
 
-use super::batch::splitter::Splitter;
 use super::limits::memory::MemoryAccount;
 use super::limits::rate_limit;
 use super::observer::{PollFailed, Report};
@@ -83,8 +83,6 @@ pub(super) struct Pipeline<'r, E: OutboxEntity> {
     limits: Limits,
     gate: BatchGate,
     slots: CallSlots,
-    /// Carries the size of a batch handler's calls over from a batch that ended during a split.
-    splitter: Mutex<Splitter>,
     /// A pipeline that waits for a batch to fill does not count its events again before this time.
     next_preview_at: Mutex<Option<Instant>>,
     memory: MemoryAccount<'r>,
@@ -104,7 +102,6 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
                 topics: queue.demand.topics_of(index),
                 gate: BatchGate::new(limits.concurrency),
                 slots: CallSlots::new(limits.concurrency),
-                splitter: Mutex::default(),
                 next_preview_at: Mutex::default(),
                 memory: queue.context.memory.account(),
                 limits,
@@ -274,10 +271,11 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
         if self.queue.options.has_batch_handler {
             // Each batch makes one call at a time. One that was claimed ahead would be smaller.
             let max_calls = self.state.receiver.concurrency.unwrap_or(1);
-            if load.batches >= max_calls {
+            let retrying = self.slots.batches_after_timeout();
+            if load.batches >= max_calls + retrying {
                 return None;
             }
-            load.draining_batches = max_calls;
+            load.draining_batches = max_calls + retrying.min(self.limits.concurrency);
         } else if self.state.receiver.sends_individually && self.driver == Driver::Run {
             limits = self.slots.narrow(limits)?;
             load.draining_batches = self.slots.draining_calls();
@@ -297,12 +295,14 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
         })
     }
 
-    /// Returns the time until which the rate limit or the circuit breaker forbids any claim.
+    /// Returns the time until which the rate limit, the circuit breaker or the failures of a batch
+    /// handler forbid any claim.
     fn blocked_until(&self) -> Option<Instant> {
         let rate_limited_until = self.state.status.lock().rate_limited_until;
         let open_until = self.state.breaker.lock().receiver_open_until();
         rate_limited_until
             .max(open_until)
+            .max(self.state.splitter.lock().paused_until())
             .filter(|until| self.now() < *until)
     }
 

@@ -25,11 +25,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         &mut self,
         mut lanes: Vec<LockedLane<E::Model>>,
     ) -> Result<(), Error> {
-        let result = if self.pipeline.queue.options.has_batch_handler {
-            self.send_to_batch_handler(&mut lanes).await
-        } else {
-            self.send_rounds(&mut lanes).await
-        };
+        let result = self.send_rounds(&mut lanes).await;
         for lane in lanes {
             self.outcomes.release(lane.events);
         }

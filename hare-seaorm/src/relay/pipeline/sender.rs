@@ -128,6 +128,14 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         self.outcomes.release(lane);
     }
 
+    /// Defers the head of an unsent lane, and releases its other events.
+    pub(super) fn defer_lane(&mut self, mut lane: Lane<E::Model>, reason: &str, delay: Duration) {
+        if let Some(head) = lane.pop_front() {
+            self.defer(head.sequence(), reason, delay);
+        }
+        self.outcomes.release(lane);
+    }
+
     /// Gives a sent event its outcome. `is_blocked` means that an earlier event of its lane was not
     /// delivered in the same round.
     pub(super) fn record_result(
@@ -144,6 +152,10 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         self.outcomes
             .reports
             .extend(report.map(|report| (EventRef::of(&event), report)));
+        if self.pipeline.queue.options.has_batch_handler {
+            let mut splitter = self.pipeline.state.splitter.lock();
+            splitter.record_event(&event, result.as_ref().err());
+        }
 
         let Err(mut error) = result else {
             self.control.record_response(sequence);

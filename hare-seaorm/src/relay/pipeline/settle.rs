@@ -16,7 +16,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 use itertools::Itertools;
 use sea_orm::prelude::DateTimeUtc;
 use tokio::time::Instant;
@@ -34,9 +33,7 @@ use crate::relay::shared::queue::Queue;
 use crate::store::queue::attempts::NewAttempt;
 use crate::store::queue::publish::{Claimant, Conflicts, EventRef, SentEvent};
 use crate::store::queue::settle::{Deferral, Failure};
-
-/// The delays before a failed statement is retried.
-const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(250)];
+use crate::store::write::not_before;
 
 /// The recorded outcomes of one or more batches.
 #[derive(Debug, Default)]
@@ -126,7 +123,12 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         }
         let options = &self.queue.options;
         let mut failures = Vec::new();
+        let mut scheduled = Vec::new();
         for (event, error) in outcomes.failed {
+            if not_before::read(event.headers()).is_some() {
+                let key = event.ordering_key().map(str::to_owned);
+                scheduled.extend(key.map(|key| (key, EventRef::of(&event))));
+            }
             failures.push(FailedAttempt::of_delivery(options, &event, &error));
         }
         for event in outcomes.unreadable {
@@ -144,10 +146,12 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         }
 
         self.settle_delivered(outcomes.delivered).await;
-        let attempts = self.settle_failed(failures).await;
         self.record_errors(outcomes.errors).await;
-        self.settle_deferred(outcomes.deferred).await;
+        // The rest of a lane comes first. A claim of its head would have to wait for these leases.
         self.settle_released(outcomes.released).await;
+        self.settle_deferred(outcomes.deferred).await;
+        let attempts = self.settle_failed(failures).await;
+        self.discard_corrected(scheduled).await;
         self.settled.interrupted = outcomes.interrupted.min(self.settled.outcome.released);
 
         self.write_reports(&outcomes.reports).await;
@@ -217,8 +221,8 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             .iter()
             .filter(|event| event.ordering_key().is_some_and(|key| keys.contains(key)));
         let sequences: Vec<i64> = repeated.map(OutboxEvent::sequence).sorted().collect();
-        // If this fails, the leases expire.
-        drop(self.queue.store.release(self.token, &sequences).await);
+        let released = self.queue.release(self.token, &sequences).await;
+        self.settled.keep_error(released);
     }
 
     /// Marks events as published, or deletes them if their retention is zero.
@@ -241,13 +245,16 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         let removed = self.prepare_removal(events).await;
         if removed.len() == sent.len() {
             return self
+                .queue
                 .with_retries(|| store.remove(claimant, &sent).boxed())
                 .await;
         }
         let conflicts = self
+            .queue
             .with_retries(|| store.publish(claimant, &sent).boxed())
             .await?;
         if let Err(error) = self
+            .queue
             .with_retries(|| store.remove_published(&removed).boxed())
             .await
         {
@@ -293,6 +300,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             .collect();
         let token = self.token;
         let recorded = self
+            .queue
             .with_retries(|| store.fail(token, &records).boxed())
             .await;
         let recorded = self.settled.keep_error(recorded).unwrap_or_default();
@@ -320,11 +328,29 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         attempts
     }
 
+    /// Deletes the failed debounced values that were replaced while they were in flight. `failed`
+    /// has the scheduled events that have failed, with their ordering keys.
+    async fn discard_corrected(&mut self, failed: Vec<(String, EventRef)>) {
+        if failed.is_empty() {
+            return;
+        }
+        match self.queue.store.discard_corrected(failed).await {
+            Ok(keys) => self.freed_keys.extend(keys),
+            // The failure has been logged, and the next attempt or the next value tries again.
+            Err(error) => tracing::debug!(
+                name: "hare.outcome_not_recorded", target: "hare_seaorm::relay::settle",
+                outbox = self.queue.store.outbox(), error = %Chain(&error),
+                "failed to delete a debounced value that has been replaced"
+            ),
+        }
+    }
+
     async fn settle_deferred(&mut self, mut deferrals: Vec<Deferral>) {
         deferrals.sort_unstable_by_key(|deferral| deferral.sequence);
         let store = &self.queue.store;
         let token = self.token;
         let recorded = self
+            .queue
             .with_retries(|| store.defer(token, &deferrals).boxed())
             .await;
         let sequences = Vec::from_iter(deferrals.iter().map(|deferral| deferral.sequence));
@@ -340,6 +366,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         let store = &self.queue.store;
         let token = self.token;
         let recorded = self
+            .queue
             .with_retries(|| store.set_last_errors(token, &errors).boxed())
             .await;
         if self.settled.keep_error(recorded) != Some(true) {
@@ -350,11 +377,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
 
     async fn settle_released(&mut self, mut sequences: Vec<i64>) {
         sequences.sort_unstable();
-        let store = &self.queue.store;
-        let token = self.token;
-        let recorded = self
-            .with_retries(|| store.release(token, &sequences).boxed())
-            .await;
+        let recorded = self.queue.release(self.token, &sequences).await;
         self.count_released(recorded, sequences);
     }
 
@@ -404,26 +427,6 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
                     .await,
             );
         }
-    }
-
-    async fn with_retries<'s, T>(
-        &self,
-        statement: impl Fn() -> BoxFuture<'s, Result<T, Error>>,
-    ) -> Result<T, Error> {
-        for delay in RETRY_DELAYS {
-            match statement().await {
-                Ok(value) => return Ok(value),
-                Err(error) => {
-                    tracing::debug!(
-                        name: "hare.outcome_not_recorded", target: "hare_seaorm::relay::settle",
-                        outbox = self.queue.store.outbox(), error = %Chain(&error),
-                        "failed to record an outcome; retrying"
-                    );
-                }
-            }
-            tokio::time::sleep(delay).await;
-        }
-        statement().await
     }
 
     /// Returns the time that has passed since `time`, which is by the database's clock.

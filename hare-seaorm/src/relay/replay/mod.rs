@@ -19,6 +19,7 @@ use uuid::Uuid;
 
 use super::OutboxRelay;
 use super::batch::marks::{PREVIOUS_HEADER, REPLAY_HEADER, set_header, set_previous_headers};
+use super::batch::splitter::Splitter;
 use super::limits::breaker::OutageMasking;
 use super::mode::Mode;
 use super::operations::descriptions::{describe_topics, only_pattern};
@@ -295,7 +296,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
             waiting_keys.extend(store.keys_waiting_before(&self.filter).await?);
         }
         let mut has_warned_of_fields = false;
-        let masking = OutageMasking::default();
+        let (mut splitter, masking) = (Splitter::default(), OutageMasking::default());
         loop {
             let mut batch: Vec<E::Model> = store
                 .delivered_events(&self.filter, limit, max_bytes)
@@ -336,7 +337,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
                 events.push(event);
             }
             let delivered = events.len() as u64;
-            Resender::new(outbox, consumer, &masking)
+            Resender::new(outbox, consumer, &mut splitter, &masking)
                 .send(events)
                 .await?;
             self.filter.after = last;

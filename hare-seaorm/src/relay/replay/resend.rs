@@ -41,7 +41,8 @@ pub(in crate::relay) struct Resender<'r, E: OutboxEntity> {
     attempts: HashMap<i64, i32>,
     /// The failure that ends the replay, once the events before it are delivered.
     error: Option<Error>,
-    splitter: Splitter,
+    /// Shared by all batches of the replay.
+    splitter: &'r mut Splitter,
     /// Shared by all batches of the replay.
     masking: &'r OutageMasking,
 }
@@ -50,6 +51,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
     pub(in crate::relay) fn new(
         outbox: &'r OutboxHandle<E>,
         consumer: &'r Consumer<E::Model>,
+        splitter: &'r mut Splitter,
         masking: &'r OutageMasking,
     ) -> Self {
         Self {
@@ -60,7 +62,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             remaining: Vec::new(),
             attempts: HashMap::new(),
             error: None,
-            splitter: Splitter::default(),
+            splitter,
             masking,
         }
     }

@@ -227,7 +227,7 @@ fn subscription_health(subscriptions: &SubscriptionStates, now: Instant) -> Vec<
         });
         let state = match state {
             _ if !entry.is_served_here() => ReceiverState::Unserved,
-            ReceiverState::Idle | ReceiverState::Delivering if !stored.is_started => {
+            ReceiverState::Idle | ReceiverState::Delivering if !stored.has_initial_events() => {
                 if entry.start_failed_at.is_some_and(|at| is_recent(at, now)) {
                     ReceiverState::StartFailed
                 } else {

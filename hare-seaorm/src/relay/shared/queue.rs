@@ -1,21 +1,30 @@
 //! A queue during one run: the outbox of a direct relay, or the rows of one subscription.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use derive_where::derive_where;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use uuid::Uuid;
 
 use super::context::RunContext;
 use super::demand::Demand;
 use super::state::QueueState;
 use crate::connection::{Concurrency, PoolLimit};
 use crate::delivery::{OutboxDelivery, receivers_of};
+use crate::error::Error;
 use crate::handler::subscription_inbox::SubscriptionInbox;
+use crate::logs::Chain;
 use crate::outbox::topics::TopicFilter;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::limits::turns::QueueClass;
 use crate::relay::observer::Report;
 use crate::relay::options::RelayOptions;
 use crate::store::Store;
+
+/// The delays before a failed statement is retried.
+const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(250)];
 
 /// The delivery of one queue, and the state of its pipelines.
 #[derive_where(Clone)]
@@ -104,6 +113,48 @@ impl<'r, E: OutboxEntity> Queue<'r, E> {
             state,
             pool_limit,
         }
+    }
+
+    /// Runs a statement on claimed events, and retries it after an error. Their keys would
+    /// otherwise wait until the leases expire.
+    pub(in crate::relay) async fn with_retries<'s, T>(
+        &self,
+        statement: impl Fn() -> BoxFuture<'s, Result<T, Error>>,
+    ) -> Result<T, Error> {
+        for delay in RETRY_DELAYS {
+            match statement().await {
+                Ok(value) => return Ok(value),
+                Err(error) => {
+                    tracing::debug!(
+                        name: "hare.outcome_not_recorded", target: "hare_seaorm::relay::settle",
+                        outbox = self.store.outbox(), error = %Chain(&error),
+                        "a statement on claimed events failed; retrying"
+                    );
+                }
+            }
+            tokio::time::sleep(delay).await;
+        }
+        statement().await
+    }
+
+    /// Like [`Store::release`], with retries.
+    pub(in crate::relay) async fn release(
+        &self,
+        token: Uuid,
+        sequences: &[i64],
+    ) -> Result<(), Error> {
+        self.with_retries(|| self.store.release(token, sequences).boxed())
+            .await
+    }
+
+    /// Like [`Store::release_keeping_count`], with retries.
+    pub(in crate::relay) async fn release_keeping_count(
+        &self,
+        token: Uuid,
+        sequences: &[i64],
+    ) -> Result<(), Error> {
+        self.with_retries(|| self.store.release_keeping_count(token, sequences).boxed())
+            .await
     }
 
     /// Passes `reports` to the metrics and the observer.

@@ -18,10 +18,12 @@ use crate::logs::{KeyedWarningLatch, WarningLatch, WarningLimit};
 use crate::outbox::topics::TopicFilter;
 use crate::relay::batch::key_locks::KeyLocks;
 use crate::relay::batch::lease::SpareConnection;
+use crate::relay::batch::splitter::Splitter;
 use crate::relay::batch::suspects::{SendLock, Suspects};
 use crate::relay::limits::breaker::{CircuitBreaker, OutageMasking};
 use crate::relay::limits::pauses::PauseCache;
 use crate::relay::planner::ClaimPlanner;
+use crate::store::claim::Checkpoints;
 use crate::store::queue::backlog::ReceiverBacklog;
 use crate::store::run::deadline::{LastRoundTrip, TimedOut};
 use crate::store::subscriptions::SubscriptionBacklog;
@@ -194,6 +196,9 @@ pub(in crate::relay) struct PipelineState {
     pub(in crate::relay) breaker: Mutex<CircuitBreaker>,
     pub(in crate::relay) planner: Mutex<ClaimPlanner>,
     pub(in crate::relay) suspects: Suspects,
+    pub(in crate::relay) checkpoints: Mutex<Checkpoints>,
+    /// Only for a batch handler.
+    pub(in crate::relay) splitter: Mutex<Splitter>,
     pub(in crate::relay) status: Mutex<PipelineStatus>,
     pub(in crate::relay) outage_masking: OutageMasking,
     /// The number of events that the delivery skipped in the latest batch.
@@ -207,6 +212,8 @@ impl PipelineState {
             breaker: Mutex::default(),
             planner: Mutex::default(),
             suspects: Suspects::default(),
+            checkpoints: Mutex::default(),
+            splitter: Mutex::default(),
             status: Mutex::default(),
             outage_masking: OutageMasking::default(),
             last_skipped: AtomicUsize::default(),

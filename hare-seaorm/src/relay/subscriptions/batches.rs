@@ -22,17 +22,29 @@ use crate::outbox::OutboxEvent;
 /// ```
 ///
 /// The `Vec` is never empty, and has the events of each ordering key in order. A relay makes one
-/// call at a time, unless the subscription has a [`concurrency`](Self::concurrency).
+/// call at a time, unless the subscription has a [`concurrency`](Self::concurrency) or a call has
+/// timed out.
 ///
-/// If a call fails, panics or times out, the relay calls the handler again with fewer events, until
-/// the failing ones are alone. Only those count an attempt. The handler must therefore tolerate
-/// events that it has partly processed. An [`unavailable`](crate::DeliveryError::unavailable) or
+/// If a call fails or panics, the relay calls the handler again with fewer events, until the
+/// failing ones are alone. Only those count an attempt, and are retried alone. The handler must
+/// therefore tolerate events that it has partly processed. They count against a
+/// [`rate_limit`](Self::rate_limit) each time.
+///
+/// After ten events in a row have failed, the handler gets one call per second until a call
+/// succeeds. The relay can defer the other events of each batch for up to a minute.
+///
+/// If a call times out, each of its events gets a call of its own, and later calls are smaller. To
+/// keep an event that hangs from delaying other keys, these calls run in addition to the others, up
+/// to the relay's [`concurrency`](crate::OutboxRelay::concurrency). The subscription's own
+/// `concurrency` limits all calls together, so set it to 1 if they must never overlap.
+///
+/// An [`unavailable`](crate::DeliveryError::unavailable) or
 /// [`throttled`](crate::DeliveryError::throttled) error applies to all events of the call. After
 /// an outage, the first call has a single event. Beyond
 /// [`max_unavailable`](Self::max_unavailable), a throttled call is split too.
 ///
-/// The relay logs each split as `hare.batch_split`, and splits even if the error is permanent. An
-/// event that cannot be decoded fails without a call.
+/// The relay logs `hare.batch_split` when it starts to split calls, and splits even if the error is
+/// permanent. An event that cannot be decoded fails without a call.
 impl<M: OutboxEvent> Subscription<M> {
     /// Sets the maximum number of events in one call of a batch handler.
     ///
@@ -51,13 +63,14 @@ impl<M: OutboxEvent> Subscription<M> {
     /// Sets how long an event may wait for the batch of a batch handler to fill.
     ///
     /// The handler is called as soon as the batch is full, or its oldest event was written this
-    /// long ago. The default is zero, so a call has the events that are pending at that moment. The
-    /// maximum is one day. The wait counts as lag.
+    /// long ago. A scheduled or debounced event waits from its due time. The default is zero, so a
+    /// call has the events that are pending at that moment. The maximum is one day. The wait counts
+    /// as lag.
     ///
     /// The time from the write to its commit is part of the wait, so choose a wait that is longer
     /// than your transactions.
     ///
-    /// Retries, scheduled events, replays, [`flush`](crate::OutboxRelay::flush) and
+    /// Retries, replays, [`flush`](crate::OutboxRelay::flush) and
     /// [`poll_once`](crate::OutboxRelay::poll_once) do not wait. A shutdown leaves the waiting
     /// events pending.
     #[doc(alias = "linger", alias = "batch timeout", alias = "max wait")]

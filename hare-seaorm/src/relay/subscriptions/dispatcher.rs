@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::sync::Semaphore;
 
-use super::served::{Served, Subscriptions};
+use super::served::{Served, Subscriptions, idle_timeout};
 use super::start::start;
 use super::tasks::{StopOnDrop, Tasks};
 use crate::backoff::Backoff;
@@ -47,6 +47,8 @@ pub(in crate::relay) struct Dispatcher<'r, E: OutboxEntity> {
     /// The starts, by the id of their subscription. A start that ends requests its own stop.
     starts: HashMap<i64, StopOnDrop>,
     start_permits: Arc<Semaphore>,
+    /// The task that finishes pending copies. It requests its own stop when it ends.
+    copying: Option<StopOnDrop>,
     /// Whether a round must look for subscriptions that have work, or that need to be started.
     needs_search: bool,
     /// The number of consecutive rounds that have failed.
@@ -69,6 +71,7 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
             queues: HashMap::new(),
             starts: HashMap::new(),
             start_permits: Arc::new(Semaphore::new(MAX_STARTS)),
+            copying: None,
             needs_search: true,
             failures: 0,
         };
@@ -148,6 +151,7 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
             for stored in self.served.unstarted() {
                 self.start(stored);
             }
+            self.watch_copies(set.has_pending_copies());
         }
         let dispatched = dispatched?;
         self.needs_search = false;
@@ -179,6 +183,42 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
             // The relay closes the deliveries of its declared subscriptions when it stops.
             if queue.class == QueueClass::RunTime {
                 queue.context.close(&*queue.delivery).await;
+            }
+        });
+    }
+
+    /// Finishes the pending copies after a lease, unless their own processes do so first.
+    fn watch_copies(&mut self, are_pending: bool) {
+        self.copying
+            .take_if(|guard| !are_pending || guard.0.is_requested());
+        if !are_pending || self.copying.is_some() {
+            return;
+        }
+        let stop = StopOnDrop(self.copying.insert(StopOnDrop::default()).0.clone());
+        let (served, signals) = (self.served, self.signals);
+        let clock = served.context.store.clock();
+        let due_at = clock.monotonic() + idle_timeout(&served.context.options);
+        let copying = async move {
+            clock.wait_until(due_at).await;
+            let _active = served.context.activity.begin();
+            match catch_failure(served.finish_copies()).await {
+                Ok(()) => {
+                    signals.merge(&[]);
+                    // The relay stays active until the scheduler has seen the signal.
+                    tokio::task::yield_now().await;
+                }
+                Err(error) => tracing::warn!(
+                    name: "hare.scheduled_copy_failed", target: "hare_seaorm::store::subscriptions::scheduled",
+                    outbox = served.context.store.outbox(), error,
+                    "failed to copy the scheduled events of new subscriptions or topics; their \
+                     events wait until a retry succeeds"
+                ),
+            }
+        };
+        self.tasks.spawn(async move {
+            tokio::select! {
+                () = stop.0.requested() => {}
+                () = copying => {}
             }
         });
     }

@@ -8,6 +8,8 @@
 use std::collections::btree_map::Entry;
 use std::time::Duration;
 
+use futures_util::FutureExt;
+
 use super::declarations::Declarations;
 use crate::error::Error;
 use crate::event::rate_limit::RateLimit;
@@ -47,12 +49,8 @@ impl<M: OutboxEvent> Registrar<'_, M> {
     /// # Cancel safety
     /// If cancelled, some changes may have been stored. Call it again with the same `known`.
     pub(super) async fn load(mut self, known: &SubscriptionSet) -> Result<SubscriptionSet, Error> {
-        let set = if let Some(confirmed_at) = self.state.confirmed_at {
-            let set = self.repair(known).await?;
-            self.store
-                .copy_recently_scheduled(known, confirmed_at, &set, self.idle_timeout)
-                .await?;
-            set
+        let set = if self.state.confirmed_at.is_some() {
+            self.repair(known).await?
         } else {
             self.store.require_subscription_tables().await?;
             let declared = self
@@ -152,8 +150,13 @@ impl<M: OutboxEvent> Registrar<'_, M> {
                             .cloned(),
                     );
                 }
-                if topics.len() > stored.topics.len() {
-                    let change = Box::pin(store.replace_topics(stored, &topics));
+                if topics.len() > stored.topics.len() && stored.pending_copy.is_some() {
+                    // A subscription has room for one pending copy.
+                    let is_same = |other: &StoredSubscription| other.id == stored.id;
+                    store.finish_copies(&is_same, self.idle_timeout).await?;
+                    is_complete = false;
+                } else if topics.len() > stored.topics.len() {
+                    let change = |copy| store.replace_topics(stored, &topics, copy).boxed();
                     store
                         .with_scheduled_events(stored, &topics, self.idle_timeout, change)
                         .await?;

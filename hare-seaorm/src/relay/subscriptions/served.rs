@@ -29,6 +29,7 @@ use crate::relay::shared::state::{
 };
 use crate::relay::shared::telemetry;
 use crate::store::Store;
+use crate::store::row_security::Table;
 use crate::store::subscriptions::{DispatchOptions, Dispatched};
 
 /// A short lease must not make the database end the sessions of a relay that is merely slow.
@@ -270,6 +271,20 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
         unstarted.cloned().collect()
     }
 
+    /// Finishes the pending copies. It includes the subscriptions of other relays, unless row-level
+    /// security may hide their events from this one.
+    pub(super) async fn finish_copies(&self) -> Result<(), Error> {
+        let store = &self.context.store;
+        let sees_all = store
+            .policies()
+            .await?
+            .require_all_rows(Table::Outbox)
+            .is_ok();
+        let is_wanted = |stored: &StoredSubscription| sees_all || self.is_local(stored.id);
+        let finishing = store.finish_copies(&is_wanted, idle_timeout(&self.context.options));
+        finishing.boxed().await.map(drop)
+    }
+
     /// Creates the queue of a subscription. Returns `None` if this relay must not claim its events.
     pub(super) fn queue(&self, id: i64) -> Option<Queue<'r, E>> {
         let set = self.set();
@@ -338,7 +353,14 @@ pub(in crate::relay) async fn register<M: OutboxEvent>(
         idle_timeout: idle_timeout(options),
     };
     let known = SubscriptionSet::default();
-    registrar.load(&known).boxed().await.map(drop)
+    if registrar.load(&known).boxed().await?.has_pending_copies() {
+        let is_declared = |stored: &StoredSubscription| declarations.declared(stored).is_some();
+        store
+            .finish_copies(&is_declared, idle_timeout(options))
+            .boxed()
+            .await?;
+    }
+    Ok(())
 }
 
 /// Returns how long a transaction that copies events may be idle. It is also the lease on a start.

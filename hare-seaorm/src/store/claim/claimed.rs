@@ -41,7 +41,7 @@ pub(crate) enum Ownership {
     /// They are from an outbox that has had subscriptions, whose tables may be hidden or dropped,
     /// or MariaDB may have omitted `hare_subscription` because DDL has locked it.
     TablesMayExist,
-    /// Their subscription has been removed or renamed, or is switching back.
+    /// Their subscription has been removed or renamed, is switching back or has a pending copy.
     Withdrawn,
 }
 

@@ -29,6 +29,9 @@
 //!   is no longer claimable is skipped, never waited for.
 //! * A lane ends before the first skipped row, so no later event of that key is claimed.
 //!
+//! The invariant does not keep two claims from holding different events of one key. A relay
+//! therefore [checks its keys](exclusion) after the claim has committed.
+//!
 //! Locking the heads first, up to the limit, is not needed for correctness. It improves throughput,
 //! because concurrent claims divide the queue between them.
 //!
@@ -53,6 +56,7 @@
 //! * Rows are located by a list of sequences.
 
 mod claimed;
+mod exclusion;
 pub(crate) mod floor_scan;
 mod parts;
 mod postgres;
@@ -73,6 +77,7 @@ use crate::error::Error;
 pub(crate) use claimed::{
     Claimed, ClaimedRow, DecodedRow, EventSummary, Ownership, UnreadableEvent,
 };
+pub(crate) use exclusion::{Checkpoints, KeyConflict};
 use parts::Parts;
 pub(crate) use request::{ClaimFilter, ClaimRequest, Narrowing, NewLease, Scan};
 

@@ -10,7 +10,11 @@ use super::request::ClaimRequest;
 use crate::error::Error;
 use crate::store::queue::waiting::DueRange;
 use crate::store::run::{Store, model};
-use crate::store::sql::{Fragment, sql, statement};
+use crate::store::sql::{Fragment, and_without_scan, sql, statement, table_sql};
+
+/// The largest preview that gets [`and_without_scan`]. For a larger one, the estimated cost could
+/// make PostgreSQL [compile](https://www.postgresql.org/docs/current/jit-decision.html) the query.
+const MAX_GUARDED_EVENTS: usize = 1_500;
 
 /// The first events of a queue that are due, not leased and not parked.
 #[derive(Debug, Clone, Copy, Default)]
@@ -19,8 +23,8 @@ pub(crate) struct Preview {
     pub(crate) claimable: usize,
     /// The number of the other events.
     pub(crate) blocked: usize,
-    /// The time since the oldest claimable event was written. `None` if that is in the future, or
-    /// if one of them has had a due time, as a retried, scheduled or unparked event has.
+    /// The time since the oldest claimable event was written or, if it was scheduled, became due.
+    /// `None` if that is in the future, or if one of them is a retry or has been parked.
     pub(crate) age: Option<Duration>,
 }
 
@@ -29,8 +33,8 @@ pub(crate) struct Preview {
 struct Group {
     is_claimable: bool,
     events: i64,
-    keys_with_due_time: i64,
-    created_at: DateTimeUtc,
+    delayed_keys: i64,
+    waiting_since: DateTimeUtc,
     hare_now: DateTimeUtc,
 }
 
@@ -44,8 +48,8 @@ impl Store {
         for group in groups.await? {
             let events = usize::try_from(group.events).unwrap_or(0);
             if group.is_claimable {
-                let age = (group.hare_now - group.created_at).to_std().ok();
-                preview.age = age.filter(|_| group.keys_with_due_time == 0);
+                let age = (group.hare_now - group.waiting_since).to_std().ok();
+                preview.age = age.filter(|_| group.delayed_keys == 0);
                 preview.claimable = events;
             } else {
                 preview.blocked = events;
@@ -55,17 +59,40 @@ impl Store {
     }
 }
 
+/// Returns an expression for the due time of the row `o`, unless its writer has set that time. The
+/// outbox keeps the writer's due time after a dispatch.
+fn delayed_until(parts: &Parts<'_>) -> Fragment {
+    let names = parts.names;
+    table_sql!(
+        names,
+        "NULLIF(o.next_attempt_at,\
+         \n      (SELECT w.next_attempt_at FROM {outbox_table} AS w{by_primary} WHERE w.sequence = o.sequence{without_scan}))",
+        without_scan = if parts.request.scan.heads <= MAX_GUARDED_EVENTS {
+            and_without_scan(names.backend, "w.sequence")
+        } else {
+            Fragment::default()
+        },
+    )
+}
+
 /// Builds the query for the [`Group`]s.
 fn preview_statement(parts: &Parts<'_>) -> Statement {
     let any_event = Fragment::text("true");
+    let immediate = |range| (range, Fragment::text("o.next_attempt_at"));
     let ranges = [
-        Some(parts.heads(DueRange::Immediate, &any_event)),
-        Some(parts.heads(DueRange::Scheduled, &any_event)),
-        parts.straggling_heads(),
+        Some(immediate(parts.heads(DueRange::Immediate, &any_event))),
+        Some((
+            parts.heads(DueRange::Scheduled, &any_event),
+            delayed_until(parts),
+        )),
+        parts.straggling_heads().map(immediate),
     ];
-    let ranges = ranges.into_iter().flatten().map(|range| {
+    let ranges = ranges.into_iter().flatten().map(|(range, delayed_until)| {
         sql!(
-            "SELECT * FROM (SELECT o.sequence, o.ordering_key, o.next_attempt_at, o.created_at {range}) AS r",
+            "SELECT * FROM (SELECT o.sequence, o.ordering_key, {delayed_until} AS delayed_until,\
+             \n    CASE WHEN o.next_attempt_at > o.created_at THEN o.next_attempt_at ELSE o.created_at END AS waiting_since\
+             \n  {range}) AS r",
+            delayed_until,
             range,
         )
     });
@@ -83,11 +110,11 @@ fn preview_statement(parts: &Parts<'_>) -> Statement {
     };
     statement!(
         parts.names,
-        "SELECT k.is_claimable, CAST(SUM(k.events) AS {integer}) AS events, COUNT(k.due_at) AS keys_with_due_time,\
-         \n  MIN(k.created_at) AS created_at, {now} AS hare_now\
-         \nFROM (SELECT o.events, o.due_at, o.created_at, {is_head} IS TRUE AS is_claimable FROM (\
+        "SELECT k.is_claimable, CAST(SUM(k.events) AS {integer}) AS events, COUNT(k.delayed_until) AS delayed_keys,\
+         \n  MIN(k.waiting_since) AS waiting_since, {now} AS hare_now\
+         \nFROM (SELECT o.events, o.delayed_until, o.waiting_since, {is_head} IS TRUE AS is_claimable FROM (\
          \n  SELECT MIN(b.sequence) AS sequence, b.ordering_key, COUNT(*) AS events,\
-         \n    MIN(b.next_attempt_at) AS due_at, MIN(b.created_at) AS created_at\
+         \n    MIN(b.delayed_until) AS delayed_until, MIN(b.waiting_since) AS waiting_since\
          \n  FROM ({ranges}) AS b\
          \n  GROUP BY b.ordering_key, CASE WHEN b.ordering_key IS NULL THEN b.sequence END\
          \n) AS o{no_merge}) AS k GROUP BY k.is_claimable",

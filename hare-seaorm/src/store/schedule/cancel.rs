@@ -64,7 +64,7 @@ impl Schedule<'_> {
             self.remove(name).await?;
             return Ok(Cancellation::NotFound.into());
         };
-        if caller == Caller::Superseded {
+        if !caller.may_change_key() {
             return Ok(Cancellation::TooLate.into());
         }
         let unwanted = HashSet::from_iter(key.current());

@@ -4,7 +4,7 @@
 //! and unclaimed. Claims skip locked rows, and no row is added to `hare_delivery` without a lock on
 //! its event.
 
-use sea_orm::{DbBackend, DbErr};
+use sea_orm::{DbBackend, DbErr, QueryResult};
 
 use super::inspect::{Events, is_unclaimed_delivery};
 use super::key::Key;
@@ -42,14 +42,8 @@ impl Schedule<'_> {
                 .map(|it| it.0.sequence),
         );
         let deliveries = states.iter().map(|(_, state)| state.deliveries).sum();
-        // Raising the horizon locks a row that all events of the topic share, and makes live feeds
-        // report a loss. Only an event that `history` can read needs it.
         let changes = Vec::from_iter(states.into_iter().filter_map(|(_, state)| state.change));
-        if !changes.is_empty() {
-            let mut times = TopicTimes::new();
-            add_events(&mut times, &changes);
-            horizon::raise(self.conn, names, &times).await?;
-        }
+        self.raise_horizon(changes).await?;
         if names.backend == DbBackend::Postgres {
             return self.delete_at_once(deleted, &due, changed).await;
         }
@@ -59,6 +53,23 @@ impl Schedule<'_> {
         }
         self.discard(deleted).await?;
         self.store(changed).await
+    }
+
+    /// Raises the horizon above these [changes](super::inspect::Event::change).
+    ///
+    /// That locks a row that all events of the topic share, and makes live feeds report a loss.
+    /// Only an event that `history` can read needs it.
+    pub(super) async fn raise_horizon(
+        &self,
+        changes: impl IntoIterator<Item = QueryResult>,
+    ) -> Result<(), DbErr> {
+        let changes = Vec::from_iter(changes);
+        if changes.is_empty() {
+            return Ok(());
+        }
+        let mut times = TopicTimes::new();
+        add_events(&mut times, &changes);
+        horizon::raise(self.conn, self.names, &times).await
     }
 
     /// Runs all of [`delete`](Self::delete) in one statement on PostgreSQL.

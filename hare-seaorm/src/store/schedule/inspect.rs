@@ -27,6 +27,8 @@ pub(super) struct Event {
     pub(super) is_cancellable: bool,
     /// Whether a relay can still send it, if only as a retried dead letter.
     pub(super) is_pending: bool,
+    /// Whether one of its rows has [failed](has_failed).
+    pub(super) has_failed: bool,
     pub(super) is_due: bool,
     pub(super) is_published: bool,
     /// The number of its rows in `hare_delivery`.
@@ -47,6 +49,7 @@ impl Event {
         let state = Self {
             is_cancellable: flag("is_unclaimed")?,
             is_pending: flag("is_pending")?,
+            has_failed: flag("has_failed")?,
             is_due: flag("is_due")?,
             is_published: flag("is_published")?,
             deliveries: usize::try_from(row.try_get::<i64>("", "deliveries")?).unwrap_or_default(),
@@ -202,6 +205,15 @@ fn has_no_claim(alias: &str) -> Fragment {
     )
 }
 
+/// Returns the condition that the row `alias` awaits a retry or is a dead letter, and has no lease.
+pub(super) fn has_failed(alias: &str) -> Fragment {
+    sql!(
+        "({of}.published_at IS NULL AND {of}.lease_token IS NULL\
+         \n    AND ({of}.attempts > 0 OR {of}.dead_lettered_at IS NOT NULL))",
+        of = Fragment::text(alias),
+    )
+}
+
 /// Returns the condition that no relay has claimed the row `d` of `hare_delivery`.
 pub(super) fn is_unclaimed_delivery() -> Fragment {
     let has_no_claim = has_no_claim("d");
@@ -236,10 +248,12 @@ pub(super) fn events_query(
     };
     let states = if reads_deliveries {
         "{is_unclaimed} AND {claimed} = 0 AS is_unclaimed,\
-         \n  o.published_at IS NULL OR {undelivered} > 0 AS is_pending,\n  {deliveries} AS deliveries"
+         \n  o.published_at IS NULL OR {undelivered} > 0 AS is_pending,\n  {deliveries} AS deliveries,\
+         \n  {has_failed} OR {failed} > 0 AS has_failed"
     } else {
         "{is_unclaimed} AS is_unclaimed,\
-         \n  (o.published_at IS NULL OR {is_dispatched}) IS TRUE AS is_pending, 0 * o.sequence AS deliveries"
+         \n  (o.published_at IS NULL OR {is_dispatched}) IS TRUE AS is_pending, 0 * o.sequence AS deliveries,\
+         \n  {has_failed} AS has_failed"
     };
     let states = sql!(
         states,
@@ -248,6 +262,8 @@ pub(super) fn events_query(
         claimed = count(sql!(" AND NOT ({it})", it = is_unclaimed_delivery())),
         undelivered = count(Fragment::text(" AND (d.published_at IS NULL) IS TRUE")),
         deliveries = count(Fragment::default()),
+        has_failed = has_failed("o"),
+        failed = count(sql!(" AND {it} IS TRUE", it = has_failed("d"))),
     );
     let has_member = |name: &str| {
         let template = match backend {

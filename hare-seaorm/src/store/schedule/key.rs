@@ -22,7 +22,8 @@ pub enum Cancellation {
     NotFound,
     /// A relay may have claimed the key's latest event, or an earlier one is still pending. That
     /// event is unchanged, and is delivered and retried as usual. If no relay has claimed the
-    /// latest event, it is deleted all the same.
+    /// latest event, it is deleted all the same. A [debounce](crate::OutboxMessage::debounce) also
+    /// deletes the events that have failed.
     TooLate,
 }
 
@@ -33,8 +34,16 @@ pub(super) enum Caller {
     Application,
     /// The handler of this event of the key, which may schedule its successor.
     Handler(Uuid),
+    /// The handler of an event whose successor has already been claimed. It changes nothing.
+    Overtaken,
     /// The handler of an event that has been cancelled or replaced too late. It changes nothing.
     Superseded,
+}
+
+impl Caller {
+    pub(super) fn may_change_key(self) -> bool {
+        matches!(self, Self::Application | Self::Handler(_))
+    }
 }
 
 /// A row of `hare_schedule`.
@@ -47,6 +56,8 @@ pub(super) struct Key {
     pub(super) late: Vec<EventRef>,
     /// The event of this key whose handler has scheduled `latest`.
     pub(super) cause: Option<Uuid>,
+    /// The late events whose handlers have scheduled `cause`, directly or through successors.
+    pub(super) earlier_causes: Vec<Uuid>,
     /// The end of a debounce's maximum wait.
     pub(super) due_by: Option<DateTimeUtc>,
 }
@@ -61,11 +72,23 @@ impl Key {
         self.late.iter().copied().chain(self.current())
     }
 
+    /// Returns whether the current event is a debounced value.
+    pub(super) fn is_debounced(&self) -> bool {
+        self.due_by.is_some() && self.current().is_some()
+    }
+
+    /// Returns whether `caller` has scheduled the current event.
+    pub(super) fn has_successor_of(&self, caller: Caller) -> bool {
+        self.current().is_some() && self.cause.map(Caller::Handler) == Some(caller)
+    }
+
     /// Classifies the code that handles the events `handled`, which can be none.
     pub(super) fn caller(&self, handled: &[Uuid]) -> Caller {
         let own = [self.current().map(|event| event.id), self.cause];
         if let Some(cause) = own.into_iter().flatten().find(|id| handled.contains(id)) {
             Caller::Handler(cause)
+        } else if self.earlier_causes.iter().any(|id| handled.contains(id)) {
+            Caller::Overtaken
         } else if self.late.iter().any(|event| handled.contains(&event.id)) {
             Caller::Superseded
         } else {
@@ -93,7 +116,7 @@ impl Key {
     pub(super) fn cancel_too_late(&mut self, caller: Caller) {
         if caller == Caller::Application {
             self.late.extend(self.current());
-            self.cause = None;
+            self.set_cause(None);
         }
     }
 
@@ -107,15 +130,25 @@ impl Key {
     ) -> Cancellation {
         self.late.extend(self.current().filter(|_| !has_deleted));
         self.late.retain(|&event| is_pending(event));
-        self.cause = match caller {
+        self.set_cause(match caller {
             Caller::Handler(cause) => Some(cause),
-            Caller::Application | Caller::Superseded => None,
-        };
+            Caller::Application | Caller::Overtaken | Caller::Superseded => None,
+        });
         match self.latest.replace(event) {
             None => Cancellation::NotFound,
             Some(_) if has_deleted && self.late.is_empty() => Cancellation::Cancelled,
             Some(_) => Cancellation::TooLate,
         }
+    }
+
+    /// Continues the chain of successors with `cause`, or ends it.
+    fn set_cause(&mut self, cause: Option<Uuid>) {
+        let previous = std::mem::replace(&mut self.cause, cause);
+        self.earlier_causes
+            .extend(previous.filter(|_| previous != cause));
+        let is_late = |id: &Uuid| self.late.iter().any(|event| event.id == *id);
+        self.earlier_causes
+            .retain(|id| cause.is_some() && is_late(id));
     }
 
     /// Removes the late events beyond [`MAX_LATE_EVENTS`], and returns them. It keeps the oldest,

@@ -11,12 +11,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::key::Key;
-use super::transaction::{Schedule, conflict, require_count};
+use super::transaction::{Layout, Schedule, conflict, require_count};
 use crate::error::{Error, is_rejected_by_rule, is_unknown_column, is_unknown_or_denied};
 use crate::logs::WarningLimit;
 use crate::store::queue::publish::EventRef;
@@ -29,9 +31,9 @@ use crate::store::sql::{
 /// The condition under which the `INSERT` of [`Schedule::insert_if_new`] must add its event.
 pub(super) const IS_NEW_KEY: &str = "NOT EXISTS (SELECT FROM hare_found)";
 
-/// How to add the columns that a table of version 0.1.2 lacks.
+/// How to add the columns that a table of an earlier version lacks.
 pub(super) const EXTENSION_HINT: &str = "run the application's `Migrator`, or a migration that \
-    calls `OutboxTable::extend_schedule_table`";
+    calls `OutboxTable::extend_schedule_table` and `add_earlier_causes`";
 
 /// Keys by name, and the database's time when they were read.
 #[derive(Default)]
@@ -102,14 +104,14 @@ impl Schedule<'_> {
     }
 
     async fn read_rows(&mut self, names: &[&str], how: Read) -> Result<Vec<QueryResult>, DbErr> {
-        let query = |is_extended| read(self.names, names, is_extended, how);
-        match self.rows(query(self.is_extended)).await {
-            Err(error) if is_unknown_column(&error) => {
-                let rows = self.rows(query(false)).await;
-                self.is_extended = false;
-                rows
-            }
-            result => result,
+        loop {
+            let rows = self.rows(read(self.names, names, self.layout, how)).await;
+            self.layout = match self.layout {
+                _ if !rows.as_ref().is_err_and(is_unknown_column) => return rows,
+                Layout::WithEarlierCauses => Layout::Extended,
+                Layout::Extended => Layout::Original,
+                Layout::Original => return rows,
+            };
         }
     }
 
@@ -131,7 +133,11 @@ impl Schedule<'_> {
                 let method = "OutboxTable::create_schedule_table";
                 return Err(Error::from(self.names.missing_sibling(SCHEDULE_TABLE, method)).into());
             }
-            self.is_extended = flag("hare_is_extended")?;
+            self.layout = match (flag("hare_is_extended")?, flag("hare_has_earlier_causes")?) {
+                (false, _) => Layout::Original,
+                (true, false) => Layout::Extended,
+                (true, true) => Layout::WithEarlierCauses,
+            };
             self.has_deliveries = Some(flag("hare_has_deliveries")?);
             self.is_protected = flag("hare_is_protected")?;
         }
@@ -151,19 +157,24 @@ impl Schedule<'_> {
     /// Builds the statement of [`store`](Self::store), and warns if the table cannot hold the keys.
     pub(super) fn store_statement(&self, keys: &[(&str, &Key)]) -> Fragment {
         static LIMIT: WarningLimit = WarningLimit::new();
-        if !self.is_extended
-            && keys.iter().any(|(_, key)| !key.late.is_empty())
-            && LIMIT.allows(Instant::now())
-        {
+        let loss = keys.iter().find_map(|(_, key)| match self.layout {
+            Layout::Original if !key.late.is_empty() => Some(
+                "an event that was cancelled or replaced too late, so a later cancellation may \
+                 overlook it, and its handler can still schedule a successor",
+            ),
+            Layout::Extended if !key.earlier_causes.is_empty() => Some(
+                "an undelivered event whose successor has run, so its retry counts as superseded",
+            ),
+            _ => None,
+        });
+        if let Some(loss) = loss.filter(|_| LIMIT.allows(Instant::now())) {
             tracing::warn!(
                 name: "hare.schedule_table_outdated",
                 outbox = self.names.name,
-                "`hare_schedule` cannot record an event that was cancelled or replaced too late, \
-                 so a later cancellation may overlook it, and its handler can still schedule a \
-                 successor: {EXTENSION_HINT}"
+                "`hare_schedule` cannot record {loss}: {EXTENSION_HINT}"
             );
         }
-        store(self.names, keys, self.is_extended)
+        store(self.names, keys, self.layout)
     }
 
     /// Deletes the locked `key`.
@@ -175,36 +186,59 @@ impl Schedule<'_> {
 fn decode(row: &QueryResult) -> Result<Key, DbErr> {
     let sequence: Option<i64> = row.try_get("", "hare_sequence")?;
     let id: Option<Uuid> = row.try_get("", "hare_event_id")?;
-    let late: Option<String> = row.try_get("", "hare_late_events")?;
-    let late: Vec<(i64, Uuid)> = serde_json::from_str(late.as_deref().unwrap_or("[]"))
-        .map_err(|error| DbErr::Json(format!("invalid `hare_schedule.late_events`: {error}")))?;
+    let late: Vec<(i64, Uuid)> = decode_list(row, "late_events")?;
+    let cause: Option<Uuid> = row.try_get("", "hare_cause_id")?;
     let event = |(sequence, id)| EventRef { sequence, id };
     Ok(Key {
         latest: sequence.zip(id).map(event),
         late: late.into_iter().map(event).collect(),
-        cause: row.try_get("", "hare_cause_id")?,
+        cause,
+        // An earlier version ends a chain without clearing this column.
+        earlier_causes: match cause {
+            Some(_) => decode_list(row, "earlier_causes")?,
+            None => Vec::new(),
+        },
         due_by: row.try_get("", "hare_due_by")?,
     })
 }
 
+/// Decodes a column with a JSON array, which is null if it is empty.
+fn decode_list<T: DeserializeOwned>(row: &QueryResult, column: &str) -> Result<Vec<T>, DbErr> {
+    let text: Option<String> = row.try_get("hare_", column)?;
+    serde_json::from_str(text.as_deref().unwrap_or("[]"))
+        .map_err(|error| DbErr::Json(format!("invalid `hare_schedule.{column}`: {error}")))
+}
+
+fn encode_list(list: &[impl Serialize]) -> Value {
+    let text = (!list.is_empty()).then(|| serde_json::json!(list).to_string());
+    text.into()
+}
+
 /// Returns the columns of the key `k` that [`decode`] reads. Their prefix distinguishes them from
 /// those of a custom outbox.
-fn columns(names: &TableNames, is_extended: bool) -> Fragment {
+fn columns(names: &TableNames, layout: Layout) -> Fragment {
     let extension = match names.backend {
         // A missing column would abort the transaction.
         DbBackend::Postgres => {
             "to_jsonb(k) ->> 'late_events' AS hare_late_events, CAST(to_jsonb(k) ->> 'cause_id' AS uuid) AS hare_cause_id,\
              \n  CAST(to_jsonb(k) ->> 'due_by' AS timestamptz) AS hare_due_by, clock_timestamp() AS hare_now"
         }
-        _ if is_extended => {
+        _ if layout != Layout::Original => {
             "k.late_events AS hare_late_events, k.cause_id AS hare_cause_id, k.due_by AS hare_due_by, {now} AS hare_now"
         }
         _ => {
             "NULL AS hare_late_events, NULL AS hare_cause_id, NULL AS hare_due_by, {now} AS hare_now"
         }
     };
+    let earlier_causes = match (names.backend, layout) {
+        (DbBackend::Postgres, _) => "to_jsonb(k) ->> 'earlier_causes'",
+        (_, Layout::WithEarlierCauses) => "k.earlier_causes",
+        _ => "NULL",
+    };
     sql!(
-        "k.schedule_key AS hare_name, k.sequence AS hare_sequence, k.event_id AS hare_event_id,\n  {extension}",
+        "k.schedule_key AS hare_name, k.sequence AS hare_sequence, k.event_id AS hare_event_id,\
+         \n  {extension},\n  {earlier_causes} AS hare_earlier_causes",
+        earlier_causes = Fragment::text(earlier_causes),
         extension = table_sql!(names, extension),
     )
 }
@@ -216,11 +250,12 @@ fn returning_keys(names: &TableNames, upsert: Fragment) -> Fragment {
         names,
         "{upsert}\nRETURNING {columns},\
          \n  to_jsonb(k) -> 'due_by' IS NOT NULL AS hare_is_extended,\
+         \n  to_jsonb(k) -> 'earlier_causes' IS NOT NULL AS hare_has_earlier_causes,\
          \n  {is_sibling} = 1 AS hare_is_sibling,\
          \n  {has_deliveries} = 1 AS hare_has_deliveries,\
          \n  (SELECT row_security_active(to_regclass({quoted_name})) OR row_security_active(to_regclass({deliveries}))) IS TRUE AS hare_is_protected",
         upsert,
-        columns = columns(names, true),
+        columns = columns(names, Layout::WithEarlierCauses),
         is_sibling = names.sibling_marker(SCHEDULE_TABLE),
         has_deliveries = names.sibling_marker(SUBSCRIPTION_TABLE),
         deliveries = names.sibling_name(DELIVERY_TABLE),
@@ -316,12 +351,12 @@ pub(super) fn is_listed(names: &TableNames, keys: &[&str]) -> Fragment {
     )
 }
 
-fn read(names: &TableNames, keys: &[&str], is_extended: bool, how: Read) -> Fragment {
+fn read(names: &TableNames, keys: &[&str], layout: Layout, how: Read) -> Fragment {
     let query = |condition: Fragment| {
         table_sql!(
             names,
             "SELECT {columns}\nFROM {schedule_table} AS k{by_primary} WHERE {condition}",
-            columns = columns(names, is_extended),
+            columns = columns(names, layout),
             condition,
         )
     };
@@ -333,19 +368,29 @@ fn read(names: &TableNames, keys: &[&str], is_extended: bool, how: Read) -> Frag
     query(is_listed(names, keys))
 }
 
-fn store(names: &TableNames, keys: &[(&str, &Key)], is_extended: bool) -> Fragment {
-    let columns = ["sequence", "event_id", "late_events", "cause_id", "due_by"];
-    let columns = &columns[..if is_extended { columns.len() } else { 2 }];
+fn store(names: &TableNames, keys: &[(&str, &Key)], layout: Layout) -> Fragment {
+    let columns = [
+        "sequence",
+        "event_id",
+        "late_events",
+        "cause_id",
+        "due_by",
+        "earlier_causes",
+    ];
+    let columns = match layout {
+        Layout::Original => &columns[..2],
+        Layout::Extended => &columns[..5],
+        Layout::WithEarlierCauses => &columns,
+    };
     let row = |(name, key): &(&str, &Key)| {
         let late = Vec::from_iter(key.late.iter().map(|event| (event.sequence, event.id)));
         let values = [
             key.latest.map(|event| event.sequence).into(),
             key.latest.map(|event| event.id).into(),
-            (!late.is_empty())
-                .then(|| serde_json::json!(late).to_string())
-                .into(),
+            encode_list(&late),
             key.cause.into(),
             time_value(names.backend, key.due_by),
+            encode_list(&key.earlier_causes),
         ];
         table_sql!(
             names,
@@ -385,10 +430,10 @@ mod tests {
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         let key = Key::default();
         let parts = [
-            read(names, &["a", "b"], true, Read::Locking),
-            read(names, &["a"], false, Read::Snapshot),
-            store(names, &[("a", &key)], true),
-            store(names, &[("a", &key)], false),
+            read(names, &["a", "b"], Layout::WithEarlierCauses, Read::Locking),
+            read(names, &["a"], Layout::Original, Read::Snapshot),
+            store(names, &[("a", &key)], Layout::WithEarlierCauses),
+            store(names, &[("a", &key)], Layout::Original),
             remove(names, "a"),
         ];
         let mut statements = Vec::from_iter(parts.map(|part| part.into_statement(names.backend)));

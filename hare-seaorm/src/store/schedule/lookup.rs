@@ -79,7 +79,7 @@ impl Store {
         Ok(cancellable)
     }
 
-    async fn holds(&self, condition: Fragment) -> Result<bool, Error> {
+    pub(super) async fn holds(&self, condition: Fragment) -> Result<bool, Error> {
         let statement = statement!(
             self.names,
             "SELECT ({condition}) IS TRUE AS found",

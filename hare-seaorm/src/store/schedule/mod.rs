@@ -1,7 +1,7 @@
 //! Schedule keys, by which an application cancels or replaces a scheduled event.
 //!
-//! `hare_schedule` maps each key to its events. Relays deliver without reading that table, because
-//! a cancellation deletes the event and its rows in `hare_delivery`.
+//! `hare_schedule` maps each key to its events. Relays claim without reading that table, because a
+//! cancellation deletes the event and its rows in `hare_delivery`.
 //!
 //! Invariant: a cancelled event is never sent, and an open cancellation delays only its own key.
 //! Upheld in `lock.rs` and `delete.rs`. `docs/reference/custom-events.md#concurrency` lists the
@@ -15,6 +15,7 @@
 //! | `inspect` | Reads the state of their events |
 //! | `lock` | Locks those events and their deliveries on MySQL |
 //! | `delete` | Deletes the events that no relay has claimed |
+//! | `failed` | Deletes the failed values that a debounce has replaced |
 //! | `cancel`, `replace` | The steps of a cancellation and of a replacement |
 //! | `lookup` | Finds keys and their events, for operators and replays |
 //! | `pruning` | Removes the keys whose events a cleanup has deleted |
@@ -24,6 +25,7 @@
 
 mod cancel;
 mod delete;
+mod failed;
 mod inspect;
 mod key;
 mod keys;

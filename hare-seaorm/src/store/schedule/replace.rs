@@ -17,7 +17,7 @@ use uuid::Uuid;
 use super::inspect::Events;
 use super::key::{Caller, Cancellation, Key, MAX_LATE_EVENTS};
 use super::keys::{EXTENSION_HINT, IS_NEW_KEY, Keys};
-use super::transaction::{Attempt, Schedule};
+use super::transaction::{Attempt, Layout, Schedule};
 use crate::error::{ConfigError, Error};
 use crate::event::OutboxEntity;
 use crate::logs::WarningLimit;
@@ -45,8 +45,10 @@ pub(crate) enum Started<M> {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Replaced {
     Previous(Cancellation),
+    /// The event has been deleted again, because its caller is [overtaken](Caller::Overtaken).
+    Overtaken,
     /// The event has been deleted again, because its caller is [superseded](Caller::Superseded).
-    Nothing,
+    Superseded,
 }
 
 /// The locked keys of a call, and the state of their events.
@@ -135,7 +137,7 @@ impl Schedule<'_> {
         }
         let mut unwanted = HashSet::new();
         for request in requests.iter().flatten() {
-            if request.max_wait.is_some() && !self.is_extended {
+            if request.max_wait.is_some() && self.layout == Layout::Original {
                 let problem = format!("`debounce` needs a newer `hare_schedule`: {EXTENSION_HINT}");
                 return Err(Error::from(ConfigError::new(problem)).into());
             }
@@ -151,7 +153,7 @@ impl Schedule<'_> {
             unwanted.extend(key.and_then(Key::current));
         }
         let changeable = (keys.by_name.iter())
-            .filter(|(name, _)| callers.get(*name) != Some(&Caller::Superseded))
+            .filter(|(name, _)| callers.get(*name).is_none_or(|it| it.may_change_key()))
             .map(|(name, key)| (name.as_str(), key));
         let events = self.inspect(&Vec::from_iter(changeable), &unwanted).await?;
         Ok(Prepared {
@@ -178,7 +180,7 @@ impl Schedule<'_> {
             });
         }
         let mut events = prepared.events;
-        let (mut effects, mut discarded) = (HashMap::new(), Vec::new());
+        let mut effects = HashMap::new();
         let mut assigned = Vec::new();
         for (name, key) in prepared.keys.by_name {
             let caller = prepared
@@ -190,23 +192,21 @@ impl Schedule<'_> {
                 // The key belongs only to duplicates, which were not written.
                 (None, _) if key.latest.is_none() => self.remove(&name).await?,
                 (None, _) => {}
-                (Some(inserted), Caller::Superseded) => {
-                    effects.extend(inserted.iter().map(|it| (it.index, Replaced::Nothing)));
-                    discarded.extend(inserted.iter().map(|it| it.event));
-                }
-                (Some(inserted), caller) => {
-                    discarded.extend(inserted.iter().rev().skip(1).map(|it| it.event));
-                    assigned.push(Assignment {
-                        name,
-                        key,
-                        caller,
-                        inserted,
-                    });
-                }
+                (Some(inserted), caller) => assigned.push(Assignment {
+                    name,
+                    key,
+                    caller,
+                    inserted,
+                }),
             }
         }
         for chunk in assigned.chunks_mut(MAX_CHUNK_ROWS) {
             self.assign(chunk, &mut events, &mut effects).await?;
+        }
+        let mut discarded = Vec::new();
+        for Assignment { key, inserted, .. } in &assigned {
+            let inserted = inserted.iter().map(|it| it.event);
+            discarded.extend(inserted.filter(|event| key.latest != Some(*event)));
         }
         self.discard(&discarded).await?;
         Ok(effects)
@@ -218,17 +218,22 @@ impl Schedule<'_> {
         events: &mut Events,
         effects: &mut HashMap<usize, Replaced>,
     ) -> Result<(), DbErr> {
-        let keys = Vec::from_iter(assignments.iter().map(|it| &it.key));
+        let changeable = assignments.iter().filter(|it| it.caller.may_change_key());
+        let keys = Vec::from_iter(changeable.map(|it| &it.key));
         let locked = self.lock_events(&keys, events).await?;
-        let mut deleted = Vec::new();
+        let (mut deleted, mut changed) = (Vec::new(), Vec::new());
         for Assignment {
+            name,
             key,
             caller,
             inserted,
-            ..
-        } in &mut *assignments
+        } in assignments
         {
             let previous = events.cancellable(key);
+            if let Some(effect) = refusal(key, *caller, previous) {
+                effects.extend(inserted.iter().map(|it| (it.index, effect)));
+                continue;
+            }
             deleted.extend(previous);
             for (position, new) in inserted.iter().enumerate() {
                 let has_deleted = position > 0 || previous.is_some();
@@ -237,9 +242,16 @@ impl Schedule<'_> {
                 effects.insert(new.index, Replaced::Previous(result));
                 key.due_by = new.due_by;
             }
+            if key.is_debounced() {
+                for event in &key.late {
+                    if let Some(state) = events.0.get_mut(event) {
+                        self.discard_failed(*event, state).await?;
+                    }
+                }
+            }
             self.limit_late_events(key, events);
+            changed.push((name.as_str(), &*key));
         }
-        let changed = Vec::from_iter(assignments.iter().map(|it| (it.name.as_str(), &it.key)));
         self.delete(&deleted, events, locked, &changed).await
     }
 
@@ -260,6 +272,18 @@ impl Schedule<'_> {
                  successor: resume the subscription that is behind, or delete its dead letters"
             );
         }
+    }
+}
+
+/// Returns why `caller` must not replace the current event of `key`. `cancellable` is that event, if
+/// it can be deleted.
+fn refusal(key: &Key, caller: Caller, cancellable: Option<EventRef>) -> Option<Replaced> {
+    match caller {
+        Caller::Superseded => Some(Replaced::Superseded),
+        Caller::Overtaken => Some(Replaced::Overtaken),
+        // A second successor would supersede the first, which has started to run.
+        _ if key.has_successor_of(caller) && cancellable.is_none() => Some(Replaced::Overtaken),
+        Caller::Application | Caller::Handler(_) => None,
     }
 }
 

@@ -72,6 +72,14 @@ pub(super) fn lock_error(error: DbErr) -> DbErr {
     }
 }
 
+/// The columns of `hare_schedule` after each of its migrations.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Layout {
+    Original,
+    Extended,
+    WithEarlierCauses,
+}
+
 /// The schedule keys of one outbox, as a transaction sees them.
 ///
 /// The caller must roll back after an error, because a locked key may have a row without an event.
@@ -79,8 +87,8 @@ pub(crate) struct Schedule<'a> {
     pub(super) conn: Conn<'a>,
     pub(super) names: &'a TableNames,
     pub(super) attempt: Attempt,
-    /// Whether `hare_schedule` has the columns of its second migration.
-    pub(super) is_extended: bool,
+    /// The latest layout, until a statement has shown that a column is missing.
+    pub(super) layout: Layout,
     /// Whether `hare_delivery` exists, once that is known.
     pub(super) has_deliveries: Option<bool>,
     /// Whether row-level security applies to the events.
@@ -94,7 +102,7 @@ impl<'a> Schedule<'a> {
             conn,
             names,
             attempt,
-            is_extended: true,
+            layout: Layout::WithEarlierCauses,
             has_deliveries: None,
             is_protected: false,
             needs_fallback_prefix: AtomicBool::new(false),

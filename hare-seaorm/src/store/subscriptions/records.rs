@@ -18,15 +18,16 @@ use crate::store::sql::{Fragment, statement, table_sql};
 const CHANGE_RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 impl Store {
-    /// Replaces the topics of `stored`, which belongs to `set`.
+    /// Replaces the topics of `stored`, which belongs to `set`, and stores its pending `copy`.
     pub(crate) async fn set_topics(
         &self,
         set: &SubscriptionSet,
         stored: &StoredSubscription,
         topics: &[String],
+        copy: Option<String>,
     ) -> Result<(), Error> {
         const DURING: &str = "changing a subscription";
-        let change = topics_statement(&self.names, stored.id, stored.revision, topics);
+        let change = topics_statement(&self.names, stored.id, stored.revision, topics, copy);
         let record = change_statement(&self.names, stored.id, next_change(set), &[]);
         let is_changed = self.execute_guarded(DURING, vec![change, record]).await? > 0;
         is_changed.then_some(()).ok_or_else(|| conflict(DURING))

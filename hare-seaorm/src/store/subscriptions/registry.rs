@@ -7,6 +7,8 @@
 //! Invariant: an id is never assigned twice, even after a restore has reset the table's counter.
 //! Tested in `tests/it/subscriptions/restores.rs`.
 
+use std::collections::HashMap;
+
 use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 
 use crate::error::Error;
@@ -21,7 +23,7 @@ use crate::store::sql::conventions::subscription::{
     CHANGE, FORMER_NAME, is_switching_back, not_switching_back_condition, started_at,
 };
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{Fragment, statement, table_sql};
+use crate::store::sql::{Fragment, sql, statement, table_sql};
 
 /// The columns that an `INSERT` sets.
 pub(super) const COLUMNS: &str =
@@ -66,29 +68,46 @@ impl Store {
 
     /// Stores those of `subscriptions` whose names are not in use, with the ids of [`with_ids`].
     /// One statement stores them all, so that no event is dispatched to only some of them. The list
-    /// must not be empty.
+    /// must not be empty. `copies` has their [pending copies](pending_copy) by id.
     pub(super) async fn add_subscriptions(
         &self,
         subscriptions: &[NewSubscription],
         first_id: i64,
+        copies: &HashMap<i64, String>,
     ) -> Result<(), Error> {
-        let statement = insert_statement(&self.names, subscriptions, first_id);
+        let statement = insert_statement(&self.names, subscriptions, first_id, copies);
         self.execute("creating subscriptions", statement).await?;
         Ok(())
     }
 
-    /// Replaces the topics of a subscription. Does nothing if it has been changed or removed since
-    /// `stored` was read.
+    /// Replaces the topics of a subscription, and stores its [pending copy](pending_copy). Does
+    /// nothing if it has been changed or removed since `stored` was read.
     pub(crate) async fn replace_topics(
         &self,
         stored: &StoredSubscription,
         topics: &[String],
+        copy: Option<String>,
     ) -> Result<(), Error> {
-        let statement = topics_statement(&self.names, stored.id, stored.revision, topics);
+        let statement = topics_statement(&self.names, stored.id, stored.revision, topics, copy);
         self.execute("changing a subscription", statement)
             .await
             .map(drop)
     }
+}
+
+/// Returns an expression for the `pending_copy` of the subscription `s`, which
+/// [`scheduled`](super::scheduled) describes. It is null if the table lacks that column.
+///
+/// A name that a subquery's table lacks refers to a column of the enclosing query.
+pub(super) fn pending_copy(names: &TableNames) -> Fragment {
+    let template = match names.backend {
+        DbBackend::Postgres => "to_jsonb(s) ->> 'pending_copy'",
+        _ => {
+            "(SELECT (SELECT pending_copy FROM {subscription_table} AS c WHERE c.id = s.id)\
+             \n    FROM (SELECT CAST(NULL AS CHAR) AS pending_copy) AS absent)"
+        }
+    };
+    table_sql!(names, template)
 }
 
 /// Returns an id for a new row: the current time in microseconds, followed by ten random bits.
@@ -129,8 +148,8 @@ pub(super) fn revision_query(names: &TableNames) -> Fragment {
 
 /// Returns the columns that a claim of the subscription's queue adds for each event `x`.
 ///
-/// `hare_revision` is 0 if the subscription has been removed or renamed, or is switching back.
-/// The other two are the times from which `max_unavailable` counts.
+/// `hare_revision` is 0 if the subscription has been removed or renamed, is switching back or has a
+/// pending copy. The other two are the times from which `max_unavailable` counts.
 pub(in crate::store) fn claim_columns(
     names: &TableNames,
     subscription: &SubscriptionRef,
@@ -138,7 +157,8 @@ pub(in crate::store) fn claim_columns(
     table_sql!(
         names,
         "COALESCE((SELECT s.revision FROM {subscription_table} AS s\
-         \n    WHERE s.id = {id} AND s.name = {name} AND {is_not_switching_back}), 0) AS hare_revision,\
+         \n    WHERE s.id = {id} AND s.name = {name} AND {is_not_switching_back}\
+         \n      AND {pending_copy} IS NULL), 0) AS hare_revision,\
          \n  (SELECT {started_at}\
          \n    FROM {subscription_table} AS s WHERE s.id = {id}) AS hare_started_at,\
          \n  CASE WHEN x.next_attempt_at BETWEEN x.published_at AND {now} THEN x.next_attempt_at\
@@ -146,6 +166,7 @@ pub(in crate::store) fn claim_columns(
         id = subscription.id,
         name = &*subscription.name,
         is_not_switching_back = not_switching_back_condition(),
+        pending_copy = pending_copy(names),
         started_at = started_at(),
     )
 }
@@ -204,6 +225,7 @@ fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
         start: start.ok_or_else(|| invalid("start_mode"))?,
         is_started: row.try_get("", "is_started")?,
         is_switching_back: is_switching_back(position.as_deref()),
+        pending_copy: row.try_get("", "pending_copy")?,
         revision: row.try_get("", "revision")?,
         created_at: row.try_get("", "created_at")?,
         name: name.into(),
@@ -213,8 +235,10 @@ fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
 pub(in crate::store) fn list_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT s.id, s.name, s.topics, s.start_mode, s.is_started, s.start_position, s.revision, s.created_at, {now} AS hare_now\
+        "SELECT s.id, s.name, s.topics, s.start_mode, s.is_started, s.start_position, s.revision, s.created_at, {now} AS hare_now,\
+         \n  {pending_copy} AS pending_copy\
          \nFROM {subscription_table} AS s WHERE s.outbox IN ({outbox_key}, {changes_key}, {names_key}) ORDER BY s.id",
+        pending_copy = pending_copy(names),
     )
 }
 
@@ -248,13 +272,23 @@ fn insert_statement(
     names: &TableNames,
     subscriptions: &[NewSubscription],
     first_id: i64,
+    copies: &HashMap<i64, String>,
 ) -> Statement {
+    // The table may lack the column if there is no copy to store.
+    let if_copying = |part: Fragment| {
+        if copies.is_empty() {
+            Fragment::default()
+        } else {
+            part
+        }
+    };
     // Sorted rows keep concurrent relays from deadlocking on the unique index.
     let sorted = with_ids(subscriptions, first_id);
     let rows = sorted.into_iter().map(|(id, new)| {
         table_sql!(
             names,
-            "({id}, {outbox_key}, {name}, {topics}, {start}, {is_started}, {revision}, {now})",
+            "({id}, {outbox_key}, {name}, {topics}, {start}, {is_started}, {revision}, {now}{copy})",
+            copy = if_copying(sql!(", {copy}", copy = copies.get(&id).cloned())),
             id,
             name = new.name,
             topics = serde_json::json!(new.topics).to_string(),
@@ -272,7 +306,8 @@ fn insert_statement(
     };
     statement!(
         names,
-        "INSERT INTO {subscription_table} ({columns})\nVALUES {rows}\n{on_conflict}",
+        "INSERT INTO {subscription_table} ({columns}{copy})\nVALUES {rows}\n{on_conflict}",
+        copy = if_copying(Fragment::text(", pending_copy")),
         columns = Fragment::text(COLUMNS),
         rows = Fragment::joined(", ", rows),
         on_conflict = Fragment::text(on_conflict),
@@ -284,11 +319,16 @@ pub(super) fn topics_statement(
     id: i64,
     revision: i64,
     topics: &[String],
+    copy: Option<String>,
 ) -> Statement {
     statement!(
         names,
-        "UPDATE {subscription_table} SET topics = {topics}, revision = {new_revision}\
+        "UPDATE {subscription_table} SET topics = {topics}, revision = {new_revision}{copy}\
          \nWHERE id = {id} AND revision = {revision}",
+        copy = copy.map_or_else(Fragment::default, |copy| sql!(
+            ", pending_copy = {copy}",
+            copy
+        )),
         topics = serde_json::json!(topics).to_string(),
         new_revision = new_revision(),
         id,
@@ -314,8 +354,8 @@ mod tests {
         vec![
             list_statement(names),
             any_statement(names),
-            topics_statement(names, 1, 2, &new.topics),
-            insert_statement(names, &[new], 1),
+            topics_statement(names, 1, 2, &new.topics, Some(String::new())),
+            insert_statement(names, &[new], 1, &HashMap::from([(1, String::new())])),
             claim_columns(names, &reference).into_statement(names.backend),
         ]
     });

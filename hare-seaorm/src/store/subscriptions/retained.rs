@@ -44,16 +44,19 @@ struct Selection<'a> {
 }
 
 /// The rows that one transaction adds.
-struct Page {
-    subscription_id: i64,
-    sequences: Vec<i64>,
-    /// The page covers the sequences after this one, up to `end`.
-    after: Option<i64>,
-    end: i64,
-    /// The lease on the subscription's start, if the position is to be saved.
-    token: Option<Uuid>,
-    idle_timeout: Duration,
+pub(super) struct Page {
+    pub(super) subscription_id: i64,
+    pub(super) sequences: Vec<i64>,
+    /// The last sequence that the page covers.
+    pub(super) end: i64,
+    /// `None` if no position is saved.
+    pub(super) save: Option<SavePosition>,
+    pub(super) idle_timeout: Duration,
 }
+
+/// Builds the `UPDATE` that saves the end of a page. It must match no row unless the saved position
+/// is the start of that page.
+pub(super) type SavePosition = Box<dyn FnOnce(&TableNames, i64) -> Statement + Send + Sync>;
 
 impl Store {
     /// Adds the matching events that are in the outbox now to a subscription, whether or not they
@@ -139,43 +142,25 @@ impl Store {
                     && topics.iter().any(|pattern| pattern.matches(&event.topic))
             });
             let sequences = events.iter().map(|(event, _)| event.sequence).collect();
+            let from = position_text(after);
+            let save = token.map(|token| -> SavePosition {
+                Box::new(move |names, end| {
+                    advance_statement(names, subscription_id, token, &from, &end.to_string())
+                })
+            });
             let page = Page {
                 subscription_id,
                 sequences,
-                after,
                 end,
-                token,
+                save,
                 idle_timeout,
             };
             after = Some(self.store_page(page).await?);
         }
     }
 
-    /// Adds these events to a subscription, unless they have been deleted or erased. `sequences`
-    /// must be in ascending order, and fit into a page.
-    pub(super) async fn add_events(
-        &self,
-        subscription_id: i64,
-        mut sequences: Vec<i64>,
-        idle_timeout: Duration,
-    ) -> Result<(), Error> {
-        while let Some(end) = sequences.last().copied() {
-            let page = Page {
-                subscription_id,
-                sequences: sequences.clone(),
-                after: None,
-                end,
-                token: None,
-                idle_timeout,
-            };
-            let stored = self.store_page(page).await?;
-            sequences.retain(|&sequence| sequence > stored);
-        }
-        Ok(())
-    }
-
     /// Stores the page or its first part, and returns the last sequence of that part.
-    async fn store_page(&self, page: Page) -> Result<i64, Error> {
+    pub(super) async fn store_page(&self, page: Page) -> Result<i64, Error> {
         let names = self.names.clone();
         let end = self.in_transaction(DURING, move |transaction| {
             let timeout = page.idle_timeout;
@@ -220,12 +205,11 @@ async fn write(
         Some(&last) if page.sequences.len() < wanted => last,
         _ => page.end,
     };
-    let Some(token) = page.token else {
+    let Some(save) = page.save else {
         return Ok(Some(end));
     };
-    let from = position_text(page.after);
-    let advance = advance_statement(&names, id, token, &from, &end.to_string());
-    let advanced = db.execute_raw(with_label(DURING, advance)).await?;
+    let advance = with_label(DURING, save(&names, end));
+    let advanced = db.execute_raw(advance).await?;
     Ok((advanced.rows_affected() > 0).then_some(end))
 }
 
@@ -243,7 +227,7 @@ pub(super) fn decode(row: &QueryResult) -> Result<(Candidate, bool), DbErr> {
     Ok((Candidate::decode(row)?, was_erased))
 }
 
-pub(super) fn is_dispatched_since(names: &TableNames, since: DateTimeUtc) -> Fragment {
+fn is_dispatched_since(names: &TableNames, since: DateTimeUtc) -> Fragment {
     sql!(
         "o.published_at IS NOT NULL AND o.published_at >= {since} AND {is_dispatched}",
         since = time_value(names.backend, Some(since)),
@@ -252,7 +236,7 @@ pub(super) fn is_dispatched_since(names: &TableNames, since: DateTimeUtc) -> Fra
 }
 
 /// Builds the query for the first matching sequence. `+ 0` rules out a scan of the primary key.
-pub(super) fn first_statement(names: &TableNames, condition: &Fragment) -> Statement {
+fn first_statement(names: &TableNames, condition: &Fragment) -> Statement {
     statement!(
         names,
         "SELECT MIN(o.sequence + 0) AS sequence FROM {outbox_table} AS o WHERE {condition}",

@@ -1,8 +1,8 @@
 //! Makes a cleanup keep the events that subscriptions need, and delete the rows of the others.
 //!
 //! Invariant: an event stays in the outbox while it is pending or a dead letter in any
-//! subscription, and while a new subscription is still to copy the retained events. A scheduled
-//! event also stays until it is due, for later subscriptions. Tested in `tests/it/subscriptions/`.
+//! subscription, and while a new subscription is still to copy events. A scheduled event also stays
+//! until it is due, for later subscriptions. Tested in `tests/it/subscriptions/`.
 //!
 //! Invariant: an event that is kept beyond its retention is marked as *expired*, by `releases_key`,
 //! before the later events of its key are deleted. Replays and new subscriptions treat it as
@@ -11,6 +11,7 @@
 
 use sea_orm::{ConnectionTrait, DbBackend, Statement};
 
+use super::registry::pending_copy;
 use crate::error::Error;
 use crate::store::row_security::{Policies, Table};
 use crate::store::run::{Store, with_label};
@@ -99,12 +100,14 @@ pub(in crate::store) fn is_unneeded(names: &TableNames) -> Fragment {
     )
 }
 
-/// Returns the condition that no subscription is still to copy the retained events.
+/// Returns the condition that no subscription is still to copy the retained or scheduled events.
 pub(in crate::store) fn nobody_is_copying(names: &TableNames) -> Fragment {
     table_sql!(
         names,
         "NOT EXISTS (SELECT 1 FROM {subscription_table} AS s\
-         \n    WHERE s.outbox = {outbox_key} AND s.start_mode = 'retained' AND NOT s.is_started)",
+         \n    WHERE s.outbox = {outbox_key} AND (s.start_mode = 'retained' AND NOT s.is_started\
+         \n      OR {pending_copy} IS NOT NULL))",
+        pending_copy = pending_copy(names),
     )
 }
 

@@ -1,79 +1,117 @@
 //! Gives new subscriptions and topics the events that have been dispatched, but are not due yet.
 //!
-//! The events are copied *before* the change is stored. A crash then leaves no subscription without
-//! them, and no later event of their keys can be dispatched to it first. Relays ignore the
-//! rows of a subscription that is never stored. A failed change leaves them until their events are
-//! deleted, so a cancellation can report `TooLate` for longer.
+//! The statement that stores the change also stores a [`PendingCopy`]. Its process then runs the
+//! copy, and any relay finishes it if that process dies. Until then, no relay claims the
+//! subscription's events, and no cleanup deletes any.
 //!
-//! Relays keep dispatching meanwhile, so the recently dispatched events are copied again just
-//! before the change, and once more after it. In case that last copy is lost, each running relay
-//! repeats it when it notices the change, before it dispatches again. If the first copy found
-//! events, it is also repeated after the change, because a failover before the change may have lost
-//! them.
+//! Invariant: the copy ends only if all its rows are stored, even if a failover loses commits. Each
+//! page saves its position with a compare-and-set, and the end compares it too. Of two processes
+//! that run the same copy, one therefore fails, and continues from the other's position.
 //!
 //! Tested in `tests/it/subscriptions/earlier_reminders.rs`.
 
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DbBackend, QueryResult, Statement};
+use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
+use serde::{Deserialize, Serialize};
 
-use super::discard::InFlight;
-use super::registry::{new_id, with_ids};
-use super::retained::{decode, first_statement, is_dispatched_since, retained_statement};
+use super::registry::{new_id, new_revision, with_ids};
+use super::retained::{Page, SavePosition, decode, retained_statement};
 use super::retention::{is_dispatched_and_due_after, is_due_after};
-use super::rows::{batch_size, lock_first_events, with_idle_timeout};
-use crate::error::Error;
+use super::rows::{Candidate, batch_size, lock_first_events, with_idle_timeout};
+use super::start::position_conflict;
+use crate::error::{Error, is_missing_column};
 use crate::event::subscription::{
-    NewSubscription, Start, StoredSubscription, SubscriptionRef, SubscriptionSet,
+    NewSubscription, Start, StoredSubscription, SubscriptionSet, about_subscription,
 };
-use crate::event::topics::{TopicFilter, TopicPattern, parse_patterns, quote_list};
+use crate::event::topics::{TopicPattern, parse_patterns, quote_list};
 use crate::logs::Chain;
+use crate::store::row_security::Table;
 use crate::store::run::{Store, sequence};
 use crate::store::sql::clock::time_value;
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{Fragment, in_sequences, inline_number, sql, statement};
+use crate::store::sql::{Fragment, inline_number, sql, statement};
 
 const DURING: &str = "copying scheduled events";
 
 /// The most events that one statement scans. No index has the due times of published events.
 const WINDOW: usize = 50_000;
 
-/// Allows for the time between a dispatch's `published_at` and its commit.
-const MARGIN: Duration = Duration::from_secs(10);
-
-/// How often the copies after a change are attempted. After a failover, the first attempt can use
-/// a connection to the old primary.
-const MAX_ATTEMPTS: usize = 3;
-
-/// The topics that a subscription gains. All topics of a new subscription count.
-struct Gain {
-    subscription: SubscriptionRef,
-    topics: Vec<TopicPattern>,
+/// The stored form of `hare_subscription.pending_copy`, as JSON.
+#[derive(Clone, Serialize, Deserialize)]
+struct PendingCopy {
+    /// The patterns that the subscription has gained.
+    topics: Vec<String>,
+    /// The time of the change, in microseconds since the Unix epoch.
+    due_after_us: i64,
+    /// The last sequence that has been copied.
+    position: Option<i64>,
+    /// Whether the role that made the change could see every event. A role that row-level security
+    /// restricts must then not run the copy, because it would miss some.
+    needs_all_rows: bool,
 }
 
-impl Gain {
-    /// Returns `None` if the subscription already had all `topics`.
-    fn new(
-        subscription: SubscriptionRef,
-        before: Option<&StoredSubscription>,
-        topics: &[String],
-    ) -> Option<Self> {
-        if before.is_some_and(|before| before.has_patterns(topics)) {
-            return None;
-        }
-        let mut topics = parse_patterns("topics", topics).unwrap_or_default();
-        topics.retain(|pattern| before.is_none_or(|before| !before.covers(pattern)));
-        (!topics.is_empty()).then_some(Self {
+impl PendingCopy {
+    fn text(&self) -> String {
+        serde_json::json!(self).to_string()
+    }
+}
+
+/// The topics that the subscription `name` gains. All topics of a new subscription count.
+struct Gain<'a> {
+    name: &'a str,
+    topics: Vec<String>,
+}
+
+/// A copy that this process runs.
+struct Job<'a> {
+    subscription: &'a StoredSubscription,
+    copy: PendingCopy,
+    topics: Vec<TopicPattern>,
+    /// The current value of `pending_copy`, or `None` if the table lacks that column.
+    saved: Option<String>,
+}
+
+impl<'a> Job<'a> {
+    fn new(subscription: &'a StoredSubscription, copy: PendingCopy) -> Self {
+        Self {
+            topics: parse_patterns("topics", &copy.topics).unwrap_or_default(),
+            saved: subscription.pending_copy.clone(),
             subscription,
-            topics,
-        })
+            copy,
+        }
     }
 
-    fn matches(&self, topic: &str) -> bool {
-        self.topics.iter().any(|pattern| pattern.matches(topic))
+    /// Returns `None` if the subscription has no pending copy.
+    fn stored(subscription: &'a StoredSubscription) -> Option<Result<Self, Error>> {
+        let copy = serde_json::from_str(subscription.pending_copy.as_ref()?).map_err(|_| {
+            let problem = "its `pending_copy` in `hare_subscription` is invalid: correct the row";
+            let problem = about_subscription(&subscription.name, problem);
+            Error::database(DURING, DbErr::Type(problem))
+        });
+        Some(copy.map(|copy| Self::new(subscription, copy)))
     }
+
+    /// An earlier version can remove a topic while its copy is pending.
+    fn needs(&self, event: &Candidate) -> bool {
+        self.copy.position < Some(event.sequence)
+            && self.topics.iter().any(|it| it.matches(&event.topic))
+            && self.subscription.matches(&event.topic)
+    }
+}
+
+/// Returns those of `topics` that the subscription `before` lacks.
+fn gained_topics(before: &StoredSubscription, topics: &[String]) -> Vec<String> {
+    if before.has_patterns(topics) {
+        return Vec::new();
+    }
+    let topics = parse_patterns("topics", topics).unwrap_or_default();
+    let gained = topics.iter().filter(|pattern| !before.covers(pattern));
+    gained.map(ToString::to_string).collect()
 }
 
 impl Store {
@@ -85,116 +123,119 @@ impl Store {
         idle_timeout: Duration,
     ) -> Result<Range<i64>, Error> {
         let first_id = new_id();
-        let mut gains = Vec::new();
+        let mut gains = HashMap::new();
         for (id, new) in with_ids(subscriptions, first_id) {
             // The retained events include the scheduled ones.
             if new.start != Start::Retained {
-                let name = new.name.as_str().into();
-                gains.extend(Gain::new(SubscriptionRef { id, name }, None, &new.topics));
+                let (name, topics) = (new.name.as_str(), new.topics.clone());
+                gains.insert(id, Gain { name, topics });
             }
         }
-        let change = Box::pin(self.add_subscriptions(subscriptions, first_id));
-        self.copy_around(&gains, idle_timeout, change).await?;
-        // Another process may have stored a name first. The rows that were copied for it here would
-        // make their events look pending to a cancellation.
-        let set = self.subscriptions().await?;
-        for (id, new) in with_ids(subscriptions, first_id) {
-            if set.get(id).is_none() {
-                let name = new.name.as_str().into();
-                self.for_subscription(SubscriptionRef { id, name })
-                    .discard_undelivered(&TopicFilter::default(), InFlight::Discard)
-                    .await?;
-            }
-        }
+        let change = |copies| -> BoxFuture<'_, _> {
+            Box::pin(async move {
+                self.add_subscriptions(subscriptions, first_id, &copies)
+                    .await
+            })
+        };
+        self.change_and_copy(gains, idle_timeout, change).await?;
         Ok(first_id..first_id + i64::try_from(subscriptions.len()).unwrap_or(0))
     }
 
-    /// Runs `change`, which gives `stored` these `topics`, and adds the scheduled events of those
-    /// that are new.
+    /// Runs `change`, and adds the scheduled events of the topics that are new. `change` must give
+    /// `stored` these `topics` and the pending copy in its argument. `stored` must have none yet.
     ///
     /// # Cancel safety
-    /// If cancelled, or if `change` fails, the subscription may have the events without their
-    /// topics. Discarding them could undo the copy of a concurrent change.
-    pub(crate) async fn with_scheduled_events(
+    /// If cancelled after the change, a relay finishes the copy.
+    pub(crate) async fn with_scheduled_events<'a>(
         &self,
         stored: &StoredSubscription,
         topics: &[String],
         idle_timeout: Duration,
-        change: impl Future<Output = Result<(), Error>>,
+        change: impl FnOnce(Option<String>) -> BoxFuture<'a, Result<(), Error>>,
     ) -> Result<(), Error> {
-        let gains = Vec::from_iter(Gain::new(stored.reference(), Some(stored), topics));
-        self.copy_around(&gains, idle_timeout, change).await
+        let gain = Gain {
+            name: &stored.name,
+            topics: gained_topics(stored, topics),
+        };
+        let gains = HashMap::from_iter((!gain.topics.is_empty()).then_some((stored.id, gain)));
+        let change = |copies: HashMap<_, _>| change(copies.into_values().next());
+        self.change_and_copy(gains, idle_timeout, change).await
     }
 
-    /// Repeats the last copy for the subscriptions and topics that `set` has gained since `known`,
-    /// which was still current at `confirmed_at`.
-    pub(crate) async fn copy_recently_scheduled(
+    /// Runs `change` with the pending copies for the topics that each subscription `gains`, by id.
+    /// It then runs those copies.
+    async fn change_and_copy<'a>(
         &self,
-        known: &SubscriptionSet,
-        confirmed_at: DateTimeUtc,
-        set: &SubscriptionSet,
+        gains: HashMap<i64, Gain<'_>>,
         idle_timeout: Duration,
-    ) -> Result<(), Error> {
-        let mut gains = Vec::new();
-        for stored in &set.list {
-            let before = known.get(stored.id);
-            if stored.is_claimable() && before.is_none_or(|old| old.topics != stored.topics) {
-                gains.extend(Gain::new(stored.reference(), before, &stored.patterns()));
-            }
-        }
-        if gains.is_empty() {
-            return Ok(());
-        }
-        self.on_primary()
-            .copy_scheduled(&gains, set.read_at, Some(confirmed_at), idle_timeout)
-            .await
-            .map(drop)
-    }
-
-    /// Runs `change` between the copies. They all include an event that becomes due meanwhile.
-    async fn copy_around(
-        &self,
-        gains: &[Gain],
-        idle_timeout: Duration,
-        change: impl Future<Output = Result<(), Error>>,
+        change: impl FnOnce(HashMap<i64, String>) -> BoxFuture<'a, Result<(), Error>>,
     ) -> Result<(), Error> {
         if gains.is_empty() {
-            return change.await;
+            return change(HashMap::new()).await;
         }
         self.require_queue(&[]).await?;
-        let now = self.current_time().await?;
-        let primary = self.on_primary();
-        let copy =
-            |dispatched_since| primary.copy_scheduled(gains, now, dispatched_since, idle_timeout);
-        let has_events = copy(None).await?;
-        copy(Some(now)).await?;
-        change.await?;
-        let finish = || async {
-            primary.wait_for_dispatches(now, idle_timeout).await?;
-            copy(Some(now)).await?;
-            if has_events {
-                copy(None).await?;
-            }
-            Ok::<_, Error>(())
+        let due_after_us = self.current_time().await?.timestamp_micros();
+        let needs_all_rows = self
+            .policies()
+            .await?
+            .require_all_rows(Table::Outbox)
+            .is_ok();
+        let copy_of = |gain: &Gain<'_>| PendingCopy {
+            topics: gain.topics.clone(),
+            due_after_us,
+            position: None,
+            needs_all_rows,
         };
-        // A caller's retry would find the change stored, and copy nothing. Every error is retried,
-        // because `is_retryable` is false for a lost connection or a rejected write.
-        for _ in 1..MAX_ATTEMPTS {
-            let Err(error) = finish().await else {
-                return Ok(());
-            };
-            tracing::warn!(
-                name: "hare.scheduled_copy_failed",
-                outbox = self.outbox(), error = %Chain(&error),
-                "failed to copy the scheduled events of new subscriptions or topics; retrying"
-            );
+        let copies = HashMap::from_iter(gains.iter().map(|(id, it)| (*id, copy_of(it))));
+        if !self.can_store_copies().await? {
+            change(HashMap::new()).await?;
+            return self.copy_unstored(&gains, copies, idle_timeout).await;
         }
-        finish().await.inspect_err(|error| {
-            for gain in gains {
+        let texts = copies.iter().map(|(id, copy)| (*id, copy.text()));
+        change(texts.collect()).await?;
+        let is_own = |stored: &StoredSubscription| copies.contains_key(&stored.id);
+        self.finish_copies(&is_own, idle_timeout).await.map(drop)
+    }
+
+    /// Returns whether `hare_subscription` has the column `pending_copy`, and warns if it has not.
+    async fn can_store_copies(&self) -> Result<bool, Error> {
+        match self.rows(DURING, column_statement(&self.names)).await {
+            Err(Error::Database { source, .. }) if is_missing_column(&source) => {
+                tracing::warn!(
+                    name: "hare.subscription_table_outdated",
+                    outbox = self.outbox(),
+                    "`hare_subscription` cannot record that a new subscription or topic needs the \
+                     scheduled events, so it may get them out of order, or not at all if this \
+                     process dies now: run the application's `Migrator`, or a migration that calls \
+                     `OutboxTable::add_pending_copy`"
+                );
+                Ok(false)
+            }
+            result => result.map(|_| true),
+        }
+    }
+
+    /// Runs copies that no other process can finish, and reports a failure.
+    async fn copy_unstored(
+        &self,
+        gains: &HashMap<i64, Gain<'_>>,
+        copies: HashMap<i64, PendingCopy>,
+        idle_timeout: Duration,
+    ) -> Result<(), Error> {
+        let primary = self.on_primary();
+        let copying = async {
+            let set = primary.subscriptions().await?;
+            let job =
+                |(id, copy): (&i64, &PendingCopy)| Some(Job::new(set.get(*id)?, copy.clone()));
+            let mut jobs = Vec::from_iter(copies.iter().filter_map(job));
+            primary.run_jobs(&mut jobs, idle_timeout).await
+        };
+        copying.await.inspect_err(|error| {
+            for (id, copy) in &copies {
                 tracing::error!(
                     name: "hare.scheduled_copy_incomplete",
-                    outbox = self.outbox(), subscription = &*gain.subscription.name,
-                    topics = quote_list(&gain.topics), error = %Chain(error),
+                    outbox = self.outbox(), subscription = gains[id].name,
+                    topics = quote_list(&copy.topics), error = %Chain(error),
                     "the subscription may lack scheduled events of these topics, and a retry does \
                      not copy them; if it needs them, call `catch_up_subscription` or run \
                      `hare-outbox subscriptions catch-up`, which also queues other retained events"
@@ -203,31 +244,70 @@ impl Store {
         })
     }
 
-    /// Copies the dispatched events that are due after `due_after`, and returns whether a gain
-    /// matches any. With `dispatched_since`, it reads only the end of the outbox. The store must be
-    /// [on the primary](Self::on_primary).
-    async fn copy_scheduled(
+    /// Finishes the pending copies of the wanted subscriptions, and returns all subscriptions. A
+    /// copy that fails does not stop those of other changes.
+    ///
+    /// # Cancel safety
+    /// If cancelled, another call continues after the last stored page.
+    pub(crate) async fn finish_copies(
         &self,
-        gains: &[Gain],
-        due_after: DateTimeUtc,
-        dispatched_since: Option<DateTimeUtc>,
+        is_wanted: &(dyn Fn(&StoredSubscription) -> bool + Sync),
         idle_timeout: Duration,
-    ) -> Result<bool, Error> {
+    ) -> Result<SubscriptionSet, Error> {
+        let mut set = self.subscriptions().await?;
+        let (mut failed, mut first_error) = (HashSet::new(), None);
+        loop {
+            let mut jobs = Vec::new();
+            for stored in set.list.iter().filter(|stored| is_wanted(stored)) {
+                match Job::stored(stored) {
+                    Some(Ok(job)) if !failed.contains(&stored.id) => jobs.push(job),
+                    Some(Err(error)) => first_error = first_error.or(Some(error)),
+                    _ => {}
+                }
+            }
+            let Some(due_after_us) = jobs.first().map(|job| job.copy.due_after_us) else {
+                return first_error.map_or(Ok(set), Err);
+            };
+            // The copies of one change share a scan.
+            jobs.retain(|job| job.copy.due_after_us == due_after_us);
+            let copied = self.on_primary().run_jobs(&mut jobs, idle_timeout).await;
+            let current = self.subscriptions().await?;
+            let is_unchanged = |job: &Job<'_>| {
+                let stored = current.get(job.subscription.id);
+                stored.is_some_and(|stored| stored.pending_copy == job.subscription.pending_copy)
+            };
+            // After any progress, even that of another process, the copies are tried again.
+            if jobs.iter().all(is_unchanged) {
+                failed.extend(jobs.iter().map(|job| job.subscription.id));
+                first_error
+                    .get_or_insert(copied.err().unwrap_or_else(|| position_conflict(DURING)));
+            }
+            set = current;
+        }
+    }
+
+    /// Runs and ends `jobs`, which must be of one change. The store must be
+    /// [on the primary](Self::on_primary).
+    async fn run_jobs(&self, jobs: &mut [Job<'_>], idle_timeout: Duration) -> Result<(), Error> {
         let names = &self.names;
+        let Some(earliest) = jobs
+            .iter()
+            .map(|job| &job.copy)
+            .min_by_key(|it| it.position)
+        else {
+            return Ok(());
+        };
+        let mut after = earliest.position.unwrap_or(i64::MIN);
+        let due_after =
+            DateTimeUtc::from_timestamp_micros(earliest.due_after_us).unwrap_or_default();
+        self.require_queue(&[]).await?;
+        if earliest.needs_all_rows {
+            self.policies().await?.require_all_rows(Table::Outbox)?;
+        }
+        self.wait_for_dispatches(due_after, idle_timeout).await?;
         let optional = |row: &QueryResult| row.try_get::<Option<i64>>("", "sequence");
         let condition = is_dispatched_and_due_after(names, &time(names, due_after));
-        let mut after = i64::MIN;
-        if let Some(since) = dispatched_since {
-            let is_recent = is_dispatched_since(names, since - MARGIN);
-            let both = sql!("{is_recent} AND {condition}", is_recent, condition);
-            let statement = first_statement(names, &both);
-            let Some(first) = self.one(DURING, statement, optional).await? else {
-                return Ok(false);
-            };
-            after = first - 1;
-        }
         let last = self.newest_sequence().await?;
-        let mut has_events = false;
         while after < last {
             let statement = window_statement(names, after);
             let Some(end) = self.one(DURING, statement, optional).await? else {
@@ -236,14 +316,8 @@ impl Store {
             while after < end {
                 let statement = retained_statement(names, after, end, &condition);
                 let events = self.all(DURING, statement, decode).await?;
-                for gain in gains {
-                    let mut sequences = Vec::new();
-                    for (event, _) in &events {
-                        sequences.extend(gain.matches(&event.topic).then_some(event.sequence));
-                    }
-                    has_events |= !sequences.is_empty();
-                    self.add_missing(gain.subscription.id, &sequences, idle_timeout)
-                        .await?;
+                for job in &mut *jobs {
+                    self.add_needed(job, &events, idle_timeout).await?;
                 }
                 after = match events.get(batch_size(names) - 1) {
                     Some((event, _)) => event.sequence,
@@ -251,24 +325,46 @@ impl Store {
                 };
             }
         }
-        Ok(has_events)
+        for job in jobs {
+            if let Some(saved) = &job.saved {
+                let statement = save_statement(names, job.subscription.id, saved, None);
+                self.execute(DURING, statement).await?;
+            }
+        }
+        Ok(())
     }
 
-    /// Adds those of these events that the subscription lacks. It does not lock the others, so a
-    /// repeated copy does not wait for cancellations.
-    async fn add_missing(
+    /// Adds those of `events` that the job needs, and saves its position.
+    async fn add_needed(
         &self,
-        subscription_id: i64,
-        sequences: &[i64],
+        job: &mut Job<'_>,
+        events: &[(Candidate, bool)],
         idle_timeout: Duration,
     ) -> Result<(), Error> {
-        if sequences.is_empty() {
-            return Ok(());
+        let subscription_id = job.subscription.id;
+        loop {
+            let needed = events.iter().filter(|(event, _)| job.needs(event));
+            let sequences = Vec::from_iter(needed.map(|(event, _)| event.sequence));
+            let Some(&end) = sequences.last() else {
+                return Ok(());
+            };
+            let mut copy = job.copy.clone();
+            let save = job.saved.clone().map(|from| -> SavePosition {
+                Box::new(move |names, end| {
+                    copy.position = Some(end);
+                    save_statement(names, subscription_id, &from, Some(copy.text()))
+                })
+            });
+            let page = Page {
+                subscription_id,
+                sequences,
+                end,
+                save,
+                idle_timeout,
+            };
+            job.copy.position = Some(self.store_page(page).await?);
+            job.saved = job.saved.as_ref().map(|_| job.copy.text());
         }
-        let statement = missing_statement(&self.names, subscription_id, sequences);
-        let missing = self.all(DURING, statement, sequence).await?;
-        self.add_events(subscription_id, missing, idle_timeout)
-            .await
     }
 
     /// Waits for the dispatches that have locked scheduled events, and may not know of a change.
@@ -316,16 +412,29 @@ fn window_statement(names: &TableNames, after: i64) -> Statement {
     )
 }
 
-/// Builds the query for those of these events that have no row in the subscription.
-fn missing_statement(names: &TableNames, id: i64, sequences: &[i64]) -> Statement {
+/// Builds the `UPDATE` that replaces the pending copy `from`. Ending it changes the revision, so
+/// that relays claim the subscription's events again.
+fn save_statement(names: &TableNames, id: i64, from: &str, to: Option<String>) -> Statement {
+    let revision = match to {
+        Some(_) => Fragment::default(),
+        None => sql!(", revision = {revision}", revision = new_revision()),
+    };
     statement!(
         names,
-        "SELECT o.sequence FROM {outbox_table} AS o{by_primary} WHERE {is_listed}\
-         \n  AND (SELECT 1 FROM {delivery_table} AS d{by_primary}\
-         \n    WHERE d.sequence = o.sequence AND d.subscription_id = {id} AND d.id = o.id) IS NULL\
-         \nORDER BY o.sequence",
-        is_listed = in_sequences(names.backend, "o.sequence", sequences),
+        "UPDATE {subscription_table} SET pending_copy = {to}{revision}\
+         \nWHERE id = {id} AND pending_copy = {from}",
+        to,
+        revision,
         id,
+        from,
+    )
+}
+
+/// Builds a query that fails if `hare_subscription` lacks the column `pending_copy`.
+fn column_statement(names: &TableNames) -> Statement {
+    statement!(
+        names,
+        "SELECT s.pending_copy FROM {subscription_table} AS s WHERE 1 = 0"
     )
 }
 
@@ -348,7 +457,8 @@ mod tests {
 
     reviewed_sql!(|names| vec![
         window_statement(names, 0),
-        missing_statement(names, 1, &[1, 3]),
+        save_statement(names, 1, "{}", None),
+        column_statement(names),
         undispatched_statement(names, DateTimeUtc::UNIX_EPOCH),
     ]);
 }

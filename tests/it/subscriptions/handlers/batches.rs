@@ -19,15 +19,17 @@ use serde_json::{Value as Json, json};
 use tokio::sync::Barrier;
 
 use super::fixtures::{Calls, Change, Club, Plan, join, record, relay, set_plan};
-use crate::relay::bench::{SECOND, message, sequences, write_and_wake, write_messages};
+use crate::relay::bench::{
+    MINUTE, SECOND, UNPUBLISHED, message, sequences, write_and_wake, write_messages,
+};
 use crate::subscriptions::fixtures::{
     HOUR, admin, assert_error, empty_relay, flush, permanent, write_bulk,
 };
 
-const DELIVERED: &str = "hare_delivery WHERE published_at IS NOT NULL";
+pub(super) const DELIVERED: &str = "hare_delivery WHERE published_at IS NOT NULL";
 
 /// The sequences of each call.
-type Batches = Calls<Vec<i64>>;
+pub(super) type Batches = Calls<Vec<i64>>;
 
 /// Fails in the way that the topic of an event names.
 async fn index(calls: Batches, events: Vec<Model>) -> Result<(), DeliveryError> {
@@ -48,17 +50,17 @@ async fn index(calls: Batches, events: Vec<Model>) -> Result<(), DeliveryError> 
     Ok(())
 }
 
-fn search() -> (Subscription, Batches) {
+pub(super) fn search() -> (Subscription, Batches) {
     let calls = Batches::new();
     let subscription = Subscription::with_state("search", calls.clone(), index);
     (subscription, calls)
 }
 
-fn sizes(calls: &Batches) -> Vec<usize> {
+pub(super) fn sizes(calls: &Batches) -> Vec<usize> {
     calls.take().iter().map(Vec::len).collect()
 }
 
-fn attempts(events: &Events) -> Vec<(i64, i32)> {
+pub(super) fn attempts(events: &Events) -> Vec<(i64, i32)> {
     Vec::from_iter(events.iter().map(|event| (event.sequence, event.attempts)))
 }
 
@@ -94,7 +96,7 @@ async fn only_the_event_that_fails_alone_counts_an_attempt(t: TestDb) {
             .delivery_timeout(Duration::from_millis(10));
         assert_eq!(flush(&relay(&t, search)).await.delivered, 3, "{failure}");
 
-        let expected = [
+        let mut expected = vec![
             vec![a1, b1, b2, c1, a2],
             vec![a1, b1, b2],
             vec![a1, b1],
@@ -103,7 +105,13 @@ async fn only_the_event_that_fails_alone_counts_an_attempt(t: TestDb) {
             vec![c1],
             vec![a2],
         ];
-        assert_eq!(calls.take(), expected, "{failure}");
+        let mut calls = calls.take();
+        if failure == "hang" {
+            // The calls after a timeout are concurrent, and none is halved.
+            calls[1..].sort_unstable();
+            expected.drain(1..3);
+        }
+        assert_eq!(calls, expected, "{failure}");
         let events = testing::subscription(&t.db, "search").await;
         assert_eq!(attempts(&events.dead_lettered), [(b1, 1)], "{failure}");
         assert_eq!(attempts(&events.pending), [(b2, 0)], "{failure}");
@@ -112,12 +120,12 @@ async fn only_the_event_that_fails_alone_counts_an_attempt(t: TestDb) {
 
 #[on_backends(sqlite)]
 async fn a_handler_that_always_fails_gets_little_more_than_one_call_per_event(t: TestDb) {
-    for failure in ["error", "hang"] {
+    for (failure, split) in [("error", &[8, 4, 2][..]), ("hang", &[8])] {
         write_messages(&t, (0..8).map(|_| message(failure))).await;
         let (search, calls) = search();
         let search = search.delivery_timeout(Duration::from_millis(10));
         assert_eq!(flush(&relay(&t, search)).await.failed, 8);
-        assert_eq!(sizes(&calls), [8, 4, 2, 1, 1, 1, 1, 1, 1, 1, 1]);
+        assert_eq!(sizes(&calls), [split, &[1; 8]].concat());
     }
 }
 
@@ -264,6 +272,32 @@ async fn a_batch_waits_until_it_is_full_or_its_oldest_event_is_due(t: TestDb) {
     eventually(async || t.count(DELIVERED).await == 4).await;
     running.stop().await;
     assert_eq!(calls.take(), [&written[3..]]);
+}
+
+#[on_every_backend]
+async fn a_debounced_event_waits_from_its_due_time(t: TestDb) {
+    let (search, calls) = search();
+    let (clock, wakeup) = (TestClock::new(), Arc::new(InProcessWakeup::new()));
+    let relay = relay(&t, search.batch_wait(HOUR))
+        .clock(clock.clone())
+        .wakeup(wakeup.clone());
+    let debounced = |key: u32| {
+        let delay = HOUR + key * 10 * MINUTE;
+        message("ok").debounce(key.to_string(), delay, delay)
+    };
+    let written = write_messages(&t, (0..4).map(debounced)).await;
+    let running = relay.start().unwrap();
+    eventually(async || t.count("hare_delivery").await == 4).await;
+    for step in [HOUR + MINUTE, 10 * MINUTE, 10 * MINUTE, 10 * MINUTE] {
+        clock.advance(step);
+        write_and_wake(&t, [message("ok").delay(24 * HOUR)], &wakeup).await;
+        eventually(async || t.count(UNPUBLISHED).await == 0).await;
+        within(clock.until_idle()).await;
+    }
+    clock.advance(30 * MINUTE);
+    eventually(async || t.count(DELIVERED).await == 4).await;
+    running.stop().await;
+    assert_eq!(calls.take(), [written]);
 }
 
 /// The second batch reuses the prepared statement that counted the events of the first.

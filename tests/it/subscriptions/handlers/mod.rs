@@ -3,6 +3,7 @@
 mod batches;
 mod conditions;
 mod custom_events;
+mod failing_batches;
 mod fixtures;
 mod once;
 mod once_pool;

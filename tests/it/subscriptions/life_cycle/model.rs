@@ -349,7 +349,12 @@ impl Database {
         let key = event.schedule_key.unwrap();
         let schedule = self.schedule.get_mut(key).unwrap();
         if schedule.predecessor == Some(cause) {
-            self.delete_current(key, event.due - 1, stored);
+            let current = schedule.current;
+            // A successor that may have been claimed stays.
+            if current.is_some() && !self.delete_current(key, event.due - 1, stored) {
+                self.schedule.get_mut(key).unwrap().current = current;
+                return false;
+            }
         } else if schedule.current == Some(cause) {
             schedule.predecessor = Some(cause);
         } else {

@@ -7,19 +7,30 @@ use hare_seaorm::outbox::Cancellation::{Cancelled, NotFound, TooLate};
 use hare_seaorm::outbox::{self, Enqueued, Model};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{OutboxMessage, Subscription};
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
-use sea_orm::DatabaseConnection;
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::prelude::DateTimeUtc;
+use sea_orm::{ConnectionTrait, DatabaseConnection};
 
 use super::{MODES, Mode, Setup, cancel, overdue, schedule};
-use crate::relay::bench::{MINUTE, at, message};
+use crate::relay::bench::{MINUTE, at, manual_delivery, message, relay};
 use crate::relay::logs;
-use crate::subscriptions::fixtures::{HOUR, admin, assert_error, empty_relay, flush, taken};
+use crate::subscriptions::fixtures::{
+    HOUR, admin, assert_error, empty_relay, flush, permanent, taken,
+};
 
 const NOW: Duration = Duration::ZERO;
 
 fn debounced(delay: Duration) -> OutboxMessage {
     message("index").debounce("a", delay, 2 * HOUR)
+}
+
+/// Returns the argument of [`TestDb::count`] for the undelivered events that have failed.
+fn failed(mode: Mode) -> String {
+    let table = match mode {
+        Mode::Direct => "hare_outbox",
+        Mode::Subscriptions => "hare_delivery",
+    };
+    format!("{table} WHERE published_at IS NULL AND attempts > 0")
 }
 
 /// Asserts that the event is due `delay` from now, give or take a minute.
@@ -74,18 +85,84 @@ async fn a_weekly_reminder_runs_once_per_week_of_a_test_clock(t: TestDb) {
     }
 }
 
-#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn a_retry_does_not_follow_a_newer_value(t: TestDb) {
+#[on_every_backend]
+async fn a_newer_value_replaces_one_that_has_failed(t: TestDb) {
     for mode in MODES {
         let setup = Setup::new(&t, mode).await;
-        setup.receivers[0].fail_next(1);
-        let first = schedule(&t.db, debounced(NOW)).await.event.sequence;
-        assert_eq!(flush(&setup.relay).await.failed, 1);
-        schedule(&t.db, debounced(NOW)).await;
-        let last = schedule(&t.db, debounced(NOW)).await.event.sequence;
-        flush(&setup.relay).await;
-        setup.assert_sends(HOUR, &[first, last]).await;
+        // The first value awaits its retry, and the second is a dead letter.
+        for max_attempts in [2, 1] {
+            setup.receivers[0].fail_next(1);
+            schedule(&t.db, debounced(NOW).max_attempts(max_attempts)).await;
+            let outcome = flush(&setup.relay).await;
+            assert_eq!(outcome.failed + outcome.dead_lettered, 1);
+            setup.receivers.iter().for_each(|other| drop(other.take()));
+
+            let rolled_back = hare_seaorm::begin(&t.db).await.unwrap();
+            schedule(&rolled_back, debounced(NOW)).await;
+            rolled_back.rollback().await.unwrap();
+            assert_eq!(t.count(&failed(mode)).await, 1);
+
+            let correction = schedule(&t.db, debounced(NOW)).await;
+            assert_eq!(correction.replaced, TooLate);
+            setup.assert_sends(NOW, &[correction.event.sequence]).await;
+            setup.assert_sends(HOUR, &[]).await;
+            assert_eq!(t.count(&failed(mode)).await, 0);
+        }
     }
+}
+
+#[on_every_backend]
+async fn a_value_that_fails_after_its_correction_was_written_is_not_retried(t: TestDb) {
+    for mode in MODES {
+        t.execute("DELETE FROM hare_outbox; DELETE FROM hare_schedule")
+            .await;
+        let (delivery, mut sends) = manual_delivery();
+        let relay = match mode {
+            Mode::Direct => relay(&t.db, delivery),
+            Mode::Subscriptions => empty_relay(&t.db).subscribe(Subscription::new("a", delivery)),
+        };
+        schedule(&t.db, debounced(NOW)).await;
+        let receiving = async {
+            let rejected = sends.next().await;
+            let correction = schedule(&t.db, debounced(NOW)).await.event;
+            rejected.answer.send(Err(permanent())).unwrap();
+            correction.sequence
+        };
+        let (_, correction) = tokio::join!(within(relay.poll_once()), receiving);
+        assert_eq!(t.count(&failed(mode)).await, 0);
+        let receiving = async {
+            let send = sends.next().await;
+            send.answer.send(Ok(())).unwrap();
+            send.event.sequence
+        };
+        assert_eq!(tokio::join!(flush(&relay), receiving).1, correction);
+    }
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_correction_does_not_wait_for_a_failed_value_that_is_locked(t: TestDb) {
+    let setup = Setup::new(&t, Mode::Subscriptions).await;
+    setup.receivers[0].fail_next(1);
+    schedule(&t.db, debounced(NOW)).await;
+    flush(&setup.relay).await;
+    let claiming = hare_seaorm::begin(&t.db).await.unwrap();
+    let lock = "UPDATE hare_delivery SET claims = claims";
+    claiming.execute_unprepared(lock).await.unwrap();
+    assert!(schedule(&t.db, debounced(NOW)).await.is_new);
+    claiming.rollback().await.unwrap();
+    assert_eq!(t.count(&failed(Mode::Subscriptions)).await, 1);
+}
+
+#[on_backends(sqlite)]
+async fn a_plain_replacement_keeps_the_event_that_has_failed(t: TestDb) {
+    let setup = Setup::new(&t, Mode::Direct).await;
+    setup.receivers[0].fail_next(2);
+    let ordered = || overdue("a").ordering_key("a");
+    let first = schedule(&t.db, ordered()).await.event.sequence;
+    flush(&setup.relay).await;
+    let second = schedule(&t.db, ordered()).await.event.sequence;
+    setup.assert_sends(HOUR, &[]).await;
+    setup.assert_sends(HOUR, &[first, second]).await;
 }
 
 #[on_every_backend]

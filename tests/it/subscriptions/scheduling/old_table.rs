@@ -1,4 +1,4 @@
-//! A `hare_schedule` that lacks the columns of its second migration.
+//! A `hare_schedule` that lacks the columns of its later migrations.
 
 use std::time::Duration;
 
@@ -17,6 +17,7 @@ use crate::subscriptions::fixtures::{HOUR, assert_error, clean_up, flush};
 async fn keys_work_before_the_migration_and_gain_its_features_after_it(t: TestDb) {
     logs::listen();
     let (table, manager) = (OutboxTable::new("hare_outbox"), SchemaManager::new(&t.db));
+    table.drop_earlier_causes(&manager).await.unwrap();
     table.revert_schedule_extension(&manager).await.unwrap();
     let setup = Setup::new(&t, Mode::Direct).await;
     // The one connection keeps its prepared statements across the migration.
@@ -51,4 +52,8 @@ async fn keys_work_before_the_migration_and_gain_its_features_after_it(t: TestDb
     assert_eq!(schedule(&db, reminder("a")).await.replaced, TooLate);
     assert_eq!(cancel(&db, "a").await, TooLate);
     assert!(schedule(&db, debounced()).await.is_new);
+
+    table.add_earlier_causes(&manager).await.unwrap();
+    assert_eq!(cancel(&db, "a").await, TooLate);
+    assert_eq!(cancel(&db, "d").await, Cancelled);
 }

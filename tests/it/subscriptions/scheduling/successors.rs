@@ -8,12 +8,15 @@ use hare_seaorm::outbox::Cancellation::{Cancelled, TooLate};
 use hare_seaorm::outbox::{Enqueued, Model};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{OutboxDelivery, OutboxRelay, Subscription};
+use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::DatabaseConnection;
+use sea_orm_migration::SchemaManager;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{MODES, Mode, cancel, overdue, reminder, schedule};
 use crate::relay::bench::relay;
+use crate::relay::logs;
 use crate::subscriptions::fixtures::{HOUR, empty_relay, flush};
 
 /// A step of a handler's call.
@@ -22,6 +25,8 @@ enum Step {
     /// Lets the application act.
     Yield,
     Schedule,
+    /// Schedules a successor that is due in a week.
+    ScheduleFar,
     Debounce,
     Cancel,
     Fail,
@@ -49,6 +54,10 @@ impl OutboxDelivery for Handler {
                 }
                 Step::Schedule => {
                     let successor = schedule(&self.db, reminder("a")).await;
+                    self.successors.lock().unwrap().push(successor);
+                }
+                Step::ScheduleFar => {
+                    let successor = schedule(&self.db, reminder("a").delay(7 * 24 * HOUR)).await;
                     self.successors.lock().unwrap().push(successor);
                 }
                 Step::Debounce => {
@@ -105,7 +114,7 @@ impl Chain {
     /// Runs one call, and returns its successors.
     async fn call(&self, steps: &[Step]) -> Vec<Enqueued<Model>> {
         self.handler.steps.lock().unwrap().extend(steps);
-        flush(&self.relay).await;
+        within(self.relay.poll_once()).await.unwrap();
         std::mem::take(&mut self.handler.successors.lock().unwrap())
     }
 
@@ -192,6 +201,69 @@ async fn a_repeated_call_replaces_its_own_successor(t: TestDb) {
         assert_eq!(cancel(&t.db, "a").await, Cancelled);
         assert_eq!(chain.delivered_within(2 * HOUR).await, 0);
     }
+}
+
+#[track_caller]
+fn assert_sends_without_successor(successors: &[Enqueued<Model>]) {
+    assert!(
+        matches!(successors, [one] if !one.is_superseded && !one.is_new),
+        "{successors:?}"
+    );
+}
+
+/// Fails the first reminder after it has scheduled a successor, and delays its retry by a day.
+async fn fail_after_scheduling(t: &TestDb, mode: Mode) -> Chain {
+    let mut chain = Chain::start(t, mode).await;
+    chain.relay = chain.relay.retry_base(24 * HOUR).retry_max(24 * HOUR);
+    chain.call(&[Step::Schedule, Step::Fail]).await;
+    chain.clock.advance(2 * HOUR);
+    chain
+}
+
+#[on_every_backend]
+async fn a_retry_after_its_successors_sends_and_starts_no_second_chain(t: TestDb) {
+    for mode in MODES {
+        for is_moved in [false, true] {
+            let chain = fail_after_scheduling(&t, mode).await;
+            assert!(chain.call(&[Step::Schedule, Step::Fail]).await[0].is_new);
+            if is_moved {
+                schedule(&t.db, reminder("a")).await;
+            }
+            assert!(chain.call(&[Step::ScheduleFar]).await[0].is_new);
+            chain.clock.advance(24 * HOUR);
+            // Both failed reminders are retried, and the first call runs the steps.
+            let retry = chain.call(&[Step::Schedule]).await;
+            if is_moved {
+                assert_superseded(&retry);
+            } else {
+                assert_sends_without_successor(&retry);
+            }
+            assert_eq!(chain.delivered_within(30 * 24 * HOUR).await, 1);
+        }
+    }
+}
+
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
+async fn a_retry_does_not_supersede_a_successor_that_has_been_attempted(t: TestDb) {
+    for mode in MODES {
+        let chain = fail_after_scheduling(&t, mode).await;
+        chain.call(&[Step::Fail]).await;
+        chain.clock.advance(23 * HOUR);
+        assert_sends_without_successor(&chain.call(&[Step::Schedule]).await);
+        chain.clock.advance(2 * HOUR);
+        assert!(chain.call(&[Step::ScheduleFar]).await[0].is_new);
+    }
+}
+
+#[on_backends(sqlite)]
+async fn a_table_that_cannot_record_the_chain_is_reported(t: TestDb) {
+    logs::listen();
+    let (table, manager) = (OutboxTable::new("hare_outbox"), SchemaManager::new(&t.db));
+    table.drop_earlier_causes(&manager).await.unwrap();
+    let chain = fail_after_scheduling(&t, Mode::Direct).await;
+    assert!(logs::about(&"add_earlier_causes").is_empty());
+    assert!(chain.call(&[Step::Schedule]).await[0].is_new);
+    assert_eq!(logs::about(&"add_earlier_causes").len(), 1);
 }
 
 #[on_backends(sqlite)]

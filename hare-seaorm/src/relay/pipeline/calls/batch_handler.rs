@@ -2,17 +2,20 @@
 //!
 //! The calls of one batch are sequential, and each takes the first events that are left. A failed
 //! call puts its events back, and the [`Splitter`](crate::relay::batch::splitter::Splitter) makes
-//! the next one smaller.
+//! the next one smaller. An event that has failed before comes last, and has a call of its own.
+//!
+//! Halving a call that has timed out would cost a timeout for each step. Its batch ends instead.
+//! The next one sends those events as individual calls, while the pipeline claims further batches.
 //!
 //! Invariant: an event fails only in a call that has no other event. Tested in
-//! `tests/it/subscriptions/handlers/batches.rs`.
+//! `tests/it/subscriptions/handlers/`.
 
 use std::collections::HashSet;
 use std::iter::zip;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedRwLockReadGuard, OwnedSemaphorePermit, oneshot};
 use tokio::time::Instant;
 use tracing::Instrument;
 
@@ -22,30 +25,67 @@ use crate::error::Error;
 use crate::event::cause::depth;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::batch::key_locks::LockedLane;
+use crate::relay::batch::outcomes::loggable_text;
+use crate::relay::pipeline::Driver;
 use crate::relay::pipeline::sender::{BatchSender, SendResult, call};
 
 /// The `last_error` of an event that is released after its call was split.
 const SPLIT: &str = "a call with several events failed; this event has counted no attempt";
+
+/// The slot and the send lock that a call holds.
+type CallGuards = (Vec<OwnedSemaphorePermit>, Option<OwnedRwLockReadGuard<()>>);
 
 /// An event whose call has ended with a [`busy`](DeliveryError::busy) error. The next call shows
 /// whether the event has caused it.
 type BusyEvent<M> = Option<(M, DeliveryError)>;
 
 impl<E: OutboxEntity> BatchSender<'_, E> {
-    /// Sends the lanes. The caller must release the events that remain in them.
+    /// Sends the lanes, and gives every event an outcome.
     ///
     /// # Errors
-    /// Fails if the rate limit cannot be read.
+    /// Fails if the rate limit cannot be read. The remaining events are released.
     ///
     /// # Cancel safety
-    /// If cancelled, the call in flight is cancelled too. Its events are delivered again.
+    /// If cancelled, the calls in flight are cancelled too. Their events are delivered again.
     pub(in crate::relay::pipeline) async fn send_to_batch_handler(
         &mut self,
-        lanes: &mut [LockedLane<E::Model>],
+        lanes: Vec<LockedLane<E::Model>>,
     ) -> Result<(), Error> {
+        let pipeline = self.pipeline;
+        let (timed_out, others): (Vec<_>, Vec<_>) = {
+            let splitter = pipeline.state.splitter.lock();
+            let has_timed_out = |head: &E::Model| splitter.has_timed_out(head.sequence());
+            let lanes = lanes.into_iter();
+            lanes.partition(|lane| lane.events.front().is_some_and(has_timed_out))
+        };
+        let sent = self.send_together(others).await;
+        if timed_out.is_empty() {
+            return sent;
+        }
+        self.settle_early();
+        let _after_timeout = pipeline.slots.after_timeout.subscribe();
+        sent.and(self.send_as_calls(timed_out, None, false).await)
+    }
+
+    /// Sends the lanes in as few calls as possible.
+    async fn send_together(&mut self, mut lanes: Vec<LockedLane<E::Model>>) -> Result<(), Error> {
+        // Another relay may have spent all tokens on a call that failed. If each relay began with
+        // such a call, none could ever split it.
+        let head = lanes.first().and_then(|lane| lane.events.front());
+        let has_error =
+            head.is_some_and(|event| event.attempts() == 0 && event.last_error().is_some());
+        if has_error && self.pipeline.state.receiver.rate_limit.is_some() {
+            self.pipeline
+                .state
+                .splitter
+                .lock()
+                .start_small(unsent_events(&lanes));
+        }
         let mut busy = None;
         let mut split_heads = HashSet::new();
-        let result = self.make_calls(lanes, &mut busy, &mut split_heads).await;
+        let result = self
+            .make_calls(&mut lanes, &mut busy, &mut split_heads)
+            .await;
         if let Some((event, error)) = busy {
             self.record_result(event, Err(error), false);
         }
@@ -57,6 +97,9 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         let error_of = |sequence: i64| (sequence, SPLIT.to_owned());
         let errors = split_heads.into_iter().map(error_of);
         self.outcomes.errors.extend(errors);
+        for lane in lanes {
+            self.outcomes.release(lane.events);
+        }
         result
     }
 
@@ -69,55 +112,113 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
     ) -> Result<(), Error> {
         let pipeline = self.pipeline;
         let interrupt_at = Instant::now() + pipeline.queue.options.delivery_timeout;
-        let mut splitter = std::mem::take(&mut *pipeline.splitter.lock());
-        // An event keeps its token while its call is split. If it needed another, a low limit could
-        // end every batch before the failing event is alone.
+        let is_full = unsent_events(lanes) >= pipeline.limits.batch_size;
         let mut tokens = 0;
         loop {
-            self.deliver_skipped(lanes);
-            let _send_lock = match self.send_lock {
-                Some(lock) => Some(lock.read().await),
-                None => None,
-            };
-            let mut sendable = self.sendable_events(lanes, usize::MAX);
-            if tokens == 0 && !sendable.is_empty() {
-                let wanted = lanes.iter().map(|lane| self.sends(&lane.events)).sum();
-                tokens = pipeline.wait_for_clearance(wanted).await?.sends;
-                // A lease may have been lost, or a circuit opened, during the wait.
-                sendable = self.sendable_events(lanes, usize::MAX);
-            }
-            let (indexes, events) = self.take_call(lanes, sendable, splitter.size().min(tokens));
+            let (indexes, events, _guards) = self.next_call(lanes, &mut tokens).await?;
             if events.is_empty() {
                 return Ok(());
             }
             let (events, results) = self.call_handler(events).await?;
-            let has_failure = results.iter().any(Result::is_err);
+            let errors = || results.iter().filter_map(|result| result.as_ref().err());
+            let has_failure = errors().next().is_some();
             let is_overdue = has_failure
                 && events
                     .iter()
                     .any(|event| self.is_overdue_if_throttled(event));
+            let mut splitter = pipeline.state.splitter.lock();
             if splitter.must_split(&results, is_overdue, &pipeline.queue.store) {
+                let is_timeout = errors().any(DeliveryError::is_timeout);
+                if is_timeout {
+                    splitter.record_timeout(events.iter().map(OutboxEvent::sequence));
+                }
                 for (&index, event) in zip(&indexes, events).rev() {
                     lanes[index].events.push_front(event);
                 }
                 for index in indexes {
                     split_heads.extend(lanes[index].events.front().map(OutboxEvent::sequence));
                 }
+                if is_timeout {
+                    self.outcomes.interrupted += unsent_events(lanes);
+                    return Ok(());
+                }
                 continue;
             }
-            tokens -= self.sends(&events);
+            let lone_failure = zip(&events, &results)
+                .filter(|_| self.sends(&events) == 1)
+                .find_map(|(event, result)| Some((event, result.as_ref().err()?)));
+            let handler_error = lone_failure
+                .filter(|(event, error)| splitter.record_failure(*event, error))
+                .map(|(_, error)| loggable_text(error));
+            drop(splitter);
             if let Some((event, error)) = busy.take() {
                 self.record_result(event, Err(error.resolve_busy(!has_failure)), false);
             }
             *busy = self.record_call(lanes, indexes, events, results);
-            let unsent: usize = lanes.iter().map(|lane| lane.events.len()).sum();
-            // If every call hangs, the failures would otherwise stay unrecorded for n timeouts.
-            if has_failure && unsent > 0 && Instant::now() >= interrupt_at {
-                self.outcomes.interrupted += unsent;
-                *pipeline.splitter.lock() = splitter;
+            if let Some(error) = handler_error {
+                self.back_off(lanes, is_full, &error);
+                return Ok(());
+            }
+            if unsent_events(lanes) == 0 {
+                pipeline.state.splitter.lock().end_split();
+            }
+            // If every call is slow to fail, the failures would otherwise stay unrecorded for long.
+            if has_failure && Instant::now() >= interrupt_at {
+                self.outcomes.interrupted += unsent_events(lanes);
                 return Ok(());
             }
         }
+    }
+
+    /// Ends the batch of a handler that keeps failing with `error`.
+    ///
+    /// A running relay pauses. It defers the lanes only if the batch `is_full`, so that claims reach
+    /// the events behind them. A poll cannot pause, and always defers them.
+    fn back_off(&mut self, lanes: &mut [LockedLane<E::Model>], is_full: bool, error: &str) {
+        let is_running = self.pipeline.driver == Driver::Run;
+        let mut splitter = self.pipeline.state.splitter.lock();
+        if is_running {
+            splitter.pause(self.pipeline.now());
+        }
+        let Some(delay) = splitter.deferral(is_full || !is_running) else {
+            return;
+        };
+        let reason = format!("the handler keeps failing: {error}");
+        for lane in lanes {
+            self.defer_lane(std::mem::take(&mut lane.events), &reason, delay);
+        }
+    }
+
+    /// Waits until a call may start, and removes its events from the lanes. `tokens` is the number
+    /// of sends that the rate limit has already allowed.
+    async fn next_call(
+        &mut self,
+        lanes: &mut [LockedLane<E::Model>],
+        tokens: &mut usize,
+    ) -> Result<(Vec<usize>, Vec<E::Model>, CallGuards), Error> {
+        let pipeline = self.pipeline;
+        self.deliver_skipped(lanes);
+        let unsent: usize = lanes.iter().map(|lane| self.sends(&lane.events)).sum();
+        if unsent == 0 {
+            return Ok(Default::default());
+        }
+        let mut guards = CallGuards::default();
+        // By default, the calls after a timeout have the slots to themselves.
+        if pipeline.state.receiver.concurrency.is_some() && !self.control.is_probe {
+            guards.0 = pipeline.slots.take(1).await;
+        }
+        if let Some(lock) = self.send_lock {
+            guards.1 = Some(Arc::clone(lock).read_owned().await);
+        }
+        let size = pipeline.state.splitter.lock().size();
+        if *tokens == 0 && !self.sendable_events(lanes, usize::MAX).is_empty() {
+            *tokens = pipeline.wait_for_clearance(unsent.min(size)).await?.sends;
+        }
+        // A lease may have been lost, or a circuit opened, during the waits.
+        let sendable = self.sendable_events(lanes, usize::MAX);
+        let (indexes, events) = self.take_call(lanes, sendable, size.min(*tokens));
+        *tokens -= self.sends(&events);
+        Ok((indexes, events, guards))
     }
 
     /// Counts the events that the handler does not skip.
@@ -127,16 +228,30 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
     }
 
     /// Removes the events of one call from the lanes, and returns them with their lane indexes. It
-    /// stops after `size` events that the handler does not skip.
+    /// stops after `size` events that the handler does not skip. It takes an event that has failed
+    /// before only if no other can be sent, and then alone.
     ///
     /// With a `max_depth`, these all have the same depth. The handler's writes are one deeper than
     /// the deepest, so mixed calls could take a short chain beyond the limit.
     fn take_call(
         &self,
         lanes: &mut [LockedLane<E::Model>],
-        sendable: Vec<usize>,
+        mut sendable: Vec<usize>,
         mut size: usize,
     ) -> (Vec<usize>, Vec<E::Model>) {
+        let is_retry = |index: &usize| {
+            let head = lanes[*index].events.front();
+            head.is_some_and(|event| event.attempts() > 0)
+        };
+        if sendable.iter().all(is_retry) {
+            sendable.truncate(1);
+        } else {
+            sendable.retain(|index| !is_retry(index));
+            // The oldest events may be a run of poison events, so test the handler with the newest.
+            if self.pipeline.state.splitter.lock().suspects_handler() {
+                sendable = Vec::from_iter(sendable.pop());
+            }
+        }
         let limits_depth = self.pipeline.queue.options.max_depth.is_some();
         let mut first_depth = None;
         let mut taken = Vec::new();
@@ -208,4 +323,8 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         }
         busy
     }
+}
+
+fn unsent_events<M>(lanes: &[LockedLane<M>]) -> usize {
+    lanes.iter().map(|lane| lane.events.len()).sum()
 }
