@@ -28,8 +28,8 @@ impl OutboxAdmin {
     /// events that are not due yet. For the others, [catch up](Self::catch_up_subscription). A
     /// starting relay adds the patterns that it [declares](crate::Subscription::topics) again, so
     /// change its code first. The call waits for the events in flight, like
-    /// [`remove_subscription`](Self::remove_subscription). The subscription's deliveries pause while
-    /// the call searches the outbox for the scheduled events of new patterns.
+    /// [`remove_subscription`](Self::remove_subscription). The subscription's deliveries pause
+    /// while the call searches the outbox for the scheduled events of new patterns.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if a pattern is invalid, or if the subscription does not exist or

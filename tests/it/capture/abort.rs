@@ -8,7 +8,7 @@ use hare_seaorm::Error;
 use hare_seaorm_tests::gate::{Cut, Gate, drop_after, slow_down};
 use hare_seaorm_tests::shop::{plain, widget};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Shop, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DatabaseTransaction, DbErr, EntityTrait, Set,
     TransactionTrait, Unchanged,
@@ -143,8 +143,12 @@ where
         awaits += 1;
         assert!(awaits < 500, "{write:?} never completes");
     }
-    // A savepoint, at least one write and the event. A `Transaction` can omit the release.
-    assert!(awaits >= 3, "{write:?} was dropped at only {awaits} points");
+    // A savepoint, at least one write and the event. Only SQLite needs no further await.
+    let minimum = if t.backend == Backend::Sqlite { 3 } else { 4 };
+    assert!(
+        awaits >= minimum,
+        "{write:?} was dropped at only {awaits} points"
+    );
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]

@@ -275,8 +275,8 @@ impl Schedule<'_> {
     }
 }
 
-/// Returns why `caller` must not replace the current event of `key`. `cancellable` is that event, if
-/// it can be deleted.
+/// Returns why `caller` must not replace the current event of `key`. `cancellable` is that event,
+/// if it can be deleted.
 fn refusal(key: &Key, caller: Caller, cancellable: Option<EventRef>) -> Option<Replaced> {
     match caller {
         Caller::Superseded => Some(Replaced::Superseded),

@@ -172,8 +172,8 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
 
     /// Ends the batch of a handler that keeps failing with `error`.
     ///
-    /// A running relay pauses. It defers the lanes only if the batch `is_full`, so that claims reach
-    /// the events behind them. A poll cannot pause, and always defers them.
+    /// A running relay pauses. It defers the lanes only if the batch `is_full`, so that claims
+    /// reach the events behind them. A poll cannot pause, and always defers them.
     fn back_off(&mut self, lanes: &mut [LockedLane<E::Model>], is_full: bool, error: &str) {
         let is_running = self.pipeline.driver == Driver::Run;
         let mut splitter = self.pipeline.state.splitter.lock();
