@@ -14,6 +14,7 @@ mod dashboard_warnings;
 mod error;
 mod feed;
 mod fixtures;
+mod hidden_tables;
 mod install;
 mod migration;
 mod migration_lists;

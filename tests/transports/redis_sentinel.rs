@@ -9,6 +9,7 @@ use hare_seaorm::wakeup::Signals;
 use hare_seaorm::{
     OutboxDelivery, OutboxWakeup, RedisStreamsDelivery, RedisWakeup, TaskiqDelivery,
 };
+use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::within;
 use redis::Value;
 use sea_orm::DatabaseConnection;
@@ -104,7 +105,7 @@ async fn deliveries_and_the_wakeup_follow_a_sentinel_failover() {
     until_reply(&primary, "PUBSUB NUMSUB hare_outbox", "int(1)").await;
 
     let old_address = format!("127.0.0.1:{}", primary.port);
-    assert!(logs::containing(&old_address).is_empty());
+    assert!(logs::containing("hare.redis_failed_over").is_empty());
 
     // Without this setting from the manual, the old primary would accept writes and lose them.
     let _: String = primary.query("CONFIG SET min-replicas-to-write 1").await;
@@ -116,7 +117,8 @@ async fn deliveries_and_the_wakeup_follow_a_sentinel_failover() {
     for length in LENGTHS {
         assert_eq!(replica.query::<usize>(length).await, 2, "{length}");
     }
-    let warnings = logs::containing(&old_address);
+    let warnings = logs::containing("hare.redis_failed_over");
+    assert!(warnings[0].contains(&old_address), "{warnings:?}");
     assert!(warnings[0].contains("may have lost events"), "{warnings:?}");
 
     // Sentinel would close the subscription itself, but only after ten seconds.
@@ -137,4 +139,41 @@ async fn deliveries_and_the_wakeup_follow_a_sentinel_failover() {
         }
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_primary_that_accepts_writes_without_replicas_is_reported_once() {
+    const WARNING: &str = "hare.redis_failover_unsafe";
+    logs::listen();
+    let (primary, _replica, sentinel) = monitored_pair().await;
+    let delivery_as = |login: &str| {
+        RedisStreamsDelivery::new(format!(
+            "redis+sentinel://{login}127.0.0.1:{}/shop\
+             ?sentinel_username=watcher&sentinel_password=s3%2Fcret",
+            sentinel.port
+        ))
+    };
+    let sent = event("a", &1);
+
+    let _: String = primary.query("CONFIG SET min-replicas-to-write 1").await;
+    within(delivery_as("").deliver(&sent)).await.unwrap();
+    until_reply(&primary, "INFO commandstats", "cmdstat_config|get").await;
+
+    let _: String = primary.query("CONFIG SET min-replicas-to-write 0").await;
+    let user = "ACL SETUSER app on >pw ~* +@all -config";
+    let _: String = primary.query(user).await;
+    within(delivery_as("app:pw@").deliver(&sent)).await.unwrap();
+    until_reply(&primary, "ACL LOG", "config").await;
+    assert_eq!(logs::containing(WARNING), [""; 0]);
+
+    let delivery: &dyn OutboxDelivery = &delivery_as("");
+    for _ in 0..2 {
+        within(delivery.deliver(&sent)).await.unwrap();
+        delivery.close().await.unwrap();
+        eventually(async || !logs::containing(WARNING).is_empty()).await;
+    }
+    let warnings = logs::containing(WARNING);
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
+    let address = format!("127.0.0.1:{}", primary.port);
+    assert!(warnings[0].contains(&address), "{warnings:?}");
 }

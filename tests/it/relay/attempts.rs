@@ -9,6 +9,7 @@ use hare_seaorm::testing::TestClock;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 use super::bench::{MINUTE, relay, relay_with_clock, row, write};
+use super::logs;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -123,4 +124,21 @@ async fn a_relay_records_attempts_once_their_table_exists(t: TestDb) {
         clock.advance(10 * MINUTE);
     }
     assert_eq!(t.count("hare_attempt").await, 1);
+}
+
+#[on_backends(sqlite)]
+async fn a_failure_to_record_an_attempt_is_logged(t: TestDb) {
+    logs::listen();
+    t.execute(
+        "CREATE TRIGGER refuse BEFORE INSERT ON hare_attempt \
+         BEGIN SELECT RAISE(ABORT, 'no room for attempts'); END",
+    )
+    .await;
+    write(&t, "mail.sent", None).await;
+    let receiver = MemoryDelivery::new();
+    receiver.fail_next(1);
+    assert_eq!(relay(&t.db, receiver).flush(10).await.unwrap().failed, 1);
+    let lines = logs::about(&"no room for attempts");
+    let names = Vec::from_iter(lines.iter().map(|line| line.name));
+    assert_eq!(names, ["hare.statement_failed"]);
 }

@@ -8,8 +8,10 @@ use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::relay::ReceiverState;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, OutboxRelay, Start, Subscription};
-use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, unique_name, within};
-use sea_orm::{ConnectionTrait, DatabaseConnection};
+use hare_seaorm_tests::{
+    Backend, Private, Server, TestDb, on_backends, on_every_backend, unique_name, within,
+};
+use sea_orm::{ConnectionTrait, Database, DatabaseConnection};
 
 use super::fixtures::{
     admin, clean_up, empty_relay, flush, health_of, relay_for, status_of, taken, taken_by_key,
@@ -66,6 +68,27 @@ async fn a_copy_reads_no_events_from_a_read_only_server(t: TestDb) {
             .await,
         1
     );
+}
+
+/// An Aurora reader has `innodb_read_only`, but not necessarily `read_only`.
+#[on_backends(mariadb)]
+async fn a_copy_reads_no_events_from_a_server_with_innodb_read_only(backend: Private) {
+    let mut server = Server::start(backend).await;
+    let db = Database::connect(server.url()).await.unwrap();
+    hare_seaorm_migration::install(&db).await.unwrap();
+    let creator = OutboxAdmin::new(db.clone());
+    creator.create_subscription("mail").await.unwrap();
+    let copy = r#"{"topics":["*"],"due_after_us":0,"position":null,"needs_all_rows":true}"#;
+    let interrupt = format!("UPDATE hare_subscription SET pending_copy = '{copy}'");
+    db.execute_unprepared(&interrupt).await.unwrap();
+    db.close().await.unwrap();
+
+    server.stop();
+    server.add_setting("--innodb-read-only=ON");
+    server.start_again().await;
+    let admin = OutboxAdmin::new(Database::connect(server.url()).await.unwrap());
+    let error = admin.create_subscription("mail").await.unwrap_err();
+    assert!(error.to_string().contains("may lack events"), "{error}");
 }
 
 /// A trigger undoes the last page once, as a failover does that keeps the relay's lease.

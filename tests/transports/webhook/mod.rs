@@ -84,6 +84,33 @@ async fn an_allow_list_must_name_the_ordering_key() {
     }
 }
 
+#[tokio::test]
+async fn the_list_of_an_enclosing_receiver_must_name_the_ordering_key() {
+    const HEADER: &str = "hare-outbox-ordering-key";
+    let receiver = Receiver::new().await;
+    let plain = WebhookDelivery::new(receiver.url("/"));
+    let unlisted = plain.clone().forward_headers(["traceparent"]);
+    let prefixed = plain.clone().header_prefix("x-");
+    let mut sent = event("a", &1);
+    sent.ordering_key = Some("ada".to_owned());
+    for (webhook, listed, header, key) in [
+        (&plain, "traceparent", HEADER, None),
+        (&plain, HEADER, HEADER, Some("ada")),
+        (&unlisted, HEADER, HEADER, None),
+        (&prefixed, "traceparent", "x-ordering-key", None),
+        (&prefixed, "x-ordering-key", "x-ordering-key", Some("ada")),
+    ] {
+        let router = hare_seaorm::TopicRouter::new().default_route(webhook.clone());
+        let outer = hare_seaorm::Receiver::new("partner", router).forward_headers([listed]);
+        within(outer.deliver(&sent)).await.unwrap();
+        assert_eq!(receiver.next().await.event.header(header), key);
+        let limits = BatchLimits::new(1, Duration::from_secs(30));
+        let results = within(outer.deliver_batch(std::slice::from_ref(&sent), limits)).await;
+        assert!(results.iter().all(Result::is_ok), "{results:?}");
+        assert_eq!(receiver.next().await.event.header(header), key);
+    }
+}
+
 fn with_headers(headers: serde_json::Value) -> outbox::Model {
     let mut event = event("shop.order.placed", &json!({"id": 7}));
     event.headers = JsonText::of(&headers).unwrap();
@@ -553,4 +580,23 @@ async fn forwarding_headers_to_customers_without_an_allow_list_is_reported_once(
         matches!(&lines[..], [line] if line.contains("actor") && !line.contains("hidden")),
         "{lines:?}"
     );
+}
+
+#[tokio::test]
+async fn sending_the_ordering_key_to_customers_without_an_allow_list_is_reported() {
+    crate::logs::listen();
+    let receiver = Receiver::new().await;
+    let target = Target::new(receiver.url("/"));
+    let customers = WebhookDelivery::with_target(move |_: outbox::Model| {
+        std::future::ready(Ok::<_, std::io::Error>(target.clone()))
+    });
+    let mut sent = event("a", &1);
+    sent.ordering_key = Some("customer:ada@example.com".to_owned());
+    let limits = BatchLimits::new(1, Duration::from_secs(30));
+    let results = within(customers.deliver_batch(&[sent], limits)).await;
+    assert!(results.iter().all(Result::is_ok), "{results:?}");
+    let lines = crate::logs::containing("hare.headers_forwarded");
+    assert_eq!(lines.len(), 1, "{lines:?}");
+    assert!(lines[0].contains("hare-outbox-ordering-key"), "{lines:?}");
+    assert!(!lines[0].contains("ada@"), "{lines:?}");
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use hare_seaorm::delivery::webhook::{Target, Url};
-use hare_seaorm::{OutboxMessage, OutboxRelay, WebhookDelivery, outbox};
+use hare_seaorm::{OutboxMessage, OutboxRelay, Subscription, WebhookDelivery, outbox};
 use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 use sea_orm::EntityTrait;
@@ -330,4 +330,25 @@ fn a_relay_treats_each_request_on_its_own() {
     let delivery: &dyn hare_seaorm::OutboxDelivery =
         &WebhookDelivery::new("http://127.0.0.1:1/events");
     assert!(delivery.sends_individually());
+}
+
+#[tokio::test]
+async fn the_allow_list_of_a_subscription_withholds_the_ordering_key() {
+    let t = TestDb::new(Backend::Sqlite).await;
+    let receiver = Receiver::new().await;
+    let webhook = WebhookDelivery::new(receiver.url("/"));
+    let relay = OutboxRelay::with_subscriptions(t.db.clone())
+        .subscribe(Subscription::new("partner", webhook).forward_headers(["traceparent"]));
+    relay.register_subscriptions().await.unwrap();
+    for number in [1, 2] {
+        let message = OutboxMessage::new("a", &number).unwrap();
+        let message = message.ordering_key("customer:ada@example.com");
+        outbox::enqueue(&t.db, message).await.unwrap();
+    }
+    within(relay.flush(10)).await.unwrap();
+    for body in ["1", "2"] {
+        let request = receiver.next().await;
+        assert_eq!(request.event.body, body);
+        assert!(!format!("{request:?}").contains("ada@"), "{request:?}");
+    }
 }
