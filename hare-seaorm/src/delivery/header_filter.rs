@@ -3,6 +3,9 @@
 //! Invariant: a header that the list excludes never reaches the receiver. If it cannot be removed,
 //! the event fails. Tested in `tests/it/relay/headers.rs` and, for each transport, with
 //! `tests/transports/headers.rs`.
+//!
+//! A `Receiver` cannot remove the ordering key from an event, because its delivery orders by it.
+//! It passes its list on in a task-local instead, and a webhook applies that to the key's header.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -10,6 +13,7 @@ use std::str::FromStr;
 
 use sea_orm::EntityTrait;
 use serde_json::value::RawValue;
+use tokio::task::futures::TaskLocalFuture;
 
 use super::DeliveryError;
 use crate::event::abbreviate;
@@ -26,6 +30,11 @@ pub(super) const LIBRARY_PREFIX: &str = "hare-outbox-";
 pub(crate) struct HeaderFilter {
     /// `None` allows every header.
     allowed: Option<Vec<String>>,
+}
+
+tokio::task_local! {
+    /// The list of the `Receiver` whose delivery is running.
+    static ENCLOSING: HeaderFilter;
 }
 
 impl HeaderFilter {
@@ -49,6 +58,21 @@ impl HeaderFilter {
     pub(super) fn lists(&self, name: &str) -> bool {
         let is_listed = |other: &String| other.eq_ignore_ascii_case(name);
         (self.allowed.as_ref()).is_none_or(|allowed| allowed.iter().any(is_listed))
+    }
+
+    /// Runs `call` with this filter as the [enclosing one](Self::and_enclosing).
+    pub(super) fn enclose<F: Future>(&self, call: F) -> TaskLocalFuture<Self, F> {
+        ENCLOSING.scope(self.and_enclosing(), call)
+    }
+
+    /// Returns a filter that lists only the names that an enclosing `Receiver` lists too.
+    pub(super) fn and_enclosing(&self) -> Self {
+        let mut both = ENCLOSING.try_with(Self::clone).unwrap_or_default();
+        match &mut both.allowed {
+            Some(names) => names.retain(|name| self.lists(name)),
+            None => both.clone_from(self),
+        }
+        both
     }
 
     /// Returns one message for each invalid name in the list.

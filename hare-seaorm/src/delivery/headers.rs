@@ -39,7 +39,8 @@ pub(crate) type Header = (String, String);
 /// - A name must match in full, ignoring ASCII case. It is compared with the event's header before
 ///   the transport encodes that.
 /// - The library's headers are always sent, and so is any header that starts with `hare-outbox-`.
-///   The exception is the list of a `WebhookDelivery`, which must name the ordering key's header.
+///   The exception is the ordering key of a `WebhookDelivery`. Its own list and that of an
+///   enclosing `Receiver` or `Subscription` each withhold the key unless they name its header.
 /// - The [cause](crate::relay::CAUSE_ID_HEADER) and its depth are sent only if they are listed.
 /// - An empty list, such as `Vec::<String>::new()`, sends no other header of the event.
 /// - A second call replaces the list.

@@ -30,9 +30,6 @@ pub struct BatchLimits {
     /// before it is cancelled.
     pub(super) grace: Duration,
     pub(super) stop: StopSignal,
-    /// Whether an enclosing `Receiver` has applied its `forward_headers` to the events.
-    #[cfg(feature = "webhook")]
-    pub(super) has_header_allow_list: bool,
     /// The relay's next batch waits until all clones of this permit are dropped. `None` if no other
     /// batch waits for this batch.
     pub(super) permit: Option<BatchPermit>,
@@ -81,8 +78,6 @@ impl BatchLimits {
             timeout,
             grace: Duration::from_secs(1),
             stop: StopSignal::default(),
-            #[cfg(feature = "webhook")]
-            has_header_allow_list: false,
             permit: None,
             pool_permits: Vec::new(),
             control: None,
@@ -97,12 +92,6 @@ impl BatchLimits {
     /// lose the results of its other deliveries.
     pub(super) fn for_nested_call(mut self) -> Self {
         self.grace /= 2;
-        self
-    }
-
-    #[cfg(feature = "webhook")]
-    pub(super) fn with_header_allow_list(mut self) -> Self {
-        self.has_header_allow_list = true;
         self
     }
 

@@ -209,6 +209,10 @@ impl<M: OutboxEvent> Receiver<M> {
     /// If the delivery has its own `forward_headers`, a header is sent only if both lists allow it.
     /// An event fails if its stored headers are not a JSON object.
     ///
+    /// A `WebhookDelivery` sends the ordering key only if the list names its header,
+    /// `hare-outbox-ordering-key`. If your delivery calls a webhook in a task that it spawns, give
+    /// that webhook its own list. Brokers always get the key, because consumers order by it.
+    ///
     /// # Headers that the delivery needs
     ///
     /// No code inside the delivery sees a removed header. If a webhook's `with_target` function
@@ -375,7 +379,9 @@ fn range_problem<T: PartialOrd + Debug>(
 impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
         let event = self.header_filter.apply_to_event(event)?;
-        self.delivery.deliver(&event).await
+        // A delivery can do work before it returns its future.
+        let sending = async { self.delivery.deliver(&event).await };
+        self.header_filter.enclose(sending).await
     }
 
     async fn deliver_batch(
@@ -386,9 +392,8 @@ impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
         if self.header_filter.allows_all() {
             return self.delivery.deliver_batch(events, limits).await;
         }
-        #[cfg(feature = "webhook")]
-        let limits = limits.with_header_allow_list();
-        self.deliver_filtered(events, limits).await
+        let sending = self.deliver_filtered(events, limits);
+        self.header_filter.enclose(sending).await
     }
 
     fn keeps_key_order(&self) -> bool {

@@ -106,8 +106,9 @@ const MAX_LOGGED_HEADERS: usize = 20;
 ///
 /// Each request has the [event's headers](super::HeaderNames) and `content-type: application/json`.
 /// If the payload is a CloudEvent, the content type is `application/cloudevents+json`. Use
-/// [`forward_headers`](Self::forward_headers) to keep internal headers from the receiver. With a
-/// target per event and no such list, the delivery logs `hare.headers_forwarded` once.
+/// [`forward_headers`](Self::forward_headers) to keep internal headers and the ordering key from
+/// the receiver. With a target per event and no such list, the delivery logs
+/// `hare.headers_forwarded` once.
 ///
 /// If several headers have the same name, ignoring case, only one is sent. The event's header takes
 /// precedence over the target's, and the target's over the delivery's. None of them can override
@@ -236,18 +237,21 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         self.update_options(update)
     }
 
-    /// Warns once if the application's headers go to per-event targets without an allow-list. Such
-    /// targets usually belong to third parties.
-    fn warn_of_forwarded_headers(&self, events: &[M], limits: &BatchLimits) {
+    /// Warns once if the application's headers or an ordering key go to per-event targets without
+    /// an allow-list. Such targets usually belong to third parties.
+    fn warn_of_forwarded_headers(&self, events: &[M]) {
+        let names = &self.options.request.header_names;
         if !self.has_target_per_event()
-            || limits.has_header_allow_list
-            || !self.options.request.header_names.filter.allows_all()
             || self.state.headers_warning.is_closed()
+            || !names.filter.and_enclosing().allows_all()
         {
             return;
         }
+        let key_header = events
+            .iter()
+            .find_map(|event| names.ordering_key_header(event));
         let harmless = HeaderFilter::only(["traceparent", "tracestate"]);
-        let headers: Vec<String> = events
+        let own_names = events
             .iter()
             // Invalid headers fail the event when its request is built.
             .flat_map(|event| {
@@ -255,7 +259,11 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
                     .unwrap_or_default()
                     .into_keys()
             })
-            .filter(|name| !harmless.allows(name))
+            .filter(|name| !harmless.allows(name));
+        let headers: Vec<String> = key_header
+            .into_iter()
+            .map(|(name, _)| name)
+            .chain(own_names)
             .map(|name| abbreviate(&name))
             .unique()
             .take(MAX_LOGGED_HEADERS)
@@ -264,8 +272,8 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             tracing::warn!(
                 name: "hare.headers_forwarded",
                 ?headers,
-                "a webhook sends all event headers to per-event targets: list those that the \
-                 receivers may see with `forward_headers`"
+                "a webhook sends all event headers and the ordering key to per-event targets: list \
+                 the headers that the receivers may see with `forward_headers`"
             );
         }
     }
@@ -496,7 +504,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
         events: &[M],
         limits: BatchLimits,
     ) -> Vec<Result<Receipt, DeliveryError>> {
-        self.warn_of_forwarded_headers(events, &limits);
+        self.warn_of_forwarded_headers(events);
         // The relay's next batch waits until every clone of the permit is dropped, and this copy of
         // the limits lives until the last response.
         let mut event_limits = limits.clone();

@@ -74,7 +74,8 @@ impl RequestOptions {
         let (event_headers, ordering_key) = self.header_names.headers_and_ordering_key(event)?;
         // A list says what a third party may see, and the key can have a value that the payload
         // omits.
-        let ordering_key = ordering_key.filter(|(name, _)| self.header_names.filter.lists(name));
+        let filter = &self.header_names.filter;
+        let ordering_key = ordering_key.filter(|(name, _)| filter.and_enclosing().lists(name));
         let event_headers = event_headers
             .into_iter()
             .chain(ordering_key)

@@ -170,7 +170,8 @@ impl<M: OutboxEvent> Subscription<M> {
     }
 
     /// Passes only the listed headers and `hare-outbox-*` to the delivery, like
-    /// [`Receiver::forward_headers`]. By default, it gets all headers.
+    /// [`Receiver::forward_headers`]. By default, it gets all headers. A webhook sends the ordering
+    /// key only if the list names `hare-outbox-ordering-key`.
     #[doc(alias = "allow-list")]
     pub fn forward_headers(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.receiver = self.receiver.forward_headers(names);
