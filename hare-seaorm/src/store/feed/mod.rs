@@ -257,16 +257,6 @@ impl Store {
             .await
     }
 
-    /// Returns true on a PostgreSQL standby, and on a MariaDB or MySQL server with `read_only` or
-    /// `innodb_read_only`. The latter identifies an Aurora reader:
-    /// <https://repost.aws/knowledge-center/aurora-mysql-db-cluser-read-only-error>.
-    pub(crate) async fn is_replica(&self) -> Result<bool, Error> {
-        match replica_statement(&self.names) {
-            Some(statement) => self.exists("checking for a replica", statement).await,
-            None => Ok(false),
-        }
-    }
-
     /// Runs `statement`. On MySQL it sets the isolation level for both visibilities, because the
     /// session's default could be READ UNCOMMITTED.
     pub(super) async fn visible_rows(
@@ -457,20 +447,6 @@ fn committed_statement(names: &TableNames, ids: &[i64]) -> Statement {
     )
 }
 
-/// Builds a query that returns a row on a replica. SQLite has none.
-fn replica_statement(names: &TableNames) -> Option<Statement> {
-    let template = match names.backend {
-        DbBackend::Postgres => "SELECT 1 AS one WHERE pg_is_in_recovery()",
-        // Compare as text, which works whether the server reports a number or a name.
-        DbBackend::MySql => {
-            "SELECT 1 AS one FROM DUAL WHERE CAST(@@read_only AS CHAR) NOT IN ('0', 'OFF')\
-             \n  OR CAST(@@innodb_read_only AS CHAR) NOT IN ('0', 'OFF')"
-        }
-        _ => return None,
-    };
-    Some(statement!(names, template))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -501,7 +477,6 @@ mod tests {
             ]),
             _ => {}
         }
-        statements.extend(replica_statement(names));
         statements
     }
 

@@ -9,6 +9,13 @@ use sea_orm::{ConnectionTrait, DbBackend, QueryResult, Statement};
 use super::{Store, reconnect_to_primary, with_label};
 use crate::error::Error;
 
+/// Returns a row on a read-only MariaDB or MySQL server
+/// (<https://dev.mysql.com/doc/refman/8.4/en/server-system-variables.html#sysvar_read_only>).
+/// It compares text, because MariaDB 12 reports a name such as `ON`, which is 0 as a number.
+const MYSQL_READ_ONLY: &str = "SELECT 1 AS one FROM DUAL \
+    WHERE CAST(@@read_only AS CHAR) NOT IN ('0', 'OFF')\
+    \n  OR CAST(@@innodb_read_only AS CHAR) NOT IN ('0', 'OFF')";
+
 impl Store {
     /// Returns a copy whose queries fail with [`Error::Retryable`] on a read-only server. Each
     /// query then takes a transaction and one more statement, except on SQLite.
@@ -16,6 +23,16 @@ impl Store {
         Self {
             requires_primary: self.backend() != DbBackend::Sqlite,
             ..self.clone()
+        }
+    }
+
+    /// Returns true on a PostgreSQL standby, and on a MariaDB or MySQL server with `read_only` or
+    /// `innodb_read_only`. The latter identifies an Aurora reader:
+    /// <https://repost.aws/knowledge-center/aurora-mysql-db-cluser-read-only-error>.
+    pub(crate) async fn is_replica(&self) -> Result<bool, Error> {
+        match replica_statement(self.backend()) {
+            Some(statement) => self.exists("checking for a replica", statement).await,
+            None => Ok(false),
         }
     }
 
@@ -51,12 +68,22 @@ impl Store {
 /// Builds a query that returns a row if the server is read-only. It needs no privilege.
 fn read_only_statement(backend: DbBackend) -> Statement {
     let sql = match backend {
-        // <https://dev.mysql.com/doc/refman/8.4/en/server-system-variables.html#sysvar_read_only>
-        DbBackend::MySql => "SELECT 1 FROM DUAL WHERE @@global.read_only",
+        DbBackend::MySql => MYSQL_READ_ONLY,
         // A standby also sets it: <https://www.postgresql.org/docs/current/hot-standby.html>
         _ => "SELECT 1 WHERE pg_catalog.current_setting('transaction_read_only') = 'on'",
     };
     Statement::from_string(backend, sql)
+}
+
+/// Builds a query that returns a row on a replica. SQLite has none. A read-only session on a
+/// PostgreSQL primary does not count, because it still sees the writers' transactions.
+fn replica_statement(backend: DbBackend) -> Option<Statement> {
+    let sql = match backend {
+        DbBackend::Postgres => "SELECT 1 AS one WHERE pg_is_in_recovery()",
+        DbBackend::MySql => MYSQL_READ_ONLY,
+        _ => return None,
+    };
+    Some(Statement::from_string(backend, sql))
 }
 
 #[cfg(test)]
@@ -65,7 +92,11 @@ mod tests {
     use crate::store::sql::table::tests::sql_of;
 
     fn probe(backend: DbBackend) -> String {
-        sql_of(backend, |names| vec![read_only_statement(names.backend)])
+        sql_of(backend, |names| {
+            let mut statements = vec![read_only_statement(names.backend)];
+            statements.extend(replica_statement(names.backend));
+            statements
+        })
     }
 
     #[test]
