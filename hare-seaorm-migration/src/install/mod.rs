@@ -4,6 +4,7 @@
 //! an early migration recreates an index that a later one drops, and an older release does not know
 //! the later one. Tested in `tests/it/install.rs`.
 
+mod hidden_tables;
 mod lock;
 mod records;
 
@@ -35,7 +36,13 @@ use crate::recommended_migrations;
 ///
 /// Several processes can call it at the same time. They wait for each other on a database lock, and
 /// each needs only one connection. On SQLite, `busy_timeout` limits the wait. On MariaDB and MySQL,
-/// the lock covers one server, so connect all processes to the same node of a cluster.
+/// the lock covers one server, so connect all processes to the same node of a cluster. Percona
+/// XtraDB Cluster denies the lock if its
+/// [`pxc_strict_mode`](https://docs.percona.com/percona-xtradb-cluster/8.4/strict-mode.html) is
+/// `ENFORCING`.
+///
+/// On PostgreSQL, it creates the tables in the first schema of the `search_path`. If they hide
+/// tables of a later schema that have been written to, it logs the warning `hare.tables_hidden`.
 ///
 /// # Errors
 ///
@@ -67,6 +74,7 @@ pub async fn install(db: &DatabaseConnection) -> Result<(), DbErr> {
 async fn apply_pending(db: &DatabaseConnection) -> Result<(), DbErr> {
     let manager = SchemaManager::new(db);
     let mut pending = recommended_migrations();
+    let total = pending.len();
     // A `Migrator`'s records count too, because the application may have changed the result of a
     // migration since, for example with `OutboxTable::index_topic`.
     for table in [records::TABLE, records::MIGRATOR_TABLE] {
@@ -75,6 +83,10 @@ async fn apply_pending(db: &DatabaseConnection) -> Result<(), DbErr> {
         if pending.is_empty() {
             break;
         }
+    }
+    // With a schema per tenant, hiding is intended, so later starts and upgrades do not warn again.
+    if pending.len() == total {
+        hidden_tables::warn(db).await;
     }
     for migration in pending {
         apply(db, migration.as_ref()).await?;

@@ -95,6 +95,8 @@ use crate::store::sql::layout::NeededIndex;
 /// - An outbox table lacks an index, or is one format ahead of this version of the library.
 /// - A column's type or collation does not preserve keys, payloads or times.
 /// - Another of the library's tables lacks a default.
+/// - PostgreSQL's `search_path` hides an outbox or `hare_delivery` that has due events, and from
+///   which no relay has delivered in the last minute.
 /// - An outbox's sequence cycles, or `auto_increment_increment` suggests several writing nodes.
 /// - A stored subscription has a topic that looks misspelled.
 /// - Row-level security hides the library's rows from this role.

@@ -281,7 +281,8 @@ impl Cursor {
 /// Warns if the database can allocate a sequence that a reader has already passed.
 async fn log_sequence_problems(store: &Store) {
     // The check is advisory, as in a relay. The next read reports an unavailable database.
-    for problem in store.inspect_sequence().await.unwrap_or_default().problems {
+    let findings = store.ok_or_log(store.inspect_sequence().await);
+    for problem in findings.unwrap_or_default().problems {
         tracing::warn!(
             name: "hare.sequence_misconfigured",
             outbox = store.outbox(), %problem,

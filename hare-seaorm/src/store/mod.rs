@@ -65,6 +65,7 @@ pub(crate) mod feed;
 pub(crate) mod history;
 pub(crate) mod inspect;
 pub(crate) mod operate;
+mod optional;
 pub(crate) mod queue;
 pub(crate) mod row_security;
 pub(crate) mod run;

@@ -17,7 +17,7 @@ use crate::capture::data::any_outbox::{AnyOutbox, column_names};
 use crate::capture::data::table_name::TableName;
 use crate::error::migration_hint;
 use crate::outbox;
-use crate::store::check::{citus, format, sequence};
+use crate::store::check::{citus, format, hidden, sequence};
 use crate::store::row_security::{self, Finding};
 use crate::store::sql::layout::{NeededIndex, PARTIAL_LANE_COLUMNS, needed_indexes};
 
@@ -80,6 +80,7 @@ impl Checker<'_> {
         self.check_column_definitions(table, &indexes).await?;
         self.check_sequence(table).await?;
         self.check_policies(table).await?;
+        self.check_hidden_tables(table).await?;
         // On PostgreSQL, a query on a missing column would abort the caller's transaction.
         if is_complete {
             self.check_deploys(table, entities).await;
@@ -110,6 +111,7 @@ impl Checker<'_> {
         self.check_sibling_defaults(&[table]).await?;
         self.check_sequence(table).await?;
         self.check_policies(table).await?;
+        self.check_hidden_tables(table).await?;
         let backend = self.conn.backend();
         let has_unique_key = indexes
             .iter()
@@ -228,6 +230,21 @@ impl Checker<'_> {
             match finding {
                 Finding::Warning(warning) => self.report.add_warning(warning),
                 Finding::Note(note) => self.report.add_note(note),
+            }
+        }
+        Ok(())
+    }
+
+    /// Warns if the table hides another with pending events. No relay delivers those of a history.
+    async fn check_hidden_tables(&mut self, table: &TableName) -> Result<(), DbErr> {
+        if table.is_history() {
+            return Ok(());
+        }
+        let names = self.names_of(table);
+        for warning in hidden::warnings(self.conn, &names).await? {
+            // All outboxes of a schema share `hare_delivery`.
+            if !self.report.warnings().contains(&warning) {
+                self.report.add_warning(warning);
             }
         }
         Ok(())

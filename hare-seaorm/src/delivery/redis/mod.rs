@@ -97,7 +97,8 @@ use crate::outbox::OutboxEvent;
 /// takes about ten seconds after `SENTINEL FAILOVER`, and longer in a network partition. To limit
 /// the loss, set
 /// [`min-replicas-to-write`](https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/#consistency-under-partitions)
-/// on every server.
+/// on every server. With a Sentinel URL, the delivery logs `hare.redis_failover_unsafe` if that
+/// setting is 0 on the primary. The check is skipped if the user may not run `CONFIG GET`.
 ///
 /// # Redis Cluster
 ///

@@ -39,8 +39,9 @@ pub(in crate::relay) async fn log_startup_notices(
     outbox: TypeId,
     table: TableName,
 ) {
+    let store = &context.store;
     // If the database is unavailable, the first poll reports that without further delay.
-    if let Ok(held) = context.store.leases_by_relay(&context.topics).await {
+    if let Some(held) = store.ok_or_log(store.leases_by_relay(&context.topics).await) {
         log_leases(context, &held);
         log_sequence_findings(context).await;
         log_database_findings(context).await;
@@ -77,6 +78,7 @@ pub(in crate::relay) async fn warn_of_topics(
         return;
     }
     let recent = Survey::Store(&context.store).recent_topics().await;
+    let recent = context.store.ok_or_log(recent);
     for problem in mistakes(&known.accepting(recent.unwrap_or_default().into_keys())) {
         tracing::warn!(
             name: "hare.topic_mismatch",
@@ -102,10 +104,11 @@ pub(in crate::relay) fn warn_of_rules(context: &RunContext, problems: Vec<String
 /// Warns about a sequence that reorders events. The relay delivers regardless: events are
 /// numbered when they are written, so holding them back would not restore their order.
 async fn log_sequence_findings(context: &RunContext) {
-    let Ok(findings) = context.store.inspect_sequence().await else {
+    let store = &context.store;
+    let Some(findings) = store.ok_or_log(store.inspect_sequence().await) else {
         return;
     };
-    let outbox = context.store.outbox();
+    let outbox = store.outbox();
     for problem in findings.problems.iter().chain(&findings.warnings) {
         tracing::warn!(
             name: "hare.sequence_misconfigured", target: "hare_seaorm::relay::notices",
@@ -115,10 +118,11 @@ async fn log_sequence_findings(context: &RunContext) {
     }
 }
 
-/// Warns about an untested engine, and about a setup of Citus that can lose or reorder events.
+/// Warns about an untested engine, a hidden outbox, and a setup of Citus that can lose or reorder
+/// events.
 async fn log_database_findings(context: &RunContext) {
     let store = &context.store;
-    let findings = store.database_warnings().await;
+    let findings = store.ok_or_log(store.database_warnings().await);
     for problem in findings.unwrap_or_default() {
         tracing::warn!(
             name: "hare.database_unsafe", target: "hare_seaorm::relay::notices",
@@ -147,7 +151,8 @@ async fn log_trigger_findings(context: &RunContext, outbox: TypeId) {
         queries.push(async move { status::findings(Conn::new(&db), entity).await }.boxed());
     }
     for query in queries {
-        let Ok(findings) = store.run("reading capture triggers", query).await else {
+        let findings = store.run("reading capture triggers", query).await;
+        let Some(findings) = store.ok_or_log(findings) else {
             return;
         };
         for problem in findings {
@@ -195,14 +200,12 @@ pub(in crate::relay) async fn warn_of_growth(context: &RunContext) -> Infallible
     let mut next = clock.monotonic() + Duration::from_secs(60).mul_f64(rand::random());
     loop {
         clock.wait_until(next).await;
-        if matches!(
-            context
-                .store
-                .for_background()
-                .has_published_at_least(&context.topics, GROWTH_WARNING_THRESHOLD)
-                .await,
-            Ok(true)
-        ) {
+        let has_grown = context
+            .store
+            .for_background()
+            .has_published_at_least(&context.topics, GROWTH_WARNING_THRESHOLD)
+            .await;
+        if context.store.ok_or_log(has_grown) == Some(true) {
             let outbox = context.store.outbox();
             tracing::warn!(
                 name: "hare.outbox_grows", target: "hare_seaorm::relay::notices",

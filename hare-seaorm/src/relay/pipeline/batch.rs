@@ -129,7 +129,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         );
         if kind != BatchKind::Isolated {
             // If this fails, the leases expire.
-            drop(self.queue.release_keeping_count(token, sequences).await);
+            store.ok_or_log(self.queue.release_keeping_count(token, sequences).await);
         }
     }
 
@@ -397,7 +397,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         // Release them at once, so that they are not held while other events are delivered.
         leases.forget(&suspects);
         let releasing = self.queue.release_keeping_count(batch.token, &suspects);
-        if releasing.await.is_err() {
+        if self.queue.store.ok_or_log(releasing.await).is_none() {
             outcomes.released.extend(suspects);
         }
     }

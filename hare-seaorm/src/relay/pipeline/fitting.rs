@@ -112,7 +112,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             }
         }
         // If this fails, the leases expire.
-        drop(self.queue.release(batch.token, &sequences).await);
+        store.ok_or_log(self.queue.release(batch.token, &sequences).await);
         self.planner().rewind(0);
         Err(error)
     }

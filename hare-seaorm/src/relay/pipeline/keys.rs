@@ -27,7 +27,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
 
     /// Unparks the next events of `keys`, and returns whether any was parked.
     pub(super) async fn unpark_keys(&self, keys: &[String]) -> bool {
-        self.queue.store.unpark_heads(keys).await.unwrap_or(false)
+        let store = &self.queue.store;
+        store.ok_or_log(store.unpark_heads(keys).await) == Some(true)
     }
 
     /// Unparks the next events of `keys`, and wakes the other pipelines that deliver them.
@@ -37,8 +38,9 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             return;
         }
         let demand = &self.queue.demand;
+        let store = &self.queue.store;
         // Without the heads, every pipeline has to look for itself.
-        let Ok(heads) = self.queue.store.heads_of_keys(keys).await else {
+        let Some(heads) = store.ok_or_log(store.heads_of_keys(keys).await) else {
             return demand.wake_all();
         };
         for head in heads {

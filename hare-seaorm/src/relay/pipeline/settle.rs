@@ -410,22 +410,18 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         }
     }
 
-    /// Writes failed attempts to `hare_attempt`, if that table exists. An error is ignored, because
-    /// the outcomes are already recorded and each event has its `last_error`.
+    /// Writes failed attempts to `hare_attempt`, if that table exists. An error is only logged,
+    /// because the outcomes are already recorded and each event has its `last_error`.
     async fn write_attempts(&self, attempts: &[NewAttempt]) {
         let queue = self.queue;
+        let store = &queue.store;
         let has_table = &queue.context.state.has_attempts_table;
         if !attempts.is_empty()
             && (has_table.load(Ordering::Relaxed)
-                || matches!(queue.store.has_attempts_table("INSERT").await, Ok(true)))
+                || store.ok_or_log(store.has_attempts_table("INSERT").await) == Some(true))
         {
             has_table.store(true, Ordering::Relaxed);
-            drop(
-                queue
-                    .store
-                    .add_attempts(&queue.options.name, attempts)
-                    .await,
-            );
+            store.ok_or_log(store.add_attempts(&queue.options.name, attempts).await);
         }
     }
 

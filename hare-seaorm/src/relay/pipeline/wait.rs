@@ -149,7 +149,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             .store
             .next_due(self.topics, schedule.due_checked_at, horizon);
         // If the query fails, the next poll finds a scheduled event.
-        let next_due = batches.drive_during(query).await.ok();
+        let next_due = queue.store.ok_or_log(batches.drive_during(query).await);
         let has_work = next_due.is_none_or(|next_due| next_due.has_work);
         if has_work {
             let has_unparked = batches.drive_during(self.unpark_keys(&freed_keys)).await;

@@ -136,7 +136,7 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
             let renewed =
                 tokio::time::timeout(RENEWAL_INTERVAL, self.store.extend_hold(*id, HOLD_DURATION))
                     .await;
-            if !renewed.ok()?.ok()? {
+            if !self.store.ok_or_log(renewed.ok()?)? {
                 return Some(false);
             }
         }
@@ -147,7 +147,8 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
     /// [`HOLD_DURATION`].
     async fn end(self) {
         for id in self.ids {
-            let _ = self.store.end_holds(&[id], None).await;
+            let ended = self.store.end_holds(&[id], None).await;
+            self.store.ok_or_log(ended);
         }
         self.handle.wake_relays().await;
     }

@@ -228,10 +228,8 @@ fn covers(stored: &StoredSubscription, pattern: &str) -> bool {
 /// Warns if recent events of the `added` topics were published before `stored` had them.
 async fn warn_of_missed_events(store: &Store, stored: &StoredSubscription, added: &[String]) {
     let added = parse_patterns("topics", added).unwrap_or_default();
-    let mut topics = Survey::Store(store)
-        .published_topics()
-        .await
-        .unwrap_or_default();
+    let published = Survey::Store(store).published_topics().await;
+    let mut topics = store.ok_or_log(published).unwrap_or_default();
     topics.retain(|topic| !stored.matches(topic) && added.iter().any(|new| new.matches(topic)));
     if !topics.is_empty() {
         tracing::warn!(

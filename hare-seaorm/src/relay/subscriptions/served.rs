@@ -141,7 +141,7 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
         let added = self.follow(&known, Arc::new(set));
         drop(state);
         // If this fails, the monitor records them later.
-        drop(store.mark_served(&added).await);
+        store.ok_or_log(store.mark_served(&added).await);
         self.warn_of_new_topics(&known).boxed().await;
         Ok(())
     }

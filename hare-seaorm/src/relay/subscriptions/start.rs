@@ -37,7 +37,8 @@ pub(super) async fn start<E: OutboxEntity>(
     if !matches!(result, Ok(Ok(_))) {
         report_failure(served, stored);
         // If this statement fails, the lease expires.
-        drop(context.store.fail_start(stored.id, token).await);
+        let released = context.store.fail_start(stored.id, token).await;
+        context.store.ok_or_log(released);
     }
     result.unwrap_or_else(|panic| resume_unwind(panic))
 }
@@ -67,7 +68,8 @@ async fn attempt<E: OutboxEntity>(
         loop {
             tokio::time::sleep(lease / 3).await;
             // If a renewal fails, another relay may repeat a part of the work, which is harmless.
-            if let Ok(false) = store.renew_start(stored.id, token, Some(lease)).await {
+            let renewed = store.renew_start(stored.id, token, Some(lease)).await;
+            if store.ok_or_log(renewed) == Some(false) {
                 return;
             }
         }
@@ -89,7 +91,7 @@ async fn attempt<E: OutboxEntity>(
         );
     } else {
         // If this fails, the lease expires.
-        drop(store.renew_start(stored.id, token, None).await);
+        store.ok_or_log(store.renew_start(stored.id, token, None).await);
     }
     Ok(is_finished)
 }

@@ -3,6 +3,7 @@
 pub(crate) mod citus;
 pub(crate) mod engines;
 pub(crate) mod format;
+pub(crate) mod hidden;
 pub(crate) mod sample;
 pub(crate) mod sequence;
 pub(crate) mod survey;

@@ -140,7 +140,7 @@ impl Store {
             return Ok(Vec::new());
         }
         // The query scans the earlier events, and only a dispatch publishes an event early.
-        if matches!(self.has_subscription_tables().await, Ok(false)) {
+        if self.ok_or_log(self.has_subscription_tables().await) == Some(false) {
             return Ok(Vec::new());
         }
         let statement = waiting_keys_statement(&self.names, filter);

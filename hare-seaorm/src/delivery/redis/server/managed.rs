@@ -70,6 +70,14 @@ impl RedisServer {
         Self::at(client.map(Box::new).map(Address::Fixed))
     }
 
+    /// Makes a server behind Sentinel warn if a failover would lose the events that it stores.
+    pub(super) fn storing_events(mut self) -> Self {
+        if let Ok(Address::Sentinel(sentinels)) = &mut self.address {
+            sentinels.stores_events = true;
+        }
+        self
+    }
+
     fn at(address: Result<Address, String>) -> Self {
         Self {
             address,

@@ -37,7 +37,7 @@ pub(crate) enum Redis {
 
 impl Redis {
     pub(crate) fn from_url(url: &str) -> Self {
-        Self::Server(Box::new(RedisServer::from_url(url)))
+        Self::Server(Box::new(RedisServer::from_url(url).storing_events()))
     }
 
     /// Wraps the application's connection, which the library never closes.

@@ -4,13 +4,22 @@
 //! specification](https://redis.io/docs/latest/develop/reference/sentinel-clients/) requires.
 //! Tested in `tests/transports/redis_sentinel.rs`.
 
+use std::time::Duration;
+
 use parking_lot::Mutex;
 use redis::io::tcp::TcpSettings;
 use redis::sentinel::{Sentinel, SentinelNodeConnectionInfo};
-use redis::{Client, ConnectionInfo, IntoConnectionInfo, RedisConnectionInfo, TlsMode};
+use redis::{
+    AsyncConnectionConfig, Client, ConnectionInfo, IntoConnectionInfo, RedisConnectionInfo,
+    RedisResult, TlsMode,
+};
 
 use super::error::CommandError;
 use crate::delivery::tls::install_default_crypto_provider;
+use crate::logs::Chain;
+
+/// How long the check of a primary's settings may take to connect, and then to get its reply.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The Sentinels that monitor a primary, and the settings for connections to that primary.
 pub(super) struct Sentinels {
@@ -21,6 +30,8 @@ pub(super) struct Sentinels {
     is_tls: bool,
     /// The address that the last lookup has found.
     last_primary: Mutex<Option<String>>,
+    /// Whether the primary stores events. A wakeup's signals are only hints, so it can lose them.
+    pub(super) stores_events: bool,
 }
 
 impl Sentinels {
@@ -88,6 +99,7 @@ impl Sentinels {
             primary,
             is_tls,
             last_primary: Mutex::default(),
+            stores_events: false,
         })
     }
 
@@ -109,14 +121,22 @@ impl Sentinels {
             .async_master_for(&self.name, Some(&self.primary))
             .await
             .map_err(unavailable)?;
-        self.report_failover(&client.get_connection_info().addr().to_string());
+        self.report_primary(&client);
         Ok(client)
     }
 
-    /// Warns if the primary has changed, because the old one may have discarded entries.
-    fn report_failover(&self, primary: &str) {
-        let previous = self.last_primary.lock().replace(primary.to_owned());
-        if let Some(previous) = previous.filter(|previous| previous != primary) {
+    /// Checks a new primary. Warns if it replaces another, which may have discarded entries.
+    fn report_primary(&self, client: &Client) {
+        let primary = client.get_connection_info().addr().to_string();
+        let previous = self.last_primary.lock().replace(primary.clone());
+        if previous.as_ref() == Some(&primary) {
+            return;
+        }
+        if self.stores_events {
+            // With its own task and connection, the check cannot delay or fail a send.
+            tokio::spawn(warn_if_unprotected(client.clone(), primary.clone()));
+        }
+        if let Some(previous) = previous {
             tracing::warn!(
                 name: "hare.redis_failed_over", previous, primary,
                 "Redis has failed over, and may have lost events that the previous primary had \
@@ -124,6 +144,37 @@ impl Sentinels {
             );
         }
     }
+}
+
+/// Warns if `primary` would keep accepting writes after a failover has taken its replicas
+/// (<https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/#consistency-under-partitions>).
+async fn warn_if_unprotected(client: Client, primary: String) {
+    match min_replicas_to_write(&client).await {
+        Ok(0) => tracing::warn!(
+            name: "hare.redis_failover_unsafe", primary,
+            "`min-replicas-to-write` is 0, so even a planned failover loses events that Redis has \
+             acknowledged; set it to 1 on every server"
+        ),
+        Ok(_) => {}
+        // Many servers deny or rename `CONFIG`.
+        Err(error) => tracing::debug!(
+            name: "hare.server_probe_failed", error = %Chain(&error),
+            "failed to read `min-replicas-to-write`"
+        ),
+    }
+}
+
+async fn min_replicas_to_write(client: &Client) -> RedisResult<u64> {
+    let config = AsyncConnectionConfig::new()
+        .set_connection_timeout(Some(CHECK_TIMEOUT))
+        .set_response_timeout(Some(CHECK_TIMEOUT));
+    let mut connection = client
+        .get_multiplexed_async_connection_with_config(&config)
+        .await?;
+    let mut command = redis::cmd("CONFIG");
+    command.arg("GET").arg("min-replicas-to-write");
+    let (_, replicas): (String, u64) = command.query_async(&mut connection).await?;
+    Ok(replicas)
 }
 
 #[cfg(test)]
