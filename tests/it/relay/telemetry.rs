@@ -149,6 +149,131 @@ fn a_running_relay_exports_its_health_and_the_counters_that_alerts_need() {
     });
 }
 
+/// Defines a module whose `Calls` is a recorder for one version of the `metrics` crate.
+macro_rules! call_recorder {
+    ($module:ident, $metrics:ident) => {
+        mod $module {
+            use std::sync::{Arc, Mutex};
+
+            use $metrics::{Counter, CounterFn, Gauge, GaugeFn, Histogram, HistogramFn};
+            use $metrics::{Key, KeyName, Metadata, Recorder, SharedString, Unit};
+
+            /// Keeps one line for each description and each update, in order.
+            #[derive(Clone, Default)]
+            pub(super) struct Calls {
+                series: String,
+                lines: Arc<Mutex<Vec<String>>>,
+            }
+
+            impl Calls {
+                pub(super) fn lines(&self) -> Vec<String> {
+                    self.lines.lock().unwrap().clone()
+                }
+
+                fn push(&self, line: String) {
+                    self.lines.lock().unwrap().push(line);
+                }
+
+                fn handle(&self, key: &Key) -> Arc<Self> {
+                    let labels = key.labels().map(|label| (label.key(), label.value()));
+                    Arc::new(Self {
+                        series: format!("{} {:?}", key.name(), Vec::from_iter(labels)),
+                        lines: Arc::clone(&self.lines),
+                    })
+                }
+            }
+
+            impl Recorder for Calls {
+                fn describe_counter(&self, name: KeyName, unit: Option<Unit>, help: SharedString) {
+                    self.push(format!("counter {} {unit:?} {help}", name.as_str()));
+                }
+
+                fn describe_gauge(&self, name: KeyName, unit: Option<Unit>, help: SharedString) {
+                    self.push(format!("gauge {} {unit:?} {help}", name.as_str()));
+                }
+
+                fn describe_histogram(&self, key: KeyName, unit: Option<Unit>, help: SharedString) {
+                    self.push(format!("histogram {} {unit:?} {help}", key.as_str()));
+                }
+
+                fn register_counter(&self, key: &Key, _: &Metadata<'_>) -> Counter {
+                    Counter::from_arc(self.handle(key))
+                }
+
+                fn register_gauge(&self, key: &Key, _: &Metadata<'_>) -> Gauge {
+                    Gauge::from_arc(self.handle(key))
+                }
+
+                fn register_histogram(&self, key: &Key, _: &Metadata<'_>) -> Histogram {
+                    Histogram::from_arc(self.handle(key))
+                }
+            }
+
+            impl CounterFn for Calls {
+                fn increment(&self, value: u64) {
+                    self.push(format!("{} += {value}", self.series));
+                }
+
+                fn absolute(&self, value: u64) {
+                    self.push(format!("{} = {value}", self.series));
+                }
+            }
+
+            impl GaugeFn for Calls {
+                fn increment(&self, value: f64) {
+                    self.push(format!("{} += {value}", self.series));
+                }
+
+                fn decrement(&self, value: f64) {
+                    self.push(format!("{} -= {value}", self.series));
+                }
+
+                fn set(&self, value: f64) {
+                    self.push(format!("{} = {value}", self.series));
+                }
+            }
+
+            impl HistogramFn for Calls {
+                fn record(&self, value: f64) {
+                    self.push(format!("{} <- {value}", self.series));
+                }
+            }
+        }
+    };
+}
+
+call_recorder!(v0_24, metrics);
+call_recorder!(v0_25, metrics_0_25);
+
+#[tokio::test]
+async fn recorders_of_metrics_0_24_and_0_25_get_the_same_metrics_once() {
+    let (old, new) = (v0_24::Calls::default(), v0_25::Calls::default());
+    let _old_guard = metrics::set_default_local_recorder(&old);
+    let _new_guard = metrics_0_25::set_default_local_recorder(&new);
+    let count = |name: &str| {
+        let lines = old.lines();
+        lines.iter().filter(|line| line.starts_with(name)).count()
+    };
+
+    let t = TestDb::new(Backend::Sqlite).await;
+    write_keys(&t, ["a", "a", "b"]).await;
+    write(&t, "shop.refused", Some("c")).await;
+    let relay = relay(&t.db, refusing_delivery());
+    relay.poll_once().await.unwrap();
+    // Only a running relay records gauges.
+    let handle = relay.start().unwrap();
+    within(async {
+        while count("hare_outbox_pending") == 0 || count("hare_outbox_healthy") == 0 {
+            tokio::task::yield_now().await;
+        }
+    })
+    .await;
+    within(handle.stop()).await;
+
+    assert_eq!(count("hare_outbox_delivered_total"), 3);
+    assert_eq!(new.lines(), old.lines());
+}
+
 /// A span as OpenTelemetry received it.
 #[derive(Debug, Clone, Default)]
 struct SpanData {
