@@ -2,11 +2,14 @@
 //!
 //! Without the `metrics` feature, every function is a no-op. `docs/telemetry.md` is the reference
 //! for users, and the tests below keep it and the alert rules consistent with this file.
-
-use std::time::Duration;
+//!
+//! Invariant: every metric goes to both `metrics` 0.24 and 0.25, through `record!` and `describe!`.
+//! Each version has its own global recorder, and an exporter installs itself in only one of them.
+//! Tested in `tests/it/relay/telemetry.rs`.
 
 #[cfg(feature = "metrics")]
-use metrics::{Unit, counter, gauge, histogram};
+use std::sync::Arc;
+use std::time::Duration;
 
 #[cfg(feature = "metrics")]
 use super::health::ReceiverState;
@@ -113,32 +116,48 @@ const GAUGES: &[(&str, &str)] = &[
     ),
 ];
 
+/// Updates a metric in both versions of `metrics`.
+///
+/// The handle is not cached, because the application can install its recorder later.
+#[cfg(feature = "metrics")]
+macro_rules! record {
+    ($kind:ident($name:literal, $labels:expr).$update:ident($value:expr)) => {{
+        let (labels, value) = ($labels, $value);
+        metrics::$kind!($name, labels).$update(value);
+        metrics_0_25::$kind!($name, labels).$update(value);
+    }};
+}
+
+/// Describes a metric in both versions of `metrics`, with the unit that its name states.
+///
+/// The Prometheus exporter can be configured to append the unit to a name that lacks it. It never
+/// appends `Count`. Deriving the unit from the name therefore keeps the exported name unchanged.
+#[cfg(feature = "metrics")]
+macro_rules! describe {
+    ($describe:ident, $name:ident, $help:ident) => {{
+        let units = if $name.ends_with("_seconds") {
+            (metrics::Unit::Seconds, metrics_0_25::Unit::Seconds)
+        } else {
+            (metrics::Unit::Count, metrics_0_25::Unit::Count)
+        };
+        metrics::$describe!($name, units.0, $help);
+        metrics_0_25::$describe!($name, units.1, $help);
+    }};
+}
+
 /// Registers the HELP text and unit of every metric.
 ///
 /// It can be called repeatedly, which covers a recorder that is installed after the first call.
 #[cfg(feature = "metrics")]
 pub(in crate::relay) fn describe() {
     for &(name, help) in COUNTERS {
-        metrics::describe_counter!(name, unit_of(name), help);
+        describe!(describe_counter, name, help);
     }
     for &(name, help) in HISTOGRAMS {
-        metrics::describe_histogram!(name, unit_of(name), help);
+        describe!(describe_histogram, name, help);
     }
     for &(name, help) in GAUGES {
-        metrics::describe_gauge!(name, unit_of(name), help);
-    }
-}
-
-/// Returns the unit that a metric's name states.
-///
-/// The Prometheus exporter can be configured to append the unit to a name that lacks it. It never
-/// appends `Count`. Deriving the unit from the name therefore keeps the exported name unchanged.
-#[cfg(feature = "metrics")]
-fn unit_of(name: &str) -> Unit {
-    if name.ends_with("_seconds") {
-        Unit::Seconds
-    } else {
-        Unit::Count
+        describe!(describe_gauge, name, help);
     }
 }
 
@@ -153,38 +172,48 @@ pub(in crate::relay) fn record_reports(reports: &[Report], subscription: Option<
         ];
         let present = labels
             .into_iter()
-            .filter_map(|(name, value)| Some((name, value?.to_owned())));
+            .filter_map(|(name, value)| Some((name, Arc::<str>::from(value?))));
         Vec::from_iter(present)
     };
     for report in reports {
         match report {
             Report::Delivered(event) => {
                 let labels = labels(event.outbox, Some(&event.topic));
-                counter!("hare_outbox_delivered_total", &labels).increment(1);
-                histogram!("hare_outbox_delay_seconds", &labels).record(event.delay);
-                histogram!("hare_outbox_attempts", &labels).record(f64::from(event.attempts) + 1.0);
+                record!(counter("hare_outbox_delivered_total", &labels).increment(1));
+                record!(histogram("hare_outbox_delay_seconds", &labels).record(event.delay));
+                record!(
+                    histogram("hare_outbox_attempts", &labels)
+                        .record(f64::from(event.attempts) + 1.0)
+                );
             }
             Report::Failed(event) => {
                 let labels = labels(event.outbox, Some(&event.topic));
-                counter!("hare_outbox_failed_total", &labels).increment(1);
+                record!(counter("hare_outbox_failed_total", &labels).increment(1));
             }
             Report::DeadLettered(event) => {
                 let labels = labels(event.outbox, Some(&event.topic));
-                counter!("hare_outbox_dead_lettered_total", &labels).increment(1);
+                record!(counter("hare_outbox_dead_lettered_total", &labels).increment(1));
             }
             Report::Released(events) => {
-                counter!("hare_outbox_released_total", &labels(events.outbox, None))
-                    .increment(events.sequences.len() as u64);
+                record!(
+                    counter("hare_outbox_released_total", &labels(events.outbox, None))
+                        .increment(events.sequences.len() as u64)
+                );
             }
             Report::LeasesLost(events) => {
-                counter!(
-                    "hare_outbox_leases_lost_total",
-                    &labels(events.outbox, None)
-                )
-                .increment(events.sequences.len() as u64);
+                record!(
+                    counter(
+                        "hare_outbox_leases_lost_total",
+                        &labels(events.outbox, None)
+                    )
+                    .increment(events.sequences.len() as u64)
+                );
             }
             Report::PollFailed(poll) => {
-                counter!("hare_outbox_polls_failed_total", &labels(poll.outbox, None)).increment(1);
+                record!(
+                    counter("hare_outbox_polls_failed_total", &labels(poll.outbox, None))
+                        .increment(1)
+                );
             }
         }
     }
@@ -193,9 +222,9 @@ pub(in crate::relay) fn record_reports(reports: &[Report], subscription: Option<
 /// Records the duration of a claim and the number of events that it returned.
 #[cfg(feature = "metrics")]
 pub(in crate::relay) fn record_claim(outbox: &'static str, events: usize, duration: Duration) {
-    histogram!("hare_outbox_claim_seconds", "outbox" => outbox).record(duration);
+    record!(histogram("hare_outbox_claim_seconds", &[("outbox", outbox)]).record(duration));
     if events > 0 {
-        histogram!("hare_outbox_batch_size", "outbox" => outbox).record(events as f64);
+        record!(histogram("hare_outbox_batch_size", &[("outbox", outbox)]).record(events as f64));
     }
 }
 
@@ -203,9 +232,11 @@ pub(in crate::relay) fn record_claim(outbox: &'static str, events: usize, durati
 #[cfg(feature = "metrics")]
 pub(in crate::relay) fn record_backlog(outbox: &'static str, backlog: &Backlog) {
     let lag = backlog.oldest_pending_age.unwrap_or_default();
-    gauge!("hare_outbox_pending", "outbox" => outbox).set(backlog.pending as f64);
-    gauge!("hare_outbox_oldest_pending_seconds", "outbox" => outbox).set(lag);
-    gauge!("hare_outbox_dead_letters", "outbox" => outbox).set(backlog.dead_lettered as f64);
+    record!(gauge("hare_outbox_pending", &[("outbox", outbox)]).set(backlog.pending as f64));
+    record!(gauge("hare_outbox_oldest_pending_seconds", &[("outbox", outbox)]).set(lag));
+    record!(
+        gauge("hare_outbox_dead_letters", &[("outbox", outbox)]).set(backlog.dead_lettered as f64)
+    );
 }
 
 /// Records the health of a relay and the state of its receivers.
@@ -213,22 +244,22 @@ pub(in crate::relay) fn record_backlog(outbox: &'static str, backlog: &Backlog) 
 pub(in crate::relay) fn record_health(health: &RelayHealth) {
     let outbox = health.outbox;
     let flag = |is_set: bool| f64::from(u8::from(is_set));
-    gauge!("hare_outbox_healthy", "outbox" => outbox).set(flag(health.is_healthy));
+    record!(gauge("hare_outbox_healthy", &[("outbox", outbox)]).set(flag(health.is_healthy)));
     // Export these counters before their first increment. If a series first appears with a value
     // above 0, Prometheus sees no increase, and the alert misses the first incident.
-    counter!("hare_outbox_leases_lost_total", "outbox" => outbox).increment(0);
-    counter!("hare_outbox_polls_failed_total", "outbox" => outbox).increment(0);
+    record!(counter("hare_outbox_leases_lost_total", &[("outbox", outbox)]).increment(0));
+    record!(counter("hare_outbox_polls_failed_total", &[("outbox", outbox)]).increment(0));
 
     for receiver in &health.receivers {
         let labels = labels(outbox, "receiver", &receiver.name);
         let is_available = !matches!(receiver.state, ReceiverState::Unavailable);
-        gauge!("hare_outbox_receiver_available", &labels).set(flag(is_available));
-        gauge!("hare_outbox_receiver_in_flight", &labels).set(receiver.in_flight as f64);
+        record!(gauge("hare_outbox_receiver_available", &labels).set(flag(is_available)));
+        record!(gauge("hare_outbox_receiver_in_flight", &labels).set(receiver.in_flight as f64));
         // Before the first measurement, 0 would wrongly report an empty backlog.
         if let Some(pending) = receiver.pending {
             let lag = receiver.lag.unwrap_or_default();
-            gauge!("hare_outbox_receiver_pending", &labels).set(pending as f64);
-            gauge!("hare_outbox_receiver_lag_seconds", &labels).set(lag);
+            record!(gauge("hare_outbox_receiver_pending", &labels).set(pending as f64));
+            record!(gauge("hare_outbox_receiver_lag_seconds", &labels).set(lag));
         }
         if let Some(dead_letters) = receiver.dead_lettered {
             let is_unserved = receiver.state == ReceiverState::Unserved;
@@ -240,35 +271,39 @@ pub(in crate::relay) fn record_health(health: &RelayHealth) {
 #[cfg(feature = "metrics")]
 fn record_subscription(outbox: &str, name: &str, dead_letters: u64, is_unserved: bool) {
     let labels = labels(outbox, "subscription", name);
-    gauge!("hare_outbox_subscription_dead_letters", &labels).set(dead_letters as f64);
-    gauge!("hare_outbox_subscription_unserved", &labels).set(f64::from(u8::from(is_unserved)));
+    record!(gauge("hare_outbox_subscription_dead_letters", &labels).set(dead_letters as f64));
+    record!(
+        gauge("hare_outbox_subscription_unserved", &labels).set(f64::from(u8::from(is_unserved)))
+    );
     // As in `record_health`, so that the first incident is an increase.
-    counter!("hare_outbox_leases_lost_total", &labels).increment(0);
-    counter!("hare_outbox_polls_failed_total", &labels).increment(0);
+    record!(counter("hare_outbox_leases_lost_total", &labels).increment(0));
+    record!(counter("hare_outbox_polls_failed_total", &labels).increment(0));
 }
 
 /// Counts a failed attempt to start the subscription `name`.
 #[cfg(feature = "metrics")]
 pub(in crate::relay) fn record_failed_start(outbox: &str, name: &str) {
     let labels = labels(outbox, "subscription", name);
-    counter!("hare_outbox_subscription_starts_failed_total", &labels).increment(1);
+    record!(counter("hare_outbox_subscription_starts_failed_total", &labels).increment(1));
 }
 
 /// Resets the gauges of a subscription that this relay no longer reports, which ends its alerts.
 #[cfg(feature = "metrics")]
 pub(in crate::relay) fn clear_subscription(outbox: &str, name: &str) {
     let labels = labels(outbox, "receiver", name);
-    gauge!("hare_outbox_receiver_available", &labels).set(1.0);
-    gauge!("hare_outbox_receiver_in_flight", &labels).set(0.0);
-    gauge!("hare_outbox_receiver_pending", &labels).set(0.0);
-    gauge!("hare_outbox_receiver_lag_seconds", &labels).set(0.0);
+    record!(gauge("hare_outbox_receiver_available", &labels).set(1.0));
+    record!(gauge("hare_outbox_receiver_in_flight", &labels).set(0.0));
+    record!(gauge("hare_outbox_receiver_pending", &labels).set(0.0));
+    record!(gauge("hare_outbox_receiver_lag_seconds", &labels).set(0.0));
     record_subscription(outbox, name, 0, false);
 }
 
 /// Returns the `outbox` label and a second label.
+///
+/// Each update clones its labels twice, even without a recorder. An `Arc` avoids the allocations.
 #[cfg(feature = "metrics")]
-fn labels(outbox: &str, name: &'static str, value: &str) -> [(&'static str, String); 2] {
-    [("outbox", outbox.to_owned()), (name, value.to_owned())]
+fn labels(outbox: &str, name: &'static str, value: &str) -> [(&'static str, Arc<str>); 2] {
+    [("outbox", outbox.into()), (name, value.into())]
 }
 
 #[cfg(not(feature = "metrics"))]
@@ -346,9 +381,10 @@ mod tests {
         let (code, _) = include_str!("telemetry.rs")
             .split_once("mod tests")
             .unwrap();
+        let code: String = code.split_whitespace().collect();
         let mut recorded = BTreeSet::new();
         for kind in ["counter", "histogram", "gauge"] {
-            for call in code.split(&format!(" {kind}!(")).skip(1) {
+            for call in code.split(&format!("record!({kind}(")).skip(1) {
                 recorded.insert((kind, call.split('"').nth(1).unwrap()));
             }
         }
