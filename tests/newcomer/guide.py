@@ -1,11 +1,12 @@
 """Follows `docs/guide` page by page, and runs each page's service on SQLite and PostgreSQL.
 
 A comment such as `<!-- guide: write src/main.rs -->` above a code block names the method of
-`Project` that applies the block. Only the port and the PostgreSQL URL are replaced.
+`Project` that applies the block. Only the ports and the PostgreSQL URL are replaced.
 
 To build the library only once, the project has the feature `testing` from the start, and the
 README's example is built and run in the same workspace. With `--verbatim`, the project has only the
-features that the guide has added so far, and the README is left to `run.py`.
+features that the guide has added so far, and the README is left to `run.py`. Blocks whose marker
+starts with `verbatim` apply only then, because their dependencies would rebuild the library.
 
 With `--dependencies`, the script only compiles the project's dependencies for a later run, at the
 lowest priority. The project has its own target directory, so other Cargo commands do not wait.
@@ -30,7 +31,7 @@ ROOT = Path(__file__).resolve().parents[2]
 WORKSPACE_TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 TARGET = WORKSPACE_TARGET / "guide"
 POSTGRES = os.environ.get("HARE_TEST_POSTGRES_URL", "postgres://postgres@127.0.0.1:5432/postgres")
-GUIDE_PORT = "3000"
+GUIDE_PORTS = ("3000", "9464")
 GUIDE_URL = "postgres://postgres@localhost/lending"
 BLOCK = re.compile(r"<!-- guide: ([^\n]+) -->\n```\w+\n(.*?)```", re.DOTALL)
 README_BLOCK = re.compile(r"<!-- ((?:run|file): \S+) -->\n```\w+\n(.*?)```", re.DOTALL)
@@ -155,6 +156,18 @@ class Project:
                         break
                     time.sleep(0.1)
 
+    def scrape(self, script):
+        """Repeats the request until the exporter serves a metric of the relay."""
+        self.run("cargo build")
+        for url in self.urls:
+            with Service(self.folder, url):
+                while 'hare_outbox_healthy{outbox="hare_outbox"}' not in shell(script, self.folder):
+                    time.sleep(0.1)
+
+    def verbatim(self, method, *arguments):
+        if IS_VERBATIM:
+            getattr(self, method)(*arguments)
+
     def operate(self, script):
         """Runs commands of the `hare-outbox` that the workspace's tests have built."""
         function = 'hare-outbox() { "$PROGRAM" "$@"; }\n'
@@ -186,11 +199,13 @@ def compile_dependencies(workspace):
 
 def follow_guide(workspace, postgres):
     project = Project(workspace, postgres)
-    with socket.create_server(("127.0.0.1", 0)) as unused:
-        port = str(unused.getsockname()[1])
+    with contextlib.ExitStack() as stack:
+        unused = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in GUIDE_PORTS]
+        ports = dict(zip(GUIDE_PORTS, (str(each.getsockname()[1]) for each in unused), strict=True))
     for page in sorted((ROOT / "docs/guide").glob("*.md")):
         print(f"== {page.name}", flush=True)
-        text = page.read_text().replace(GUIDE_PORT, port).replace(GUIDE_URL, postgres)
+        text = re.sub("|".join(ports), lambda port: ports[port[0]], page.read_text())
+        text = text.replace(GUIDE_URL, postgres)
         blocks = BLOCK.findall(text)
         assert len(blocks) == text.count("<!-- guide:"), "a marker has no code block"
         for marker, block in blocks:
