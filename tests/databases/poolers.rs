@@ -5,10 +5,13 @@ use std::time::Duration;
 
 use hare_seaorm::outbox::enqueue;
 use hare_seaorm::wakeup::{OutboxWakeup, Signals};
-use hare_seaorm::{ListenNotifyWakeup, MemoryDelivery, OutboxMessage, OutboxRelay};
+use hare_seaorm::{
+    ListenNotifyWakeup, MemoryDelivery, OutboxMessage, OutboxRelay, Subscription, Transaction,
+    outbox,
+};
 use hare_seaorm_tests::shop::outbox::Notifying;
 use hare_seaorm_tests::shop::{plain, widget};
-use hare_seaorm_tests::{Shop, on_backends, within};
+use hare_seaorm_tests::{Shop, TestDb, on_backends, within};
 use sea_orm::{
     ColumnTrait, ConnectionTrait, DatabaseConnection, DbErr, EntityTrait, IntoActiveModel,
     QueryFilter, Set, TransactionTrait,
@@ -196,4 +199,53 @@ async fn writes_through_a_pooler_wake_a_directly_connected_relay(t: Shop) {
         within(receiver.wait_for(count)).await;
     }
     within(relay.stop()).await;
+}
+
+#[on_backends(postgres)]
+async fn timed_out_once_calls_release_their_locks_although_they_fill_the_pooler(t: TestDb) {
+    /// Locks the first account, and then waits in the way that the event's topic names.
+    async fn book(txn: &Transaction, event: outbox::Model) -> Result<(), DbErr> {
+        txn.execute_unprepared("UPDATE account SET cents = 1 WHERE id = 1")
+            .await?;
+        let wait = match event.topic.as_str() {
+            "lock" => "UPDATE account SET cents = 1 WHERE id = 2",
+            "commit" => "INSERT INTO booking VALUES (2)",
+            _ => "SELECT pg_sleep(600)",
+        };
+        txn.execute_unprepared(wait).await.map(drop)
+    }
+    t.execute(
+        "CREATE TABLE account (id INT PRIMARY KEY, cents INT NOT NULL); \
+         CREATE TABLE booking (account INT REFERENCES account INITIALLY DEFERRED); \
+         INSERT INTO account VALUES (1, 0), (2, 0)",
+    )
+    .await;
+    let blocker = t.db.begin().await.unwrap();
+    let lock = "SELECT id FROM account WHERE id = 2 FOR UPDATE";
+    blocker.execute_unprepared(lock).await.unwrap();
+    let one = "ignore_startup_parameters = extra_float_digits\ndefault_pool_size = 1";
+    let pooler = PgBouncer::start(&t, Pooling::TransactionsWithStatements, one).await;
+    let pool = pooler.pool(4).await;
+    let subscription =
+        Subscription::once("book", pool.clone(), book).delivery_timeout(Duration::from_millis(300));
+    let relay = OutboxRelay::with_subscriptions(t.db.clone())
+        .retry_base(HOUR)
+        .retry_max(HOUR)
+        .subscribe(subscription);
+    for topic in ["lock", "sleep", "commit"] {
+        enqueue(&t.db, OutboxMessage::new(topic, &1).unwrap())
+            .await
+            .unwrap();
+        assert_eq!(
+            within(relay.poll_once()).await.unwrap().failed,
+            1,
+            "{topic}"
+        );
+        let update = pool.execute_unprepared("UPDATE account SET cents = cents WHERE id = 1");
+        let updated = tokio::time::timeout(Duration::from_secs(20), update).await;
+        updated.expect(topic).unwrap();
+        assert_eq!(t.count("account WHERE cents > 0").await, 0);
+    }
+    assert_eq!(t.count("hare_inbox").await, 0);
+    blocker.rollback().await.unwrap();
 }

@@ -22,6 +22,7 @@ pub(crate) mod fixtures;
 mod handlers;
 mod helpers;
 mod independence;
+mod jit;
 mod life_cycle;
 mod limits;
 mod locks;

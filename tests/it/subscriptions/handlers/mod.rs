@@ -11,3 +11,4 @@ mod partial;
 mod previous_key;
 mod rolling_deploys;
 mod stored_forms;
+mod wrapped_errors;

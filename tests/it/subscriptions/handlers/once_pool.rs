@@ -8,7 +8,10 @@ use hare_seaorm::{OutboxRelay, Subscription, Transaction, outbox};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_backends, within};
-use sea_orm::{ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbErr, TransactionTrait};
+use sea_orm::{
+    ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr, Statement,
+    TransactionTrait,
+};
 use tokio::sync::watch;
 
 use super::fixtures::{Calls, errors, relay};
@@ -144,6 +147,37 @@ async fn a_commit_that_waits_for_a_deferred_constraint_is_cancelled(t: TestDb) {
     flush(&relay(&t, subscription)).await;
     assert_released(&t, &pool).await;
     blocker.rollback().await.unwrap();
+}
+
+#[on_backends(postgres)]
+async fn the_timeouts_of_a_call_are_local_and_never_loosen_those_of_the_session(t: TestDb) {
+    async fn timeouts(db: &impl ConnectionTrait) -> String {
+        let sql = "SELECT current_setting('statement_timeout') || ' ' \
+                   || current_setting('lock_timeout')";
+        let query = Statement::from_string(DbBackend::Postgres, sql);
+        let row = db.query_one_raw(query).await.unwrap().unwrap();
+        row.try_get_by_index(0).unwrap()
+    }
+    async fn read(calls: Calls<String>, txn: &Transaction, _: outbox::Model) -> Result<(), DbErr> {
+        calls.push(timeouts(txn).await);
+        Ok(())
+    }
+    let (calls, pool) = (Calls::new(), t.another_pool(1).await);
+    let subscription = Subscription::once_with_state("read", pool.clone(), calls.clone(), read);
+    let relay = relay(&t, subscription.delivery_timeout(20 * SECOND));
+    for (session, call) in [
+        (["0", "0"], "21s 21s"),
+        (["1h", "500ms"], "21s 500ms"),
+        (["15s", "1min"], "15s 21s"),
+    ] {
+        let [statement, lock] = session;
+        let set = format!("SET statement_timeout = '{statement}'; SET lock_timeout = '{lock}'");
+        pool.execute_unprepared(&set).await.unwrap();
+        write_events(&t, 1).await;
+        flush(&relay).await;
+        assert_eq!(calls.take(), [call]);
+        assert_eq!(timeouts(&pool).await, session.join(" "));
+    }
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
