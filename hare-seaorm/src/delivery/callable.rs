@@ -14,9 +14,8 @@ use crate::outbox::OutboxEvent;
 /// The event is delivered when the function returns `Ok`. If the value is a [`Receipt`], it is
 /// passed to the relay. Any other value is ignored.
 ///
-/// If the function returns a [`DeliveryError`], directly or in a `Box<dyn Error>`, the relay
-/// handles it according to its kind. Any other error counts as a failed attempt, even if it wraps a
-/// `DeliveryError`, and the event is retried.
+/// If the function returns a [`DeliveryError`], directly or inside another error, the relay handles
+/// it according to its kind. Any other error counts as a failed attempt, and the event is retried.
 ///
 /// The function runs outside any transaction and may use the database. A relay treats
 /// [each call on its own](OutboxDelivery::sends_individually), so calls for different ordering keys

@@ -2,9 +2,12 @@
 
 use std::any::{Any, type_name};
 use std::error::Error as StdError;
+use std::fmt;
 use std::time::Duration;
 
+use super::wrapped;
 use crate::error::panic_message;
+use crate::logs::Chain;
 
 /// The upper bound for a delay that a receiver requests with [`DeliveryError::retry_after`].
 pub(crate) const MAX_RETRY_AFTER: Duration = Duration::from_secs(60 * 60);
@@ -27,10 +30,13 @@ const MIN_THROTTLE_DELAY: Duration = Duration::from_millis(10);
 /// An `unavailable`, `busy` or `throttled` error does count as an attempt once the event has waited
 /// for longer than the relay's `max_unavailable`.
 ///
-/// The relay logs the message, stores it in the event's `last_error` and passes it to observers.
-/// Keep secrets and payloads out of the message.
-#[derive(Debug, thiserror::Error)]
-#[error("{source}")]
+/// A handler can return this error inside another one, such as an `anyhow::Error` or an enum that
+/// derives `thiserror::Error`. The outermost `DeliveryError` among the sources and the formatted
+/// fields then determines the kind.
+///
+/// The relay logs the message with its chain of sources, stores that text in the event's
+/// `last_error` and passes it to observers. Keep secrets and payloads out of all these messages.
+#[derive(Debug)]
 pub struct DeliveryError {
     pub(super) source: Box<dyn StdError + Send + Sync>,
     /// The type name of `source`. It is shown instead of a blank error message.
@@ -46,6 +52,19 @@ pub struct DeliveryError {
     /// The text of the receiver's response. It can quote the payload, so it must not be logged.
     answer: Option<String>,
     pub(super) report: Option<serde_json::Value>,
+}
+
+impl fmt::Display for DeliveryError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        wrapped::report_formatted(self);
+        write!(f, "{}", self.source)
+    }
+}
+
+impl StdError for DeliveryError {
+    fn source(&self) -> Option<&(dyn StdError + 'static)> {
+        Some(&*self.source)
+    }
 }
 
 /// The class of a [`DeliveryError`]. Each variant corresponds to one of the error's constructors.
@@ -176,27 +195,42 @@ impl DeliveryError {
         self.is_shared
     }
 
-    /// Returns a copy that has only the message of the source, and no report.
-    pub(super) fn without_causes(&self) -> Self {
+    /// Returns a copy whose source is an empty message.
+    pub(super) fn without_source(&self) -> Self {
         Self {
-            source: self.text().into(),
+            source: "".into(),
             answer: self.answer.clone(),
-            report: None,
+            report: self.report.clone(),
             ..*self
         }
     }
 
-    /// Returns `error` unchanged if it is a `DeliveryError`, and wraps it as
-    /// [`failed`](Self::failed) otherwise.
+    /// Returns a copy that has only the [text](Self::text) of the sources, and no report.
+    pub(super) fn flattened(&self) -> Self {
+        Self {
+            source: self.text().into(),
+            report: None,
+            ..self.without_source()
+        }
+    }
+
+    /// Returns `error` unchanged if it is a `DeliveryError`. Otherwise `error` becomes the source
+    /// of one that is like the `DeliveryError` inside it, or else [`failed`](Self::failed).
     pub(super) fn from_any<E: Into<Box<dyn StdError + Send + Sync>>>(error: E) -> Self {
-        match error.into().downcast::<DeliveryError>() {
-            Ok(delivery_error) => *delivery_error,
-            Err(other) => Self {
-                // Record the name of `E`. `other` is already boxed, so `failed` alone would record
-                // `Box<dyn Error>`.
-                type_name: type_name::<E>(),
-                ..Self::failed(other)
-            },
+        Self::from_boxed(error.into(), type_name::<E>())
+    }
+
+    fn from_boxed(error: Box<dyn StdError + Send + Sync>, type_name: &'static str) -> Self {
+        match error.downcast::<Self>() {
+            Ok(error) => *error,
+            Err(source) => {
+                let inner = wrapped::find(&*source).unwrap_or_else(|| Self::failed(""));
+                Self {
+                    source,
+                    type_name,
+                    ..inner
+                }
+            }
         }
     }
 
@@ -390,9 +424,10 @@ impl DeliveryError {
         requested.clamp(MIN_THROTTLE_DELAY, MAX_RETRY_AFTER)
     }
 
-    /// Returns the error message, or the type name of the source if the message is blank.
+    /// Returns the message with its chain of sources, or the type name of the source if they are
+    /// all blank.
     pub(crate) fn text(&self) -> String {
-        let text = self.to_string();
+        let text = Chain(self).to_string();
         if text.trim().is_empty() {
             self.type_name.to_owned()
         } else {

@@ -60,6 +60,7 @@ mod stop;
 mod tls;
 #[cfg(feature = "webhook")]
 pub mod webhook;
+mod wrapped;
 
 use std::sync::Arc;
 

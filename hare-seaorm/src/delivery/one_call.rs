@@ -78,7 +78,7 @@ fn fail_call<M: OutboxEvent>(
     for (index, (event, result)) in zip(events, results.iter_mut()).enumerate() {
         let key = event.ordering_key();
         if added.binary_search(&index).is_ok() {
-            *result = Err(error.without_causes());
+            *result = Err(error.flattened());
             failed_keys.extend(key);
         } else if key.is_some_and(|key| failed_keys.contains(key)) {
             *result = Err(DeliveryError::not_started());

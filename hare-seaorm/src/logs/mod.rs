@@ -85,24 +85,20 @@ impl<K: Ord, const MAX_KEYS: usize> KeyedWarningLatch<K, MAX_KEYS> {
 
 /// Displays an error followed by its chain of sources, separated by `: `.
 ///
-/// A source is skipped if the previous message already ends with it.
+/// A source is skipped if the earlier messages already contain it.
 pub(crate) struct Chain<'a>(pub(crate) &'a (dyn Error + 'static));
 
 impl fmt::Display for Chain<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut previous = self.0.to_string();
-        f.write_str(&previous)?;
-        let mut next = self.0.source();
-        while let Some(cause) = next {
-            let text = cause.to_string();
-            // Many errors already include their source at the end of their message.
-            if !previous.ends_with(&text) {
-                write!(f, ": {text}")?;
-                previous = text;
+        let mut chain = String::new();
+        for error in std::iter::successors(Some(self.0), |&error| error.source()) {
+            let text = error.to_string();
+            // Many errors include their source in their message.
+            if !chain.contains(&text) {
+                chain.extend([if chain.is_empty() { "" } else { ": " }, &text]);
             }
-            next = cause.source();
         }
-        Ok(())
+        f.write_str(&chain)
     }
 }
 

@@ -3,7 +3,6 @@
 use derive_where::derive_where;
 
 use crate::delivery::DeliveryError;
-use crate::logs::Chain;
 use crate::outbox::OutboxEvent;
 use crate::store::claim::UnreadableEvent;
 use crate::store::queue::publish::EventRef;
@@ -85,12 +84,7 @@ pub(in crate::relay) fn storable_text(text: &str) -> String {
 
 /// Returns a delivery's error and its causes for the log, without the receiver's response.
 pub(in crate::relay) fn loggable_text(error: &DeliveryError) -> String {
-    let chain = Chain(error).to_string();
-    if chain.trim().is_empty() {
-        storable_text(&error.text())
-    } else {
-        storable_text(&chain)
-    }
+    storable_text(&error.text())
 }
 
 #[cfg(test)]
