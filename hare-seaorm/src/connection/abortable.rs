@@ -29,12 +29,20 @@ use crate::logs::Chain;
 /// How long a cancelled statement may take to end by itself, which saves opening a connection.
 const GRACE: Duration = Duration::from_millis(50);
 
+/// How much later than the caller's timeout the server ends a statement. The caller must time out
+/// first, or it would report the statement's error instead.
+const SERVER_TIMEOUT_MARGIN: Duration = Duration::from_secs(1);
+
 /// How long terminating a session may take.
 const TERMINATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long to wait for a statement that could not be terminated. Its connection is then closed,
 /// because it may be dead. This exceeds the default `innodb_lock_wait_timeout`.
 const MAX_WAIT: Duration = Duration::from_secs(60);
+
+tokio::task_local! {
+    static CALL_TIMEOUT: Duration;
+}
 
 /// A transaction for application code that can be cancelled at any time.
 ///
@@ -47,6 +55,15 @@ pub(crate) struct AbortableTransaction {
 }
 
 impl AbortableTransaction {
+    /// Declares that `call` is dropped after `timeout`. The server can then end the statements of
+    /// its transaction even if the termination fails.
+    pub(crate) fn cancelled_after<F: Future>(
+        timeout: Duration,
+        call: F,
+    ) -> impl Future<Output = F::Output> {
+        CALL_TIMEOUT.scope(timeout, call)
+    }
+
     /// # Cancel safety
     /// This method is cancel safe.
     pub(crate) async fn begin(db: &Connection) -> Result<Self, DbErr> {
@@ -63,7 +80,8 @@ impl AbortableTransaction {
             transaction: Some(transaction),
             supervisor,
         };
-        let session = ServerSession::of(this.get()).await?;
+        let limit = CALL_TIMEOUT.try_with(|timeout| timeout.saturating_add(SERVER_TIMEOUT_MARGIN));
+        let session = ServerSession::prepare(this.get(), limit.ok()).await?;
         this.supervisor.session = session;
         Ok(this)
     }

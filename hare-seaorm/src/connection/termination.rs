@@ -3,8 +3,15 @@
 //! Closing its socket is not enough. By default, PostgreSQL and MySQL do not notice that a client
 //! has disconnected while its statement waits for a lock.
 //!
+//! Behind a pooler, the second connection can wait for the very sessions that it should end. On
+//! PostgreSQL the transaction therefore also gets local timeouts. They cannot replace the
+//! termination: they start again with each statement, and know nothing of an earlier cancellation.
+//! InnoDB limits lock waits by default. Tested in `tests/databases/poolers.rs`.
+//!
 //! Invariant: no other session is terminated, even if the second connection reaches another server,
 //! as it can behind a load balancer or after a failover.
+
+use std::time::Duration;
 
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr, Statement};
 
@@ -29,13 +36,20 @@ pub(super) struct ServerSession {
 impl ServerSession {
     /// Queries the session of `transaction`. Returns `None` on SQLite, and on an engine that only
     /// speaks MySQL's protocol and rejects the query. PostgreSQL would abort the transaction.
-    pub(super) async fn of(transaction: &Transaction) -> Result<Option<Self>, DbErr> {
+    ///
+    /// On PostgreSQL, the query also limits each later statement of the transaction to `limit`.
+    pub(super) async fn prepare(
+        transaction: &Transaction,
+        limit: Option<Duration>,
+    ) -> Result<Option<Self>, DbErr> {
         let session = transaction.session();
         let backend = session.get_database_backend();
         let sql = match backend {
             _ if session.is_mock_connection() => return Ok(None),
             DbBackend::Postgres => {
-                format!("SELECT pg_backend_pid()::bigint, {}", micros("now()"))
+                let timeouts = limit.map(local_timeouts).unwrap_or_default();
+                let start = micros("now()");
+                format!("SELECT pg_backend_pid()::bigint, {start}{timeouts}")
             }
             DbBackend::MySql => format!("SELECT CAST(CONNECTION_ID() AS SIGNED), {MYSQL_SERVER}"),
             _ => return Ok(None),
@@ -76,6 +90,24 @@ impl ServerSession {
         let terminated = spare.execute_unprepared(&sql).await.map(drop);
         terminated.and(spare.close().await)
     }
+}
+
+/// Returns further columns that lower PostgreSQL's [timeouts] to `limit`, until the transaction
+/// ends. Only `lock_timeout` covers a commit that waits for a deferred constraint.
+///
+/// [timeouts]: https://www.postgresql.org/docs/current/runtime-config-client.html#GUC-STATEMENT-TIMEOUT
+fn local_timeouts(limit: Duration) -> String {
+    let Ok(millis) = i32::try_from(limit.as_millis()) else {
+        // PostgreSQL has no timeout of over 24 days.
+        return String::new();
+    };
+    let lower = |name| {
+        format!(
+            ", CASE WHEN current_setting('{name}')::interval NOT BETWEEN '1ms' AND '{millis}ms' \
+             THEN set_config('{name}', '{millis}', true) END"
+        )
+    };
+    ["statement_timeout", "lock_timeout"].map(lower).concat()
 }
 
 /// Returns the SQL for a PostgreSQL timestamp in microseconds.

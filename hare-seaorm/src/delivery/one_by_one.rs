@@ -11,7 +11,7 @@ use tracing::Instrument;
 
 use super::batch::{DeliveryResult, in_order};
 use super::{BatchLimits, DeliveryError, panic_text, span};
-use crate::connection::PoolPermit;
+use crate::connection::{AbortableTransaction, PoolPermit};
 use crate::context::with_cause;
 use crate::outbox::OutboxEvent;
 
@@ -104,6 +104,7 @@ pub(super) async fn send_within(
     pool_permit: Option<&PoolPermit>,
 ) -> DeliveryResult {
     let sending = AssertUnwindSafe(sending).catch_unwind();
+    let sending = AbortableTransaction::cancelled_after(timeout, sending);
     // Pinning keeps a call that has timed out, and its connection, until the error is built.
     let sending = pin!(PoolPermit::scope(pool_permit.cloned(), sending));
     tokio::time::timeout(timeout, sending)
