@@ -49,7 +49,7 @@ impl<T: Copy> PerPoolCache<T> {
                 tracing::debug!(
                     name: "hare.server_probe_failed",
                     error = %Chain(&error),
-                    "failed to read the version or default isolation level of the PostgreSQL server"
+                    "failed to read the version or the default settings of the PostgreSQL server"
                 );
                 return None;
             }
@@ -85,36 +85,42 @@ pub(super) async fn postgres_version(_: &DatabaseConnection) -> u32 {
     UNKNOWN_VERSION
 }
 
-/// Returns true if the pool's default isolation level is stricter than READ COMMITTED.
-///
-/// Returns false if the database is not PostgreSQL, or if the setting cannot be read.
+/// The settings with which the sessions of a PostgreSQL pool start.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct SessionDefaults {
+    /// Whether the isolation level is stricter than READ COMMITTED.
+    pub(crate) is_strict: bool,
+    /// Whether [JIT compilation](https://www.postgresql.org/docs/current/jit.html) is enabled.
+    pub(crate) has_jit: bool,
+}
+
+/// Returns the defaults of the pool's sessions. All fields are false if the database is not
+/// PostgreSQL, or if the settings cannot be read.
 #[cfg(feature = "sqlx-postgres")]
-pub(crate) async fn has_strict_default_isolation(db: &DatabaseConnection) -> bool {
+pub(crate) async fn session_defaults(db: &DatabaseConnection) -> SessionDefaults {
     use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
-    static IS_STRICT: PerPoolCache<bool> = PerPoolCache::new();
+    static DEFAULTS: PerPoolCache<SessionDefaults> = PerPoolCache::new();
     let Some(pool) = postgres_pool(db) else {
-        return false;
+        return SessionDefaults::default();
     };
     let load = async {
-        let sql = "SELECT current_setting('default_transaction_isolation') IN ('repeatable read', 'serializable')";
+        let sql = "SELECT current_setting('default_transaction_isolation') \
+                   IN ('repeatable read', 'serializable'), \
+                   (current_setting('jit', true) = 'on') IS TRUE";
         let query = Statement::from_string(DbBackend::Postgres, sql);
-        match db.query_one_raw(query).await? {
-            Some(row) => row.try_get_by_index::<bool>(0),
-            None => Err(DbErr::RecordNotFound(
-                "default_transaction_isolation".to_owned(),
-            )),
-        }
+        let missing = || DbErr::RecordNotFound("default_transaction_isolation".to_owned());
+        let row = db.query_one_raw(query).await?.ok_or_else(missing)?;
+        let (is_strict, has_jit) = row.try_get_many_by_index()?;
+        Ok(SessionDefaults { is_strict, has_jit })
     };
-    IS_STRICT
-        .get_or_load::<DbErr>(pool, load)
-        .await
-        .unwrap_or(false)
+    let defaults = DEFAULTS.get_or_load::<DbErr>(pool, load).await;
+    defaults.unwrap_or_default()
 }
 
 #[cfg(not(feature = "sqlx-postgres"))]
-pub(crate) async fn has_strict_default_isolation(_: &DatabaseConnection) -> bool {
-    false
+pub(crate) async fn session_defaults(_: &DatabaseConnection) -> SessionDefaults {
+    SessionDefaults::default()
 }
 
 /// Returns the sqlx pool behind `db`, or `None` if `db` is not a PostgreSQL pool.

@@ -15,7 +15,7 @@ use sea_orm::DbErr;
 use uuid::Uuid;
 
 use crate::capture::TableName;
-use crate::connection::{Conn, Kind, has_strict_default_isolation};
+use crate::connection::{Conn, Kind, session_defaults};
 use crate::history::entity::Entity;
 use crate::history::source::table_names;
 use crate::store::history::{self as store, ReadMode, StoredPayload};
@@ -80,7 +80,7 @@ impl ErasedTable {
             return work(conn, table).await;
         };
         // A snapshot would predate the commit of a transaction whose lock `work` waits for.
-        let needs_level = self.has_deliveries && has_strict_default_isolation(pool).await;
+        let needs_level = self.has_deliveries && session_defaults(pool).await.is_strict;
         atomic(conn, move |conn| {
             Box::pin(async move {
                 if needs_level {

@@ -181,14 +181,14 @@ impl Store {
         heads: &[i64],
         extent: Extent,
     ) -> Result<Vec<OtherEvent>, Error> {
-        let during = match extent {
-            Extent::First => "checking claimed keys",
-            Extent::Page { .. } => "checking the backlogs of claimed keys",
+        let (store, during) = match extent {
+            Extent::First => (&self.bounded(), "checking claimed keys"),
+            Extent::Page { .. } => (self, "checking the backlogs of claimed keys"),
         };
         let mut events = Vec::new();
         for chunk in heads.chunks(max_list_len(self.backend())) {
             let statement = other_events_statement(&self.names, token, chunk, extent);
-            events.extend(self.all(during, statement, OtherEvent::decode).await?);
+            events.extend(store.all(during, statement, OtherEvent::decode).await?);
         }
         Ok(events)
     }

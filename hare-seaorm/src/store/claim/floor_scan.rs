@@ -33,7 +33,8 @@ pub(crate) struct EventState {
 impl Store {
     /// Runs a query that reads nothing, as a baseline for the duration of others.
     pub(crate) async fn round_trip(&self) -> Result<(), Error> {
-        self.rows(DURING, statement!(self.names, "SELECT 1"))
+        self.bounded()
+            .rows(DURING, statement!(self.names, "SELECT 1"))
             .await
             .map(drop)
     }
@@ -42,7 +43,7 @@ impl Store {
     /// exceeds that of the stragglers, so the result shows whether the floor hides an event.
     pub(crate) async fn first_pending(&self) -> Result<Vec<i64>, Error> {
         let statement = pending_statement(&self.names, MAX_STRAGGLERS + 1);
-        self.all(DURING, statement, sequence).await
+        self.bounded().all(DURING, statement, sequence).await
     }
 
     /// Gives the queue a floor that skips nothing yet, unless it has one.

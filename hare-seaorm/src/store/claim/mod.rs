@@ -106,7 +106,7 @@ impl Store {
         match self.backend() {
             DbBackend::Postgres => {
                 let statement = postgres::statement(&Parts::new(&self.names_with_floor(), request));
-                let rows = self.rows(DURING, statement).await?;
+                let rows = self.bounded().rows(DURING, statement).await?;
                 postgres::read(rows).map_err(|error| Error::database(DURING, error))
             }
             DbBackend::MySql => {

@@ -110,14 +110,23 @@ impl<'a> Parts<'a> {
             .map_or_else(Fragment::default, |except| {
                 sql!(" AND {of}.sequence <> {except}", of, except)
             });
-        table_sql!(
+        let mut matches = table_sql!(
             self.names,
-            "{of}.published_at IS NULL AND {of}.dead_lettered_at IS NULL\
-             \n    AND ({of}.lease_until IS NULL OR {of}.lease_until < {now}){topics}{narrowed}{except}",
+            "({of}.lease_until IS NULL OR {of}.lease_until < {now}){topics}{narrowed}{except}",
             of,
             topics = and_topics(self.names.backend, &prefix, &self.request.filter.topics),
             narrowed = self.and_narrowing(&prefix),
             except,
+        );
+        if self.names.backend == DbBackend::Postgres {
+            // If the statistics made a match look rare, the estimated cost would grow with the
+            // queue, and the claim would be JIT-compiled.
+            matches = unindexed(DbBackend::Postgres, &matches);
+        }
+        sql!(
+            "{of}.published_at IS NULL AND {of}.dead_lettered_at IS NULL\n    AND {matches}",
+            of,
+            matches,
         )
     }
 

@@ -21,6 +21,7 @@ impl Store {
         let statement = has_work_statement(&self.names_with_floor(), horizon);
         let read = |row: &QueryResult| row.try_get::<Option<i32>>("", "found");
         let found = self
+            .bounded()
             .one("checking for pending events", statement, read)
             .await?;
         Ok(found.is_some())
@@ -42,16 +43,17 @@ impl Store {
     ) -> Result<NextDue, Error> {
         let statement =
             next_due_statement(&self.names_with_floor(), topics, last_checked_at, limit);
-        self.one("looking for the next due time", statement, |row| {
-            let checked_at: DateTimeUtc = row.try_get("", "hare_now")?;
-            let due: Option<DateTimeUtc> = row.try_get("", "next_attempt_at")?;
-            Ok(NextDue {
-                delay: due.map(|due| (due - checked_at).to_std().unwrap_or_default()),
-                checked_at,
-                has_work: row.try_get::<Option<i32>>("", "found")?.is_some(),
+        self.bounded()
+            .one("looking for the next due time", statement, |row| {
+                let checked_at: DateTimeUtc = row.try_get("", "hare_now")?;
+                let due: Option<DateTimeUtc> = row.try_get("", "next_attempt_at")?;
+                Ok(NextDue {
+                    delay: due.map(|due| (due - checked_at).to_std().unwrap_or_default()),
+                    checked_at,
+                    has_work: row.try_get::<Option<i32>>("", "found")?.is_some(),
+                })
             })
-        })
-        .await
+            .await
     }
 }
 

@@ -138,7 +138,11 @@ impl Store {
         } else {
             read_statement(names, bucket)
         };
-        let Some(state) = self.optional(DURING, read, model::<BucketState>).await? else {
+        let state = self
+            .bounded()
+            .optional(DURING, read, model::<BucketState>)
+            .await?;
+        let Some(state) = state else {
             self.execute(DURING, create_statement(names, bucket))
                 .await?;
             return Ok(None);

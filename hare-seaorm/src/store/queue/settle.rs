@@ -84,7 +84,7 @@ impl Store {
         const DURING: &str = "recording failed deliveries";
         let fail = fail_statement(&self.names, token, chunk, charset);
         if self.backend() != DbBackend::MySql {
-            return self.all(DURING, fail, sequence).await;
+            return self.bounded().all(DURING, fail, sequence).await;
         }
         // MySQL has no `RETURNING`, so first select the rows that `token` still holds. Lock them,
         // so that they are exactly the rows that the update then changes.
@@ -173,7 +173,7 @@ impl Store {
         for chunk in sequences.chunks(max_list_len(self.backend())) {
             let statement = renew_statement(&self.names, token, lease, chunk);
             if self.backend() != DbBackend::MySql {
-                held.extend(self.all(DURING, statement, sequence).await?);
+                held.extend(self.bounded().all(DURING, statement, sequence).await?);
             } else if self.execute(DURING, statement).await? == chunk.len() as u64 {
                 // MySQL has no `RETURNING`, but the update matched as many rows as `chunk` has, so
                 // all are still held. sqlx counts a matched row even if its value did not change.

@@ -278,7 +278,8 @@ impl Store {
         // With many keys, check first whether any event is parked. Usually none is, and a statement
         // with many keys is slow to prepare.
         let probe = || any_parked(&self.names_with_floor()).into_statement(self.backend());
-        if keys.len() > MAX_KEYS_WITHOUT_PROBE && !self.exists(DURING_UNPARKING, probe()).await? {
+        let store = self.bounded();
+        if keys.len() > MAX_KEYS_WITHOUT_PROBE && !store.exists(DURING_UNPARKING, probe()).await? {
             return Ok(false);
         }
         self.find_indexes().await?;
@@ -286,7 +287,7 @@ impl Store {
         for chunk in keys.chunks(MAX_CHUNK_ROWS) {
             let statement = parked_heads_statement(&self.names_with_floor(), chunk);
             let read = |row: &QueryResult| row.try_get::<Option<i64>>("", "sequence");
-            let heads = self.all(DURING_UNPARKING, statement, read).await?;
+            let heads = store.all(DURING_UNPARKING, statement, read).await?;
             let heads = Vec::from_iter(heads.into_iter().flatten());
             self.unpark(&heads).await?;
             has_unparked |= !heads.is_empty();

@@ -16,6 +16,12 @@
 //! above READ COMMITTED, a cancellation of a scheduled event also gets a retryable error if a relay
 //! has dispatched the event since the snapshot.
 //!
+//! Invariant: PostgreSQL [compiles](https://www.postgresql.org/docs/current/jit-decision.html) no
+//! recurring statement. It would do so for each execution, often for seconds, whenever skewed
+//! statistics inflate the estimated cost. If a server has JIT, transactions turn it off locally,
+//! and a query gets a transaction unless it is [bounded](Store::bounded). Writes outside a
+//! transaction find their rows by key. Tested in `tests/it/subscriptions/jit.rs`.
+//!
 //! Invariant: dropping a relay does not cancel a running statement. Only a [`Deadline`] cancels
 //! one, and the statement's connection is then closed. Tested in `tests/it/relay/cancel.rs`.
 
@@ -45,8 +51,8 @@ use super::sql::max_list_len;
 use super::sql::table::{IndexNames, TableNames};
 use crate::connection::reservation::Reserve;
 use crate::connection::{
-    Conn, begin_reserved, close_idle_connections, has_strict_default_isolation,
-    log_rollback_failure, run_to_completion,
+    Conn, SessionDefaults, begin_reserved, close_idle_connections, log_rollback_failure,
+    run_to_completion, session_defaults,
 };
 use crate::error::{Error, is_read_only, is_unknown_index};
 use crate::event::OutboxEntity;
@@ -71,6 +77,8 @@ pub(crate) struct Store {
     floors: Arc<Mutex<Floors>>,
     /// See [`on_primary`](Self::on_primary).
     requires_primary: bool,
+    /// See [`bounded`](Self::bounded).
+    is_bounded: bool,
 }
 
 impl Store {
@@ -93,6 +101,7 @@ impl Store {
             outbox,
             deadline: None,
             requires_primary: false,
+            is_bounded: false,
             name_charset: Arc::default(),
             floors: Arc::default(),
         }
@@ -124,6 +133,16 @@ impl Store {
             deadline.timeout *= 10;
         }
         store
+    }
+
+    /// Returns a copy for a frequent query whose estimated cost is low with any statistics. Such a
+    /// query needs no transaction to turn JIT off, which saves three round trips. If it writes, it
+    /// also cannot keep its locks while the relay is frozen.
+    pub(super) fn bounded(&self) -> Self {
+        Self {
+            is_bounded: true,
+            ..self.clone()
+        }
     }
 
     /// Returns the same store on another pool of the same database.
@@ -233,8 +252,9 @@ impl Store {
         let statement = with_label(during, statement);
         let timeout = self.server_timeout(during);
         let result = self.run(during, async move {
-            if timeout.is_some() || has_strict_default_isolation(&pool.db).await {
-                read_committed(&pool, timeout, |txn| txn.execute_raw(statement)).await
+            let defaults = session_defaults(&pool.db).await;
+            if timeout.is_some() || defaults.is_strict {
+                read_committed(&pool, defaults, timeout, |txn| txn.execute_raw(statement)).await
             } else {
                 pool.execute_raw(statement).await
             }
@@ -279,7 +299,8 @@ impl Store {
         Ok(())
     }
 
-    /// Runs `statement` like [`execute`](Self::execute), and returns its rows.
+    /// Runs `statement` like [`execute`](Self::execute), and returns its rows. It also gets a
+    /// transaction if PostgreSQL might compile it.
     pub(super) async fn rows(
         &self,
         during: &'static str,
@@ -291,9 +312,11 @@ impl Store {
         }
         let pool = self.pool();
         let timeout = self.server_timeout(during);
+        let is_bounded = self.is_bounded;
         self.run(during, async move {
-            if timeout.is_some() || has_strict_default_isolation(&pool.db).await {
-                read_committed(&pool, timeout, |txn| txn.query_all_raw(statement)).await
+            let defaults = session_defaults(&pool.db).await;
+            if timeout.is_some() || defaults.is_strict || (defaults.has_jit && !is_bounded) {
+                read_committed(&pool, defaults, timeout, |txn| txn.query_all_raw(statement)).await
             } else {
                 pool.query_all_raw(statement).await
             }
@@ -360,10 +383,10 @@ impl Store {
     ) -> Result<T, Error> {
         let pool = self.pool();
         let timeout = self.server_timeout(during);
-        self.run(
-            during,
-            async move { read_committed(&pool, timeout, work).await },
-        )
+        self.run(during, async move {
+            let defaults = session_defaults(&pool.db).await;
+            read_committed(&pool, defaults, timeout, work).await
+        })
         .await
     }
 
@@ -477,20 +500,33 @@ async fn reconnect_to_primary(db: &DatabaseConnection, outbox: &'static str, dur
     close_idle_connections(db, Duration::from_secs(1)).await;
 }
 
-/// Runs `work` in a READ COMMITTED transaction. Commits if it succeeds, and rolls back if it fails.
+/// Runs `work` in a READ COMMITTED transaction without JIT compilation. Commits if it succeeds, and
+/// rolls back if it fails.
 ///
 /// `server_timeout` comes from [`Deadline::server_timeout`].
 async fn read_committed<T>(
     pool: &StorePool,
+    defaults: SessionDefaults,
     server_timeout: Option<Duration>,
     work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>>,
 ) -> Result<T, DbErr> {
-    let options = Conn::new(&pool.db).read_committed().transaction_options();
+    let mut options = Conn::new(&pool.db).read_committed().transaction_options();
+    if defaults.has_jit {
+        // SeaORM would set the level in a round trip of its own.
+        options.isolation_level = None;
+    }
     let (transaction, _guard) = begin_reserved(&pool.db, pool.reserve, options).await?;
-    let outcome = match server_timeout {
-        Some(timeout) => with_server_timeout(&transaction, timeout, work).await,
-        None => work(&transaction).await,
-    };
+    let outcome = async {
+        if defaults.has_jit {
+            let settings = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL jit = off";
+            transaction.execute_unprepared(settings).await?;
+        }
+        match server_timeout {
+            Some(timeout) => with_server_timeout(&transaction, timeout, work).await,
+            None => work(&transaction).await,
+        }
+    }
+    .await;
     match outcome {
         Ok(_) => transaction.commit().await?,
         Err(_) => log_rollback_failure(transaction.rollback().await),
