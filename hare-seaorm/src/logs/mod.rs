@@ -85,7 +85,7 @@ impl<K: Ord, const MAX_KEYS: usize> KeyedWarningLatch<K, MAX_KEYS> {
 
 /// Displays an error followed by its chain of sources, separated by `: `.
 ///
-/// A source is skipped if the earlier messages already contain it.
+/// A source is skipped if the earlier messages already contain it as whole words.
 pub(crate) struct Chain<'a>(pub(crate) &'a (dyn Error + 'static));
 
 impl fmt::Display for Chain<'_> {
@@ -94,12 +94,20 @@ impl fmt::Display for Chain<'_> {
         for error in std::iter::successors(Some(self.0), |&error| error.source()) {
             let text = error.to_string();
             // Many errors include their source in their message.
-            if !chain.contains(&text) {
+            if !text.is_empty() && !contains_words(&chain, &text) {
                 chain.extend([if chain.is_empty() { "" } else { ": " }, &text]);
             }
         }
         f.write_str(&chain)
     }
+}
+
+/// Returns whether `part` occurs in `text` without an adjacent letter or digit.
+fn contains_words(text: &str, part: &str) -> bool {
+    text.match_indices(part).any(|(start, _)| {
+        !text[..start].ends_with(char::is_alphanumeric)
+            && !text[start + part.len()..].starts_with(char::is_alphanumeric)
+    })
 }
 
 #[cfg(test)]
@@ -153,5 +161,12 @@ mod tests {
             "no answer: connection reset"
         );
         assert_eq!(chain(&DeliveryError::failed(reset())), "connection reset");
+        for (context, expected) in [
+            ("order 1404", "order 1404: 404"),
+            ("status 404 for order 7", "status 404 for order 7"),
+            ("", "404"),
+        ] {
+            assert_eq!(chain(&*anyhow::anyhow!("404").context(context)), expected);
+        }
     }
 }

@@ -143,7 +143,7 @@ macro_rules! delivery_contract {
 /// Delivers one event, and panics if the delivery fails.
 async fn send(tested: &impl TestedDelivery, event: &outbox::Model) {
     let result = wait_for("`deliver` to return", tested.delivery().deliver(event)).await;
-    result.unwrap_or_else(|error| panic!("the event was not delivered: {error}"));
+    result.unwrap_or_else(|error| panic!("the event was not delivered: {}", error.text()));
 }
 
 /// Delivers `events` as one batch and returns the results, asserting that there is one per event.

@@ -11,9 +11,12 @@ use hare_seaorm::feed::LiveFeed;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::Retention;
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{CallableDelivery, OutboxRelay, Receiver, Subscription, TopicRouter};
+use hare_seaorm::{
+    CallableDelivery, OutboxRelay, Receiver, Subscription, TopicRouter, Transaction,
+};
+use hare_seaorm_tests::statements::pool_interrupted_by;
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{Backend, Server, TestDb, within};
+use hare_seaorm_tests::{Backend, Server, TestDb, on_backends, within};
 use sea_orm::{ConnectionTrait, DatabaseConnection, TransactionTrait};
 
 use super::fixtures::{HOUR, admin, empty_relay};
@@ -21,6 +24,15 @@ use crate::relay::bench::{MINUTE, SECOND, message, relay, write_messages};
 
 /// The planner takes each analyzed row for this many, so that it expects 60 million.
 const MAGNIFICATION: u32 = 20_000;
+
+/// The tables that grow with the number of events.
+const TABLES: [&str; 5] = [
+    "hare_outbox",
+    "hare_delivery",
+    "hare_inbox",
+    "hare_attempt",
+    "hare_schedule",
+];
 
 /// States of the queues at the time of an `ANALYZE`. Each assigns columns of 3,000 pending rows.
 const SKEWS: [(&str, &str); 6] = [
@@ -46,8 +58,8 @@ const SKEWS: [(&str, &str); 6] = [
     ),
 ];
 
-/// The labels of statements that each run must have covered. It checks all others too.
-const LABELS: [&str; 10] = [
+/// Parts of the statements that each run must have covered. It checks all others too.
+const COVERED: [&str; 12] = [
     "claiming events",
     "checking claimed keys",
     "recording deliveries",
@@ -58,6 +70,8 @@ const LABELS: [&str; 10] = [
     "checking parked events",
     "measuring the lag",
     "cleaning up",
+    "pruning schedule keys",
+    "DELETE FROM hare_attempt",
 ];
 
 /// Enough for a statement to get its generic plan on each connection.
@@ -71,10 +85,13 @@ async fn handle(event: Model) -> Result<(), DeliveryError> {
     }
 }
 
-/// Leaves both queues empty, with the statistics of large tables in the state `assignments`.
+/// Leaves the [`TABLES`] empty, with the statistics of large ones. `assignments` sets the state of
+/// both queues.
 async fn skew(t: &TestDb, assignments: &str) {
+    let tables = TABLES.join(", ");
+    let deletes = TABLES.map(|table| format!("DELETE FROM {table};")).concat();
     t.execute(&format!(
-        "TRUNCATE hare_outbox, hare_delivery; \
+        "TRUNCATE {tables}; \
          INSERT INTO hare_outbox (id, topic, payload, headers, ordering_key) \
          SELECT gen_random_uuid(), 'other', '{{}}', '{{}}', n FROM generate_series(1, 3000) AS n; \
          INSERT INTO hare_delivery \
@@ -82,14 +99,18 @@ async fn skew(t: &TestDb, assignments: &str) {
          SELECT sequence, 1, id, topic, ordering_key, created_at FROM hare_outbox; \
          UPDATE hare_outbox SET {assignments}; \
          UPDATE hare_delivery SET {assignments}; \
-         ANALYZE hare_outbox, hare_delivery; \
-         DELETE FROM hare_outbox; \
-         DELETE FROM hare_delivery"
+         INSERT INTO hare_inbox SELECT 'mail', id, now() - interval '1 day' FROM hare_outbox; \
+         INSERT INTO hare_attempt \
+         SELECT id, id, 1, now() - interval '1 day', 'relay', 'refused' FROM hare_outbox; \
+         INSERT INTO hare_schedule SELECT 'hare_outbox', id, sequence, id FROM hare_outbox; \
+         ANALYZE {tables}; \
+         {deletes}"
     ))
     .await;
     t.execute(&format!(
         "UPDATE pg_class SET reltuples = reltuples * {MAGNIFICATION} \
-         WHERE relname ~ '^hare_(outbox|delivery)' AND relkind IN ('r', 'i')"
+         WHERE relname ~ '^({})' AND relkind IN ('r', 'i')",
+        TABLES.join("|")
     ))
     .await;
     t.execute("SELECT pg_stat_statements_reset()").await;
@@ -114,17 +135,26 @@ async fn write_traffic(t: &TestDb) {
     write_messages(t, messages).await;
 }
 
-/// Runs the relay of `build` and a feed under each of the [`SKEWS`].
-async fn assert_never_compiled(build: fn(&DatabaseConnection) -> OutboxRelay) {
+fn retention() -> Retention {
+    Retention::new().published(MINUTE).dead_lettered(MINUTE)
+}
+
+/// Runs the relay of `build` and a feed under each of the [`SKEWS`], until they have also run the
+/// statements that contain `covered`.
+async fn assert_never_compiled(covered: &[&str], build: fn(&DatabaseConnection) -> OutboxRelay) {
     let settings = [
         "--shared_preload_libraries=pg_stat_statements",
         "--autovacuum=off",
     ];
     let server = Server::start_with(Backend::Postgres, &settings).await;
     let t = TestDb::on_server(Backend::Postgres, server.url()).await;
+    let has_jit = t.count("pg_jit_available() AS has_jit WHERE has_jit").await == 1;
+    assert!(
+        has_jit,
+        "this test needs a server with JIT, such as Debian's"
+    );
     t.execute("CREATE EXTENSION pg_stat_statements").await;
     let pool = t.another_pool(2).await;
-    let retention = Retention::new().published(MINUTE).dead_lettered(MINUTE);
     for (name, assignments) in SKEWS {
         skew(&t, assignments).await;
         let clock = TestClock::new();
@@ -132,8 +162,7 @@ async fn assert_never_compiled(build: fn(&DatabaseConnection) -> OutboxRelay) {
             .clock(clock.clone())
             .poll_interval(SECOND)
             .lease(HOUR)
-            .retry_base(HOUR)
-            .retention(retention);
+            .retry_base(HOUR);
         let running = relay.start().unwrap();
         let feed = LiveFeed::new(pool.clone()).poll_interval(Duration::from_millis(50));
         let listener = within(feed.listen().topics(["shop.*"]).start()).await;
@@ -141,11 +170,12 @@ async fn assert_never_compiled(build: fn(&DatabaseConnection) -> OutboxRelay) {
         eventually(async || {
             assert_eq!(statements(&t, "jit_functions > 0").await, [""; 0], "{name}");
             write_messages(&t, [message("shop.order").ordering_key("a")]).await;
-            clock.advance(10 * SECOND);
+            clock.advance(20 * SECOND);
             let seen = statements(&t, "true").await.concat();
             let claims = "pg_stat_statements, generate_series(1, calls) \
                           WHERE query ~ 'hare: claiming events'";
-            let missing = Vec::from_iter(LABELS.iter().filter(|label| !seen.contains(*label)));
+            let parts = COVERED.iter().chain(covered);
+            let missing = Vec::from_iter(parts.filter(|part| !seen.contains(*part)));
             println!("{name}: waiting for {missing:?}");
             missing.is_empty() && t.count(claims).await >= MIN_CLAIMS
         })
@@ -170,23 +200,40 @@ async fn assert_never_compiled(build: fn(&DatabaseConnection) -> OutboxRelay) {
 
 #[tokio::test]
 async fn no_statement_of_a_direct_relay_is_compiled() {
-    Box::pin(assert_never_compiled(|db| {
+    Box::pin(assert_never_compiled(&[], |db| {
         let limited = Receiver::new("shop", CallableDelivery::new(handle)).rate_limit(1000, SECOND);
         let router = TopicRouter::new()
             .route("shop.*", limited)
             .route("mail", CallableDelivery::new(handle));
-        relay(db, router).previous_events()
+        relay(db, router).previous_events().retention(retention())
     }))
     .await;
 }
 
 #[tokio::test]
 async fn no_statement_of_a_relay_with_subscriptions_is_compiled() {
-    Box::pin(assert_never_compiled(|db| {
+    async fn once(_: &Transaction, event: Model) -> Result<(), DeliveryError> {
+        handle(event).await
+    }
+    let covered = ["dispatching events", "DELETE FROM hare_inbox"];
+    Box::pin(assert_never_compiled(&covered, |db| {
         let shop = Subscription::typed("shop", handle).topics(["shop.*"]);
         empty_relay(db)
             .subscribe(shop.rate_limit(1000, SECOND))
-            .subscribe(Subscription::typed("mail", handle).topics(["mail"]))
+            .subscribe(Subscription::once("mail", db.clone(), once).topics(["mail"]))
+            .retention(retention().inbox(HOUR))
     }))
     .await;
+}
+
+#[on_backends(postgres)]
+async fn a_relay_that_freezes_after_a_query_does_not_block_a_migration(t: TestDb) {
+    let migration = "SET lock_timeout = '20s'; ALTER TABLE hare_operation ADD COLUMN added int";
+    let pool = pool_interrupted_by(&t, "looking for paused topics", migration).await;
+    let relay = relay(&pool, CallableDelivery::new(handle)).statement_timeout(SECOND);
+    // The first poll loses its connection.
+    drop(relay.poll_once().await);
+    assert_eq!(t.count("hare_operation WHERE added IS NULL").await, 0);
+    write_messages(&t, [message("shop.order")]).await;
+    assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
 }

@@ -123,7 +123,8 @@ async fn log_sequence_findings(context: &RunContext) {
 async fn log_database_findings(context: &RunContext) {
     let store = &context.store;
     let findings = store.ok_or_log(store.database_warnings().await);
-    for problem in findings.unwrap_or_default() {
+    let hidden = store.ok_or_log(store.hidden_table_warnings().await);
+    for problem in [findings, hidden].into_iter().flatten().flatten() {
         tracing::warn!(
             name: "hare.database_unsafe", target: "hare_seaorm::relay::notices",
             outbox = store.outbox(), problem,

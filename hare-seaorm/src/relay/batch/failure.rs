@@ -42,7 +42,7 @@ impl FailedAttempt {
             attempts: event.attempts(),
             max_attempts: event.max_attempts(),
         };
-        Self::new(options, event, error, loggable_text(error))
+        Self::new(options, event, error)
     }
 
     pub(in crate::relay) fn of_unreadable(
@@ -54,28 +54,16 @@ impl FailedAttempt {
             error: source,
             is_missing,
         } = unreadable;
-        if is_missing {
-            let error = DeliveryError::failed(MISSING_EVENT).permanent();
-            return Self::new(options, event, &error, MISSING_EVENT.to_owned());
-        }
-        let text = |source: &dyn std::fmt::Display| {
-            format!("the row cannot be read as an event: {source}")
+        let error = if is_missing {
+            DeliveryError::failed(MISSING_EVENT).permanent()
+        } else {
+            let source = Chain(&source);
+            DeliveryError::failed(format!("the row cannot be read as an event: {source}"))
         };
-        let error = DeliveryError::failed(text(&source));
-        Self::new(
-            options,
-            event,
-            &error,
-            storable_text(&text(&Chain(&source))),
-        )
+        Self::new(options, event, &error)
     }
 
-    fn new(
-        options: &RelayOptions,
-        mut event: EventSummary,
-        error: &DeliveryError,
-        error_chain: String,
-    ) -> Self {
+    fn new(options: &RelayOptions, mut event: EventSummary, error: &DeliveryError) -> Self {
         event.attempts = event.attempts.saturating_add(1);
         let record = Failure {
             sequence: event.sequence,
@@ -85,7 +73,7 @@ impl FailedAttempt {
         };
         Self {
             record,
-            error_chain,
+            error_chain: loggable_text(error),
             event,
         }
     }

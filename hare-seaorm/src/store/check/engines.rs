@@ -5,7 +5,7 @@
 use futures_util::FutureExt;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
-use super::{citus, hidden};
+use super::citus;
 use crate::connection::{Conn, Extension};
 use crate::error::Error;
 use crate::store::run::Store;
@@ -40,20 +40,18 @@ const UNTESTED: [(&str, &str, &str); 4] = [
 ];
 
 impl Store {
-    /// Returns the warning about an untested engine, or those about [Citus](citus::warnings) and
-    /// [hidden tables](hidden::warnings).
+    /// Returns the warning about an untested engine, or those about [Citus](citus::warnings).
     pub(crate) async fn database_warnings(&self) -> Result<Vec<String>, Error> {
         let (db, names) = (self.db().clone(), self.names.clone());
         let query = async move {
             let conn = Conn::new(&db);
             if let Some(warning) = warning(conn).await? {
-                return Ok(vec![warning]);
+                Ok(vec![warning])
+            } else if Extension::Citus.is_installed(conn).await? {
+                citus::warnings(conn, &names).await
+            } else {
+                Ok(Vec::new())
             }
-            let mut warnings = hidden::warnings(conn, &names).await?;
-            if Extension::Citus.is_installed(conn).await? {
-                warnings.extend(citus::warnings(conn, &names).await?);
-            }
-            Ok::<_, DbErr>(warnings)
         };
         self.run("identifying the database", query.boxed()).await
     }

@@ -5,10 +5,12 @@
 //! tenant, hiding an outbox in `public` is intended. A hidden table is therefore reported only if
 //! it has due events and no sign of a relay. Tested in `tests/it/hidden_tables.rs`.
 
+use futures_util::FutureExt;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 
 use crate::connection::Conn;
-use crate::store::run::model;
+use crate::error::Error;
+use crate::store::run::{Store, model};
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, statement};
 
@@ -20,6 +22,15 @@ struct HiddenTable {
     name: String,
     /// The hidden table as SQL, with its schema.
     quoted: String,
+}
+
+impl Store {
+    /// Returns the [`warnings`] about this outbox.
+    pub(crate) async fn hidden_table_warnings(&self) -> Result<Vec<String>, Error> {
+        let (db, names) = (self.db().clone(), self.names.clone());
+        let query = async move { warnings(Conn::new(&db), &names).await };
+        self.run("looking for hidden tables", query.boxed()).await
+    }
 }
 
 /// Returns a warning for each hidden outbox or `hare_delivery` whose events are stranded.

@@ -301,7 +301,8 @@ impl Store {
         for chunk in keys.chunks(MAX_CHUNK_ROWS) {
             let statement = heads_of_keys_statement(&self.names, chunk);
             heads.extend(
-                self.all("finding the next events of keys", statement, model)
+                self.bounded()
+                    .all("finding the next events of keys", statement, model)
                     .await?,
             );
         }

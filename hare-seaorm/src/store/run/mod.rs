@@ -20,7 +20,8 @@
 //! recurring statement. It would do so for each execution, often for seconds, whenever skewed
 //! statistics inflate the estimated cost. If a server has JIT, transactions turn it off locally,
 //! and a query gets a transaction unless it is [bounded](Store::bounded). Writes outside a
-//! transaction find their rows by key. Tested in `tests/it/subscriptions/jit.rs`.
+//! transaction find their rows by key, or at the start of an index. Tested in
+//! `tests/it/subscriptions/jit.rs`.
 //!
 //! Invariant: dropping a relay does not cancel a running statement. Only a [`Deadline`] cancels
 //! one, and the statement's connection is then closed. Tested in `tests/it/relay/cancel.rs`.
@@ -58,6 +59,19 @@ use crate::error::{Error, is_read_only, is_unknown_index};
 use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
 use crate::logs::Chain;
+
+/// The upper bound of [`Limits::idle`], which also applies without a deadline.
+const MAX_IDLE_TIME: Duration = Duration::from_secs(30);
+
+/// The timeouts that the server enforces in a transaction.
+#[derive(Debug, Clone, Copy)]
+struct Limits {
+    /// See [`Deadline::server_timeout`].
+    statement: Option<Duration>,
+    /// How long a PostgreSQL server with JIT waits for the commit of a single statement. A frozen
+    /// relay would otherwise keep its locks. A migration would wait for them, and writers for it.
+    idle: Option<Duration>,
+}
 
 /// An outbox table with its connection pool and its clock.
 ///
@@ -250,11 +264,11 @@ impl Store {
     ) -> Result<u64, Error> {
         let pool = self.pool();
         let statement = with_label(during, statement);
-        let timeout = self.server_timeout(during);
+        let limits = self.limits(during);
         let result = self.run(during, async move {
             let defaults = session_defaults(&pool.db).await;
-            if timeout.is_some() || defaults.is_strict {
-                read_committed(&pool, defaults, timeout, |txn| txn.execute_raw(statement)).await
+            if limits.statement.is_some() || defaults.is_strict {
+                read_committed(&pool, defaults, limits, |txn| txn.execute_raw(statement)).await
             } else {
                 pool.execute_raw(statement).await
             }
@@ -311,12 +325,13 @@ impl Store {
             return self.rows_from_primary(during, statement).boxed().await;
         }
         let pool = self.pool();
-        let timeout = self.server_timeout(during);
+        let limits = self.limits(during);
         let is_bounded = self.is_bounded;
         self.run(during, async move {
             let defaults = session_defaults(&pool.db).await;
-            if timeout.is_some() || defaults.is_strict || (defaults.has_jit && !is_bounded) {
-                read_committed(&pool, defaults, timeout, |txn| txn.query_all_raw(statement)).await
+            let may_be_compiled = defaults.has_jit && !is_bounded;
+            if limits.statement.is_some() || defaults.is_strict || may_be_compiled {
+                read_committed(&pool, defaults, limits, |txn| txn.query_all_raw(statement)).await
             } else {
                 pool.query_all_raw(statement).await
             }
@@ -382,10 +397,13 @@ impl Store {
         + 'static,
     ) -> Result<T, Error> {
         let pool = self.pool();
-        let timeout = self.server_timeout(during);
+        let limits = Limits {
+            idle: None,
+            ..self.limits(during)
+        };
         self.run(during, async move {
             let defaults = session_defaults(&pool.db).await;
-            read_committed(&pool, defaults, timeout, work).await
+            read_committed(&pool, defaults, limits, work).await
         })
         .await
     }
@@ -433,12 +451,13 @@ impl Store {
         Ok(value)
     }
 
-    /// Returns the timeout that the server should enforce for this operation, if any. See
-    /// [`Deadline::server_timeout`].
-    fn server_timeout(&self, during: &'static str) -> Option<Duration> {
-        self.deadline
-            .as_ref()?
-            .server_timeout(self.backend(), during)
+    /// Returns the limits for a single statement of the operation `during`.
+    fn limits(&self, during: &'static str) -> Limits {
+        let deadline = self.deadline.as_ref();
+        Limits {
+            statement: deadline.and_then(|it| it.server_timeout(self.backend(), during)),
+            idle: Some(deadline.map_or(MAX_IDLE_TIME, |it| it.timeout.min(MAX_IDLE_TIME))),
+        }
     }
 }
 
@@ -502,12 +521,10 @@ async fn reconnect_to_primary(db: &DatabaseConnection, outbox: &'static str, dur
 
 /// Runs `work` in a READ COMMITTED transaction without JIT compilation. Commits if it succeeds, and
 /// rolls back if it fails.
-///
-/// `server_timeout` comes from [`Deadline::server_timeout`].
 async fn read_committed<T>(
     pool: &StorePool,
     defaults: SessionDefaults,
-    server_timeout: Option<Duration>,
+    limits: Limits,
     work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>>,
 ) -> Result<T, DbErr> {
     let mut options = Conn::new(&pool.db).read_committed().transaction_options();
@@ -518,10 +535,9 @@ async fn read_committed<T>(
     let (transaction, _guard) = begin_reserved(&pool.db, pool.reserve, options).await?;
     let outcome = async {
         if defaults.has_jit {
-            let settings = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL jit = off";
-            transaction.execute_unprepared(settings).await?;
+            transaction.execute_unprepared(&without_jit(limits)).await?;
         }
-        match server_timeout {
+        match limits.statement {
             Some(timeout) => with_server_timeout(&transaction, timeout, work).await,
             None => work(&transaction).await,
         }
@@ -532,6 +548,15 @@ async fn read_committed<T>(
         Err(_) => log_rollback_failure(transaction.rollback().await),
     }
     outcome
+}
+
+/// Returns the first statements of a transaction on a PostgreSQL server with JIT.
+fn without_jit(limits: Limits) -> String {
+    let settings = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL jit = off";
+    match limits.idle.map(|idle| idle.as_millis()) {
+        Some(idle) => format!("{settings}; SET LOCAL idle_in_transaction_session_timeout = {idle}"),
+        None => settings.to_owned(),
+    }
 }
 
 /// Runs `work` with a timeout that the server enforces: `statement_timeout` on PostgreSQL, and
