@@ -60,7 +60,6 @@ mod stop;
 mod tls;
 #[cfg(feature = "webhook")]
 pub mod webhook;
-mod wrapped;
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! [`Store`] runs the statements of relays and operators: on a pooled connection, to completion,
 //! and in READ COMMITTED. [`deadline`] bounds how long a relay waits for a statement, and [`pool`]
-//! reserves a SQLite pool for each write.
+//! reserves a SQLite pool for each write. [`transaction`] has the settings of its transactions.
 //!
 //! At a stricter isolation level PostgreSQL tracks what a relay reads from the outbox, and aborts
 //! writers that insert conflicting events with a serialisation failure
@@ -29,6 +29,7 @@
 pub(crate) mod deadline;
 pub(super) mod pool;
 mod primary;
+mod transaction;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -45,33 +46,17 @@ use sea_orm::{
 
 use super::run::deadline::{Deadline, Expiry, RoundTrip};
 use super::run::pool::StorePool;
+use super::run::transaction::{Limits, read_committed};
 use super::sql::charset::Charset;
 use super::sql::clock::Clock;
 use super::sql::floor::{Floors, QueueId};
 use super::sql::max_list_len;
 use super::sql::table::{IndexNames, TableNames};
 use crate::connection::reservation::Reserve;
-use crate::connection::{
-    Conn, SessionDefaults, begin_reserved, close_idle_connections, log_rollback_failure,
-    run_to_completion, session_defaults,
-};
+use crate::connection::{Conn, close_idle_connections, run_to_completion, session_defaults};
 use crate::error::{Error, is_read_only, is_unknown_index};
 use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
-use crate::logs::Chain;
-
-/// The upper bound of [`Limits::idle`], which also applies without a deadline.
-const MAX_IDLE_TIME: Duration = Duration::from_secs(30);
-
-/// The timeouts that the server enforces in a transaction.
-#[derive(Debug, Clone, Copy)]
-struct Limits {
-    /// See [`Deadline::server_timeout`].
-    statement: Option<Duration>,
-    /// How long a PostgreSQL server with JIT waits for the commit of a single statement. A frozen
-    /// relay would otherwise keep its locks. A migration would wait for them, and writers for it.
-    idle: Option<Duration>,
-}
 
 /// An outbox table with its connection pool and its clock.
 ///
@@ -450,15 +435,6 @@ impl Store {
         }
         Ok(value)
     }
-
-    /// Returns the limits for a single statement of the operation `during`.
-    fn limits(&self, during: &'static str) -> Limits {
-        let deadline = self.deadline.as_ref();
-        Limits {
-            statement: deadline.and_then(|it| it.server_timeout(self.backend(), during)),
-            idle: Some(deadline.map_or(MAX_IDLE_TIME, |it| it.timeout.min(MAX_IDLE_TIME))),
-        }
-    }
 }
 
 /// Runs `work` under the deadline. A missed deadline becomes an [`Error::Retryable`].
@@ -517,81 +493,6 @@ async fn reconnect_to_primary(db: &DatabaseConnection, outbox: &'static str, dur
     tracing::warn!(name: "hare.database_read_only", outbox, during, "the database is read-only, reconnecting");
     // Wait for sqlx to return the last connection to the pool, so that it is closed too.
     close_idle_connections(db, Duration::from_secs(1)).await;
-}
-
-/// Runs `work` in a READ COMMITTED transaction without JIT compilation. Commits if it succeeds, and
-/// rolls back if it fails.
-async fn read_committed<T>(
-    pool: &StorePool,
-    defaults: SessionDefaults,
-    limits: Limits,
-    work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>>,
-) -> Result<T, DbErr> {
-    let mut options = Conn::new(&pool.db).read_committed().transaction_options();
-    if defaults.has_jit {
-        // SeaORM would set the level in a round trip of its own.
-        options.isolation_level = None;
-    }
-    let (transaction, _guard) = begin_reserved(&pool.db, pool.reserve, options).await?;
-    let outcome = async {
-        if defaults.has_jit {
-            transaction.execute_unprepared(&without_jit(limits)).await?;
-        }
-        match limits.statement {
-            Some(timeout) => with_server_timeout(&transaction, timeout, work).await,
-            None => work(&transaction).await,
-        }
-    }
-    .await;
-    match outcome {
-        Ok(_) => transaction.commit().await?,
-        Err(_) => log_rollback_failure(transaction.rollback().await),
-    }
-    outcome
-}
-
-/// Returns the first statements of a transaction on a PostgreSQL server with JIT.
-fn without_jit(limits: Limits) -> String {
-    let settings = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL jit = off";
-    match limits.idle.map(|idle| idle.as_millis()) {
-        Some(idle) => format!("{settings}; SET LOCAL idle_in_transaction_session_timeout = {idle}"),
-        None => settings.to_owned(),
-    }
-}
-
-/// Runs `work` with a timeout that the server enforces: `statement_timeout` on PostgreSQL, and
-/// `lock_wait_timeout` on MySQL. Not for SQLite.
-async fn with_server_timeout<T>(
-    transaction: &DatabaseTransaction,
-    timeout: Duration,
-    work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>>,
-) -> Result<T, DbErr> {
-    if transaction.get_database_backend() == DbBackend::Postgres {
-        let set = format!("SET LOCAL statement_timeout = {}", timeout.as_millis());
-        transaction.execute_unprepared(&set).await?;
-        return work(transaction).await;
-    }
-    // MySQL has no `SET LOCAL`, so save the session's setting and restore it afterwards. If the
-    // relay's deadline cancels this future, the restore is skipped. That is safe, because the
-    // deadline also closes the connection.
-    let set = format!(
-        "SET @hare_lock_wait = @@lock_wait_timeout, SESSION lock_wait_timeout = {}",
-        timeout.as_secs()
-    );
-    transaction.execute_unprepared(&set).await?;
-    let outcome = work(transaction).await;
-    let restored = transaction
-        .execute_unprepared("SET SESSION lock_wait_timeout = @hare_lock_wait")
-        .await;
-    // If both `work` and the restore failed, return the error from `work` and log the other.
-    if let (Err(_), Err(error)) = (&outcome, &restored) {
-        tracing::debug!(
-            name: "hare.lock_timeout_not_restored",
-            error = %Chain(error),
-            "failed to restore the session's lock wait timeout"
-        );
-    }
-    outcome.and_then(|value| restored.map(|_| value))
 }
 
 /// Appends `during` to the statement as a SQL comment. Operators use the comment to find the

@@ -1,11 +1,12 @@
 //! The error that a delivery returns for an event that it did not deliver.
 
+mod wrapped;
+
 use std::any::{Any, type_name};
 use std::error::Error as StdError;
 use std::fmt;
 use std::time::Duration;
 
-use super::wrapped;
 use crate::error::panic_message;
 use crate::logs::Chain;
 
@@ -196,7 +197,7 @@ impl DeliveryError {
     }
 
     /// Returns a copy whose source is an empty message.
-    pub(super) fn without_source(&self) -> Self {
+    fn without_source(&self) -> Self {
         Self {
             source: "".into(),
             answer: self.answer.clone(),
