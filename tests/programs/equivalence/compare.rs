@@ -38,10 +38,11 @@ pub fn may_refuse(backend: Backend, schema: Schema, write: &Write, what: &str) -
         Statement::Delete(delete) => DbBackend::MySql.build(delete).sql,
         _ => String::new(),
     };
+    // Custom SQL can be in lower case.
     let reads_own_table = backend == Backend::MySql
         && sql
             .split_once(" WHERE ")
-            .is_some_and(|(_, filter)| filter.contains(&format!("FROM `{table}`")));
+            .is_some_and(|(_, filter)| filter.to_lowercase().contains(&format!("from `{table}`")));
     let accepted = [
         ("WITH", has_join_or_with && reads_rows_first),
         (

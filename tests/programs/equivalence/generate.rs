@@ -51,13 +51,15 @@ pub fn program(t: &TestDb, schema: Schema, seed: u64) -> Program {
         clauses: Clauses::default(),
         last_key: 20,
         offset: 100,
+        has_two_sessions: seed % 2 == 1,
     };
     Program {
         chunk_rows: generator.pick(&[1, 2, 2, 3, 4, DEFAULT_CHUNK_ROWS]),
         rows: generator.rows(),
-        sessions: match seed % 2 {
-            0 => Sessions::One((0..3).map(|_| generator.step()).collect()),
-            _ => Sessions::Two(Box::new(generator.schedule())),
+        sessions: if generator.has_two_sessions {
+            Sessions::Two(Box::new(generator.schedule()))
+        } else {
+            Sessions::One((0..3).map(|_| generator.step()).collect())
         },
         tables: generator.tables,
     }
@@ -76,6 +78,7 @@ struct Generator<'t> {
     last_key: i32,
     /// Exceeds every key and label, so adding it causes no conflict in any order of rows.
     offset: i32,
+    has_two_sessions: bool,
 }
 
 /// Sessions and rows.
@@ -603,7 +606,13 @@ impl Generator<'_> {
         set.expr(column).from(source).and_where_option(filter);
         if self.chance(0.2) {
             let other = self.subquery().column(("s", "n")).take();
-            set.union(self.pick(&[UnionType::All, UnionType::Distinct]), other);
+            let mut union = self.pick(&[UnionType::All, UnionType::Distinct]);
+            // If PostgreSQL probes an index of the target with the values of a `UNION ALL`, even a
+            // plain write can skip a row whose lock it has waited for.
+            if self.t.backend == Backend::Postgres && self.has_two_sessions {
+                union = UnionType::Distinct;
+            }
+            set.union(union, other);
         }
         set
     }
