@@ -502,7 +502,8 @@ async fn failures_are_logged_under_fixed_names_with_every_cause(t: TestDb) {
     clock.advance(MINUTE);
     relay.poll_once().await.unwrap();
     let row = row(&t, event).await;
-    assert_eq!(row.last_error.as_deref(), Some("no answer"));
+    let stored = row.last_error.as_deref();
+    assert_eq!(stored, Some("no answer: connection reset"));
     let lines = logs::about(&row.id);
     assert_eq!(lines.len(), 2);
     let table = include_str!("../../../hare-seaorm/src/docs/logs.md");

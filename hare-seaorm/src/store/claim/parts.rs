@@ -120,8 +120,9 @@ impl<'a> Parts<'a> {
         );
         if self.names.backend == DbBackend::Postgres {
             // If the statistics made a match look rare, the estimated cost would grow with the
-            // queue, and the claim would be JIT-compiled.
-            matches = unindexed(DbBackend::Postgres, &matches);
+            // queue, and the claim would be JIT-compiled. Unlike `unindexed`, this is never null,
+            // which a lane's `bool_and` would skip.
+            matches = sql!("CASE WHEN {matches} THEN true ELSE false END", matches);
         }
         sql!(
             "{of}.published_at IS NULL AND {of}.dead_lettered_at IS NULL\n    AND {matches}",
