@@ -19,6 +19,7 @@ mod status;
 pub(crate) mod subscription;
 pub(crate) mod topics;
 pub(crate) mod transaction;
+pub(crate) mod undo;
 
 pub use backlog::Backlog;
 pub(crate) use columns::{library_column_getters, model_with_library_columns, unregistered_entity};
