@@ -188,6 +188,10 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     /// that event. The new event is written in either case, with an id of its own. A duplicate of
     /// an [idempotency key](Self::idempotency_key) is not written, and replaces nothing.
     ///
+    /// The previous event is cancelled even if it is overdue. A recurring job that sets its key at
+    /// startup therefore skips a run if a restart spans the due time. Give each run an idempotency
+    /// key instead, such as its date.
+    ///
     /// The handler of an event can schedule its successor with the same key. If the application has
     /// cancelled or replaced that event meanwhile, the successor
     /// [is not written](super::Enqueued::is_superseded). If the handler runs again, it replaces its
