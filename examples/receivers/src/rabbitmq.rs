@@ -7,10 +7,10 @@ use lapin::{Connection, ConnectionProperties};
 use sea_orm::DatabaseConnection;
 
 use crate::BoxError;
-use crate::reminders::handle;
+use crate::incoming::{Message, store};
 
-/// Consumes a queue until a message fails. RabbitMQ then redelivers all unacknowledged messages to
-/// the next consumer.
+/// Consumes a queue until the database or the broker fails. RabbitMQ then redelivers all
+/// unacknowledged messages to the next consumer.
 pub async fn receive(db: &DatabaseConnection, url: &str, queue: &str) -> Result<(), BoxError> {
     let connection = Connection::connect(url, ConnectionProperties::default()).await?;
     let channel = connection.create_channel().await?;
@@ -20,15 +20,20 @@ pub async fn receive(db: &DatabaseConnection, url: &str, queue: &str) -> Result<
     let mut messages = channel
         .basic_consume(queue.into(), "reminders".into(), options, arguments)
         .await?;
-    while let Some(message) = messages.next().await {
-        let message = message?;
-        let id = message
-            .properties
-            .message_id()
-            .as_ref()
-            .ok_or("missing event id")?;
-        handle(db, id.as_str(), &message.data).await?;
-        message.ack(BasicAckOptions::default()).await?;
+    while let Some(delivery) = messages.next().await {
+        let delivery = delivery?;
+        let header = |name: &str| {
+            let value = delivery.properties.headers().as_ref()?.inner().get(name)?;
+            str::from_utf8(value.as_long_string()?.as_bytes()).ok()
+        };
+        let message = Message {
+            id: header("hare-outbox-event-id"),
+            topic: header("hare-outbox-topic"),
+            ordering_key: header("hare-outbox-ordering-key"),
+            body: &delivery.data,
+        };
+        store(db, message).await?;
+        delivery.ack(BasicAckOptions::default()).await?;
     }
     Ok(())
 }

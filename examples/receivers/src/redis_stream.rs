@@ -7,12 +7,14 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::BoxError;
-use crate::reminders::handle;
+use crate::incoming::{Message, store};
 
 /// The JSON in the `event` field of a stream entry.
 #[derive(Deserialize)]
 struct Event {
     id: String,
+    topic: String,
+    ordering_key: Option<String>,
     payload: Box<RawValue>,
 }
 
@@ -48,9 +50,22 @@ pub async fn receive(db: &DatabaseConnection, url: &str, stream: &str) -> Result
         let mut is_empty = true;
         for entry in entries {
             is_empty = false;
-            let event: String = entry.get("event").ok_or("missing `event` field")?;
-            let event: Event = serde_json::from_str(&event)?;
-            handle(db, &event.id, event.payload.get().as_bytes()).await?;
+            let field: Vec<u8> = entry.get("event").unwrap_or_default();
+            let event = serde_json::from_slice::<Event>(&field);
+            let message = match &event {
+                Ok(event) => Message {
+                    id: Some(&event.id),
+                    topic: Some(&event.topic),
+                    ordering_key: event.ordering_key.as_deref(),
+                    body: event.payload.get().as_bytes(),
+                },
+                // Without an id, it is stored as an invalid message.
+                Err(_) => Message {
+                    body: &field,
+                    ..Message::default()
+                },
+            };
+            store(db, message).await?;
             let _: i32 = redis.xack(stream, group, &[&entry.id]).await?;
         }
         if is_empty {

@@ -1,7 +1,8 @@
 //! The event handler that all transports share.
 
-use hare_seaorm::inbox::{Inbox, Processed, ReceivedChange};
-use sea_orm::{DatabaseConnection, DbErr};
+use hare_seaorm::inbox::ReceivedChange;
+use hare_seaorm::{Subscription, Transaction};
+use sea_orm::DatabaseConnection;
 use serde::Deserialize;
 
 use crate::BoxError;
@@ -12,24 +13,16 @@ struct Loan {
     status: String,
 }
 
-/// Processes an event once, even if it is delivered again.
-pub async fn handle(
-    db: &DatabaseConnection,
-    event_id: &str,
-    payload: &[u8],
-) -> Result<(), BoxError> {
-    let change: ReceivedChange<Loan> = serde_json::from_slice(payload)?;
-    let processed = Inbox::new("reminders")
-        .process_once(db, event_id, async |_txn| {
-            // Write your changes on `_txn`. They commit together with the event id.
-            Ok::<_, DbErr>(())
-        })
-        .await?;
-    let loan_id = change.pk::<i32>()?;
+/// Returns the subscription to the received loans. It also records the dead letters of invalid
+/// messages, because they are not changes.
+pub fn subscription(db: &DatabaseConnection) -> Subscription {
+    Subscription::once("reminders", db.clone(), remind)
+        .topics(["received.library.loan.*", "received.invalid"])
+}
+
+async fn remind(_txn: &Transaction, change: ReceivedChange<Loan>) -> Result<(), BoxError> {
+    // Write your changes on `_txn`. They commit once per event.
     let status = change.row().map_or("unknown", |loan| loan.status.as_str());
-    match processed {
-        Processed::Now(()) => println!("loan {loan_id} is {status}"),
-        Processed::Before => println!("loan {loan_id}: duplicate skipped"),
-    }
+    println!("loan {} is {status}", change.pk::<i32>()?);
     Ok(())
 }

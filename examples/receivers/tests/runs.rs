@@ -1,4 +1,4 @@
-//! Sends real events to each consumer and checks that it detects duplicates.
+//! Sends real events to each consumer and checks that it skips duplicates.
 #![cfg(unix)]
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may panic")]
 
@@ -12,18 +12,20 @@ use hare_seaorm::{
 };
 use hare_seaorm_tests::service::kafka_broker;
 use hare_seaorm_tests::unique_name;
-use lapin::options::QueueDeclareOptions;
+use lapin::options::{BasicPublishOptions, ConfirmSelectOptions, QueueDeclareOptions};
 use lapin::types::FieldTable;
-use lapin::{Connection, ConnectionProperties};
+use lapin::{BasicProperties, Connection, ConnectionProperties};
 use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
+use sea_orm::{Database, EntityTrait};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 
 /// The Python interpreter for which `scripts/services up` installs the broker clients.
 const PYTHON: &str = "/var/tmp/hare-taskiq/bin/python";
+const NOT_JSON: &[u8] = b"not JSON\xff";
 const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
 fn env_or(name: &str, default: &str) -> String {
@@ -68,15 +70,16 @@ async fn deliver(delivery: &dyn OutboxDelivery, event: &outbox::Model) {
 }
 
 /// Sends an event, a duplicate of it and a second event, then checks the consumer's output.
+///
+/// The queue of a Rust consumer must already have the message [`NOT_JSON`].
 async fn assert_processed_once(mut program: Command, queue: &str, delivery: impl OutboxDelivery) {
+    let is_rust = program.as_std().get_program() != PYTHON;
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("reminders.db");
+    let url = format!("sqlite:{}?mode=rwc", file.display());
     program
         .env("DATABASE", &file)
-        .env(
-            "DATABASE_URL",
-            format!("sqlite:{}?mode=rwc", file.display()),
-        )
+        .env("DATABASE_URL", &url)
         .env("KAFKA_BROKERS", kafka_broker())
         .env("RABBITMQ_URL", rabbitmq())
         .env("REDIS_URL", redis())
@@ -92,19 +95,32 @@ async fn assert_processed_once(mut program: Command, queue: &str, delivery: impl
             "before": null, "after": {"id": 7, "status": status},
             "occurred_at": "2026-12-01T12:00:00+00:00",
         });
-        event("library.loan.updated", &payload)
+        let mut event = event("library.loan.updated", &payload);
+        event.ordering_key = Some("library.Loan:7".to_owned());
+        event
     };
     let (overdue, returned) = (change("overdue"), change("returned"));
     for sent in [&overdue, &overdue, &returned] {
         deliver(&delivery, sent).await;
     }
-    for wanted in [
-        "loan 7 is overdue",
-        "loan 7: duplicate skipped",
-        "loan 7 is returned",
-    ] {
+    let mut output = vec!["loan 7 is overdue", "loan 7 is returned"];
+    if !is_rust {
+        output.insert(1, "loan 7: duplicate skipped");
+    }
+    for wanted in output {
         let line = tokio::time::timeout(Duration::from_secs(90), lines.next_line()).await;
         assert_eq!(line.unwrap().unwrap().as_deref(), Some(wanted));
+    }
+    if is_rust {
+        let db = Database::connect(url).await.unwrap();
+        let mut stored = outbox::Entity::find().all(&db).await.unwrap();
+        stored.sort_by_key(|event| event.sequence);
+        let [invalid, first, _] = <[_; 3]>::try_from(stored).unwrap();
+        let report: serde_json::Value = invalid.payload.parse().unwrap();
+        assert_eq!(report["body"], r"not JSON\xff");
+        assert_eq!(first.topic, "received.library.loan.updated");
+        assert_eq!(first.ordering_key.unwrap(), "received:library.Loan:7");
+        assert_eq!(first.idempotency_key.unwrap(), overdue.id.to_string());
     }
 }
 
@@ -115,7 +131,9 @@ async fn rabbitmq_consumers_skip_duplicates() {
         .await
         .unwrap();
     let channel = connection.create_channel().await.unwrap();
-    for program in [rust("rabbitmq"), python("from_rabbitmq")] {
+    let confirming = channel.confirm_select(ConfirmSelectOptions::default());
+    confirming.await.unwrap();
+    for (program, is_rust) in [(rust("rabbitmq"), true), (python("from_rabbitmq"), false)] {
         let queue = unique_name();
         let options = QueueDeclareOptions {
             auto_delete: true,
@@ -123,6 +141,13 @@ async fn rabbitmq_consumers_skip_duplicates() {
         };
         let declared = channel.queue_declare(queue.as_str().into(), options, FieldTable::default());
         declared.await.unwrap();
+        if is_rust {
+            let (options, properties) =
+                (BasicPublishOptions::default(), BasicProperties::default());
+            let key = queue.as_str().into();
+            let sent = channel.basic_publish("".into(), key, options, NOT_JSON, properties);
+            sent.await.unwrap().await.unwrap();
+        }
         let delivery = RabbitMqDelivery::new(&url).routing_key(&queue);
         assert_processed_once(program, &queue, delivery).await;
     }
@@ -130,12 +155,17 @@ async fn rabbitmq_consumers_skip_duplicates() {
 
 #[tokio::test]
 async fn redis_stream_consumers_skip_duplicates() {
-    for program in [rust("redis"), python("from_redis")] {
+    let client = redis::Client::open(redis()).unwrap();
+    let mut connection = client.get_multiplexed_async_connection().await.unwrap();
+    for (program, is_rust) in [(rust("redis"), true), (python("from_redis"), false)] {
         let stream = unique_name();
+        if is_rust {
+            let mut add = redis::cmd("XADD");
+            add.arg(&stream).arg("*").arg("event").arg(NOT_JSON);
+            let _: String = add.query_async(&mut connection).await.unwrap();
+        }
         let delivery = RedisStreamsDelivery::new(redis()).stream(&stream);
         assert_processed_once(program, &stream, delivery).await;
-        let client = redis::Client::open(redis()).unwrap();
-        let mut connection = client.get_multiplexed_async_connection().await.unwrap();
         let _: i32 = redis::cmd("DEL")
             .arg(&stream)
             .query_async(&mut connection)

@@ -7,7 +7,7 @@ use derive_where::derive_where;
 use sea_orm::{ColumnTrait, Value};
 use serde::de::IgnoredAny;
 
-use super::conditions::{Conditions, Subject, Transition};
+use super::conditions::{Conditions, Operand, Subject, Transition};
 use super::decode::{DEPLOY_WRITER, as_field, has_label, omission, read_change, sink_problem};
 use super::decoded_change::Rows;
 use super::label::label_of;
@@ -64,6 +64,11 @@ impl ChangeFilter {
     pub(crate) fn when_becomes(&mut self, column: impl ColumnTrait, value: Value) {
         let transition = Transition::new(column, value);
         self.conditions.transitions.push(transition);
+    }
+
+    pub(crate) fn when_changed(&mut self, columns: impl IntoIterator<Item = impl ColumnTrait>) {
+        let operands = columns.into_iter().map(Operand::of_when_changed);
+        self.conditions.column_lists.push(operands.collect());
     }
 
     pub(crate) fn has_conditions(&self) -> bool {

@@ -16,32 +16,64 @@ use super::decode::{AsField, DEPLOY_WRITER, Envelope, Field, Image, erased, misf
 use crate::capture::{AnyEntity, Column, Operation, Payload};
 use crate::logs::WarningLatch;
 
-/// The arguments of a subscription's `on_insert`, `on_update`, `on_delete` and `when_becomes`.
+/// The arguments of a subscription's conditions.
 ///
 /// A change must match one of the operations and one of the transitions. An empty list allows all.
+/// `when_changed` counts as an operation: the updates that change one of its columns.
 #[derive(Clone, Default)]
 pub(super) struct Conditions {
     pub(super) operations: Vec<Operation>,
     pub(super) transitions: Vec<Transition>,
+    /// The columns of each `when_changed` call.
+    pub(super) column_lists: Vec<Vec<Operand>>,
+}
+
+const WHEN_BECOMES: &str = "when_becomes";
+const WHEN_CHANGED: &str = "when_changed";
+
+/// A column that a condition compares.
+#[derive(Clone)]
+pub(super) struct Operand {
+    /// The name of the condition, for error messages.
+    condition: &'static str,
+    name: &'static str,
+    column_type: TypeId,
+    /// The column's SQL type, as the entity declares it.
+    declared: ColumnType,
+}
+
+impl Operand {
+    fn new<C: ColumnTrait>(condition: &'static str, column: C) -> Self {
+        Self {
+            condition,
+            name: column.as_str(),
+            column_type: TypeId::of::<C>(),
+            declared: column.def().get_column_type().clone(),
+        }
+    }
+
+    pub(super) fn of_when_changed(column: impl ColumnTrait) -> Self {
+        Self::new(WHEN_CHANGED, column)
+    }
+
+    fn problem(&self, reason: &str) -> String {
+        let (condition, name) = (self.condition, self.name);
+        format!("`{condition}` cannot compare `{name}`: {reason}")
+    }
 }
 
 /// Matches if a column has a value after the change, and did not have it before.
 #[derive(Clone)]
 pub(super) struct Transition {
-    column: &'static str,
-    column_type: TypeId,
-    /// The column's SQL type, as the entity declares it.
-    declared: ColumnType,
+    operand: Operand,
     value: Value,
     near_value_warning: Arc<WarningLatch>,
 }
 
 impl Transition {
-    pub(super) fn new<C: ColumnTrait>(column: C, value: Value) -> Self {
+    pub(super) fn new(column: impl ColumnTrait, value: Value) -> Self {
         Self {
-            column: column.as_str(),
-            column_type: TypeId::of::<C>(),
-            declared: column.def().get_column_type().clone(),
+            operand: Operand::new(WHEN_BECOMES, column),
             value,
             near_value_warning: Arc::default(),
         }
@@ -58,50 +90,77 @@ pub(super) struct Subject {
 }
 
 impl Subject {
-    /// Returns the column of `transition`, and its value as the field holds it.
-    fn resolve(&self, transition: &Transition) -> Result<(&'static Column, Value), String> {
-        let name = transition.column;
-        let problem = |reason: &str| format!("`when_becomes` cannot compare `{name}`: {reason}");
+    /// Returns the column of `operand`, if the entity's events have its value.
+    fn column(&self, operand: &Operand) -> Result<&'static Column, String> {
         let mut columns = self.entity.model_columns();
         let column = columns
-            .find(|column| column.name == name && transition.column_type == self.column_type)
-            .ok_or_else(|| problem("it is not a field of this entity; pass one of its columns"))?;
-        if let Some(reason) = omission(self.entity, column) {
-            return Err(problem(&format!("it {reason}; compare another column")));
+            .find(|column| column.name == operand.name && operand.column_type == self.column_type)
+            .ok_or_else(|| {
+                operand.problem("it is not a field of this entity; pass one of its columns")
+            })?;
+        match omission(self.entity, column) {
+            Some(reason) => Err(operand.problem(&format!("it {reason}; compare another column"))),
+            None => Ok(column),
         }
-        let value = (self.as_field)(name, transition.value.clone()).ok_or_else(|| {
-            problem("the value does not fit the field; pass exactly its type, such as `0_i64`")
+    }
+
+    /// Returns the column of `transition`, and its value as the field holds it.
+    fn resolve(&self, transition: &Transition) -> Result<(&'static Column, Value), String> {
+        let operand = &transition.operand;
+        let column = self.column(operand)?;
+        let value = (self.as_field)(operand.name, transition.value.clone()).ok_or_else(|| {
+            operand
+                .problem("the value does not fit the field; pass exactly its type, such as `0_i64`")
         })?;
         Ok((column, value))
     }
 
-    /// Returns the value of `column` in `image`, as the field holds it.
-    fn read(&self, image: &Image<'_>, column: &Column) -> Result<Value, String> {
+    /// Returns the value of `operand` in `image`, as the field holds it.
+    fn read(&self, image: &Image<'_>, operand: &Operand) -> Result<Value, String> {
+        let column = self.column(operand)?;
         match image.field(column)? {
             Field::Present(value) | Field::Missing(Some(value)) => {
                 (self.as_field)(column.name, value).ok_or_else(|| misfit(column))
             }
             Field::Erased => Err(erased(column)),
             Field::Missing(None) => Err(format!(
-                "it lacks the field `{}`, which `when_becomes` compares; add a `default_value` \
-                 for it; {DEPLOY_WRITER}",
-                column.field
+                "it lacks the field `{}`, which `{}` compares; add a `default_value` for it; \
+                 {DEPLOY_WRITER}",
+                column.field, operand.condition
             )),
         }
+    }
+
+    /// Returns whether `operand` has another value than `value` in `image`.
+    fn differs(&self, image: &Image<'_>, operand: &Operand, value: &Value) -> Result<bool, String> {
+        let similarity = compare(&self.read(image, operand)?, value, Some(&operand.declared));
+        Ok(similarity != Similarity::Equal)
     }
 }
 
 impl Conditions {
     pub(super) fn is_empty(&self) -> bool {
-        self.operations.is_empty() && self.transitions.is_empty()
+        self.operations.is_empty() && self.comparisons().next().is_none()
+    }
+
+    /// Returns the names of the conditions that compare values.
+    fn comparisons(&self) -> impl Iterator<Item = &'static str> {
+        let becomes = self.transitions.first().map(|_| WHEN_BECOMES);
+        let changed = self.column_lists.first().map(|_| WHEN_CHANGED);
+        becomes.into_iter().chain(changed)
     }
 
     fn allows(&self, operation: Operation) -> bool {
-        self.operations.is_empty() || self.operations.contains(&operation)
+        self.operations.contains(&operation)
+            || if self.column_lists.is_empty() {
+                self.operations.is_empty()
+            } else {
+                operation == Operation::Update
+            }
     }
 
     /// Returns whether the change matches. There must be a condition. Decodes only the compared
-    /// fields, and those of `before` only if `after` has the value.
+    /// fields, and those of `before` only if `after` can match.
     ///
     /// Passes the field to `report_near_value` when a transition first meets a near value.
     pub(super) fn matches(
@@ -114,37 +173,42 @@ impl Conditions {
         if envelope.change.is_snapshot || !self.allows(operation) {
             return Ok(false);
         }
-        if self.transitions.is_empty() {
+        let applies = |name: &&str| *name == WHEN_BECOMES || operation == Operation::Update;
+        let Some(condition) = self.comparisons().find(applies) else {
             return Ok(true);
-        }
+        };
         if operation == Operation::Delete {
             return Ok(false);
         }
-        let after = envelope.take_after()?.ok_or_else(|| lacks_side("after"))?;
+        let lacks = |side| lacks_side(condition, side);
+        let after = envelope.take_after()?.ok_or_else(|| lacks("after"))?;
         let mut reached = Vec::new();
         for transition in &self.transitions {
             let (column, value) = subject.resolve(transition)?;
-            let declared = Some(&transition.declared);
-            match compare(&subject.read(&after, column)?, &value, declared) {
-                Similarity::Equal => reached.push((column, value, declared)),
+            let operand = &transition.operand;
+            let stored = subject.read(&after, operand)?;
+            match compare(&stored, &value, Some(&operand.declared)) {
+                Similarity::Equal => reached.push((operand, value)),
                 Similarity::Near if transition.near_value_warning.allows() => {
                     report_near_value(column.field);
                 }
                 Similarity::Near | Similarity::Different => {}
             }
         }
-        if reached.is_empty() || operation == Operation::Insert {
+        if !self.transitions.is_empty() && (reached.is_empty() || operation == Operation::Insert) {
             return Ok(!reached.is_empty());
         }
-        let before = envelope
-            .take_before()?
-            .ok_or_else(|| lacks_side("before"))?;
-        for (column, value, declared) in reached {
-            if compare(&subject.read(&before, column)?, &value, declared) != Similarity::Equal {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        let before = envelope.take_before()?.ok_or_else(|| lacks("before"))?;
+        let transitions = reached
+            .iter()
+            .map(|(operand, value)| subject.differs(&before, operand, value));
+        // Both values are stored ones, so a near value is a change.
+        let changes = self.column_lists.iter().flatten().map(|operand| {
+            let new = subject.read(&after, operand)?;
+            subject.differs(&before, operand, &new)
+        });
+        Ok((self.transitions.is_empty() || any_true(transitions)?)
+            && (self.column_lists.is_empty() || any_true(changes)?))
     }
 
     /// Returns a message for each condition that the entity's events cannot answer, or never match.
@@ -159,12 +223,16 @@ impl Conditions {
                 ));
             }
         }
-        if self.transitions.is_empty() {
-            return problems;
+        if self.column_lists.iter().any(Vec::is_empty) {
+            problems.push(
+                "`when_changed` has no column: pass at least one, or call `on_update` instead"
+                    .to_owned(),
+            );
         }
         let gets = |operation| self.allows(operation) && entity.operations.contains(operation);
-        if self.operations.contains(&Operation::Delete)
-            || !gets(Operation::Insert) && !gets(Operation::Update)
+        if !self.transitions.is_empty()
+            && (self.operations.contains(&Operation::Delete)
+                || !gets(Operation::Insert) && !gets(Operation::Update))
         {
             problems.push(
                 "`when_becomes` matches only inserts and updates, so the handler gets no delete: \
@@ -172,45 +240,64 @@ impl Conditions {
                     .to_owned(),
             );
         }
+        let watched = self.column_lists.iter().flatten();
         if !entity.has_images()
             || gets(Operation::Update) && entity.payload != Payload::BeforeAndAfter
         {
-            problems.push(
-                "`when_becomes` needs the row before and after an update: add \
-                 `payload = \"before_and_after\"` to the entity's capture options"
-                    .to_owned(),
-            );
+            problems.extend(self.comparisons().map(|condition| {
+                format!(
+                    "`{condition}` needs the row before and after an update: add \
+                     `payload = \"before_and_after\"` to the entity's capture options"
+                )
+            }));
         } else {
             let resolved = self.transitions.iter().map(|own| subject.resolve(own));
             problems.extend(resolved.filter_map(Result::err));
+            problems.extend(watched.clone().filter_map(|own| subject.column(own).err()));
         }
         if self.allows(Operation::Update) {
+            let operands = self.transitions.iter().map(|own| &own.operand);
             let missed = |own| missed_updates(entity, own);
-            problems.extend(self.transitions.iter().filter_map(missed));
+            problems.extend(operands.chain(watched).filter_map(missed));
         }
         problems
     }
 }
 
-/// Returns a message if an update can make `transition` without writing an event.
-fn missed_updates(entity: &AnyEntity, transition: &Transition) -> Option<String> {
-    let name = transition.column;
+/// Returns true if one of the comparisons is true, even if another has failed.
+fn any_true(comparisons: impl Iterator<Item = Result<bool, String>>) -> Result<bool, String> {
+    let mut outcome = Ok(false);
+    for comparison in comparisons {
+        if comparison == Ok(true) {
+            return comparison;
+        }
+        outcome = outcome.and(comparison);
+    }
+    outcome
+}
+
+/// Returns a message if an update can change `operand` without writing an event.
+fn missed_updates(entity: &AnyEntity, operand: &Operand) -> Option<String> {
+    let (condition, name) = (operand.condition, operand.name);
     let is_compared = entity.compared_columns().any(|column| column.name == name);
     let fix = if !entity.operations.contains(Operation::Update) {
-        "the entity does not capture updates: add `update` to `operations`, or call `on_insert`"
+        "the entity does not capture updates: add `update` to `operations`, or select only \
+         inserts with `on_insert`"
+    } else if entity.ignored_columns().any(|column| column.name == name) {
+        "the entity ignores the column: remove it from `ignore`, or compare another column"
     } else if entity.skips_unchanged() && !is_compared {
         "`skip_unchanged` ignores the column: remove it from `ignore`"
     } else {
         return None;
     };
     Some(format!(
-        "`when_becomes` would miss updates of `{name}`, because {fix}"
+        "`{condition}` would miss updates of `{name}`, because {fix}"
     ))
 }
 
-fn lacks_side(side: &str) -> String {
+fn lacks_side(condition: &str, side: &str) -> String {
     format!(
-        "`when_becomes` needs its `{side}` row, but it was erased or written without \
+        "`{condition}` needs its `{side}` row, but it was erased or written without \
          `payload = \"before_and_after\"`; handle it with a version that lacks the condition, or \
          dead-letter it"
     )

@@ -10,6 +10,7 @@ use super::decoded_change::{DecodedChange, Rows};
 use super::upcast::Upcasts;
 use crate::capture::CapturedEntity;
 use crate::error::Error;
+use crate::event::undo::is_undo;
 use crate::inbox::change::ReceivedChange;
 use crate::outbox::OutboxEvent;
 
@@ -116,6 +117,15 @@ impl<E: CapturedEntity> EntityChange<E> {
     /// Returns the outbox row, with the event's id, topic and headers.
     pub fn event(&self) -> &EventOf<E> {
         &self.decoded.event
+    }
+
+    /// Returns true if [`history::undo`](crate::history::undo) made this change.
+    ///
+    /// An undo matches conditions like any other write. For example, undoing the cancellation of a
+    /// paid order makes it paid again, and a handler should not ship it a second time.
+    #[doc(alias = "revert", alias = "hare-undo")]
+    pub fn is_undo(&self) -> bool {
+        is_undo(self.decoded.event.headers())
     }
 
     /// Returns the fields that the event lacks. Each is `None`, or has its

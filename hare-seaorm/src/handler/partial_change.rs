@@ -11,6 +11,7 @@ use super::decoded_change::{DecodedChange, Rows};
 use super::upcast::Upcasts;
 use crate::capture::CapturedEntity;
 use crate::error::Error;
+use crate::event::undo::is_undo;
 use crate::inbox::change::ReceivedChange;
 use crate::outbox::OutboxEvent;
 
@@ -156,6 +157,12 @@ impl<E: CapturedEntity> PartialChange<E> {
     /// written, so it can contain a field that has since become `sensitive`.
     pub fn event(&self) -> &EventOf<E> {
         &self.decoded.event
+    }
+
+    /// Returns true if an undo made this change, like
+    /// [`EntityChange::is_undo`](crate::inbox::EntityChange::is_undo).
+    pub fn is_undo(&self) -> bool {
+        is_undo(self.decoded.event.headers())
     }
 
     /// Returns the fields that the entity's events have and this event lacks. Each is `NotSet`, or

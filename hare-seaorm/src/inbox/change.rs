@@ -52,6 +52,17 @@ use crate::store::history::ERASED_FIELDS;
 ///
 /// Deserialise it with serde_json, from a string or from bytes. An error about a member of the
 /// envelope names that member but never includes its value.
+///
+/// # In a handler
+///
+/// A [typed handler](crate::Subscription::typed) can take it, to process the messages of another
+/// service that you [enqueue](crate::outbox::enqueue()) locally. List the subscription's
+/// [`topics`](crate::Subscription::topics), or the relay does not start.
+///
+/// The handler gets every event of those topics, whatever its label. An event that is not a change,
+/// or does not fit `T`, is a failed attempt. Conditions, `default_value` and `upcast` do not apply,
+/// so test the change in the handler, and convert old rows in `Deserialize`. To read the event's
+/// headers, take the outbox's model instead and parse its payload.
 #[doc(alias = "envelope", alias = "CDC", alias = "change event")]
 #[derive(Clone)]
 #[non_exhaustive]
@@ -81,7 +92,8 @@ pub struct ReceivedChange<T> {
     /// is a CloudEvent.
     ///
     /// For a plain envelope this field is `None`, and the id is in the header
-    /// `hare-outbox-event-id`.
+    /// `hare-outbox-event-id`. If the change is a handler's [argument](Self#in-a-handler), the
+    /// field has the event's idempotency key instead, or else its id.
     pub event_id: Option<String>,
     /// The members of the envelope that are not parsed into another field: the primary key and any
     /// extensions.

@@ -42,13 +42,14 @@ impl<M: OutboxEvent> Subscription<M> {
     pub fn strict(self) -> Self {
         match self.handler.as_ref().map(|handler| &handler.filter) {
             // Such a handler skips no event.
-            Some(Filter::All | Filter::Custom(_)) => self,
+            Some(Filter::All | Filter::Custom(_) | Filter::Received) => self,
             _ => self.with_changes("strict", |changes| changes.is_strict = true),
         }
     }
 
     /// Counts a change whose label no entity of this process declares as delivered, instead of
-    /// [failing it](Self::strict). Call it if another service writes changes to the same topics.
+    /// [failing it](Self::strict). Call it if another service writes changes to the same topics,
+    /// or if you enqueue such changes and the handler's entity uses `topic_with`.
     ///
     /// The relay logs the warning `hare.unknown_label_skipped` once per label.
     #[doc(alias = "lenient")]
@@ -112,7 +113,7 @@ impl<M: OutboxEvent> Subscription<M> {
     #[doc(alias = "schema evolution", alias = "migrate", alias = "transform")]
     pub fn upcast(self, rewrite: impl Fn(&mut serde_json::Value) + Send + Sync + 'static) -> Self {
         match self.handler.clone() {
-            Some(mut handler) if !matches!(handler.filter, Filter::All) => {
+            Some(mut handler) if !matches!(handler.filter, Filter::All | Filter::Received) => {
                 handler.add_upcast(Arc::new(rewrite));
                 self.set_handler(handler)
             }

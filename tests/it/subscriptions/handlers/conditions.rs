@@ -1,12 +1,14 @@
-//! `on_insert`, `on_update`, `on_delete` and `when_becomes`.
+//! `on_insert`, `on_update`, `on_delete`, `when_becomes` and `when_changed`.
 
 use std::convert::Infallible;
 
 use hare_seaorm::capture::{CapturedEntity, backfill};
-use hare_seaorm::{EntityChange, MemoryDelivery, PartialChange, Start, Subscription, outbox};
+use hare_seaorm::{
+    EntityChange, MemoryDelivery, PartialChange, Start, Subscription, history, outbox,
+};
 use hare_seaorm_tests::shop::widget;
 use hare_seaorm_tests::{on_backends, on_every_backend};
-use sea_orm::{EntityTrait, Set};
+use sea_orm::{EntityTrait, Set, Unchanged};
 use serde_json::json;
 
 use super::fixtures::{
@@ -33,6 +35,25 @@ mod quiet {
     }
 }
 
+mod order {
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
+    #[sea_orm(table_name = "club_order")]
+    #[hare(capture(app = "club", payload = "before_and_after", history, ignore(views)))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub id: i32,
+        pub status: String,
+        pub views: i32,
+    }
+}
+
+fn plan_changed(subscription: Subscription) -> Subscription {
+    subscription.when_changed([member::Column::Plan])
+}
+
 fn paid(subscription: Subscription) -> Subscription {
     subscription.when_becomes(member::Column::Plan, Plan::Paid)
 }
@@ -57,7 +78,7 @@ async fn conditions_combine_and_apply_to_replays(t: Club) {
     backfill::<member::Entity>(&t.db).await.unwrap(); // 6
     let events = t.outbox().await;
 
-    let cases: [(Conditions, &[usize]); 8] = [
+    let cases: [(Conditions, &[usize]); 16] = [
         (|it| it, &[0, 1, 2, 3, 4, 5, 6]),
         (Subscription::on_insert, &[0, 4]),
         (Subscription::on_update, &[1, 2, 3]),
@@ -72,6 +93,20 @@ async fn conditions_combine_and_apply_to_replays(t: Club) {
             |it| it.when_becomes(member::Column::Email, None::<String>),
             &[],
         ),
+        (plan_changed, &[1, 3]),
+        (|it| plan_changed(it).on_update(), &[1, 3]),
+        (
+            |it| plan_changed(it).on_insert().on_delete(),
+            &[0, 1, 3, 4, 5],
+        ),
+        (|it| it.when_changed([member::Column::Email]), &[]),
+        (
+            |it| plan_changed(it).when_changed([member::Column::Email]),
+            &[1, 3],
+        ),
+        (|it| paid(plan_changed(it)), &[1]),
+        (|it| paid(plan_changed(it)).on_insert(), &[1, 4]),
+        (|it| paid(it).when_changed([member::Column::Email]), &[]),
     ];
     let mut relay = empty_relay(&t.db);
     let mut received = Vec::new();
@@ -160,6 +195,87 @@ async fn a_condition_sees_defaults_and_upcasts(t: Club) {
 }
 
 #[on_backends(sqlite)]
+async fn when_changed_decides_only_what_an_older_event_proves(t: Club) {
+    let update = |before, after| json!({"before": before, "after": after});
+    let row = |plan: &str, email: &str| json!({"plan": plan, "email": email});
+    let (free, paid) = (json!({"tier": "free"}), json!({"tier": "paid"}));
+    let mut erased = update(json!({"email": "a"}), json!({"email": "a"}));
+    erased["hare_erased"] = json!(["plan"]);
+    let matching = [
+        update(free.clone(), paid), // renamed, and the email is missing
+        update(row("free", "a"), row("free", "a ")),
+    ];
+    let failing = [
+        (json!({"after": free}), "`when_changed` needs its `before`"),
+        (update(free.clone(), free), "`email`, which `when_changed`"),
+        (erased, "`plan` has been erased"),
+    ];
+    let mut expected = Vec::new();
+    for members in matching {
+        expected.push(write_update(&t, with_ids(members)).await.sequence);
+    }
+    write_update(&t, with_ids(update(row("gold", "a"), row("paid", "a")))).await;
+    for (members, _) in &failing {
+        write_update(&t, with_ids(members.clone())).await;
+    }
+    let watching = |subscription: Subscription| {
+        let columns = [member::Column::Email, member::Column::Plan];
+        subscription.when_changed(columns).upcast(|row| {
+            if row["plan"] == "gold" {
+                row["plan"] = "paid".into();
+            }
+        })
+    };
+    let (subscription, calls) = members("search");
+    let relay = relay(&t, watching(subscription));
+    assert_eq!(flush(&relay).await.delivered, 3);
+    assert_eq!(sequences(&calls), expected);
+    let errors = errors(&t).await;
+    assert_eq!(errors.len(), failing.len());
+    for (error, (_, part)) in errors.iter().zip(failing) {
+        assert!(error.contains(part), "{error}");
+    }
+}
+
+/// Adds the primary key to the rows of an envelope, where a handler with an upcast reads it.
+fn with_ids(mut members: serde_json::Value) -> serde_json::Value {
+    for side in ["before", "after"] {
+        if let Some(row) = members.get_mut(side) {
+            row["id"] = 1.into();
+        }
+    }
+    members
+}
+
+#[on_backends(postgres, sqlite)]
+async fn a_handler_recognises_the_undo_of_a_cancellation(t: Club) {
+    t.create_table(order::Entity).await;
+    let mut order = order::ActiveModel {
+        id: Set(1),
+        status: Set("paid".to_owned()),
+        views: Set(0),
+    };
+    order.clone().insert(&t.db).await.unwrap();
+    (order.id, order.status) = (Unchanged(1), Set("cancelled".to_owned()));
+    order.update(&t.db).await.unwrap();
+    let history = history::of_id::<order::Entity>(1, &t.db).await.unwrap();
+    history::undo(&history.changes[1..], &t.db).await.unwrap();
+
+    let whole = Calls::<EntityChange<order::Entity>>::new();
+    let partial = Calls::<PartialChange<order::Entity>>::new();
+    let ship = |it: Subscription| it.when_becomes(order::Column::Status, "paid");
+    // An allow-list does not hide the header.
+    let listing = Subscription::with_state("partial", partial.clone(), record);
+    let listing = ship(listing).forward_headers(["user"]);
+    let shipping = ship(Subscription::with_state("whole", whole.clone(), record));
+    flush(&relay(&t, shipping).subscribe(listing)).await;
+    let undos = Vec::from_iter(whole.take().iter().map(EntityChange::is_undo));
+    assert_eq!(undos, [false, true]);
+    let undos = Vec::from_iter(partial.take().iter().map(PartialChange::is_undo));
+    assert_eq!(undos, [false, true]);
+}
+
+#[on_backends(sqlite)]
 async fn for_changes_takes_conditions_and_an_insert_needs_no_before(t: Club) {
     t.create_table(widget::after::Entity).await;
     for size in [1, 2] {
@@ -241,6 +357,46 @@ async fn a_condition_that_cannot_work_is_refused_at_the_start(t: Club) {
         (
             member().on_insert().start_at(Start::Backfill),
             "a snapshot matches no condition",
+        ),
+        (
+            of::<order::Entity>().when_becomes(order::Column::Views, 10),
+            "`when_becomes` would miss updates of `views`",
+        ),
+        (
+            of::<order::Entity>().when_changed([order::Column::Status, order::Column::Views]),
+            "`when_changed` would miss updates of `views`, because the entity ignores",
+        ),
+        (
+            of::<quiet::Entity>().when_changed([quiet::Column::Visits]),
+            "`skip_unchanged` ignores",
+        ),
+        (
+            of::<widget::after::Entity>().when_changed([widget::after::Column::Size]),
+            "`when_changed` needs the row before",
+        ),
+        (
+            of::<widget::deletes::Entity>().when_changed([widget::deletes::Column::Id]),
+            "does not capture updates",
+        ),
+        (
+            member().when_changed([member::Column::Password]),
+            "`when_changed` cannot compare `password`: it is omitted",
+        ),
+        (
+            member().when_changed([widget::both::Column::Id]),
+            "not a field of this entity",
+        ),
+        (
+            plan_changed(member()).when_changed(Vec::<member::Column>::new()),
+            "`when_changed` has no column",
+        ),
+        (
+            plan_changed(member()).start_at(Start::Backfill),
+            "a snapshot matches no condition",
+        ),
+        (
+            plan_changed(Subscription::new("mail", MemoryDelivery::new())),
+            "`when_changed` applies only",
         ),
         (rows.on_delete(), "`on_delete` applies only to"),
         (

@@ -1,4 +1,4 @@
-//! `when_becomes` on columns that store a value in another form than the application passes it.
+//! Conditions on columns that store a value in another form than the application passes it.
 
 use hare_seaorm::Subscription;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
@@ -108,7 +108,12 @@ macro_rules! offers {
                     let subscription = Subscription::with_state(&name, calls.clone(), record);
                     (name, subscription.when_becomes(column, value), calls, expected)
                 });
-                super::assert_counts(t, cases.into()).await;
+                let (name, calls) = (format!("changed-{}", uuid::Uuid::now_v7()), Calls::new());
+                let changed = Subscription::with_state(&name, calls.clone(), record)
+                    .when_changed(<Column as sea_orm::Iterable>::iter());
+                let mut cases = Vec::from(cases);
+                cases.push((name, changed, calls, matches));
+                super::assert_counts(t, cases).await;
             }
         }
     };
