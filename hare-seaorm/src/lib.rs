@@ -5,6 +5,9 @@
 //! `hare_outbox`, in the same transaction. A background task, the *relay*, then delivers each
 //! committed event at least once, in order per key.
 //!
+//! The guide builds a small service and takes it to production. It starts at
+//! `docs/guide/1-getting-started.md` in the source repository.
+//!
 //! # Example
 //!
 //! ```
@@ -35,17 +38,19 @@
 //!     }
 //! }
 //!
-//! use hare_seaorm::{MemoryDelivery, OutboxRelay};
+//! use hare_seaorm::{Connection, MemoryDelivery, OutboxRelay};
 //! use sea_orm::{ConnectOptions, ConnectionTrait, Database, IntoActiveModel, Schema, Set};
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let db = Database::connect(ConnectOptions::new("sqlite::memory:").max_connections(1).to_owned()).await?;
-//! Migrator::up(&db, None).await?;
+//! let options = ConnectOptions::new("sqlite::memory:").max_connections(1).to_owned();
+//! // `Connection` also captures the ORM writes that bypass the entity's methods.
+//! let db = Connection::new(Database::connect(options).await?);
+//! Migrator::up(db.plain(), None).await?;
 //! db.execute(&Schema::new(db.get_database_backend()).create_table_from_entity(loan::Entity)).await?;
 //!
 //! let delivery = MemoryDelivery::new();
-//! let relay = OutboxRelay::new(db.clone(), delivery.clone()).start()?;
+//! let relay = OutboxRelay::new(db.plain().clone(), delivery.clone()).start()?;
 //!
 //! let new = loan::ActiveModel { status: Set("open".to_owned()), ..Default::default() };
 //! let mut returned = new.insert(&db).await?.into_active_model(); // the row and its event commit together
@@ -83,13 +88,28 @@
 //! | Handle errors | [`Error`], [`Error::find`] |
 //! | Use a custom connection type | [`connection::register_wrapper`] |
 //!
+//! # Change types
+//!
+//! Five types describe a change to one row. Start with `EntityChange`.
+//!
+//! | Type | Use it in | Its rows are | Omitted fields (`sensitive`, `exclude`) |
+//! |---|---|---|---|
+//! | [`EntityChange<E>`] | A handler that has the entity | `E::Model` | The relay does not start |
+//! | [`PartialChange<E>`] | A handler of an entity that omits fields | `E::ActiveModel` | `NotSet` |
+//! | [`ReceivedChange<T>`](inbox::ReceivedChange) | A consumer or handler without the entity | Your own `T: Deserialize` | Absent |
+//! | [`CapturedChange<E>`](capture::CapturedChange) | Code that runs during the write, such as `extend` or a sink | `E::Model` | Included |
+//! | [`history::Change`] | An audit log, or an undo | JSON | Absent |
+//!
+//! `EntityChange` and `PartialChange` dereference to `ReceivedChange`, which has the operation and
+//! the changed fields.
+//!
 //! # Atomicity
 //!
 //! A captured write and its event commit together or not at all. This also holds if the caller
 //! catches an error and continues the transaction, or cancels the write by dropping its future.
 //!
-//! A transaction from [`begin`] is always atomic. It becomes rollback-only if a write is cancelled,
-//! or if a failed write cannot be rolled back on its own.
+//! A transaction from a [`Connection`] or from [`begin`] is always atomic. It becomes rollback-only
+//! if a write is cancelled, or if a failed write cannot be rolled back on its own.
 //!
 //! The library cannot intercept the commit of a *plain* SeaORM transaction. The guarantee does not
 //! apply if you commit one after any of the following:
@@ -195,7 +215,7 @@ pub use event::transaction::enable_transaction_ids;
 pub use feed::LiveFeed;
 #[cfg(feature = "macros")]
 pub use hare_seaorm_derive::{ChangeCapture, behavior, outbox_event};
-pub use inbox::{EntityChange, PartialChange, ReceivedEvent};
+pub use inbox::{EntityChange, FailedEvent, PartialChange, ReceivedEvent};
 pub use outbox::after_commit::signal_after_commit;
 pub use outbox::{Cancellation, CustomEvent, OutboxMessage};
 pub use relay::{

@@ -73,7 +73,8 @@ impl RetryingEvents<'_> {
     ///
     /// Events that are [in flight](RetryingEvent::is_leased) are skipped. The others keep their
     /// attempt count and last error. The action is recorded in the audit log of operator actions,
-    /// even without an [operator name](OutboxAdmin::operator). No relay's observer is notified.
+    /// even without an [operator name](OutboxAdmin::operator). No relay's observer is notified,
+    /// but [failure events](crate::Subscription::failures_of) are written.
     ///
     /// Each dead letter blocks its ordering key until you retry or delete it, whatever the relay's
     /// [`DeadLetterPolicy`](crate::relay::DeadLetterPolicy) is. The retention of dead letters

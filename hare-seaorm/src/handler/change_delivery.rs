@@ -115,7 +115,7 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
         E::ActiveModel: TryIntoModel<E::Model>,
     {
         let handler = Arc::new(handler);
-        let call = move |event: M, upcasts: Arc<Upcasts>| {
+        let call = move |event: M, _, upcasts: Arc<Upcasts>| {
             let handler = Arc::clone(&handler);
             let called = async move {
                 let change = EntityChange::<E>::with_upcasts(event, &upcasts);

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use derive_where::derive_where;
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use sea_orm::Value;
 
 use super::change_filter::ChangeFilter;
+use super::failed_event::{DeadLetterLoader, Failure};
 use super::substitutions::Substitutions;
 use super::upcast::{Upcast, Upcasts};
 use crate::delivery::{DeliveryError, OutboxDelivery, Receipt};
@@ -14,9 +16,10 @@ use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::quote;
 
-/// Decodes an event and calls the handler.
-type Call<M> =
-    dyn Fn(M, Arc<Upcasts>) -> BoxFuture<'static, Result<Receipt, DeliveryError>> + Send + Sync;
+/// Decodes an event and calls the handler. With a [`Failure`], the event is its dead letter.
+type Call<M> = dyn Fn(M, Option<Failure>, Arc<Upcasts>) -> BoxFuture<'static, Result<Receipt, DeliveryError>>
+    + Send
+    + Sync;
 
 /// The events that a handler takes. It is public only because a sealed trait names it.
 #[derive(Debug, Clone)]
@@ -26,6 +29,8 @@ pub enum Filter {
     /// The handler takes the `CustomEvent` that has this topic.
     Custom(&'static str),
     Changes(ChangeFilter),
+    /// The handler takes a `ReceivedChange`, whose type has no topics.
+    Received,
 }
 
 #[derive_where(Debug, Clone)]
@@ -33,6 +38,8 @@ pub(crate) struct HandlerDelivery<M> {
     pub(crate) filter: Filter,
     /// Whether the application has listed the topics, for example to include a former one.
     pub(crate) has_listed_topics: bool,
+    /// Set if the handler takes a `FailedEvent`. `filter` and `upcasts` then apply to dead letters.
+    pub(crate) dead_letters: Option<Arc<DeadLetterLoader>>,
     pub(super) upcasts: Arc<Upcasts>,
     #[derive_where(skip(Debug))]
     call: Arc<Call<M>>,
@@ -47,6 +54,7 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
         Self {
             filter,
             has_listed_topics: false,
+            dead_letters: None,
             upcasts: Arc::new(upcasts),
             call,
         }
@@ -75,7 +83,7 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
     pub(crate) fn changes_mut(&mut self) -> Option<&mut ChangeFilter> {
         match &mut self.filter {
             Filter::Changes(changes) => Some(changes),
-            Filter::All | Filter::Custom(_) => None,
+            Filter::All | Filter::Custom(_) | Filter::Received => None,
         }
     }
 
@@ -90,7 +98,7 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
                      with `hare-outbox subscriptions set-topics`"
                 )))
             }
-            Filter::All | Filter::Custom(_) => Ok(true),
+            Filter::All | Filter::Custom(_) | Filter::Received => Ok(true),
         }
     }
 }
@@ -98,14 +106,21 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for HandlerDelivery<M> {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        if !self.accepts(event)? {
+        let (event, failure) = match &self.dead_letters {
+            None => (event.clone(), None),
+            Some(dead_letters) => match dead_letters.load(event).boxed().await? {
+                Some((dead_letter, failure)) => (dead_letter, Some(failure)),
+                None => return Ok(Receipt::default()),
+            },
+        };
+        if !self.accepts(&event)? {
             return Ok(Receipt::default());
         }
-        (self.call)(event.clone(), Arc::clone(&self.upcasts)).await
+        (self.call)(event, failure, Arc::clone(&self.upcasts)).await
     }
 
     fn skips_without_sending(&self, event: &M) -> bool {
-        matches!(self.accepts(event), Ok(false))
+        self.dead_letters.is_none() && matches!(self.accepts(event), Ok(false))
     }
 
     fn sends_individually(&self) -> bool {
@@ -120,7 +135,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for HandlerDelivery<M> {
                  `?`",
                 quote(topic)
             )]),
-            Filter::All | Filter::Custom(_) => Ok(()),
+            Filter::All | Filter::Custom(_) | Filter::Received => Ok(()),
         }
     }
 }

@@ -16,11 +16,14 @@ use super::decode::EventOf;
 use super::decoded_change::Rows;
 use super::delivery::{Filter, HandlerDelivery};
 use super::entity_change::EntityChange;
+use super::failed_event::{FailedEvent, Failure};
 use super::partial_change::PartialChange;
+use super::received_change;
 use super::upcast::Upcasts;
 use crate::capture::CapturedEntity;
 use crate::delivery::{DeliveryError, Receipt, call_result};
 use crate::error::Error;
+use crate::inbox::change::ReceivedChange;
 use crate::outbox::{CustomEvent, OutboxEvent};
 
 /// An async function or closure with the arguments `Args`, which is a tuple.
@@ -92,14 +95,17 @@ impl<T: Any, X: Into<Box<dyn StdError + Send + Sync>> + 'static> IntoReceipt for
 /// |---|---|
 /// | [`EntityChange<E>`], [`PartialChange<E>`] | Those of the entity `E` |
 /// | [`ReceivedEvent<T>`] | [`T::TOPIC`](CustomEvent::TOPIC) |
+/// | [`ReceivedChange<T>`] | Those that you [list](crate::Subscription::topics) |
 /// | The outbox's model `M` | All |
 /// | A `Vec` of one of these, for [batches](crate::Subscription::batch_size) | The same |
+/// | A [`FailedEvent`] of one of these | Set by [`failures_of`](crate::Subscription::failures_of) |
 ///
 /// This trait is sealed.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the last argument of a handler",
     note = "take `EntityChange<my::Entity>`, `PartialChange<my::Entity>`, `outbox::Model`, or \
             `ReceivedEvent<T>` with `T: CustomEvent + Deserialize`",
+    note = "for the changes of another service, take `ReceivedChange<T>` with `T: Deserialize`",
     note = "for batches, take a `Vec` of one of these types",
     note = "for a custom outbox, take its model or `ReceivedEvent<T, my_outbox::Model>`"
 )]
@@ -157,6 +163,19 @@ impl<T: CustomEvent + DeserializeOwned, M: OutboxEvent> Decode<M> for ReceivedEv
 }
 
 #[diagnostic::do_not_recommend]
+impl<T: DeserializeOwned + Send + 'static, M: OutboxEvent> HandlerInput<M> for ReceivedChange<T> {}
+
+impl<T: DeserializeOwned, M: OutboxEvent> Decode<M> for ReceivedChange<T> {
+    fn decode(event: M, _: &Upcasts) -> Result<Self, Error> {
+        received_change::decode(&event)
+    }
+
+    fn event_filter() -> Filter {
+        Filter::Received
+    }
+}
+
+#[diagnostic::do_not_recommend]
 impl<M: OutboxEvent> HandlerInput<M> for M {}
 
 impl<M: OutboxEvent> Decode<M> for M {
@@ -184,9 +203,25 @@ impl<M, I: Decode<M>> Decode<M> for Vec<I> {
     }
 }
 
+#[diagnostic::do_not_recommend]
+impl<M: OutboxEvent, I: HandlerInput<M> + OneEvent> HandlerInput<M> for FailedEvent<I> {}
+
+impl<M: OutboxEvent, I: Decode<M>> Decode<M> for FailedEvent<I> {
+    const FAILED_IN: Option<fn(&mut Self, String)> = Some(Self::set_subscription);
+
+    fn decode(dead_letter: M, upcasts: &Upcasts) -> Result<Self, Error> {
+        Self::new(dead_letter, |event| I::decode(event, upcasts))
+    }
+
+    fn event_filter() -> Filter {
+        <I as Decode<M>>::event_filter()
+    }
+}
+
 impl<E: CapturedEntity> OneEvent for EntityChange<E> {}
 impl<E: CapturedEntity> OneEvent for PartialChange<E> {}
 impl<T, M> OneEvent for ReceivedEvent<T, M> {}
+impl<T> OneEvent for ReceivedChange<T> {}
 impl<M: OutboxEvent> OneEvent for M {}
 
 impl<M: OutboxEvent> HandlerDelivery<M> {
@@ -194,14 +229,21 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
     pub(crate) fn new<I: HandlerInput<M>>(
         handle: impl Fn(I, uuid::Uuid) -> Handled<'static> + Send + Sync + 'static,
     ) -> Self {
-        let call = move |event: M, upcasts: Arc<Upcasts>| {
-            let id = event.id();
+        let call = move |event: M, failure: Option<Failure>, upcasts: Arc<Upcasts>| {
+            let id = failure.as_ref().map_or(event.id(), |failure| failure.id);
             match I::decode(event, &upcasts) {
-                Ok(input) => handle(input, id),
+                Ok(mut input) => {
+                    if let Some((set, failure)) = I::FAILED_IN.zip(failure) {
+                        set(&mut input, failure.subscription);
+                    }
+                    handle(input, id)
+                }
                 Err(error) => std::future::ready(Err(DeliveryError::failed(error))).boxed(),
             }
         };
-        Self::calling(Arc::new(call), <I as Decode<M>>::event_filter())
+        let mut delivery = Self::calling(Arc::new(call), <I as Decode<M>>::event_filter());
+        delivery.dead_letters = I::FAILED_IN.map(|_| Arc::default());
+        delivery
     }
 
     /// Decodes `event` without calling the handler. Returns `None` if the handler skips it.
@@ -245,6 +287,8 @@ mod sealed {
     pub trait Decode<M>: Sized {
         /// Joins the inputs of several events. `None` unless the input is a batch.
         const JOIN: Option<fn(Vec<Self>) -> Self> = None;
+        /// Sets the name of the failing subscription. `None` unless the input is a dead letter.
+        const FAILED_IN: Option<fn(&mut Self, String)> = None;
 
         fn decode(event: M, upcasts: &Upcasts) -> Result<Self, Error>;
 

@@ -14,14 +14,17 @@
 //!    lose them.
 //!
 //! A consumer in the relay's process gets the last two from
-//! [`Subscription::once`](crate::Subscription::once).
+//! [`Subscription::once`](crate::Subscription::once). A service that has a relay can also enqueue
+//! each message that it receives, and process it [in a handler](ReceivedChange#in-a-handler) with
+//! retries and dead letters.
 //!
 //! Acknowledge an event only after these steps succeed. On an error, reject the event so that it is
 //! delivered again.
 //!
 //! ```
+//! use hare_seaorm::Connection;
 //! use hare_seaorm::inbox::{Inbox, Processed, ReceivedChange, WebhookVerifier};
-//! use sea_orm::{ActiveModelTrait, DatabaseConnection, Set};
+//! use sea_orm::{ActiveModelTrait, Set};
 //! # mod reminder {
 //! #     use sea_orm::entity::prelude::*;
 //! #     #[derive(Clone, Debug, PartialEq, DeriveEntityModel)]
@@ -43,7 +46,7 @@
 //!
 //! /// The HTTP handler. Respond to `Ok` with 200, and to an error with 400 or 500.
 //! async fn receive(
-//!     db: &DatabaseConnection,
+//!     db: &Connection,
 //!     verifier: &WebhookVerifier,
 //!     headers: &[(String, String)], // or the framework's `&HeaderMap`
 //!     body: &[u8],
@@ -65,7 +68,7 @@
 //!     }
 //!     Ok(())
 //! }
-//! # fn is_send(db: &DatabaseConnection, verifier: &WebhookVerifier) -> impl Send { receive(db, verifier, &[], b"") }
+//! # fn is_send(db: &Connection, verifier: &WebhookVerifier) -> impl Send { receive(db, verifier, &[], b"") }
 //! ```
 //!
 //! With a broker, acknowledge a message only after `process_once` has returned. The event id is in
@@ -94,6 +97,7 @@ mod webhook;
 pub use crate::handler::change_delivery::{ChangeDelivery, ChangeHandler};
 pub use crate::handler::custom_event::ReceivedEvent;
 pub use crate::handler::entity_change::EntityChange;
+pub use crate::handler::failed_event::FailedEvent;
 pub use crate::handler::function::{HandlerInput, HandlerResult, TypedHandler};
 pub use crate::handler::partial_change::PartialChange;
 pub use change::ReceivedChange;

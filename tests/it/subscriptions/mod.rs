@@ -17,6 +17,7 @@ mod direct_relays;
 mod earlier_reminders;
 mod entity_changes;
 mod erasure;
+mod failures;
 mod fairness;
 pub(crate) mod fixtures;
 mod handlers;

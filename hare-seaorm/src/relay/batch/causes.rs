@@ -18,7 +18,7 @@ use crate::relay::options::RelayOptions;
 use crate::store::Store;
 
 /// A relay warns of a handler that writes an event deeper than this.
-const MAX_QUIET_DEPTH: u32 = 16;
+pub(super) const MAX_QUIET_DEPTH: u32 = 16;
 
 /// The events of a batch, as the causes of what their handlers write.
 #[derive(Debug, Default)]

@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
+use super::causes::MAX_QUIET_DEPTH;
 use super::outcomes::{loggable_text, storable_text};
 use crate::delivery::DeliveryError;
+use crate::event::cause::depth;
+use crate::event::failure::{FailureEvent, WatchedSubscription};
 use crate::logs::Chain;
 use crate::outbox::OutboxEvent;
 use crate::relay::observer::{self, DeadLettered, Report};
@@ -25,6 +28,7 @@ pub(in crate::relay) struct FailedAttempt {
     error_chain: String,
     /// The failed event. Its `attempts` count includes this attempt.
     pub(in crate::relay) event: EventSummary,
+    depth: u32,
 }
 
 impl FailedAttempt {
@@ -33,7 +37,7 @@ impl FailedAttempt {
         event: &M,
         error: &DeliveryError,
     ) -> Self {
-        let event = EventSummary {
+        let summary = EventSummary {
             sequence: event.sequence(),
             id: Some(event.id()),
             topic: event.topic().to_owned(),
@@ -42,7 +46,10 @@ impl FailedAttempt {
             attempts: event.attempts(),
             max_attempts: event.max_attempts(),
         };
-        Self::new(options, event, error)
+        Self {
+            depth: depth(event.headers()),
+            ..Self::new(options, summary, error)
+        }
     }
 
     pub(in crate::relay) fn of_unreadable(
@@ -75,7 +82,35 @@ impl FailedAttempt {
             record,
             error_chain: loggable_text(error),
             event,
+            depth: 0,
         }
+    }
+
+    /// Returns the failure event, if this attempt makes a dead letter that gets one.
+    pub(in crate::relay) fn failure_event(
+        &self,
+        watched: &WatchedSubscription,
+        options: &RelayOptions,
+        store: &Store,
+    ) -> Option<FailureEvent> {
+        let Self { event, depth, .. } = self;
+        if self.record.retry_after.is_some() {
+            return None;
+        }
+        // `max_depth` cannot end a loop through failure events, because it makes dead letters.
+        let first_too_deep = options.max_depth.map_or(0, |max| max.saturating_add(1));
+        if *depth > first_too_deep.max(MAX_QUIET_DEPTH) {
+            tracing::warn!(
+                name: "hare.possible_loop", target: "hare_seaorm::relay::causes",
+                outbox = store.outbox(), subscription = store.subscription_name(),
+                topic = event.topic, event_id = event.id.map(tracing::field::display), depth,
+                "a dead letter gets no failure event, because its depth suggests that the handler \
+                 of failures keeps writing events that fail; if the chain is intended, raise \
+                 `Subscription::max_depth`"
+            );
+            return None;
+        }
+        watched.failure_of(event.sequence, event.id, &event.topic, *depth)
     }
 
     pub(in crate::relay) fn log(&self, store: &Store) {

@@ -6,6 +6,7 @@ use super::descriptions::describe_selection;
 use super::outbox_handle::OutboxHandle;
 use super::retry::Retried;
 use crate::error::{ConfigError, Error};
+use crate::event::failure::WatchedSubscription;
 use crate::event::retrying::RetryingEvent;
 use crate::event::subscription::SubscriptionRef;
 use crate::outbox::topics::{TopicFilter, parse_patterns};
@@ -236,8 +237,20 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     ) -> Result<(), Error> {
         let store = &self.store();
         store.require_queue(&[Command::Update]).await?;
-        let change = |events: Vec<FailedEvent>| async move { store.dead_letter(&events).await };
-        in_batches(store, &selection, change, |changed, _| *total += changed).await
+        let watched = match store.subscription() {
+            Some(own) => {
+                WatchedSubscription::find(&store.for_outbox().subscriptions().await?, own.id)
+            }
+            None => None,
+        };
+        let watched = watched.as_ref();
+        let change =
+            |events: Vec<FailedEvent>| async move { store.dead_letter(&events, watched).await };
+        let result = in_batches(store, &selection, change, |changed, _| *total += changed).await;
+        if watched.is_some() {
+            self.wake_relays().await;
+        }
+        result
     }
 
     /// Validates the options and `filter`, and restricts the filter to the relay's topics. The

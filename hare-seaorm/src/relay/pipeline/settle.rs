@@ -31,8 +31,9 @@ use crate::relay::batch::outcomes::Outcomes;
 use crate::relay::observer::{Delivered, LeasesLost, Released, Report};
 use crate::relay::shared::queue::Queue;
 use crate::store::queue::attempts::NewAttempt;
+use crate::store::queue::failure_events::MAX_FAILURE_EVENTS;
 use crate::store::queue::publish::{Claimant, Conflicts, EventRef, SentEvent};
-use crate::store::queue::settle::{Deferral, Failure};
+use crate::store::queue::settle::Deferral;
 use crate::store::write::not_before;
 
 /// The recorded outcomes of one or more batches.
@@ -294,16 +295,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     async fn settle_failed(&mut self, mut failures: Vec<FailedAttempt>) -> Vec<NewAttempt> {
         let store = &self.queue.store;
         failures.sort_unstable_by_key(|failure| failure.record.sequence);
-        let records: Vec<Failure> = failures
-            .iter()
-            .map(|failure| failure.record.clone())
-            .collect();
-        let token = self.token;
-        let recorded = self
-            .queue
-            .with_retries(|| store.fail(token, &records).boxed())
-            .await;
-        let recorded = self.settled.keep_error(recorded).unwrap_or_default();
+        let recorded = self.record_failures(&failures).await;
         // A failure that is not recorded is not logged, counted or reported either.
         let lost = failures.extract_if(.., |failure| !recorded.contains(&failure.record.sequence));
         self.leases
@@ -326,6 +318,37 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             }
         }
         attempts
+    }
+
+    /// Returns the sequences of the failures that were recorded. Dead letters with failure events
+    /// get their own transactions, so that an outbox that rejects those delays no other failure.
+    async fn record_failures(&mut self, failures: &[FailedAttempt]) -> HashSet<i64> {
+        let (queue, token) = (self.queue, self.token);
+        let store = &queue.store;
+        let has_dead_letters = failures.iter().any(|it| it.record.retry_after.is_none());
+        let watched = has_dead_letters.then(|| queue.watched()).flatten();
+        let (mut plain, mut reported) = (Vec::new(), Vec::new());
+        for failure in failures {
+            let event = |watched| failure.failure_event(watched, &queue.options, store);
+            match watched.as_ref().and_then(event) {
+                Some(event) => reported.push((failure.record.clone(), event)),
+                None => plain.push(failure.record.clone()),
+            }
+        }
+        let result = queue
+            .with_retries(|| store.fail(token, &plain).boxed())
+            .await;
+        let mut recorded = self.settled.keep_error(result).unwrap_or_default();
+        for chunk in reported.chunks(MAX_FAILURE_EVENTS) {
+            let result = queue
+                .with_retries(|| store.fail_with_events(token, chunk).boxed())
+                .await;
+            recorded.extend(self.settled.keep_error(result).unwrap_or_default());
+            queue.context.signals.merge(&[]);
+            // The relay stays active until the scheduler has seen the signal.
+            tokio::task::yield_now().await;
+        }
+        recorded
     }
 
     /// Deletes the failed debounced values that were replaced while they were in flight. `failed`

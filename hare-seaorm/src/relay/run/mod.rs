@@ -58,7 +58,7 @@ impl<E: OutboxEntity> Run<E> {
     /// Delivers events until `stop` is requested. Then settles the batches in flight, stops
     /// listening and closes the delivery, in this order.
     pub(super) async fn until(self, stop: StopSignal) {
-        let signals = Signals::default();
+        let signals = &self.context.signals;
         let shutdown_expired = async {
             stop.requested().await;
             tokio::time::sleep(self.context.shutdown_timeout()).await;
@@ -66,10 +66,10 @@ impl<E: OutboxEntity> Run<E> {
         tokio::select! {
             // The listeners start before the first claim, so that one of the two sees each event.
             biased;
-            never = self.listen(&signals) => match never {},
+            never = self.listen(signals) => match never {},
             never = self.run_background_tasks() => match never {},
             never = self.signal_drained(&stop) => match never {},
-            () = self.deliver(&signals, &stop) => {}
+            () = self.deliver(signals, &stop) => {}
             () = shutdown_expired => tracing::warn!(
                 name: "hare.stop_timed_out",
                 outbox = self.context.store.outbox(),

@@ -24,6 +24,7 @@ use crate::relay::options::RelayOptions;
 use crate::store::Store;
 use crate::store::row_security::{Command, Table};
 use crate::store::run::deadline::{Deadline, STOP_GRACE};
+use crate::wakeup::Signals;
 
 /// A relay with validated options, for one call of `start`, `run_until`, `poll_once` or `flush`.
 pub(in crate::relay) struct RunContext {
@@ -39,6 +40,8 @@ pub(in crate::relay) struct RunContext {
     pub(in crate::relay) pace: Pace,
     pub(in crate::relay) retries: RetryCache,
     pub(in crate::relay) heartbeat: Heartbeat,
+    /// Wakes the scheduler, if the run has one.
+    pub(in crate::relay) signals: Signals,
     /// Whether individual calls run in separate tasks. Only `start` sets this, because the other
     /// methods keep their caller's task-local values.
     pub(in crate::relay) spawns_calls: bool,
@@ -80,6 +83,7 @@ impl RunContext {
             pace: Pace::default(),
             retries: RetryCache::default(),
             heartbeat: Heartbeat::default(),
+            signals: Signals::default(),
             spawns_calls: false,
             deletes_on_delivery: !options.retentions.zero_retention_topics().is_empty(),
             longest_timeout: options.delivery_timeout.into(),
@@ -125,7 +129,11 @@ impl RunContext {
     /// Closes `delivery` within the delivery timeout, and logs a failure.
     pub(in crate::relay) async fn close<M: OutboxEvent>(&self, delivery: &dyn OutboxDelivery<M>) {
         let timeout = self.options.delivery_timeout;
-        let timed_out = |_| DeliveryError::failed(format!("closing timed out after {timeout:?}"));
+        let timed_out = |_| {
+            DeliveryError::failed(format!(
+                "closing timed out after {timeout:?} (`delivery_timeout`)"
+            ))
+        };
         let closed = tokio::time::timeout(timeout, delivery.close()).await;
         if let Err(error) = closed.map_err(timed_out).flatten() {
             tracing::warn!(

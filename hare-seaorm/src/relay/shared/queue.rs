@@ -10,10 +10,11 @@ use uuid::Uuid;
 
 use super::context::RunContext;
 use super::demand::Demand;
-use super::state::QueueState;
+use super::state::{QueueState, QueueStates};
 use crate::connection::{Concurrency, PoolLimit};
 use crate::delivery::{OutboxDelivery, receivers_of};
 use crate::error::Error;
+use crate::event::failure::WatchedSubscription;
 use crate::handler::subscription_inbox::SubscriptionInbox;
 use crate::logs::Chain;
 use crate::outbox::topics::TopicFilter;
@@ -113,6 +114,15 @@ impl<'r, E: OutboxEntity> Queue<'r, E> {
             state,
             pool_limit,
         }
+    }
+
+    /// Returns this queue's subscription, if its dead letters get failure events.
+    pub(in crate::relay) fn watched(&self) -> Option<WatchedSubscription> {
+        let QueueStates::Subscriptions(states) = &self.context.state.queues else {
+            return None;
+        };
+        let set = Arc::clone(&states.set.lock());
+        WatchedSubscription::find(&set, self.store.subscription()?.id)
     }
 
     /// Runs a statement on claimed events, and retries it after an error. Their keys would

@@ -203,6 +203,7 @@ impl<M: OutboxEvent> Declarations<M> {
         let mut definition = Definition::from(subscription);
         // The stored topics replace those of a typed handler.
         definition.topics = None;
+        definition.lacks_topics = false;
         if definition.name != name || sets_stored_options {
             return Err(error(
                 "the function of `serve_subscriptions` changed its name, topics or start: use the \
@@ -265,7 +266,7 @@ impl<M: OutboxEvent> Declarations<M> {
     ) -> Result<(Consumer<M>, RelayOptions, StoredSubscription), Error> {
         let definition = self.define(name, options)?;
         let stored = store.require_subscription(name).await?;
-        definition.follow(&stored);
+        definition.follow(&stored, store);
         Ok((definition.consumer(), definition.options(options), stored))
     }
 

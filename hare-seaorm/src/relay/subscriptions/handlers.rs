@@ -16,8 +16,9 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// The function's [argument](HandlerInput) selects the topics and the decoding:
     /// [`EntityChange<E>`](crate::EntityChange), [`PartialChange<E>`](crate::PartialChange),
-    /// [`ReceivedEvent<T>`](crate::ReceivedEvent) or the outbox's model. With a `Vec` of one of
-    /// these, the function gets [batches](Self::batch_size).
+    /// [`ReceivedEvent<T>`](crate::ReceivedEvent),
+    /// [`ReceivedChange<T>`](crate::inbox::ReceivedChange#in-a-handler) or the outbox's model. With
+    /// a `Vec` of one of these, the function gets [batches](Self::batch_size).
     ///
     /// ```
     /// # mod ticket {
@@ -63,14 +64,14 @@ impl<M: OutboxEvent> Subscription<M> {
     /// Like [`typed`](Self::typed), but the function first takes a clone of `state`.
     ///
     /// ```
-    /// use hare_seaorm::{Subscription, outbox};
-    /// use sea_orm::{DatabaseConnection, DbErr};
+    /// use hare_seaorm::{Connection, Subscription, outbox};
+    /// use sea_orm::DbErr;
     ///
-    /// async fn archive(db: DatabaseConnection, event: outbox::Model) -> Result<(), DbErr> {
+    /// async fn archive(db: Connection, event: outbox::Model) -> Result<(), DbErr> {
     ///     db.ping().await
     /// }
     ///
-    /// # fn subscription(db: DatabaseConnection) -> Subscription {
+    /// # fn subscription(db: Connection) -> Subscription {
     /// Subscription::with_state("archive", db, archive)
     /// # }
     /// ```

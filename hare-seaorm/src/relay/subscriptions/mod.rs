@@ -28,6 +28,7 @@ mod changes;
 mod conditions;
 mod declarations;
 mod dispatcher;
+mod failures;
 mod handlers;
 mod inboxes;
 mod monitor;

@@ -8,17 +8,21 @@ use itertools::Itertools;
 
 use crate::capture::{AnyEntity, topics_for_label};
 use crate::delivery::{OutboxDelivery, Receiver};
+use crate::event::failure::FAILURE_TOPIC_PREFIX;
 use crate::event::subscription::{
     NewSubscription, Start, StoredSubscription, about_subscription, definition_problems,
 };
+use crate::event::undo::UNDO_HEADER;
 use crate::handler::batch_delivery::{BatchDelivery, BatchHandler};
 use crate::handler::change_filter::ChangeFilter;
 use crate::handler::delivery::{Filter, HandlerDelivery};
+use crate::handler::failed_event::DeadLetterLoader;
 use crate::handler::subscription_inbox::SubscriptionInbox;
 use crate::outbox::{self, OutboxEvent};
 use crate::relay::options::RelayOptions;
 use crate::relay::options::policy::DeadLetterPolicy;
 use crate::relay::shared::queue::Consumer;
+use crate::store::Store;
 
 /// Replaces one of the relay's options for a subscription.
 type Override = Box<dyn Fn(&mut RelayOptions) + Send + Sync>;
@@ -172,8 +176,14 @@ impl<M: OutboxEvent> Subscription<M> {
     /// Passes only the listed headers and `hare-outbox-*` to the delivery, like
     /// [`Receiver::forward_headers`]. By default, it gets all headers. A webhook sends the ordering
     /// key only if the list names `hare-outbox-ordering-key`.
+    ///
+    /// A handler of an entity's changes also gets `hare-undo`, which
+    /// [`is_undo`](crate::EntityChange::is_undo) reads.
     #[doc(alias = "allow-list")]
     pub fn forward_headers(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        let filter = self.handler.as_ref().map(|handler| &handler.filter);
+        let undo = matches!(filter, Some(Filter::Changes(_))).then(|| UNDO_HEADER.to_owned());
+        let names = names.into_iter().map(Into::<String>::into).chain(undo);
         self.receiver = self.receiver.forward_headers(names);
         self
     }
@@ -283,8 +293,11 @@ impl<M: OutboxEvent> Subscription<M> {
 
     /// Returns the topics that the handler's argument selects.
     fn handler_topics(&self) -> Option<Vec<String>> {
-        match &self.handler.as_ref()?.filter {
-            Filter::All => None,
+        let handler = self.handler.as_ref()?;
+        match &handler.filter {
+            // The argument does not name the failing subscriptions, and the relay rejects this.
+            _ if handler.dead_letters.is_some() => Some(vec!["*".to_owned()]),
+            Filter::All | Filter::Received => None,
             Filter::Custom(topic) => Some(vec![(*topic).to_owned()]),
             Filter::Changes(changes) => Some(topic_patterns(changes.entity())),
         }
@@ -320,6 +333,9 @@ pub(super) struct Definition<M> {
     pub(super) topics: Option<Vec<String>>,
     pub(super) start: Option<Start>,
     pub(super) inbox: Option<Arc<SubscriptionInbox>>,
+    dead_letters: Option<Arc<DeadLetterLoader>>,
+    /// Whether the handler's argument selects no topics, and the application has listed none.
+    pub(super) lacks_topics: bool,
     has_conditions: bool,
     overrides: Vec<Override>,
     misplaced_option: Option<String>,
@@ -333,6 +349,12 @@ impl<M: OutboxEvent> From<Subscription<M>> for Definition<M> {
                 subscription.handler.as_ref().map(|handler| &handler.filter),
                 Some(Filter::Changes(changes)) if changes.has_conditions()
             ),
+            lacks_topics: subscription.handler.as_ref().is_some_and(|handler| {
+                matches!(handler.filter, Filter::Received) && !handler.has_listed_topics
+            }),
+            dead_letters: subscription
+                .handler
+                .and_then(|handler| handler.dead_letters),
             inbox: subscription.inbox,
             name: subscription.name,
             delivery: Arc::new(subscription.receiver),
@@ -363,8 +385,11 @@ impl<M: OutboxEvent> Definition<M> {
         }
     }
 
-    /// Tells the inbox the names of the stored subscription. Call it before delivering an event.
-    pub(super) fn follow(&self, stored: &StoredSubscription) {
+    /// Connects the handler to the stored subscription. Call it before delivering an event.
+    pub(super) fn follow(&self, stored: &StoredSubscription, store: &Store) {
+        if let Some(dead_letters) = &self.dead_letters {
+            dead_letters.attach(store);
+        }
         if let Some(inbox) = &self.inbox {
             inbox.follow(stored);
         }
@@ -400,10 +425,25 @@ impl<M: OutboxEvent> Definition<M> {
             )
         }));
         own.extend(self.misplaced_option.clone());
+        if self.lacks_topics {
+            own.push(
+                "a handler of `ReceivedChange` would get the events of all topics: list those of \
+                 its changes with `topics`"
+                    .to_owned(),
+            );
+        }
         if self.has_conditions && self.start == Some(Start::Backfill) {
             own.push(
                 "a snapshot matches no condition, so the handler would get nothing from \
                  `Start::Backfill`: remove it, or remove the conditions and test `is_snapshot`"
+                    .to_owned(),
+            );
+        }
+        let is_failure_topic = |topic: &String| topic.starts_with(FAILURE_TOPIC_PREFIX);
+        if self.dead_letters.is_some() && !self.topics.iter().flatten().all(is_failure_topic) {
+            own.push(
+                "a handler of `FailedEvent` takes only failure events: name the failing \
+                 subscriptions with `failures_of`, and do not call `topics`"
                     .to_owned(),
             );
         }

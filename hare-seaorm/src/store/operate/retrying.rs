@@ -11,6 +11,8 @@
 //!
 //! Tested in `tests/it/relay/retrying.rs`.
 
+use std::slice;
+
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbErr, QueryResult, Statement};
 
@@ -18,7 +20,9 @@ use super::dead_letters::{
     FailedEvent, FailedEventFilter, FailureState, is_one_of, page_statement,
 };
 use crate::error::Error;
+use crate::event::failure::WatchedSubscription;
 use crate::event::retrying::RetryingEvent;
+use crate::store::queue::failure_events::MAX_FAILURE_EVENTS;
 use crate::store::queue::settle::CLEAR_LEASE;
 use crate::store::run::Store;
 use crate::store::sql::conventions::parked::is_parked_until;
@@ -51,10 +55,37 @@ impl Store {
     }
 
     /// Turns each of `events` that is still retrying and is not leased into a dead letter, and
-    /// returns their number. They keep their `attempts` and `last_error`.
-    pub(crate) async fn dead_letter(&self, events: &[FailedEvent]) -> Result<u64, Error> {
-        let statement = dead_letter_statement(&self.names, events);
-        self.execute("dead-lettering events", statement).await
+    /// returns their number. They keep their `attempts` and `last_error`. If this queue is
+    /// `watched`, they get failure events.
+    pub(crate) async fn dead_letter(
+        &self,
+        events: &[FailedEvent],
+        watched: Option<&WatchedSubscription>,
+    ) -> Result<u64, Error> {
+        let (mut plain, mut reported) = (Vec::new(), Vec::new());
+        for event in events {
+            // An operator's decision continues no loop, so the depth starts again.
+            match watched
+                .and_then(|it| it.failure_of(event.sequence, Some(event.id), &event.topic, 0))
+            {
+                Some(failure) => reported.push((slice::from_ref(event), failure)),
+                None => plain.push(event.clone()),
+            }
+        }
+        let update = |events| dead_letter_statement(&self.names, events);
+        let mut total = 0;
+        if !plain.is_empty() {
+            total += self
+                .execute("dead-lettering events", update(&plain))
+                .await?;
+        }
+        for chunk in reported.chunks(MAX_FAILURE_EVENTS) {
+            let updates = chunk
+                .iter()
+                .map(|(event, failure)| (update(event), failure));
+            total += self.dead_letter_with_events(updates.collect()).await?.len() as u64;
+        }
+        Ok(total)
     }
 }
 

@@ -12,6 +12,7 @@
 //! any row that a writer has locked.
 
 use std::collections::HashSet;
+use std::slice;
 use std::time::Duration;
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
@@ -19,6 +20,7 @@ use uuid::Uuid;
 
 use super::waiting::is_scheduled;
 use crate::error::Error;
+use crate::event::failure::FailureEvent;
 use crate::store::run::{Store, sequence};
 use crate::store::sql::charset::Charset;
 use crate::store::sql::clock::interval_value;
@@ -71,6 +73,24 @@ impl Store {
             recorded.extend(Charset::Unicode.with_fallback(record_chunk).await?);
         }
         Ok(recorded)
+    }
+
+    /// Like [`fail`](Self::fail) for dead letters, but also writes their failure events. It takes
+    /// up to [`MAX_FAILURE_EVENTS`](super::failure_events::MAX_FAILURE_EVENTS).
+    pub(crate) async fn fail_with_events(
+        &self,
+        token: Uuid,
+        failures: &[(Failure, FailureEvent)],
+    ) -> Result<Vec<i64>, Error> {
+        let record = |charset| {
+            let update =
+                |failure| fail_statement(&self.names, token, slice::from_ref(failure), charset);
+            let updates = failures
+                .iter()
+                .map(|(failure, event)| (update(failure), event));
+            self.dead_letter_with_events(updates.collect())
+        };
+        Charset::Unicode.with_fallback(record).await
     }
 
     /// Records one chunk of failures, with the error texts escaped for `charset`. Returns the

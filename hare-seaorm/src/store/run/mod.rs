@@ -112,6 +112,15 @@ impl Store {
         self
     }
 
+    /// Returns a copy whose statements keep their timeout, but ignore the shutdown of this run.
+    pub(crate) fn for_any_run(&self) -> Self {
+        let mut store = self.clone();
+        if let Some(deadline) = &mut store.deadline {
+            deadline.stopping = tokio::sync::watch::channel(false).1;
+        }
+        store
+    }
+
     pub(super) fn without_deadline(self) -> Self {
         Self {
             deadline: None,

@@ -1,0 +1,49 @@
+//! The option that subscribes to the dead letters of other subscriptions.
+
+use super::Subscription;
+use crate::event::failure::FAILURE_TOPIC_PREFIX;
+use crate::handler::delivery::Filter;
+use crate::outbox::OutboxEvent;
+
+impl<M: OutboxEvent> Subscription<M> {
+    /// Subscribes to a *failure event* for each new dead letter of the named subscriptions.
+    ///
+    /// A name can end with `*`. The call replaces the [`topics`](Self::topics). A typed handler
+    /// takes a [`FailedEvent`](crate::FailedEvent), which has the dead letter and its error.
+    ///
+    /// The transaction that records a dead letter also writes its failure event to the outbox. That
+    /// includes timeouts, events that crash the relay, and an operator's
+    /// [`dead_letter`](crate::admin::RetryingEvents::dead_letter). It needs `INSERT` on the outbox,
+    /// and a default for each custom column. If the insert fails, the relay logs the error, and the
+    /// event stays pending.
+    ///
+    /// Every relay of version 0.1.10 or later writes failure events from its first dispatch after
+    /// this subscription was stored. Earlier dead letters get none.
+    ///
+    /// | Part | Value |
+    /// |---|---|
+    /// | Topic | `hare.failed.` and the name of the failing subscription |
+    /// | Ordering key | None, so the dead letter cannot block it |
+    /// | Payload | `subscription`, `subscription_id`, `sequence`, `event_id` and `topic` |
+    /// | Headers | The dead letter as its [cause](crate::relay::CAUSE_ID_HEADER) |
+    ///
+    /// A delivery, and a handler of the outbox's model, get this event. So does every subscription
+    /// to all topics, but that alone does not make a relay write one.
+    ///
+    /// # Loops
+    ///
+    /// A failure event that becomes a dead letter gets no failure event. If the writes of a handler
+    /// keep failing, the relay logs `hare.possible_loop` and ends the chain beyond depth 16, or
+    /// after the first event beyond a higher [`max_depth`](Self::max_depth).
+    #[doc(alias = "on_failure", alias = "on_dead_letter", alias = "give up")]
+    pub fn failures_of(self, subscriptions: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        let skips_failures = self.handler.as_ref().is_some_and(|handler| {
+            handler.dead_letters.is_none() && !matches!(handler.filter, Filter::All)
+        });
+        if skips_failures {
+            return self.misplaced("failures_of", "`FailedEvent` or `outbox::Model`");
+        }
+        let names = subscriptions.into_iter();
+        self.topics(names.map(|name| format!("{FAILURE_TOPIC_PREFIX}{}", name.into())))
+    }
+}
