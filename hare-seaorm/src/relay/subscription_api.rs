@@ -7,6 +7,7 @@ use sea_orm::DatabaseConnection;
 use super::mode::Mode;
 use super::operations::outbox_handle::{OutboxHandle, Scope};
 use super::run::loops::{self, Loops};
+use super::shared::state::RelayState;
 use super::subscriptions::{Declarations, Subscription, Subscriptions, register};
 use super::{NOT_FOR_SUBSCRIPTIONS, OutboxRelay};
 use crate::error::{ConfigError, Error};
@@ -165,7 +166,14 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
     fn declare(mut self, change: impl FnOnce(&mut Declarations<E::Model>)) -> Self {
         match &mut self.mode {
-            Mode::Subscriptions(subscriptions) => change(&mut subscriptions.declarations),
+            Mode::Subscriptions(subscriptions) => {
+                change(&mut subscriptions.declarations);
+                // Only a relay's first dispatch stores its subscriptions, so it must start again.
+                if subscriptions.states.is_registered() {
+                    subscriptions.states = Arc::default();
+                    self.state = Arc::new(RelayState::new(self.mode.states()));
+                }
+            }
             Mode::Direct(_) => self.has_misplaced_subscription = true,
         }
         self

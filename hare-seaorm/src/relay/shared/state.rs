@@ -48,7 +48,7 @@ pub(in crate::relay) struct RelayState {
     pub(in crate::relay) previous_index_checked: OnceCell<()>,
     /// Closed once the relay has searched its options for rules that can never match.
     pub(in crate::relay) rule_check: WarningLatch,
-    /// The messages about such rules that it has logged.
+    /// The messages about such rules, and about mistaken topics, that it has logged.
     pub(in crate::relay) reported_rules: KeyedWarningLatch<String>,
     pub(in crate::relay) horizons: HorizonCache,
     pub(in crate::relay) send_lock: SendLock,
@@ -132,6 +132,8 @@ pub(in crate::relay) struct SubscriptionStates {
     pub(in crate::relay) no_subscriptions_warning: WarningLatch,
     /// The topics without a subscription that the relay has logged.
     pub(in crate::relay) unsubscribed_topics: KeyedWarningLatch<String, MAX_UNSUBSCRIBED_TOPICS>,
+    /// The number of dispatches that had events.
+    pub(in crate::relay) dispatches: AtomicUsize,
     pub(in crate::relay) dispatching: Mutex<PollStatus>,
     /// The position of the subscription with which `poll_once` starts, so that they take turns.
     pub(in crate::relay) first_to_poll: AtomicUsize,
@@ -142,6 +144,12 @@ pub(in crate::relay) struct SubscriptionStates {
 }
 
 impl SubscriptionStates {
+    /// Returns whether the relay has stored its subscriptions, or is storing them.
+    pub(in crate::relay) fn is_registered(&self) -> bool {
+        let registration = self.registration.try_lock();
+        registration.map_or(true, |state| state.confirmed_at.is_some())
+    }
+
     /// Returns the ids of the subscriptions that this relay serves, in ascending order.
     pub(in crate::relay) fn served_ids(&self) -> Vec<i64> {
         let entries = self.entries.lock();
