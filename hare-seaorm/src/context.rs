@@ -243,8 +243,9 @@ pub async fn with_context<F: Future>(headers: ContextHeaders, work: F) -> F::Out
 /// # #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
 /// # pub enum Relation {}
 /// # }
-/// # use sea_orm::{DatabaseConnection, DbErr};
-/// async fn import(db: &DatabaseConnection, loans: Vec<loan::ActiveModel>) -> Result<u64, DbErr> {
+/// # use hare_seaorm::Connection;
+/// # use sea_orm::DbErr;
+/// async fn import(db: &Connection, loans: Vec<loan::ActiveModel>) -> Result<u64, DbErr> {
 ///     let insert = loan::Entity::insert_many(loans);
 ///     hare_seaorm::without_capture(insert.exec_without_returning(db)).await
 /// }

@@ -218,7 +218,8 @@ def follow_readme(workspace):
     """Builds the README's example with the libraries of the guide's project, and runs it."""
     blocks = dict(README_BLOCK.findall((ROOT / "README.md").read_text()))
     shell(blocks["run: new"], workspace)
-    (workspace / "library/src/main.rs").write_text(blocks["file: new/src/main.rs"])
+    for path in ("src/loan.rs", "src/main.rs"):
+        (workspace / "library" / path).write_text(blocks[f"file: new/{path}"])
     shell("cargo build --workspace", workspace)
     output = shell(f'timeout {TIMEOUT_SECONDS} "$CARGO_TARGET_DIR/debug/library"', workspace)
     topics = [line.split()[0] for line in output.splitlines()]

@@ -121,7 +121,7 @@ def readme():
     dependencies whose features differ are compiled again.
     """
     target = HOME.parent
-    [source] = [text for kind, place, text in blocks() if (kind, place) == ("file", "new/src/main.rs")]
+    files = {place: text for kind, place, text in blocks() if kind == "file"}
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         packages = folder / "packages"
@@ -139,7 +139,8 @@ def readme():
         from_git = create.replace("library", "from-git") + commands("git") + "".join(others)
         run("bash", "-ec", from_git, cwd=applications, HARE=str(repository()))
         for application in ("library", "from-git"):
-            (applications / application / "src/main.rs").write_text(source)
+            for path in ("src/loan.rs", "src/main.rs"):
+                (applications / application / path).write_text(files[f"new/{path}"])
         run("cargo", "build", "--workspace", cwd=applications, CARGO_TARGET_DIR=str(target))
     for application in ("library", "from-git"):
         readme_example_delivers(target / "debug" / application)

@@ -19,11 +19,11 @@ use std::error::Error;
 use std::path::PathBuf;
 
 use hare_seaorm::outbox::{self, Entity as Outbox};
-use hare_seaorm::{OutboxMessage, begin};
+use hare_seaorm::{Connection, OutboxMessage};
 use sea_orm::prelude::Date;
 use sea_orm::{
-    ConnectOptions, ConnectionTrait, Database, DatabaseConnection, EntityTrait, IntoActiveModel,
-    Schema, Set,
+    ConnectOptions, ConnectionTrait, Database, EntityTrait, IntoActiveModel, Schema, Set,
+    TransactionTrait,
 };
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
@@ -38,8 +38,8 @@ impl MigratorTrait for Migrator {
 }
 
 /// Writes the sample events: a loan is created, becomes overdue and is returned.
-async fn lend_and_return(db: &DatabaseConnection) -> Result<(), Box<dyn Error>> {
-    let txn = begin(db).await?;
+async fn lend_and_return(db: &Connection) -> Result<(), Box<dyn Error>> {
+    let txn = db.begin().await?;
     let new_loan = loan::ActiveModel {
         book: Set("Walden".to_owned()),
         status: Set(loan::Status::Open),
@@ -77,8 +77,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let mut options = ConnectOptions::new("sqlite::memory:");
     options.max_connections(1);
-    let db = Database::connect(options).await?;
-    Migrator::up(&db, None).await?;
+    let db = Connection::new(Database::connect(options).await?);
+    Migrator::up(db.plain(), None).await?;
     let table = Schema::new(db.get_database_backend()).create_table_from_entity(loan::Entity);
     db.execute(&table).await?;
     lend_and_return(&db).await?;

@@ -7,7 +7,8 @@ use axum::http::StatusCode;
 use axum::routing::{get, put};
 use axum::{Json, Router};
 use chrono::Utc;
-use sea_orm::{DatabaseConnection, EntityTrait, QueryOrder};
+use hare_seaorm::Connection;
+use sea_orm::{EntityTrait, QueryOrder};
 use serde::Deserialize;
 
 use crate::{audit, search, ticket};
@@ -17,7 +18,7 @@ const USER: &str = "ada";
 
 type ApiResult<T> = Result<T, (StatusCode, &'static str)>;
 
-pub fn routes(db: DatabaseConnection) -> Router {
+pub fn routes(db: Connection) -> Router {
     Router::new()
         .route("/tickets", get(list))
         .route("/tickets/{id}", put(save))
@@ -26,7 +27,7 @@ pub fn routes(db: DatabaseConnection) -> Router {
         .with_state(db)
 }
 
-async fn list(State(db): State<DatabaseConnection>) -> ApiResult<Json<Vec<ticket::Model>>> {
+async fn list(State(db): State<Connection>) -> ApiResult<Json<Vec<ticket::Model>>> {
     let tickets = ticket::Entity::find().order_by_asc(ticket::Column::Id);
     tickets.all(&db).await.map(Json).map_err(internal_error)
 }
@@ -38,7 +39,7 @@ struct TicketForm {
 }
 
 async fn save(
-    State(db): State<DatabaseConnection>,
+    State(db): State<Connection>,
     Path(id): Path<i32>,
     Json(form): Json<TicketForm>,
 ) -> ApiResult<StatusCode> {
@@ -55,7 +56,7 @@ async fn save(
 }
 
 async fn history(
-    State(db): State<DatabaseConnection>,
+    State(db): State<Connection>,
     Path(id): Path<i32>,
 ) -> ApiResult<Json<Vec<audit::Entry>>> {
     audit::of_ticket(&db, id)
@@ -64,10 +65,7 @@ async fn history(
         .map_err(internal_error)
 }
 
-async fn find(
-    State(db): State<DatabaseConnection>,
-    Path(word): Path<String>,
-) -> ApiResult<Json<Vec<i32>>> {
+async fn find(State(db): State<Connection>, Path(word): Path<String>) -> ApiResult<Json<Vec<i32>>> {
     search::find(&db, &word)
         .await
         .map(Json)

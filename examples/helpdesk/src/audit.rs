@@ -1,8 +1,7 @@
 //! The audit log, which `capture(history)` writes in the transaction of each change.
 
-use hare_seaorm::Error;
 use hare_seaorm::history::{self, Difference};
-use sea_orm::DatabaseConnection;
+use hare_seaorm::{Connection, Error};
 use serde::Serialize;
 
 use crate::ticket;
@@ -15,7 +14,7 @@ pub struct Entry {
 }
 
 /// Returns the changes of a ticket, oldest first.
-pub async fn of_ticket(db: &DatabaseConnection, id: i32) -> Result<Vec<Entry>, Error> {
+pub async fn of_ticket(db: &Connection, id: i32) -> Result<Vec<Entry>, Error> {
     let history = history::of_id::<ticket::Entity>(id, db).await?;
     let mut entries = Vec::new();
     for change in history.changes.iter().filter(|change| !change.is_snapshot) {

@@ -1,13 +1,14 @@
 //! The sample data, and the writes that the example makes when it starts.
 
 use chrono::{TimeDelta, Utc};
-use sea_orm::{DatabaseConnection, DbErr, EntityTrait, Insert};
+use hare_seaorm::{Connection, without_capture};
+use sea_orm::{DbErr, EntityTrait};
 
 use crate::{BoxError, audit, console, ticket};
 
 /// Adds three tickets without events to an empty table, as if they predated change capture. The
 /// search index gets them from its backfill.
-pub async fn seed(db: &DatabaseConnection) -> Result<(), DbErr> {
+pub async fn seed(db: &Connection) -> Result<(), DbErr> {
     if ticket::Entity::find().one(db).await?.is_some() {
         return Ok(());
     }
@@ -17,15 +18,12 @@ pub async fn seed(db: &DatabaseConnection) -> Result<(), DbErr> {
         ticket::new(2, "I cannot log in", false, last_week),
         ticket::new(3, "The printer is out of paper", false, last_week),
     ];
-    // SeaORM's own builder is not captured on a plain connection.
-    Insert::<ticket::ActiveModel>::many(tickets)
-        .exec_without_returning(db)
-        .await?;
+    without_capture(ticket::Entity::insert_many(tickets).exec_without_returning(db)).await?;
     Ok(())
 }
 
 /// Runs a nightly import twice, closes a ticket and prints the audit log.
-pub async fn run(db: &DatabaseConnection) -> Result<(), BoxError> {
+pub async fn run(db: &Connection) -> Result<(), BoxError> {
     let now = Utc::now();
     // The second import changes only `updated_at`, so it reaches no subscription.
     for (night, time) in [("last night", now - TimeDelta::days(1)), ("tonight", now)] {

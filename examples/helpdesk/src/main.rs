@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use axum::routing::get;
 use futures_util::{FutureExt, TryFutureExt};
-use hare_seaorm::LiveFeed;
 use hare_seaorm::dashboard::Dashboard;
-use sea_orm::{ConnectionTrait, Database, DatabaseConnection, DbErr, Schema};
+use hare_seaorm::{Connection, LiveFeed};
+use sea_orm::{ConnectionTrait, Database, DbErr, Schema};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use tokio::net::TcpListener;
 
@@ -51,7 +51,8 @@ async fn main() -> Result<(), BoxError> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("helpdesk.db");
     let sqlite_url = format!("sqlite:{}?mode=rwc", file.display());
-    let db = Database::connect(env::var("DATABASE_URL").unwrap_or(sqlite_url)).await?;
+    let url = env::var("DATABASE_URL").unwrap_or(sqlite_url);
+    let db = Connection::new(Database::connect(url).await?);
     create_tables(&db).await?;
     demo::seed(&db).await?;
 
@@ -62,11 +63,12 @@ async fn main() -> Result<(), BoxError> {
     let shutdown = ctrl_c().boxed().shared();
     let handle = relay.clone();
     // Without an `operator`, the dashboard is read-only.
-    let dashboard = Dashboard::new(db.clone())
+    let dashboard = Dashboard::new(db.plain().clone())
         .tables(["hare_outbox", "hare_history"])
         .allowed_hosts(["localhost", "127.0.0.1"]);
+    let feed = LiveFeed::new(db.plain().clone());
     let app = api::routes(db.clone())
-        .merge(live::routes(LiveFeed::new(db.clone()), shutdown.clone()))
+        .merge(live::routes(feed, shutdown.clone()))
         .route("/healthz", get(move || ready(handle.health())))
         .nest_service("/outbox", dashboard.into_router());
     let server = axum::serve(listener, app)
@@ -96,8 +98,8 @@ fn setting(name: &str, default: u16) -> Result<u16, String> {
 }
 
 /// Creates the tables. An application would add its own to the `Migrator`.
-async fn create_tables(db: &DatabaseConnection) -> Result<(), DbErr> {
-    Migrator::up(db, None).await?;
+async fn create_tables(db: &Connection) -> Result<(), DbErr> {
+    Migrator::up(db.plain(), None).await?;
     let schema = Schema::new(db.get_database_backend());
     let mut tickets = schema.create_table_from_entity(ticket::Entity);
     let mut search_index = schema.create_table_from_entity(search::Entity);

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use hare_seaorm::EntityChange;
+use hare_seaorm::{Connection, EntityChange};
 use sea_orm::entity::prelude::*;
 use sea_orm::sea_query::OnConflict;
 use sea_orm::{QueryOrder, Set};
@@ -24,10 +24,7 @@ impl ActiveModelBehavior for ActiveModel {}
 /// Applies a change to the index. Every third call fails, and the relay retries it.
 ///
 /// An insert, an update and a backfill's snapshot are all upserts, so a duplicate is harmless.
-pub async fn update(
-    db: DatabaseConnection,
-    change: EntityChange<ticket::Entity>,
-) -> Result<(), BoxError> {
+pub async fn update(db: Connection, change: EntityChange<ticket::Entity>) -> Result<(), BoxError> {
     static CALLS: AtomicU32 = AtomicU32::new(1);
     let id = *change.key();
     if CALLS.fetch_add(1, Ordering::Relaxed).is_multiple_of(3) {
@@ -60,7 +57,7 @@ pub async fn update(
 }
 
 /// Returns the ids of the tickets whose subject contains `word`, which can use `LIKE` wildcards.
-pub async fn find(db: &DatabaseConnection, word: &str) -> Result<Vec<i32>, DbErr> {
+pub async fn find(db: &Connection, word: &str) -> Result<Vec<i32>, DbErr> {
     let entries = Entity::find()
         .filter(Column::Words.contains(word.to_lowercase()))
         .order_by_asc(Column::TicketId)

@@ -3,15 +3,14 @@
 use std::time::Duration;
 
 use hare_seaorm::{
-    EntityChange, Error, OutboxRelay, RelayHandle, Start, Subscription, WebhookDelivery,
+    Connection, EntityChange, Error, OutboxRelay, RelayHandle, Start, Subscription, WebhookDelivery,
 };
-use sea_orm::DatabaseConnection;
 use serde_json::Value;
 
 use crate::{console, search, ticket};
 
 /// Stores the subscriptions in the database, and starts the relay that serves them.
-pub async fn start(db: &DatabaseConnection, partner_url: String) -> Result<RelayHandle, Error> {
+pub async fn start(db: &Connection, partner_url: String) -> Result<RelayHandle, Error> {
     let search = Subscription::with_state("search", db.clone(), search::update)
         .start_at(Start::Backfill)
         .retry_base(Duration::from_millis(200));
@@ -25,7 +24,7 @@ pub async fn start(db: &DatabaseConnection, partner_url: String) -> Result<Relay
         .topics(["desk.ticket.*"])
         .forward_headers(["traceparent"]);
 
-    let relay = OutboxRelay::with_subscriptions(db.clone())
+    let relay = OutboxRelay::with_subscriptions(db.plain().clone())
         .subscribe(search)
         .subscribe(mail)
         .subscribe(partner);

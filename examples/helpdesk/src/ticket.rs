@@ -1,7 +1,7 @@
 //! The captured entity: a ticket.
 
-use hare_seaorm::ChangeCapture;
 use hare_seaorm::capture::{ContextHeaders, with_context};
+use hare_seaorm::{ChangeCapture, Connection};
 use sea_orm::Set;
 use sea_orm::entity::prelude::*;
 use sea_orm::sea_query::OnConflict;
@@ -35,11 +35,7 @@ pub fn new(id: i32, subject: &str, is_closed: bool, updated_at: DateTimeUtc) -> 
 }
 
 /// Inserts or overwrites tickets, and adds the header `user` to their events.
-pub async fn save(
-    db: &DatabaseConnection,
-    user: &str,
-    tickets: Vec<ActiveModel>,
-) -> Result<(), DbErr> {
+pub async fn save(db: &Connection, user: &str, tickets: Vec<ActiveModel>) -> Result<(), DbErr> {
     let overwrite = OnConflict::column(Column::Id)
         .update_columns([Column::Subject, Column::IsClosed, Column::UpdatedAt])
         .to_owned();

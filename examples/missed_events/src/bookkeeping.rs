@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use hare_seaorm::Connection;
 use hare_seaorm::capture::BoxError;
 use hare_seaorm::inbox::{Inbox, Processed};
 use hare_seaorm::relay::PREVIOUS_HEADER;
-use sea_orm::{DatabaseConnection, DbErr};
+use sea_orm::DbErr;
 
 /// The result of receiving an event.
 #[derive(Debug, PartialEq, Eq)]
@@ -20,7 +21,7 @@ pub enum Outcome {
 
 /// Processes an event once, and checks whether the previous event of its ordering key was missed.
 pub async fn receive(
-    db: &DatabaseConnection,
+    db: &Connection,
     event_id: &str,
     headers: &BTreeMap<String, serde_json::Value>,
 ) -> Result<Outcome, BoxError> {

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use hare_seaorm::delivery::{DeliveryError, OutboxDelivery, Receipt};
-use hare_seaorm::{OutboxRelay, outbox};
-use sea_orm::{ConnectionTrait, Database, DatabaseConnection, IntoActiveModel, Schema, Set};
+use hare_seaorm::{Connection, OutboxRelay, outbox};
+use sea_orm::{ConnectionTrait, Database, IntoActiveModel, Schema, Set};
 use sea_orm_migration::MigratorTrait;
 
 use bookkeeping::{Outcome, receive};
@@ -22,7 +22,7 @@ use migrator::Migrator;
 /// A faulty transport to the bookkeeping service, which silently drops the third event.
 #[derive(Clone)]
 struct LossyDelivery {
-    bookkeeping_db: DatabaseConnection,
+    bookkeeping_db: Connection,
     delivery_count: Arc<AtomicU32>,
 }
 
@@ -51,8 +51,9 @@ impl OutboxDelivery for LossyDelivery {
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("shop.db");
-    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
-    Migrator::up(&db, None).await?;
+    let url = format!("sqlite:{}?mode=rwc", file.display());
+    let db = Connection::new(Database::connect(url).await?);
+    Migrator::up(db.plain(), None).await?;
     let table = Schema::new(db.get_database_backend()).create_table_from_entity(payment::Entity);
     db.execute(&table).await?;
 
@@ -60,7 +61,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         bookkeeping_db: db.clone(),
         delivery_count: Arc::default(),
     };
-    let relay = OutboxRelay::new(db.clone(), delivery).previous_events();
+    let relay = OutboxRelay::new(db.plain().clone(), delivery).previous_events();
 
     let new_payment = payment::ActiveModel {
         cents: Set(1_000),

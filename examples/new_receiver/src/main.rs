@@ -10,8 +10,8 @@
 mod book;
 mod search;
 
-use hare_seaorm::OutboxRelay;
 use hare_seaorm::capture::backfill;
+use hare_seaorm::{Connection, OutboxRelay, without_capture};
 use sea_orm::{ConnectionTrait, Database, DbErr, Schema, Set, Unchanged};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
@@ -26,12 +26,12 @@ impl MigratorTrait for Migrator {
 }
 
 /// Inserts books without events, as if they were written before capture was enabled.
-async fn insert_uncaptured_books(db: &impl ConnectionTrait) -> Result<(), DbErr> {
+async fn insert_uncaptured_books(db: &Connection) -> Result<(), DbErr> {
     let books = ["Emma", "Ivanhoe", "Walden"].map(|title| book::ActiveModel {
         title: Set(title.to_owned()),
         ..Default::default()
     });
-    sea_orm::Insert::many(books).exec(db).await?;
+    without_capture(book::Entity::insert_many(books).exec(db)).await?;
     Ok(())
 }
 
@@ -39,14 +39,15 @@ async fn insert_uncaptured_books(db: &impl ConnectionTrait) -> Result<(), DbErr>
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("library.db");
-    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
-    Migrator::up(&db, None).await?;
+    let url = format!("sqlite:{}?mode=rwc", file.display());
+    let db = Connection::new(Database::connect(url).await?);
+    Migrator::up(db.plain(), None).await?;
     let table = Schema::new(db.get_database_backend()).create_table_from_entity(book::Entity);
     db.execute(&table).await?;
     insert_uncaptured_books(&db).await?;
 
     let index = SearchIndex::default();
-    let relay = OutboxRelay::new(db.clone(), index.clone());
+    let relay = OutboxRelay::new(db.plain().clone(), index.clone());
 
     let backfilled = backfill::<book::Entity>(&db)
         .on_progress(|progress| {

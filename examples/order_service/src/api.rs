@@ -4,12 +4,13 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, patch, post};
 use axum::{Json, Router};
-use sea_orm::{DatabaseConnection, DbErr, EntityTrait, Set, Unchanged};
+use hare_seaorm::Connection;
+use sea_orm::{DbErr, EntityTrait, Set, Unchanged};
 use serde::Deserialize;
 
 use crate::{customer_total, order};
 
-pub fn routes(db: DatabaseConnection) -> Router {
+pub fn routes(db: Connection) -> Router {
     Router::new()
         .route("/orders", post(create_order))
         .route("/orders/{id}", patch(update_order))
@@ -29,7 +30,7 @@ struct OrderUpdate {
 }
 
 async fn create_order(
-    State(db): State<DatabaseConnection>,
+    State(db): State<Connection>,
     Json(body): Json<NewOrder>,
 ) -> Result<(StatusCode, Json<order::Model>), StatusCode> {
     let order = order::ActiveModel {
@@ -43,7 +44,7 @@ async fn create_order(
 }
 
 async fn update_order(
-    State(db): State<DatabaseConnection>,
+    State(db): State<Connection>,
     Path(id): Path<i32>,
     Json(body): Json<OrderUpdate>,
 ) -> Result<Json<order::Model>, StatusCode> {
@@ -57,7 +58,7 @@ async fn update_order(
 
 /// Returns a customer's total, or `null` if the consumer has not processed any of their orders.
 async fn get_total(
-    State(db): State<DatabaseConnection>,
+    State(db): State<Connection>,
     Path(customer): Path<String>,
 ) -> Result<Json<Option<customer_total::Model>>, StatusCode> {
     let total = customer_total::Entity::find_by_id(customer).one(&db).await;

@@ -4,11 +4,12 @@
 
 use std::time::Duration;
 
+use hare_seaorm::Connection;
 use hare_seaorm::inbox::{Inbox, Processed, ReceivedChange};
 use rdkafka::consumer::{Consumer, StreamConsumer};
 use rdkafka::message::{BorrowedMessage, Headers};
 use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
-use sea_orm::{DatabaseConnection, DbErr};
+use sea_orm::DbErr;
 use serde::Deserialize;
 
 use crate::{BoxError, customer_total};
@@ -21,7 +22,7 @@ struct Order {
 }
 
 /// Consumes the topic until the future is dropped.
-pub async fn run(db: &DatabaseConnection, brokers: &str, topic: &str) -> Result<(), BoxError> {
+pub async fn run(db: &Connection, brokers: &str, topic: &str) -> Result<(), BoxError> {
     let consumer: StreamConsumer = ClientConfig::new()
         .set("bootstrap.servers", brokers)
         .set("group.id", "customer-totals")
@@ -64,7 +65,7 @@ pub async fn run(db: &DatabaseConnection, brokers: &str, topic: &str) -> Result<
 }
 
 /// Applies an order event to the customer totals, unless the inbox has already recorded it.
-async fn process(db: &DatabaseConnection, message: &BorrowedMessage<'_>) -> Result<(), BoxError> {
+async fn process(db: &Connection, message: &BorrowedMessage<'_>) -> Result<(), BoxError> {
     let headers = message.headers().ok_or("missing headers")?;
     let event_id = headers
         .iter()

@@ -6,12 +6,12 @@
 
 use std::time::Duration;
 
-use hare_seaorm::{KafkaDelivery, OutboxRelay};
+use hare_seaorm::{Connection, KafkaDelivery, OutboxRelay};
 use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
 use rdkafka::types::RDKafkaErrorCode;
-use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbErr, Schema};
+use sea_orm::{ConnectOptions, ConnectionTrait, Database, DbErr, Schema};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use tokio::net::TcpListener;
 
@@ -48,7 +48,8 @@ async fn main() -> Result<(), BoxError> {
 
     // Send all events to one Kafka topic. Kafka does not preserve order across topics, so an update
     // could otherwise be consumed before its insert.
-    let relay = OutboxRelay::new(db.clone(), KafkaDelivery::new(&brokers).topic(&topic)).start()?;
+    let kafka = KafkaDelivery::new(&brokers).topic(&topic);
+    let relay = OutboxRelay::new(db.plain().clone(), kafka).start()?;
     let listener = TcpListener::bind(env_or("LISTEN", "127.0.0.1:3000")).await?;
     println!("listening on http://{}", listener.local_addr()?);
     let server =
@@ -69,13 +70,13 @@ fn env_or(name: &str, default: &str) -> String {
 }
 
 /// Connects and creates the example's tables in a dedicated schema.
-async fn connect(url: &str) -> Result<DatabaseConnection, DbErr> {
+async fn connect(url: &str) -> Result<Connection, DbErr> {
     let mut options = ConnectOptions::new(url);
     options.set_schema_search_path("order_service");
-    let db = Database::connect(options).await?;
+    let db = Connection::new(Database::connect(options).await?);
     db.execute_unprepared("CREATE SCHEMA IF NOT EXISTS order_service")
         .await?;
-    Migrator::up(&db, None).await?;
+    Migrator::up(db.plain(), None).await?;
     let schema = Schema::new(db.get_database_backend());
     let mut orders = schema.create_table_from_entity(order::Entity);
     let mut totals = schema.create_table_from_entity(customer_total::Entity);

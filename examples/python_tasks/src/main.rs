@@ -7,8 +7,8 @@
 use std::error::Error;
 
 use hare_seaorm::taskiq::{TOPIC, Task, enqueue_task};
-use hare_seaorm::{OutboxRelay, TaskiqDelivery, begin};
-use sea_orm::{ActiveModelTrait, ConnectionTrait, Database, DatabaseConnection, Schema, Set};
+use hare_seaorm::{Connection, OutboxRelay, TaskiqDelivery};
+use sea_orm::{ActiveModelTrait, ConnectionTrait, Database, Schema, Set, TransactionTrait};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 mod member;
@@ -23,12 +23,8 @@ impl MigratorTrait for Migrator {
 
 /// Inserts a member and enqueues their welcome task atomically. If `should_commit` is false, rolls
 /// both back.
-async fn sign_up(
-    db: &DatabaseConnection,
-    name: &str,
-    should_commit: bool,
-) -> Result<(), Box<dyn Error>> {
-    let txn = begin(db).await?;
+async fn sign_up(db: &Connection, name: &str, should_commit: bool) -> Result<(), Box<dyn Error>> {
+    let txn = db.begin().await?;
     let new_member = member::ActiveModel {
         name: Set(name.to_owned()),
         ..Default::default()
@@ -52,8 +48,9 @@ async fn sign_up(
 async fn main() -> Result<(), Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("members.db");
-    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
-    Migrator::up(&db, None).await?;
+    let url = format!("sqlite:{}?mode=rwc", file.display());
+    let db = Connection::new(Database::connect(url).await?);
+    Migrator::up(db.plain(), None).await?;
     let schema = Schema::new(db.get_database_backend());
     db.execute(&schema.create_table_from_entity(member::Entity))
         .await?;
@@ -64,7 +61,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let redis_url =
         std::env::var("REDIS_URL").unwrap_or_else(|_| "redis://127.0.0.1:6379/0".to_owned());
     let delivery = TaskiqDelivery::redis_stream(redis_url).queue("python-tasks");
-    let relay = OutboxRelay::new(db.clone(), delivery).topics([TOPIC]);
+    let relay = OutboxRelay::new(db.plain().clone(), delivery).topics([TOPIC]);
     // This program exits, so it flushes once. A service would call `relay.start()`, which sends
     // each task right after its transaction commits.
     let outcome = relay.flush(100).await?;

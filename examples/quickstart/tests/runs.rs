@@ -29,6 +29,11 @@ fn the_example_delivers_its_events_and_exits() {
         stdout.contains("5 events delivered, 2 attempts failed"),
         "{stdout}"
     );
+    let loan_topics = stdout
+        .lines()
+        .filter_map(|line| line.strip_prefix("library.loan.")?.split(' ').next());
+    let expected = ["inserted", "updated", "deleted"];
+    assert_eq!(Vec::from_iter(loan_topics), expected, "{stdout}");
 }
 
 /// Registration uses a different linker section on each platform. The example's output does not

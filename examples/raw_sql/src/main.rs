@@ -11,8 +11,10 @@ use std::error::Error;
 use std::time::Duration;
 
 use hare_seaorm::capture::triggers;
-use hare_seaorm::{EntityChange, ListenNotifyWakeup, OutboxRelay, Subscription, outbox};
-use sea_orm::{ConnectionTrait, Database, DatabaseConnection, Schema, Set};
+use hare_seaorm::{
+    Connection, EntityChange, ListenNotifyWakeup, OutboxRelay, Subscription, outbox,
+};
+use sea_orm::{ConnectionTrait, Database, Schema, Set};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 struct Migrator;
@@ -24,14 +26,14 @@ impl MigratorTrait for Migrator {
 }
 
 /// Connects to the database and migrates it.
-async fn connect() -> Result<DatabaseConnection, Box<dyn Error>> {
+async fn connect() -> Result<Connection, Box<dyn Error>> {
     let url = std::env::var("DATABASE_URL")
         .map_err(|_| "DATABASE_URL is not set: set it to a postgres:// URL")?;
-    let db = Database::connect(url).await?;
+    let db = Connection::new(Database::connect(url).await?);
     // Set the wakeup before `refresh` or `install`, so that the triggers notify its channel.
-    outbox::set_wakeup(ListenNotifyWakeup::new(&db))?;
+    outbox::set_wakeup(ListenNotifyWakeup::new(db.plain()))?;
 
-    Migrator::up(&db, None).await?;
+    Migrator::up(db.plain(), None).await?;
     let mut table = Schema::new(db.get_database_backend()).create_table_from_entity(loan::Entity);
     db.execute(table.if_not_exists()).await?;
     // A migration can make the triggers stale. This does nothing until they are installed.
@@ -40,7 +42,7 @@ async fn connect() -> Result<DatabaseConnection, Box<dyn Error>> {
 }
 
 /// Installs the triggers. Run it once, after every process that writes loans has the option.
-async fn install(db: DatabaseConnection) -> Result<(), Box<dyn Error>> {
+async fn install(db: Connection) -> Result<(), Box<dyn Error>> {
     triggers::install().run(&db).await?;
     println!("the triggers are installed");
     Ok(())
@@ -62,8 +64,8 @@ async fn print_change(change: EntityChange<loan::Entity>) -> serde_json::Result<
 }
 
 /// Inserts a loan, and runs the subscriber until Ctrl-C.
-async fn serve(db: DatabaseConnection) -> Result<(), Box<dyn Error>> {
-    let relay = OutboxRelay::with_subscriptions(db.clone())
+async fn serve(db: Connection) -> Result<(), Box<dyn Error>> {
+    let relay = OutboxRelay::with_subscriptions(db.plain().clone())
         .subscribe(Subscription::typed("console", print_change))
         // This shows that delivery does not wait for a poll. Keep the default in production.
         .poll_interval(Duration::from_secs(3600));

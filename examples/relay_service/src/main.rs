@@ -19,8 +19,8 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::routing::get;
-use hare_seaorm::{CallableDelivery, OutboxMessage, OutboxRelay, outbox};
-use sea_orm::{Database, DatabaseConnection};
+use hare_seaorm::{CallableDelivery, Connection, OutboxMessage, OutboxRelay, outbox};
+use sea_orm::Database;
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use tokio::net::TcpListener;
 
@@ -58,7 +58,7 @@ async fn shutdown_signal() {
 }
 
 /// Simulates the application's work by enqueueing events.
-async fn enqueue_ticks(db: &DatabaseConnection) -> Result<(), Box<dyn Error>> {
+async fn enqueue_ticks(db: &Connection) -> Result<(), Box<dyn Error>> {
     for number in 1.. {
         outbox::enqueue(db, OutboxMessage::new("service.tick", &number)?).await?;
         tokio::time::sleep(Duration::from_millis(200)).await;
@@ -68,24 +68,25 @@ async fn enqueue_ticks(db: &DatabaseConnection) -> Result<(), Box<dyn Error>> {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let dir = tempfile::tempdir()?;
-    let file = dir.path().join("service.db");
-    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
-    Migrator::up(&db, None).await?;
-
     let address = std::env::var("LISTEN").unwrap_or_else(|_| "127.0.0.1:3000".to_owned());
     let listener = TcpListener::bind(address).await?;
-    println!("health check: http://{}/healthz", listener.local_addr()?);
+
+    let dir = tempfile::tempdir()?;
+    let file = dir.path().join("service.db");
+    let url = format!("sqlite:{}?mode=rwc", file.display());
+    let db = Connection::new(Database::connect(url).await?);
+    Migrator::up(db.plain(), None).await?;
 
     let delivery = CallableDelivery::new(|event: outbox::Model| async move {
         println!("{} {}", event.topic, event.payload.as_str());
         Ok::<_, std::io::Error>(())
     });
-    let relay = OutboxRelay::new(db.clone(), delivery).start()?;
+    let relay = OutboxRelay::new(db.plain().clone(), delivery).start()?;
 
     let handle = relay.clone();
     let healthz = get(move || ready(handle.health()));
     let app = Router::new().route("/healthz", healthz);
+    println!("health check: http://{}/healthz", listener.local_addr()?);
 
     tokio::select! {
         result = axum::serve(listener, app).into_future() => result?,

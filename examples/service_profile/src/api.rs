@@ -8,13 +8,14 @@ use axum::middleware::{Next, from_fn};
 use axum::response::Response;
 use axum::routing::post;
 use axum::{Json, Router};
+use hare_seaorm::Connection;
 use hare_seaorm::capture::{ContextHeaders, with_context};
-use sea_orm::{DatabaseConnection, Set};
+use sea_orm::Set;
 use serde::Deserialize;
 
 use crate::{invoice, loan};
 
-pub fn routes(db: DatabaseConnection) -> Router {
+pub fn routes(db: Connection) -> Router {
     Router::new()
         .route("/loans", post(create_loan))
         .route("/invoices", post(create_invoice))
@@ -43,7 +44,7 @@ struct NewLoan {
 }
 
 async fn create_loan(
-    State(db): State<DatabaseConnection>,
+    State(db): State<Connection>,
     Json(body): Json<NewLoan>,
 ) -> Result<Json<loan::Model>, StatusCode> {
     let loan = loan::ActiveModel {
@@ -59,7 +60,7 @@ struct NewInvoice {
 }
 
 async fn create_invoice(
-    State(db): State<DatabaseConnection>,
+    State(db): State<Connection>,
     Json(body): Json<NewInvoice>,
 ) -> Result<Json<invoice::Model>, StatusCode> {
     let invoice = invoice::ActiveModel {

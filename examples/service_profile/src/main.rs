@@ -7,8 +7,10 @@ use std::env;
 
 use hare_seaorm::capture::{CaptureProfile, Payload};
 use hare_seaorm::delivery::webhook::Target;
-use hare_seaorm::{KafkaDelivery, OutboxRelay, RedisWakeup, TopicRouter, WebhookDelivery, outbox};
-use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbErr, Schema};
+use hare_seaorm::{
+    Connection, KafkaDelivery, OutboxRelay, RedisWakeup, TopicRouter, WebhookDelivery, outbox,
+};
+use sea_orm::{ConnectOptions, ConnectionTrait, Database, DbErr, Schema};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use tokio::net::TcpListener;
 
@@ -59,7 +61,7 @@ async fn main() -> Result<(), BoxError> {
     let router = TopicRouter::new()
         .route("billing.*", WebhookDelivery::new(billing_target().await?))
         .default_route(KafkaDelivery::new(&brokers).topic(&topic));
-    let relay = OutboxRelay::new(db.clone(), router).start()?;
+    let relay = OutboxRelay::new(db.plain().clone(), router).start()?;
 
     let listener = TcpListener::bind(env_or("LISTEN", "127.0.0.1:3000")).await?;
     println!("listening on http://{}", listener.local_addr()?);
@@ -87,13 +89,13 @@ async fn billing_target() -> Result<Target, BoxError> {
 }
 
 /// Connects and creates the example's tables in a dedicated schema.
-async fn connect(url: &str) -> Result<DatabaseConnection, DbErr> {
+async fn connect(url: &str) -> Result<Connection, DbErr> {
     let mut options = ConnectOptions::new(url);
     options.set_schema_search_path("service_profile");
-    let db = Database::connect(options).await?;
+    let db = Connection::new(Database::connect(options).await?);
     db.execute_unprepared("CREATE SCHEMA IF NOT EXISTS service_profile")
         .await?;
-    Migrator::up(&db, None).await?;
+    Migrator::up(db.plain(), None).await?;
     let schema = Schema::new(db.get_database_backend());
     let mut loans = schema.create_table_from_entity(loan::Entity);
     let mut invoices = schema.create_table_from_entity(invoice::Entity);

@@ -21,6 +21,7 @@ use axum::Router;
 use axum::middleware::from_fn_with_state;
 use axum::response::Redirect;
 use axum::routing::get;
+use hare_seaorm::Connection;
 use hare_seaorm::dashboard::Dashboard;
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, DbErr, Schema};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
@@ -36,8 +37,8 @@ impl MigratorTrait for Migrator {
     }
 }
 
-async fn create_tables(db: &DatabaseConnection) -> Result<(), DbErr> {
-    Migrator::up(db, None).await?;
+async fn create_tables(db: &Connection) -> Result<(), DbErr> {
+    Migrator::up(db.plain(), None).await?;
     let table = Schema::new(db.get_database_backend()).create_table_from_entity(product::Entity);
     db.execute(&table).await?;
     Ok(())
@@ -62,7 +63,8 @@ fn app(db: DatabaseConnection, account: Account) -> Router {
 async fn main() -> Result<(), Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("shop.db");
-    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
+    let url = format!("sqlite:{}?mode=rwc", file.display());
+    let db = Connection::new(Database::connect(url).await?);
     create_tables(&db).await?;
     shop::seed(&db).await?;
 
@@ -78,7 +80,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         account.user.name, account.password
     );
     tokio::select! {
-        result = axum::serve(listener, app(db.clone(), account)) => result?,
+        result = axum::serve(listener, app(db.plain().clone(), account)) => result?,
         result = shop::place_orders(&db) => result?,
         result = tokio::signal::ctrl_c() => result?,
     }

@@ -2,14 +2,13 @@
 //! bank is unavailable, and all other events are accepted.
 
 use hare_seaorm::delivery::DeliveryError;
-use hare_seaorm::{CallableDelivery, OutboxRelay, Subscription, outbox};
-use sea_orm::DatabaseConnection;
+use hare_seaorm::{CallableDelivery, Connection, OutboxRelay, Subscription, outbox};
 
-pub fn relay(db: &DatabaseConnection) -> OutboxRelay {
+pub fn relay(db: &Connection) -> OutboxRelay {
     let subscription = |name: &str, topic: &str| {
         Subscription::new(name, CallableDelivery::new(receive)).topics([topic])
     };
-    OutboxRelay::with_subscriptions(db.clone())
+    OutboxRelay::with_subscriptions(db.plain().clone())
         .subscribe(subscription("bank", "payment.*"))
         .subscribe(subscription("mail", "mail.*"))
         .subscribe(subscription("search", "shop.*"))

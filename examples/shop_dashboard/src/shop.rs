@@ -7,9 +7,9 @@ use std::time::Duration;
 use chrono::{TimeDelta, Utc};
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{ContextHeaders, with_context};
-use hare_seaorm::{OutboxMessage, OutboxRelay, outbox};
+use hare_seaorm::{Connection, OutboxMessage, OutboxRelay, outbox};
 use sea_orm::sea_query::Expr;
-use sea_orm::{ColumnTrait, ConnectionTrait, DatabaseConnection, EntityTrait, QueryFilter, Set};
+use sea_orm::{ColumnTrait, ConnectionTrait, EntityTrait, QueryFilter, Set};
 use serde_json::json;
 
 use crate::{product, receivers};
@@ -22,7 +22,7 @@ const CUSTOMERS: [&str; 4] = ["ada", "alan", "barbara", "edsger"];
 
 /// Changes a product's price, and records the user and the reason in the event's headers.
 async fn set_price(
-    db: &DatabaseConnection,
+    db: &Connection,
     product_id: i32,
     cents: i32,
     user: &str,
@@ -41,7 +41,7 @@ async fn set_price(
 }
 
 /// Enqueues the events of order number `order`: the order itself and its receipt.
-async fn place_order(db: &DatabaseConnection, order: usize) -> Result<(), BoxError> {
+async fn place_order(db: &Connection, order: usize) -> Result<(), BoxError> {
     let customer = CUSTOMERS[order % CUSTOMERS.len()];
     let placed = OutboxMessage::new(
         "shop.order.placed",
@@ -54,7 +54,7 @@ async fn place_order(db: &DatabaseConnection, order: usize) -> Result<(), BoxErr
 }
 
 /// Seeds the outbox with yesterday's price changes, an hour of orders, some failures and a pause.
-pub async fn seed(db: &DatabaseConnection) -> Result<(), BoxError> {
+pub async fn seed(db: &Connection) -> Result<(), BoxError> {
     let relay = receivers::relay(db);
     seed_price_changes(db, &relay).await?;
     seed_orders(db, &relay).await?;
@@ -64,7 +64,7 @@ pub async fn seed(db: &DatabaseConnection) -> Result<(), BoxError> {
 
 /// Creates three products and changes their prices. Backdates the events, 37 minutes apart,
 /// starting 26 hours ago.
-async fn seed_price_changes(db: &DatabaseConnection, relay: &OutboxRelay) -> Result<(), BoxError> {
+async fn seed_price_changes(db: &Connection, relay: &OutboxRelay) -> Result<(), BoxError> {
     for (name, cents) in [("Teapot", 3400), ("Kettle", 5900), ("Cup", 1200)] {
         let product = product::ActiveModel {
             name: Set(name.to_owned()),
@@ -83,7 +83,7 @@ async fn seed_price_changes(db: &DatabaseConnection, relay: &OutboxRelay) -> Res
 }
 
 /// Places 330 orders, and spreads their delivered events over the last hour.
-async fn seed_orders(db: &DatabaseConnection, relay: &OutboxRelay) -> Result<(), BoxError> {
+async fn seed_orders(db: &Connection, relay: &OutboxRelay) -> Result<(), BoxError> {
     let last_sequence = max_sequence(db).await?;
     for order in 0..330 {
         place_order(db, order).await?;
@@ -100,7 +100,7 @@ async fn seed_orders(db: &DatabaseConnection, relay: &OutboxRelay) -> Result<(),
 
 /// Enqueues Grace's receipts and three refunds, none of which can be delivered, and makes them 23
 /// minutes old.
-async fn seed_failures(db: &DatabaseConnection, relay: &OutboxRelay) -> Result<(), BoxError> {
+async fn seed_failures(db: &Connection, relay: &OutboxRelay) -> Result<(), BoxError> {
     let last_sequence = max_sequence(db).await?;
     for order in 331..334 {
         let payload = json!({"to": "grace@example.org", "order": order});
@@ -116,8 +116,8 @@ async fn seed_failures(db: &DatabaseConnection, relay: &OutboxRelay) -> Result<(
 }
 
 /// Pauses the warehouse topics, and enqueues three events that the pause blocks.
-async fn seed_paused_topic(db: &DatabaseConnection) -> Result<(), BoxError> {
-    let admin = OutboxAdmin::new(db.clone()).operator("ada");
+async fn seed_paused_topic(db: &Connection) -> Result<(), BoxError> {
+    let admin = OutboxAdmin::new(db.plain().clone()).operator("ada");
     admin
         .pause("warehouse.*")
         .reason("inventory count in progress")
@@ -133,7 +133,7 @@ async fn seed_paused_topic(db: &DatabaseConnection) -> Result<(), BoxError> {
 }
 
 /// Returns the highest sequence in the outbox, or 0 if it is empty.
-async fn max_sequence(db: &DatabaseConnection) -> Result<i64, BoxError> {
+async fn max_sequence(db: &Connection) -> Result<i64, BoxError> {
     let events = outbox::Entity::find().all(db).await?;
     Ok(events.iter().map(|event| event.sequence).max().unwrap_or(0))
 }
@@ -143,7 +143,7 @@ async fn max_sequence(db: &DatabaseConnection) -> Result<i64, BoxError> {
 /// `age_of` returns an event's age, given its index among those events. Each event is marked as
 /// dispatched 40 ms after its creation, and as delivered then if it has been delivered.
 async fn backdate(
-    db: &DatabaseConnection,
+    db: &Connection,
     after: i64,
     age_of: impl Fn(i64) -> TimeDelta,
 ) -> Result<(), BoxError> {
@@ -179,7 +179,7 @@ fn timestamp_ago(age: TimeDelta) -> Expr {
 }
 
 /// Places an order every few seconds, until the future is dropped.
-pub async fn place_orders(db: &DatabaseConnection) -> Result<(), BoxError> {
+pub async fn place_orders(db: &Connection) -> Result<(), BoxError> {
     for order in 400.. {
         place_order(db, order).await?;
         tokio::time::sleep(Duration::from_secs(3 + order as u64 % 5)).await;

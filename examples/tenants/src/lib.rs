@@ -9,7 +9,7 @@
 use std::collections::HashMap;
 use std::path::PathBuf;
 
-use hare_seaorm::{ConfigError, OutboxDelivery, OutboxRelay, RelayHandle, outbox};
+use hare_seaorm::{ConfigError, Connection, OutboxDelivery, OutboxRelay, RelayHandle, outbox};
 use sea_orm::sqlx::sqlite::SqliteJournalMode;
 use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbErr};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
@@ -147,7 +147,7 @@ impl MigratorTrait for Migrator {
 
 #[derive(Debug)]
 struct Tenant {
-    db: DatabaseConnection,
+    db: Connection,
     relay: RelayHandle,
     share: Share,
 }
@@ -206,15 +206,15 @@ impl Tenants {
         name: &str,
         pool_size: u32,
         delivery: impl OutboxDelivery<outbox::Model>,
-    ) -> Result<DatabaseConnection, TenantError> {
+    ) -> Result<Connection, TenantError> {
         check_name(name)?;
         if self.running.contains_key(name) {
             return Err(TenantError::AlreadyRunning(name.to_owned()));
         }
         let share = self.share_for(name, pool_size)?;
-        let db = self.storage.connect(name, pool_size).await?;
-        Migrator::up(&db, None).await?;
-        let relay = OutboxRelay::new(db.clone(), delivery)
+        let db = Connection::new(self.storage.connect(name, pool_size).await?);
+        Migrator::up(db.plain(), None).await?;
+        let relay = OutboxRelay::new(db.plain().clone(), delivery)
             .memory_budget(share.memory_bytes)
             .start()?;
         let tenant = Tenant {

@@ -4,10 +4,10 @@
 use std::process::Command;
 use std::sync::Arc;
 
-use hare_seaorm::{CallableDelivery, MemoryDelivery, OutboxMessage, outbox};
+use hare_seaorm::{CallableDelivery, Connection, MemoryDelivery, OutboxMessage, outbox};
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, Empty, TestDb, on_backends, within};
-use sea_orm::{DatabaseConnection, EntityTrait};
+use sea_orm::EntityTrait;
 use tempfile::TempDir;
 use tenants::{Budget, Share, Storage, TenantError, Tenants};
 use tokio::sync::Notify;
@@ -28,7 +28,7 @@ fn no_tenants(t: &TestDb, connections: u32) -> (Tenants, TempDir) {
 }
 
 /// Enqueues an event whose ordering key and idempotency key are the same for every tenant.
-async fn enqueue(db: &DatabaseConnection, payload: &str) {
+async fn enqueue(db: &Connection, payload: &str) {
     let message = OutboxMessage::new("order.placed", payload)
         .unwrap()
         .ordering_key("order-1")

@@ -23,8 +23,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use hare_seaorm::outbox::{self, Status, enqueue};
-use hare_seaorm::{CallableDelivery, OutboxMessage, OutboxRelay};
-use sea_orm::{Database, DatabaseConnection, EntityTrait, PaginatorTrait, QueryFilter};
+use hare_seaorm::{CallableDelivery, Connection, OutboxMessage, OutboxRelay};
+use sea_orm::{Database, EntityTrait, PaginatorTrait, QueryFilter};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use timer::Timer;
 
@@ -60,8 +60,8 @@ async fn publish(event: outbox::Model) -> Result<(), &'static str> {
 
 /// Builds a relay with exponential backoff (2, 4, 8 ... seconds, up to an hour) and no jitter. An
 /// event becomes a dead letter after eight failed attempts.
-fn build_relay(db: &DatabaseConnection) -> OutboxRelay {
-    OutboxRelay::new(db.clone(), CallableDelivery::new(publish))
+fn build_relay(db: &Connection) -> OutboxRelay {
+    OutboxRelay::new(db.plain().clone(), CallableDelivery::new(publish))
         .retry_base(Duration::from_secs(2))
         .retry_max(Duration::from_secs(3600))
         .retry_jitter(0.0)
@@ -105,7 +105,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         Ok(seconds) => seconds.parse()?,
         Err(_) => 55,
     };
-    let db = Database::connect(url).await?;
+    let db = Connection::new(Database::connect(url).await?);
     let relay = build_relay(&db);
     let duration = Duration::from_secs(seconds);
     Timer::default()
@@ -118,8 +118,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
 async fn run_demo() -> Result<(), Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("mail.db");
-    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
-    Migrator::up(&db, None).await?;
+    let url = format!("sqlite:{}?mode=rwc", file.display());
+    let db = Connection::new(Database::connect(url).await?);
+    Migrator::up(db.plain(), None).await?;
     let mail = |topic: &str, to: &str| OutboxMessage::new(topic, &serde_json::json!({"to": to}));
     let welcome = mail("mail.welcome", "Ada")?.idempotency_key("welcome:ada");
     enqueue(&db, welcome).await?;

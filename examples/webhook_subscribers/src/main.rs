@@ -26,11 +26,11 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::delivery::webhook::{PublicUrlPolicy, Target};
 use hare_seaorm::relay::{DeadLettered, RelayObserver};
-use hare_seaorm::{OutboxMessage, OutboxRelay, Subscription, WebhookDelivery, outbox};
+use hare_seaorm::{Connection, OutboxMessage, OutboxRelay, Subscription, WebhookDelivery, outbox};
 use sea_orm::prelude::Uuid;
 use sea_orm::{
-    ActiveModelTrait, ConnectionTrait, Database, DatabaseConnection, DbErr, EntityTrait, Schema,
-    Set, Unchanged,
+    ActiveModelTrait, ConnectionTrait, Database, DbErr, EntityTrait, Schema, Set, TransactionTrait,
+    Unchanged,
 };
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use serde::Serialize;
@@ -39,7 +39,7 @@ mod receiver;
 mod subscriber;
 
 /// Defines a subscriber's subscription. The relay calls this when it first has events for it.
-fn define_subscription(db: DatabaseConnection, name: &str) -> Subscription {
+fn define_subscription(db: Connection, name: &str) -> Subscription {
     let subscription = name.to_owned();
     // Look up the subscriber on every attempt, because its URL and secret may change.
     let resolve_target = move |_event: outbox::Model| {
@@ -65,7 +65,7 @@ fn define_subscription(db: DatabaseConnection, name: &str) -> Subscription {
 
 /// Disables a subscriber when one of its events becomes a dead letter. This happens on `410 Gone`,
 /// or when retries are exhausted (by default, after almost five days).
-struct SubscriberDisabler(DatabaseConnection);
+struct SubscriberDisabler(Connection);
 
 impl SubscriberDisabler {
     /// Disables the subscriber, and removes its subscription with all undelivered events. Otherwise
@@ -81,7 +81,7 @@ impl SubscriberDisabler {
         };
         disabled.update(&self.0).await?;
         // If the process crashes here, the next event becomes a dead letter and repeats this call.
-        let admin = OutboxAdmin::new(self.0.clone());
+        let admin = OutboxAdmin::new(self.0.plain().clone());
         match admin.remove_subscription(subscription).await {
             Ok(_) => println!("disabled {}: {reason}", subscriber.name),
             // Another dead letter has already caused the removal.
@@ -110,12 +110,7 @@ struct PaidOrder {
 }
 
 /// Adds a subscriber to the topic `order.paid`. Any process can do this while relays are running.
-async fn subscribe(
-    db: &DatabaseConnection,
-    name: &str,
-    url: String,
-    secret: String,
-) -> Result<(), DbErr> {
+async fn subscribe(db: &Connection, name: &str, url: String, secret: String) -> Result<(), DbErr> {
     let subscriber = subscriber::ActiveModel {
         name: Set(name.to_owned()),
         url: Set(url),
@@ -125,7 +120,7 @@ async fn subscribe(
     };
     // Store the subscriber first, so that the relay finds it when the first event arrives.
     let subscriber = subscriber.insert(db).await?;
-    OutboxAdmin::new(db.clone())
+    OutboxAdmin::new(db.plain().clone())
         .create_subscription(subscriber.subscription())
         .topics(["order.paid"])
         .await?;
@@ -144,11 +139,12 @@ fn generate_secret() -> String {
 async fn main() -> Result<(), Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("shop.db");
-    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
+    let url = format!("sqlite:{}?mode=rwc", file.display());
+    let db = Connection::new(Database::connect(url).await?);
     create_tables(&db).await?;
 
     let lookup_db = db.clone();
-    let relay = OutboxRelay::with_subscriptions(db.clone())
+    let relay = OutboxRelay::with_subscriptions(db.plain().clone())
         .serve_subscriptions(format!("{}*", subscriber::PREFIX), move |name| {
             define_subscription(lookup_db.clone(), name)
         })
@@ -164,7 +160,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let url = receiver::start_gone().await?;
     subscribe(&db, "Carol", url, generate_secret()).await?;
 
-    let txn = hare_seaorm::begin(&db).await?;
+    let txn = db.begin().await?;
     // A real application would write the order here, in the same transaction.
     let message = OutboxMessage::new("order.paid", &PaidOrder { order: 7 })?;
     let event = outbox::enqueue(&txn, message).await?.event;
@@ -176,8 +172,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 }
 
 /// Prints an event's status and last error for each subscriber, which you can also show to it.
-async fn print_outcomes(db: &DatabaseConnection, event_id: Uuid) -> Result<(), Box<dyn Error>> {
-    let shown = OutboxAdmin::new(db.clone()).show(event_id).await?;
+async fn print_outcomes(db: &Connection, event_id: Uuid) -> Result<(), Box<dyn Error>> {
+    let shown = OutboxAdmin::new(db.plain().clone()).show(event_id).await?;
     let states = shown.ok_or("the event has been deleted")?.subscriptions;
     for subscriber in subscriber::Entity::find().all(db).await? {
         let subscription = subscriber.subscription();
@@ -204,8 +200,8 @@ impl MigratorTrait for Migrator {
 }
 
 /// Creates the tables. An application would add its own to the `Migrator`.
-async fn create_tables(db: &DatabaseConnection) -> Result<(), DbErr> {
-    Migrator::up(db, None).await?;
+async fn create_tables(db: &Connection) -> Result<(), DbErr> {
+    Migrator::up(db.plain(), None).await?;
     let schema = Schema::new(db.get_database_backend());
     db.execute(&schema.create_table_from_entity(subscriber::Entity))
         .await?;

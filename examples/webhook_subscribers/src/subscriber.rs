@@ -1,6 +1,7 @@
 //! A subscriber: a customer's endpoint and its secret. The library stores the subscriber's topics
 //! and pending events in a subscription.
 
+use hare_seaorm::Connection;
 use sea_orm::entity::prelude::*;
 
 /// The start of the name of every subscriber's subscription. The subscriber's id follows it.
@@ -30,10 +31,7 @@ impl Model {
 }
 
 /// Returns the subscriber that owns a subscription.
-pub async fn of_subscription(
-    db: &DatabaseConnection,
-    subscription: &str,
-) -> Result<Option<Model>, DbErr> {
+pub async fn of_subscription(db: &Connection, subscription: &str) -> Result<Option<Model>, DbErr> {
     match subscription.strip_prefix(PREFIX).map(str::parse::<i32>) {
         Some(Ok(id)) => Entity::find_by_id(id).one(db).await,
         _ => Ok(None),
