@@ -69,8 +69,8 @@ macro_rules! model_with_library_columns {
             /// The metadata as a JSON object, or `{}` if there is none.
             #[sea_orm(column_type = "Json")]
             pub headers: JsonText,
-            /// The ordering key. Events with the same key are delivered strictly in order, and
-            /// events without a key are unordered.
+            /// The ordering key. A relay orders the events of each key. Events without a key are
+            /// unordered.
             pub ordering_key: Option<String>,
             /// The idempotency key. At most one event exists per key.
             #[sea_orm(unique)]

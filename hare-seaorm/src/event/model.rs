@@ -121,7 +121,7 @@ pub trait OutboxEvent: ModelTrait + FromQueryResult + Clone + Send + Sync + 'sta
     fn transaction_id(&self) -> Option<Uuid> {
         transaction::read(self.headers())
     }
-    /// Returns the ordering key. Events with the same key are delivered strictly in order.
+    /// Returns the ordering key. A [relay](crate::OutboxRelay) orders the events of each key.
     fn ordering_key(&self) -> Option<&str>;
     /// Returns the idempotency key. At most one event exists per key.
     fn idempotency_key(&self) -> Option<&str>;

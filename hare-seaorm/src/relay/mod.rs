@@ -87,8 +87,13 @@ const NOT_FOR_SUBSCRIPTIONS: &str = "this relay has a delivery instead of subscr
 /// Delivers the events of one outbox table.
 ///
 /// Any number of relays can share a table, in one process or many. Each event is delivered at least
-/// once, and events with the same ordering key are delivered strictly in order. A failed delivery
-/// is retried with exponential backoff and jitter, and blocks only its own key in the meantime.
+/// once. A failed delivery is retried with exponential backoff and jitter, and blocks only its own
+/// ordering key in the meantime.
+///
+/// A key's committed events are delivered in the order in which they were written, which can differ
+/// from commit order if several rows share the key. A duplicate can arrive after later events of
+/// its key, so consumers must deduplicate by event id. `docs/reference/guarantees.md` in the source
+/// repository lists every exception.
 ///
 /// At its first start, flush or poll, a relay logs `hare.rule_never_matches` for each rule that
 /// other rules shadow, or that lies outside the topics of its relay, subscription or outer route.
@@ -98,12 +103,12 @@ const NOT_FOR_SUBSCRIPTIONS: &str = "this relay has a delivery instead of subscr
 ///
 /// ```no_run
 /// # use hare_seaorm::{CallableDelivery, OutboxRelay, outbox};
-/// # async fn start(db: sea_orm::DatabaseConnection) -> Result<(), Box<dyn std::error::Error>> {
+/// # async fn start(db: hare_seaorm::Connection) -> Result<(), Box<dyn std::error::Error>> {
 /// let print = CallableDelivery::new(|event: outbox::Model| async move {
 ///     println!("{} {}", event.topic, event.payload.as_str());
 ///     Ok::<_, std::io::Error>(())
 /// });
-/// let relay = OutboxRelay::new(db, print).batch_size(500).start()?;
+/// let relay = OutboxRelay::new(db.plain().clone(), print).batch_size(500).start()?;
 /// // ... run the application ...
 /// relay.stop().await;
 /// # Ok(())
