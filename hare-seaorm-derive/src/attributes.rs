@@ -21,7 +21,7 @@ const STRUCT_KEYS: [&str; 2] = ["capture", "crate"];
 /// The keys of `#[hare(...)]` on a field.
 const FIELD_KEYS: [&str; 3] = ["json_with", "renamed_from", "sensitive"];
 /// The keys inside `capture(...)`.
-const CAPTURE_KEYS: [&str; 31] = [
+const CAPTURE_KEYS: [&str; 32] = [
     "app",
     "envelope",
     "exclude",
@@ -30,6 +30,7 @@ const CAPTURE_KEYS: [&str; 31] = [
     "fields",
     "history",
     "hooks",
+    "ignore",
     "name",
     "no_shadow",
     "not_sensitive",
@@ -175,6 +176,8 @@ pub(crate) struct StructAttributes {
     pub(crate) history: bool,
     pub(crate) skip_unchanged: bool,
     /// The entries of `skip_unchanged(ignore(...))`.
+    pub(crate) uncompared: Vec<Ident>,
+    /// The entries of `ignore(...)`.
     pub(crate) ignored: Vec<Ident>,
     pub(crate) profile: Option<Path>,
     pub(crate) payload: Option<&'static str>,
@@ -279,7 +282,13 @@ impl StructAttributes {
             "outbox_columns" => self.outbox_columns = parse_outbox_columns(key, errors)?,
             "skip_unchanged" => {
                 self.skip_unchanged = true;
-                self.ignored = parse_ignored(key, errors)?;
+                self.uncompared = parse_uncompared(key, errors)?;
+            }
+            "ignore" => {
+                self.ignored = key.idents("views, updated_at")?;
+                if self.ignored.is_empty() {
+                    return Err(key.error("cannot be empty; list fields, or use `skip_unchanged`"));
+                }
             }
             "payload" => self.payload = Some(key.variant("payload", PAYLOADS)?),
             "operations" => {
@@ -390,6 +399,9 @@ impl FieldAttributes {
                         names: names.unwrap_or_default(),
                     });
                 }
+                "ignore" => errors.push(key.error(
+                    "must be on the struct, and list the field: `#[hare(capture(ignore(views)))]`",
+                )),
                 name if STRUCT_KEYS.contains(&name) => {
                     errors.push(key.error("can only be used on the struct, not on a field"))
                 }
@@ -402,7 +414,7 @@ impl FieldAttributes {
 }
 
 /// Returns the fields in `skip_unchanged(ignore(a, b))`, or none for a bare `skip_unchanged`.
-fn parse_ignored(key: &Key, errors: &mut Accumulator) -> Result<Vec<Ident>> {
+fn parse_uncompared(key: &Key, errors: &mut Accumulator) -> Result<Vec<Ident>> {
     let mut ignored = Vec::new();
     let mut seen = Occurrences::default();
     for option in key.nested_keys()? {

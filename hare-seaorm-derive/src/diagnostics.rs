@@ -5,8 +5,9 @@ use std::fmt::Display;
 use darling::Error;
 use proc_macro2::Span;
 
-/// The maximum number of names that a message lists, to keep it readable in a terminal.
-const MAX_LISTED_NAMES: usize = 15;
+/// The maximum number of names that a message lists, to keep it readable in a terminal. All capture
+/// options must fit.
+const MAX_LISTED_NAMES: usize = 40;
 
 /// Returns a compile error that points at `span`.
 pub(crate) fn error(span: Span, message: impl Display) -> Error {

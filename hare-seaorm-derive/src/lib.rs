@@ -110,6 +110,7 @@ mod template;
 /// |---|---|---|
 /// | `operations(insert, update, delete)` | Selects the operations that produce events. `operations()` selects none. | All three |
 /// | `skip_unchanged`, `skip_unchanged(ignore(a, b))` | Writes no event for an [unchanged row](#unchanged-rows). | Off |
+/// | `ignore(a, b)` | Writes no event and no history for an update of only these [ignored columns](#ignored-columns). | None |
 /// | `payload = "..."` | Selects the row data: `"keys"`, `"after"` or `"before_and_after"`. | `"after"` |
 /// | `fields(a, b)` | Includes only these columns, in this order. | Every stored column that is not `sensitive` |
 /// | `exclude(a, b)` | Omits these columns. | None |
@@ -158,6 +159,19 @@ mod template;
 ///
 /// On PostgreSQL, the write remains a single statement, unless a compared column has a type that
 /// only Rust can encode, such as a struct that is stored as JSON.
+///
+/// ## Ignored columns
+///
+/// `ignore(views, updated_at)` marks columns such as counters and timestamps. It implies
+/// `skip_unchanged`, and an update that changes no other column is not written to `hare_history`
+/// either. Other events still contain the columns, unless `fields`, `exclude` or `sensitive` omits
+/// them.
+///
+/// An undo does not compare these columns, and restores them only when it inserts a deleted row.
+/// `History::at` returns them as `NotSet`.
+///
+/// The list cannot name a field of the primary key, of `ordering_key`, or of
+/// `skip_unchanged(ignore(...))`.
 ///
 /// ## Destination and behaviour
 ///

@@ -7,14 +7,17 @@ mod constraints;
 mod entities;
 mod erasure;
 mod erasure_races;
+mod family;
 mod forget;
 mod gaps;
 mod horizon;
+mod ignored;
 mod key_cascades;
 mod library;
 #[expect(dead_code, reason = "shared with the tests of the relay")]
 #[path = "../it/relay/logs.rs"]
 mod logs;
+mod marks;
 mod paging;
 mod random;
 mod read;

@@ -48,6 +48,23 @@ mod product {
     }
 }
 
+mod listing {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "listing")]
+    #[hare(capture(app = "catalog"))]
+    #[hare(capture(history, payload = "before_and_after", ignore(views, updated_at)))]
+    pub struct Model {
+        #[sea_orm(primary_key)]
+        pub id: i32,
+        pub views: i32,
+        pub updated_at: DateTimeUtc,
+    }
+}
+
 mod tenant_outbox {
     #[hare_seaorm::outbox_event(table_name = "tenant_outbox")]
     pub struct Model {
@@ -159,6 +176,7 @@ async fn database() -> DatabaseConnection {
         schema.create_table_from_entity(reader::Entity),
         schema.create_table_from_entity(member::Entity),
         schema.create_table_from_entity(product::Entity),
+        schema.create_table_from_entity(listing::Entity),
         schema.create_table_from_entity(contract::Entity),
     ] {
         db.execute(&table).await.unwrap();
@@ -347,6 +365,22 @@ async fn a_new_timestamp_alone_emits_no_event() -> Result<(), Box<dyn std::error
     assert_eq!(tea(updated_at).update(&db).await?.updated_at, updated_at);
 
     assert_eq!(outbox::Entity::find().all(&db).await?.len(), 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_view_is_not_in_the_history() -> Result<(), Box<dyn std::error::Error>> {
+    let db = database().await;
+    let viewed = |views| listing::ActiveModel {
+        id: Set(1),
+        views: Set(views),
+        updated_at: Set(chrono::Utc::now()),
+    };
+    viewed(0).insert(&db).await?;
+    let listing = viewed(1).update(&db).await?;
+
+    let history = hare_seaorm::history::of(&listing, &db).await?;
+    assert_eq!(history.changes.len(), 1);
     Ok(())
 }
 

@@ -17,6 +17,7 @@ mod generated_enums;
 mod generic_writes;
 mod history;
 mod identifiers;
+mod ignored;
 mod installation;
 mod lending;
 mod library_tables;

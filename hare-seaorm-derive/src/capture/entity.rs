@@ -28,6 +28,8 @@ pub(super) struct CheckedEntity<'a> {
     pub(super) selected_columns: Vec<Column>,
     /// The columns that `skip_unchanged` compares, if the entity or its profile sets that option.
     pub(super) compared_columns: Vec<Column>,
+    /// The entries of `ignore(...)`. The library removes them from `compared_columns`.
+    pub(super) ignored_columns: Vec<Column>,
     /// The entries of `outbox_columns(...)`.
     pub(super) copied_columns: Vec<CopiedColumn>,
     /// The entries of `not_sensitive(...)`.

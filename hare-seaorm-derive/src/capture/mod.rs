@@ -12,7 +12,7 @@ use proc_macro2::{Span, TokenStream};
 use quote::quote;
 use syn::{Attribute, DeriveInput, FieldsNamed};
 
-use self::columns::{ModelField, stored_columns};
+use self::columns::{Column, ModelField, stored_columns};
 use self::entity::{CheckedEntity, ResolvedApp};
 use self::package::Package;
 use crate::attributes::StructAttributes;
@@ -94,7 +94,19 @@ fn check_entity<'a>(
     // These values are part of the event, even if `fields` or `exclude` omit them from the payload.
     let sources = copied.iter().map(|column| &column.source);
     let candidates = captured.iter().chain(sources).chain(&in_ordering_key);
-    let compared = selection::compared_columns(candidates, &attributes.ignored, &fields, errors);
+    let uncompared = selection::ignored_columns(&attributes.uncompared, &fields, |_| None, errors);
+    let compared = candidates.filter(|column| !uncompared.contains(column));
+    let compared = compared.cloned().collect();
+    let conflict = |column: &Column| {
+        if in_ordering_key.contains(column) {
+            Some("it is part of the ordering key; remove it from `ignore`")
+        } else {
+            uncompared.contains(column).then_some(
+                "`skip_unchanged(ignore(...))` keeps its updates in the history; list it only once",
+            )
+        }
+    };
+    let ignored = selection::ignored_columns(&attributes.ignored, &fields, conflict, errors);
     let not_sensitive = attributes
         .not_sensitive
         .iter()
@@ -114,6 +126,7 @@ fn check_entity<'a>(
         implied_fields,
         selected_columns: selected,
         compared_columns: compared,
+        ignored_columns: ignored,
         copied_columns: copied,
         not_sensitive,
         app,

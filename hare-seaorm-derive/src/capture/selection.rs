@@ -1,5 +1,5 @@
-//! Resolves `fields(...)`, `exclude(...)` and `ignore(...)` to the columns that events contain and
-//! that `skip_unchanged` compares.
+//! Resolves `fields(...)`, `exclude(...)` and both forms of `ignore(...)` to the columns that
+//! events contain, that updates compare, and that are ignored.
 
 use darling::Result;
 use darling::error::Accumulator;
@@ -55,30 +55,29 @@ pub(super) fn selected_columns(selection: &ColumnSelection, captured: &[Column])
         .collect()
 }
 
-/// Returns the columns that `skip_unchanged` compares: the `candidates` that are not in `ignored`,
-/// the entries of `ignore(...)`. An invalid entry is reported and skipped.
-pub(super) fn compared_columns<'a>(
-    candidates: impl Iterator<Item = &'a Column>,
-    ignored: &[Ident],
+/// Returns the columns that `entries`, the list of an `ignore(...)`, refer to. Reports an invalid
+/// entry, a primary key column, and a column for which `conflict` returns a reason.
+pub(super) fn ignored_columns(
+    entries: &[Ident],
     fields: &[ModelField],
+    conflict: impl Fn(&Column) -> Option<&'static str>,
     errors: &mut Accumulator,
 ) -> Vec<Column> {
-    let mut compared: Vec<Column> = candidates.cloned().collect();
-    for entry in ignored {
-        let columns = errors
-            .handle(resolve_entry(entry, fields))
-            .unwrap_or_default();
-        if let Some(key) = columns.iter().find(|column| column.is_primary_key) {
-            let message = format!(
-                "cannot ignore `{}`: it is part of the primary key, and a changed key always \
-                 produces an event",
-                key.field_name
-            );
-            errors.push(diagnostics::error(entry.span(), message));
+    const IS_KEY: &str = "it is part of the primary key, and a changed key always produces an \
+                          event; remove it from `ignore`";
+    let mut ignored = Vec::new();
+    for entry in entries {
+        let columns = errors.handle(resolve_entry(entry, fields));
+        for column in columns.into_iter().flatten() {
+            let is_key = column.is_primary_key.then_some(IS_KEY);
+            if let Some(reason) = is_key.or_else(|| conflict(&column)) {
+                let message = format!("cannot ignore `{}`: {reason}", column.field_name);
+                errors.push(diagnostics::error(entry.span(), message));
+            }
+            ignored.push(column);
         }
-        compared.retain(|column| !columns.contains(column));
     }
-    compared
+    ignored
 }
 
 /// Returns the columns that an entry of `fields(...)`, `exclude(...)` or `ignore(...)` refers to.
@@ -126,4 +125,79 @@ fn columns_by_variant(variants: &[Ident], fields: &[ModelField]) -> Option<Vec<C
                 .cloned()
         })
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use darling::Error;
+    use proc_macro2::TokenStream;
+    use quote::quote;
+    use syn::{DeriveInput, FieldsNamed, parse_quote};
+
+    /// Returns the errors for an entity with these capture options and these attributes on `views`.
+    fn errors(options: &TokenStream, on_views: &TokenStream) -> Vec<String> {
+        let fields: FieldsNamed = parse_quote!({
+            #[sea_orm(primary_key)]
+            id: i32,
+            shop_id: i32,
+            #on_views
+            views: i32,
+        });
+        let input: DeriveInput = parse_quote! {
+            #[hare(capture(app = "catalog", name = "Product", #options))]
+            struct Model #fields
+        };
+        let mut errors = Error::accumulator();
+        crate::capture::check_entity(&input, &fields, &mut errors);
+        let errors = errors.into_inner();
+        errors.iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn ignore_combines_with_other_options() {
+        for other in [
+            quote!(skip_unchanged),
+            quote!(skip_unchanged(ignore(shop_id))),
+            quote!(exclude(views)),
+            quote!(fields(views)),
+            quote!(operations(insert, delete)),
+            quote!(profile = Catalog),
+            quote!(sink = Index),
+            quote!(ordering_key = "Shop:{shop_id}"),
+        ] {
+            let found = errors(&quote!(ignore(views), #other), &quote!(#[hare(sensitive)]));
+            assert!(found.is_empty(), "{other}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn misuse_of_ignore_names_the_fix() {
+        let none = TokenStream::new;
+        for (options, on_views, expected) in [
+            (quote!(ignore), none(), "`ignore(views, updated_at)`"),
+            (quote!(ignore()), none(), "or use `skip_unchanged`"),
+            (quote!(ignore(view)), none(), "did you mean `views`?"),
+            (quote!(ignored(views)), none(), "did you mean `ignore`?"),
+            (quote!(ignore(id)), none(), "remove it from `ignore`"),
+            (
+                quote!(ignore(shop_id), ordering_key = "Shop:{shop_id}"),
+                none(),
+                "part of the ordering key",
+            ),
+            (
+                quote!(ignore(views), skip_unchanged(ignore(views))),
+                none(),
+                "list it only once",
+            ),
+            (none(), quote!(#[hare(ignore)]), "capture(ignore(views))"),
+            // The list of all options is not truncated.
+            (quote!(volatile(views)), none(), "`unordered`"),
+        ] {
+            let found = errors(&options, &on_views);
+            assert!(
+                found.len() == 1 && found[0].contains(expected),
+                "{options}: {found:?}"
+            );
+        }
+    }
 }

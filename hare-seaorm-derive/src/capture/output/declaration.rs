@@ -60,6 +60,7 @@ impl CheckedEntity<'_> {
         let selected = column_slice(&self.selected_columns);
         let json_with = self.json_with();
         let compared = self.compared();
+        let ignored = self.ignored_columns.iter().map(|column| &column.field_name);
         let coverage = self.coverage();
         let outbox_columns = self.outbox_columns();
         let sensitive = column_slice(
@@ -101,6 +102,8 @@ impl CheckedEntity<'_> {
             #[automatically_derived]
             impl #private::CapturedEntity for Entity {
                 type Outbox = #outbox;
+
+                const IGNORED_FIELDS: &'static [&'static str] = &[#(#ignored),*];
 
                 fn declaration() -> #private::Declaration<Self> {
                     #private::Declaration {
@@ -232,14 +235,14 @@ impl CheckedEntity<'_> {
     }
 
     /// Generates an `Option` of the columns that `skip_unchanged` compares. It evaluates to `None`
-    /// unless the attribute or the profile enables that option.
+    /// unless the attribute or the profile enables that option. `ignore` implies it.
     fn compared(&self) -> TokenStream {
         let private = &self.private;
         let columns = column_slice(&self.compared_columns);
         let some = quote!(::core::option::Option::Some(#columns));
         let none = quote!(::core::option::Option::None);
         match &self.attributes.profile {
-            _ if self.attributes.skip_unchanged => some,
+            _ if self.attributes.skip_unchanged || !self.ignored_columns.is_empty() => some,
             Some(profile) => quote! {
                 if <#profile as #private::CaptureProfile>::SKIP_UNCHANGED { #some } else { #none }
             },

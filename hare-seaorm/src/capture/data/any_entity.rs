@@ -143,7 +143,7 @@ impl AnyEntity {
         self.has_triggers && backend == DbBackend::Postgres
     }
 
-    /// Returns true if the entity sets `skip_unchanged`.
+    /// Returns true if the entity sets `skip_unchanged`, or `ignore`, which implies it.
     pub(crate) fn skips_unchanged(&self) -> bool {
         self.compared_indexes.is_some()
     }
@@ -158,15 +158,17 @@ impl AnyEntity {
     /// Returns the columns of which an update must change one to get an event in any table. Empty
     /// unless the entity sets `skip_unchanged`.
     ///
-    /// `hare_history` records a change of any model column, even one that events omit. An undo
-    /// relies on that to detect a later write.
+    /// `hare_history` records a change of any model column that is not
+    /// [ignored](Column::is_ignored), even one that events omit. An undo relies on that to detect a
+    /// later write.
     pub(crate) fn tracked_columns(&self) -> impl Iterator<Item = &Column> + Clone {
         let indexes: &[usize] = match &self.compared_indexes {
             None => &[],
             Some(_) if self.history.is_some() => &self.model_indexes,
             Some(compared) => compared,
         };
-        indexes.iter().map(|index| &self.columns[*index])
+        let columns = indexes.iter().map(|index| &self.columns[*index]);
+        columns.filter(|column| !column.is_ignored)
     }
 
     /// Returns true if `column` is one of the [tracked columns](Self::tracked_columns).
@@ -175,7 +177,12 @@ impl AnyEntity {
             .any(|tracked| tracked.name == column.name)
     }
 
-    /// Returns true if `skip_unchanged` lets `column` change without an event in any table.
+    /// Returns the columns that the entity's `ignore(...)` lists.
+    pub(crate) fn ignored_columns(&self) -> impl Iterator<Item = &Column> {
+        self.model_columns().filter(|column| column.is_ignored)
+    }
+
+    /// Returns true if `skip_unchanged` or `ignore` lets `column` change without any event.
     pub(crate) fn may_change_unrecorded(&self, column: &Column) -> bool {
         self.skips_unchanged() && !self.is_tracked(column)
     }

@@ -21,6 +21,9 @@ pub(crate) struct Column {
     pub(crate) kind: Option<ValueKind>,
     /// Whether the column is part of the primary key.
     pub(crate) is_key: bool,
+    /// Whether the entity's `ignore(...)` lists the column. Its updates are recorded nowhere, and
+    /// an undo neither compares nor reverts them.
+    pub(crate) is_ignored: bool,
     /// Whether the entity declares the column as unique.
     pub(crate) is_unique: bool,
     /// Whether the entity declares the column as nullable.

@@ -34,9 +34,17 @@ pub(crate) struct RowChange<'a> {
 pub(crate) struct Snapshot {
     /// Overrides the entity's topic.
     pub(crate) topic: Option<String>,
-    /// The only subscription that receives the events, if the backfill is for one. Such events are
-    /// not copied to `hare_history`.
+    /// The only subscription that receives the events, if the backfill is for one.
     pub(crate) recipient: Option<Recipient>,
+    /// Set by `Backfill::without_history`.
+    pub(crate) skips_history: bool,
+}
+
+impl Snapshot {
+    /// Returns false if the events get no copies in `hare_history`, whatever the entity's options.
+    pub(crate) fn allows_copies(&self) -> bool {
+        self.recipient.is_none() && !self.skips_history
+    }
 }
 
 /// The subscription that a backfill is for.

@@ -69,6 +69,7 @@ impl<E: CapturedEntity> CapturedChange<E> {
             snapshot: self.is_snapshot.then_some(&Snapshot {
                 topic: None,
                 recipient: None,
+                skips_history: false,
             }),
         }
     }

@@ -56,6 +56,7 @@ impl AnyEntity {
         }
         let stored = field_names(declaration.stored);
         columns.assign_fields(&stored, declaration.kinds, declaration.former_fields);
+        columns.mark_ignored(E::IGNORED_FIELDS);
         for (field, function) in declaration.json_with {
             columns.assign_json_with(field, erase_json_with::<E>(*function));
         }
@@ -172,6 +173,12 @@ impl Columns {
         }
     }
 
+    fn mark_ignored(&mut self, fields: &[&str]) {
+        for column in &mut self.0 {
+            column.is_ignored = column.kind.is_some() && fields.contains(&column.field);
+        }
+    }
+
     /// Records the `json_with` function of `field`.
     fn assign_json_with(&mut self, field: &str, function: JsonWith) {
         let has_field = |column: &&mut Column| column.kind.is_some() && column.field == field;
@@ -201,13 +208,15 @@ impl Columns {
             .collect()
     }
 
-    /// Returns the indexes of the key's columns, followed by those of the other `compared` fields.
+    /// Returns the indexes of the key's columns, followed by those of the other `compared` fields
+    /// that are not ignored.
     fn compared_indexes(
         &self,
         key: &[usize],
         compared: Option<&[FieldName]>,
     ) -> Option<Vec<usize>> {
-        let compared = self.indexes_of(compared?);
+        let mut compared = self.indexes_of(compared?);
+        compared.retain(|index| !self.0[*index].is_ignored);
         Some(key.iter().copied().chain(compared).unique().collect())
     }
 
@@ -246,6 +255,7 @@ impl Column {
             former_fields: &[],
             kind: None,
             is_key,
+            is_ignored: false,
             is_unique: def.is_unique(),
             may_be_null: def.is_null(),
             is_date: matches!(

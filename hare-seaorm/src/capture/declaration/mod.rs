@@ -42,11 +42,17 @@ use crate::outbox::OutboxEntity;
 #[doc(alias = "CDC", alias = "change data capture")]
 #[diagnostic::on_unimplemented(
     message = "the writes of `{Self}` are not captured",
-    note = "add `#[derive(ChangeCapture)]` to its `Model`"
+    note = "name the `Entity`, not the `Model`, as in `EntityChange<order::Entity>`",
+    note = "if `{Self}` is an entity, add `#[derive(ChangeCapture)]` to its `Model`"
 )]
 pub trait CapturedEntity: EntityTrait {
     /// The outbox that stores this entity's events.
     type Outbox: OutboxEntity;
+
+    /// The fields in `ignore(...)`. They are not in the [`Declaration`], because the code that
+    /// earlier versions of the derive generate would lack that field.
+    #[doc(hidden)]
+    const IGNORED_FIELDS: &'static [&'static str] = &[];
 
     /// Returns the ordering key of the events of `row`, or `None` if they are unordered.
     ///

@@ -133,8 +133,8 @@ pub trait CaptureProfile {
 
     /// Whether an update that changes no captured column produces no event. The default is `false`.
     ///
-    /// To ignore columns such as `updated_at`, set `skip_unchanged(ignore(updated_at))` on the
-    /// entity.
+    /// To ignore columns such as `updated_at`, set `ignore(updated_at)` or
+    /// `skip_unchanged(ignore(updated_at))` on the entity.
     const SKIP_UNCHANGED: bool = false;
 
     /// Whether PostgreSQL [triggers](crate::capture::triggers) capture the writes that the library

@@ -70,6 +70,13 @@ fn refusal(entity: &AnyEntity) -> Option<String> {
             column.field
         ));
     }
+    if let Some(column) = entity.key().find(|column| column.is_ignored) {
+        return Some(format!(
+            "cannot ignore `{}` of the table `{table}`: it is part of the primary key; remove it \
+             from `ignore`",
+            column.field
+        ));
+    }
     entity.sensitive_indexes.iter().find_map(|index| {
         let column = &entity.columns[*index];
         let reason = if column.is_key {

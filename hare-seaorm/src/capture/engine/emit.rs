@@ -23,7 +23,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::data::options::Code;
 use crate::capture::data::row::Row;
-use crate::capture::data::row_change::RowChange;
+use crate::capture::data::row_change::{RowChange, Snapshot};
 use crate::capture::data::typed_entity::AnyChange;
 use crate::capture::event::draft::Draft;
 use crate::capture::event::key_change::{reject_key_change, warn_if_key_changed};
@@ -192,7 +192,7 @@ pub(crate) fn build_events(
                 batch.events.push(draft.finish()?);
             }
         }
-        if entity.history.is_some() && recipient.is_none() {
+        if entity.history.is_some() && change.snapshot.is_none_or(Snapshot::allows_copies) {
             batch.history_keys.push(change.history_ordering_key()?);
         }
         if entity.code != Code::None {
@@ -252,7 +252,7 @@ pub(crate) async fn write_events(
         insert_events(conn, &entity.outbox, &delivered).await?;
     }
     if let Some(history) = &entity.history
-        && recipient_id.is_none()
+        && !history_keys.is_empty()
     {
         for (event, key) in events.iter_mut().zip(history_keys) {
             event.ordering_key = Some(key);

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::{Key, value_tuple};
+use crate::capture::data::options::Code;
 use crate::capture::data::row_change::Snapshot;
 use crate::capture::declaration::CapturedEntity;
 use crate::capture::engine::backfill_position::{Emitted, Position};
@@ -96,6 +97,7 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 /// backfill::<loan::Entity>(db)
 ///     .filter(loan::Column::Status.eq("open"))
 ///     .topic("search.loan")
+///     .without_history()
 ///     .rows_per_second(2_000)
 ///     .on_progress(|progress| println!("{} loans: {}", progress.rows(), progress.checkpoint()))
 ///     .await?;
@@ -108,6 +110,8 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 /// - [`Error::Unsupported`] if `db` is a transaction or has an unregistered connection type.
 /// - [`Error::Unsupported`] if a row cannot be found by its primary key, for example because the
 ///   key's field rounds the stored value.
+/// - [`Error::Unsupported`] if [`without_history`](Backfill::without_history) is set, and the
+///   entity's outbox is `hare_history`.
 /// - [`Error::Validation`] if the topic is empty, is longer than 255 characters or contains NUL.
 /// - [`Error::Validation`] if the memory budget is 0.
 /// - The database's error if a statement fails.
@@ -171,6 +175,18 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     /// Use a separate topic to initialise one consumer without sending the events to the others.
     pub fn topic(mut self, topic: impl Into<String>) -> Self {
         self.scan.snapshot.topic = Some(topic.into());
+        self
+    }
+
+    /// Writes no copies of the snapshots to `hare_history`.
+    ///
+    /// By default, an entity with the `history` option gets a copy of each snapshot, which starts
+    /// the history of an older row. A backfill that only initialises a consumer does not need that.
+    ///
+    /// This has no effect on an entity without the option. The backfill fails if the entity's
+    /// outbox is `hare_history`.
+    pub fn without_history(mut self) -> Self {
+        self.scan.snapshot.skips_history = true;
         self
     }
 
@@ -381,12 +397,7 @@ impl TableScan {
         if conn.is_mock() {
             return Ok(0);
         }
-        check_preconditions(
-            conn,
-            entity,
-            self.snapshot.topic.as_deref(),
-            self.memory_budget,
-        )?;
+        check_preconditions(conn, entity, &self.snapshot, self.memory_budget)?;
         let spec = Arc::new(BackfillSpec {
             entity,
             condition: self.condition,
@@ -513,7 +524,7 @@ async fn read_page(
 fn check_preconditions(
     conn: Conn<'_>,
     entity: &AnyEntity,
-    topic: Option<&str>,
+    snapshot: &Snapshot,
     memory_budget: usize,
 ) -> Result<(), DbErr> {
     match conn.kind() {
@@ -535,7 +546,13 @@ fn check_preconditions(
         let reason = "its profile's `ENTITIES` leaves it out; list it there";
         return Err(Error::cannot(format!("backfill `{}`", entity.label), reason).into());
     }
-    if let Some(topic) = topic {
+    if snapshot.skips_history && entity.outbox.table.is_history() && entity.code != Code::Sink {
+        let reason = "its only outbox is `hare_history`; remove `without_history()`, or give the \
+                      entity another outbox and the `history` option";
+        let action = format!("backfill `{}` without history", entity.label);
+        return Err(Error::cannot(action, reason).into());
+    }
+    if let Some(topic) = &snapshot.topic {
         check_key("the topic", topic, true)?;
     }
     if memory_budget == 0 {

@@ -80,6 +80,9 @@
 //! plain transaction. For a script with `LOCK` or `SET TRANSACTION`, the headers are sent as SQL
 //! text, which statement logs show.
 //!
+//! An [undo](crate::history::undo()) always passes its headers to the triggers, which adds two round
+//! trips to each of its writes.
+//!
 //! # Renaming a table
 //!
 //! During a rolling upgrade, a view under the old name keeps old processes working. It must select
@@ -131,5 +134,6 @@ pub(crate) mod status;
 pub(crate) mod unwanted;
 mod view;
 
+pub(crate) use self::session::RawContext;
 pub use self::session::{ORIGIN_HEADER, disable_for};
 pub use self::setup::{Setup, install, refresh, remove};

@@ -98,6 +98,12 @@ impl RawContext {
         }
     }
 
+    /// Like [`of`](Self::of), for a write of the library inside `atomic`. The triggers capture what
+    /// that write changes indirectly, such as through the application's own triggers.
+    pub(crate) fn of_write(conn: Conn<'_>) -> Option<Self> {
+        Self::of(conn, "update")
+    }
+
     async fn set(self, conn: Conn<'_>) -> Result<(), DbErr> {
         match self {
             Self::Bound(headers) => {

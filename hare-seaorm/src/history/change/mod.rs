@@ -25,7 +25,7 @@ use self::recorded::RecordedRow;
 use crate::capture::triggers::ORIGIN_HEADER;
 use crate::capture::{self, AnyEntity, EXACT, Operation, TableName};
 use crate::error::Error;
-use crate::event::transaction;
+use crate::event::{transaction, undo};
 use crate::inbox::ReceivedChange;
 use crate::json::JsonText;
 use crate::outbox::OutboxEvent;
@@ -182,6 +182,13 @@ impl Change {
         transaction::read(&self.headers)
     }
 
+    /// Returns true if an [`undo`](super::undo()) made this change. Its event then has the header
+    /// `hare-undo` with the value `true`.
+    #[doc(alias = "hare-undo")]
+    pub fn is_undo(&self) -> bool {
+        undo::is_undo(&self.headers)
+    }
+
     /// Returns true if a capture trigger wrote the event.
     pub(super) fn is_from_trigger(&self) -> bool {
         parse_object(Some(&self.headers)).contains_key(ORIGIN_HEADER)
@@ -254,6 +261,45 @@ impl Change {
         })
     }
 
+    /// Returns the change as an undo sees it: without the columns in the entity's `ignore(...)`. A
+    /// delete keeps them, because its undo inserts the whole row.
+    ///
+    /// Returns `None` for an update of only those columns, which is older than the option.
+    pub(super) fn without_ignored_columns(mut self) -> Option<Self> {
+        let columns = self
+            .entity()
+            .into_iter()
+            .flat_map(AnyEntity::ignored_columns);
+        let ignored = columns.map(|column| column.field).collect_vec();
+        if ignored.is_empty() || self.operation == Operation::Delete {
+            return Some(self);
+        }
+        let is_kept = |name: &String| !ignored.contains(&name.as_str());
+        for object in self.objects() {
+            let members = parse_object(Some(object)).into_iter();
+            set_members(object, &members.filter(|(name, _)| is_kept(name)).collect());
+        }
+        self.erased_fields.retain(is_kept);
+        let Some(changed) = &mut self.changed else {
+            return Some(self);
+        };
+        changed.retain(is_kept);
+        let exact_before = parse_object(self.exact_before.as_ref());
+        let exact = differences(&exact_before, &parse_object(self.exact_after.as_ref()));
+        (!exact.is_empty() || !self.differences().is_empty()).then_some(self)
+    }
+
+    /// Returns the JSON objects that hold values by field name.
+    fn objects(&mut self) -> impl Iterator<Item = &mut JsonText> {
+        let objects = [
+            &mut self.before,
+            &mut self.after,
+            &mut self.exact_before,
+            &mut self.exact_after,
+        ];
+        objects.into_iter().flatten()
+    }
+
     /// Replaces the entity's former label and former field names in this change with the current
     /// names.
     pub(super) fn use_current_names(&mut self, entity: &AnyEntity) {
@@ -263,13 +309,7 @@ impl Change {
         if renames.is_empty() {
             return;
         }
-        let objects = [
-            &mut self.before,
-            &mut self.after,
-            &mut self.exact_before,
-            &mut self.exact_after,
-        ];
-        for object in objects.into_iter().flatten() {
+        for object in self.objects() {
             rename_members(object, &renames);
         }
         // Rename the members of `pk` only for a composite key. A single-column `pk` is a bare value
@@ -342,8 +382,12 @@ fn rename_members(object: &mut JsonText, renames: &[FieldRename]) {
         .into_iter()
         .map(|(name, value)| (current_name(&name, renames), value))
         .collect();
+    set_members(object, &members);
+}
+
+fn set_members(object: &mut JsonText, members: &Image) {
     // Serialising a map of strings to raw JSON cannot fail.
-    if let Ok(text) = serde_json::to_string(&members) {
+    if let Ok(text) = serde_json::to_string(members) {
         *object = JsonText::from_trusted(text);
     }
 }

@@ -137,6 +137,12 @@ impl RecordedRow {
         }
     }
 
+    /// Removes a column's value.
+    pub(in crate::history) fn remove_column(&mut self, column: &Column) {
+        self.image.remove(column.field);
+        self.exact.remove(column.field);
+    }
+
     /// Returns true if both rows have the same exact entries.
     pub(in crate::history) fn has_same_exact_values(&self, other: &Self) -> bool {
         let mut values = self.exact.values().zip(other.exact.values());

@@ -61,12 +61,14 @@ impl<E: CapturedEntity> History<E> {
     /// Returns the row as it was at `time`, or `None` if it did not exist then.
     ///
     /// Columns that the events omit, and columns with `json_with`, are `NotSet`. So are the columns
-    /// in `skip_unchanged(ignore(...))`, unless the history is kept in `hare_history`.
+    /// in `ignore(...)`, and those in `skip_unchanged(ignore(...))` unless the history is kept in
+    /// `hare_history`.
     ///
     /// Call `try_into_model()` on the result to get a model, `update(&db)` to restore the row's
     /// values, or `insert(&db)` to restore a deleted row. Before you write it:
     ///
     /// - Set generated columns to `NotSet`, because the database rejects values for them.
+    /// - Set the ignored columns, if you need a model or the insert requires them.
     /// - Set the current primary key if the key has changed. The result has the key that the row
     ///   had at `time`.
     ///
@@ -347,7 +349,7 @@ impl RowState {
             (Self::Absent, _) | (_, Self::Absent) => true,
             // Skip columns with a custom serialiser (`json_with`). If the serialiser encrypts, for
             // example, an unchanged value can have different JSON each time. Also skip columns that
-            // `skip_unchanged` lets change without an event.
+            // `skip_unchanged` or `ignore` lets change without an event.
             (Self::Present(a), Self::Present(b)) => !a.agrees_with(
                 b,
                 entity

@@ -16,7 +16,7 @@ use sea_orm::sea_query::{Expr, ExprTrait, Query};
 use sea_orm::{Condition, DbBackend, DbErr};
 
 use super::errors::{REVERT_MANUALLY, undo_error};
-use super::rows::execute;
+use super::rows::execute_with_headers;
 use super::step::{SplitStep, Step, batch_statement};
 use super::step_order::sort_steps;
 use crate::capture::{
@@ -406,7 +406,7 @@ async fn write_batch(
     let expected_rows = batch.len() as u64;
     let in_savepoint = atomic(conn, move |conn| {
         Box::pin(async move {
-            if execute(conn.inside_write(), entity, write).await? < expected_rows {
+            if execute_with_headers(conn.inside_write(), entity, write).await? < expected_rows {
                 return Err(DbErr::RecordNotUpdated);
             }
             Ok(Written::without_events(()))

@@ -429,7 +429,7 @@ struct LaterChange<'r> {
 }
 
 /// Returns the changes of `rows` that are not in `undone_ids` and came after their row's oldest
-/// undone change. Snapshots are omitted.
+/// undone change. Snapshots and ignored columns are omitted.
 async fn load_later_changes<'r>(
     conn: Conn<'_>,
     rows: &'r [ExpectedRow],
@@ -474,7 +474,8 @@ async fn load_later_changes<'r>(
             .into_iter()
             .filter(|event| !undone_ids.contains(&event.id))
             .filter_map(|event| Change::from_stored(outbox, event))
-            .filter(|change| !change.is_snapshot);
+            .filter(|change| !change.is_snapshot)
+            .filter_map(Change::without_ignored_columns);
         for change in other_changes {
             let Some(row) = find_changed_row(&rows, &change) else {
                 continue;
@@ -519,7 +520,7 @@ fn may_have_written_hidden_column(expected: &ExpectedRow, change: &Change) -> bo
     };
     let mut hidden = entity
         .model_columns()
-        .filter(|column| !column.is_key && !is_comparable(column.field));
+        .filter(|column| !column.is_key && !column.is_ignored && !is_comparable(column.field));
     let old_key = change
         .recorded_before()
         .and_then(|before| key_from_image(entity, &before.image));

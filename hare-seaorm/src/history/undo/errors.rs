@@ -19,7 +19,7 @@ pub(super) fn skipped_update_hint(entity: &AnyEntity) -> Option<&'static str> {
         ", or by an update that `skip_unchanged` ignored, which only `capture(history)` records";
     let mut columns = entity.image_columns();
     columns
-        .any(|column| entity.may_change_unrecorded(column))
+        .any(|column| !column.is_ignored && entity.may_change_unrecorded(column))
         .then_some(HINT)
 }
 
@@ -71,8 +71,8 @@ impl Change {
         }
         self.cannot_undo(format!(
             "the event has no usable value for the column `{column}`, which is omitted \
-             (`sensitive`, `exclude`, `fields`), uses `json_with`, or was added or changed later; \
-             {REVERT_MANUALLY}"
+             (`sensitive`, `exclude`, `fields`), is in `ignore`, uses `json_with`, or was added or \
+             changed later; {REVERT_MANUALLY}"
         ))
     }
 

@@ -9,6 +9,9 @@
 //! left it, apart from its [`stamps`]. All rows are locked and checked before the first is
 //! restored, and the whole undo is one transaction. Tested in `tests/history/undo.rs` and
 //! `tests/history/random/`.
+//!
+//! The columns in an entity's `ignore(...)` are removed from the changes and from the locked rows,
+//! so they are neither compared nor updated. Tested in `tests/history/ignored.rs`.
 
 mod apply;
 mod cascade_order;
@@ -48,7 +51,9 @@ use super::change::recorded::RecordedRow;
 use super::source::check_sources;
 use crate::capture::{Key, adapt_to_citus, all_foreign_keys, check_capture, route};
 use crate::connection::{Conn, Kind, begin, log_rollback_failure};
+use crate::context::{ContextHeaders, with_context};
 use crate::error::Error;
+use crate::event::undo::UNDO_HEADER;
 use crate::transaction::{Written, atomic};
 
 /// Reverts changes atomically, such as those of one request or the latest ones of a row.
@@ -78,6 +83,22 @@ use crate::transaction::{Written, atomic};
 /// # Ok(())
 /// # }
 /// ```
+///
+/// # Handlers and consumers
+///
+/// **An undo reverts only rows.** It cannot recall an event, whether captured or custom, or the
+/// effects of a handler, such as an email or a shipment.
+///
+/// Handlers and consumers get the undo's events like any others. For example, undoing the
+/// cancellation of an order makes it `paid` again. To let them tell the difference, every event of
+/// an undo has the header `hare-undo` with the value `true`, which [`Change::is_undo`] and
+/// [`EntityChange::is_undo`](crate::EntityChange::is_undo) test. A typed handler of the entity
+/// always gets the header. For other receivers, a `forward_headers` list must name it.
+///
+/// # Ignored columns
+///
+/// The columns in an entity's `ignore(...)` never conflict with an undo. Undoing an update leaves
+/// their current values, and undoing a delete restores the values that they had at the delete.
 ///
 /// # Triggers
 ///
@@ -145,7 +166,9 @@ use crate::transaction::{Written, atomic};
 #[doc(alias = "revert", alias = "restore", alias = "undelete")]
 pub async fn undo<C: ConnectionTrait>(changes: &[Change], db: &C) -> Result<(), DbErr> {
     let conn = Conn::new(db);
-    adapt_to_citus(conn, || undo_on(conn, changes).boxed())
+    let headers = ContextHeaders::new().header(UNDO_HEADER, &true);
+    let work = adapt_to_citus(conn, || undo_on(conn, changes).boxed());
+    with_context(headers.map_err(undo_error)?, work)
         .boxed()
         .await
 }
@@ -198,8 +221,8 @@ struct UndoPlan {
 }
 
 impl UndoPlan {
-    /// Plans the undo of `changes`, which must be sorted oldest first. Snapshots are skipped,
-    /// because they changed nothing.
+    /// Plans the undo of `changes`, which must be sorted oldest first. Snapshots and updates of
+    /// only ignored columns are skipped, because there is nothing to revert.
     fn new(
         changes: Vec<Change>,
         unwritable: UnwritableColumns,
@@ -209,10 +232,8 @@ impl UndoPlan {
         let mut steps = Vec::new();
         let mut warnings = UndoWarnings::default();
         let mut rows = RowTracker::default();
-        for change in changes.into_iter().rev() {
-            if change.is_snapshot {
-                continue;
-            }
+        let writes = changes.into_iter().filter(|change| !change.is_snapshot);
+        for change in writes.filter_map(Change::without_ignored_columns).rev() {
             let parsed = ParsedChange::new(change)?;
             rows.track(&parsed)?;
             warnings.add_unmapped(&parsed, unwritable.unmapped(parsed.entity));
@@ -346,7 +367,7 @@ impl RowTracker {
             && let Some(after) = after
             && let Some(omitted) = entity
                 .model_columns()
-                .find(|column| after.json(column).is_none())
+                .find(|column| !column.is_ignored && after.json(column).is_none())
         {
             return Err(change.missing_value_error(omitted.field));
         }

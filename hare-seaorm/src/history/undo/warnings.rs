@@ -133,8 +133,9 @@ fn inexact_reason(
             )
         }
         Operation::Delete => {
-            let is_unchecked =
-                step.from.json(column).is_none() && entity.may_change_unrecorded(column);
+            let is_unchecked = !column.is_ignored
+                && step.from.json(column).is_none()
+                && entity.may_change_unrecorded(column);
             is_unchecked.then_some(
                 "the undo deletes a row, and `skip_unchanged` may have hidden a later update of \
                  this column; add `history` to the capture options to detect such updates",
