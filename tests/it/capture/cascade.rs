@@ -520,13 +520,10 @@ async fn deleting_a_self_referencing_tree_emits_each_row_once(t: Market) {
     assert_eq!(folders(&t.db).await, 0);
 }
 
-#[on_every_backend]
+// InnoDB refuses this update:
+// https://dev.mysql.com/doc/refman/8.4/en/create-table-foreign-keys.html
+#[on_backends(postgres, sqlite)]
 async fn a_row_that_refers_to_itself_follows_its_own_key(t: Market) {
-    if t.backend.is_mysql_family() {
-        // InnoDB refuses this update:
-        // https://dev.mysql.com/doc/refman/8.4/en/create-table-foreign-keys.html
-        return;
-    }
     t.execute(
         "CREATE TABLE nest (id INT PRIMARY KEY, parent_id INT, \
              FOREIGN KEY (parent_id) REFERENCES nest (id) ON DELETE CASCADE ON UPDATE CASCADE)",

@@ -301,11 +301,9 @@ async fn keys_differ_by_case_and_trailing_space(t: TestDb) {
     );
 }
 
-#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
+// PostgreSQL's `json` type rejects invalid JSON.
+#[on_backends(mariadb, sqlite, matrix(mysql))]
 async fn an_unreadable_row_fails_alone_and_holds_its_key(t: TestDb) {
-    if t.backend == Backend::Postgres {
-        return; // PostgreSQL's `json` type rejects invalid JSON.
-    }
     let [broken, behind, free] = write_keys(&t, ["a", "a", ""]).await;
     set(&t, broken, "payload = '{not json'").await;
     let receiver = MemoryDelivery::new();

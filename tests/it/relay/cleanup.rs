@@ -201,11 +201,9 @@ async fn a_running_relay_deletes_nothing_by_itself(t: TestDb) {
     assert_eq!(sequences(&t.outbox().await), [old, dead_letter, next]);
 }
 
-#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
+// SQLite allows only one writer at a time.
+#[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_cleanup_does_not_wait_for_a_writer(t: TestDb) {
-    if t.backend == Backend::Sqlite {
-        return; // SQLite allows only one writer at a time.
-    }
     let [old] = write_keys(&t, [""]).await;
     published(&t, old, -100.0).await;
     let writer = t.db.begin().await.unwrap();
@@ -222,7 +220,8 @@ async fn a_cleanup_does_not_wait_for_a_writer(t: TestDb) {
     writer.commit().await.unwrap();
 }
 
-#[on_every_backend]
+// SQLite allows only one writer at a time.
+#[on_backends(postgres, mariadb, mysql)]
 async fn a_dead_letter_that_is_retried_during_a_cleanup_is_kept(t: TestDb) {
     let t = Arc::new(t);
     let [event] = write_keys(&t, [""]).await;
@@ -255,7 +254,7 @@ async fn a_dead_letter_that_is_retried_during_a_cleanup_is_kept(t: TestDb) {
             );
             operator.commit().await.unwrap();
         }
-        Backend::Sqlite => return, // SQLite allows only one writer at a time.
+        Backend::Sqlite => unreachable!(),
     }
     assert_eq!(sequences(&t.outbox().await), [event]);
 }

@@ -415,11 +415,9 @@ async fn list_returns_pages_with_every_field_except_the_body(t: TestDb) {
     assert!(!letters[3].releases_key && letters[4].releases_key);
 }
 
-#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+// PostgreSQL's `json` type rejects invalid JSON.
+#[on_backends(sqlite, matrix(mariadb, mysql))]
 async fn a_dead_letter_that_cannot_be_read_is_listed_and_can_be_removed(t: TestDb) {
-    if t.backend == Backend::Postgres {
-        return; // PostgreSQL's `json` type rejects invalid JSON.
-    }
     let [broken, behind] = write_keys(&t, ["a", "a"]).await;
     set(&t, broken, "payload = '{not json'").await;
     let receiver = MemoryDelivery::new();

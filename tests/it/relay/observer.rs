@@ -10,7 +10,7 @@ use hare_seaorm::relay::{
     DeadLettered, Delivered, Failed, LeasesLost, PollFailed, RelayObserver, Released,
 };
 use hare_seaorm::{CallableDelivery, DeadLetterPolicy, MemoryDelivery, TopicRouter};
-use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::{DatabaseConnection, EntityTrait};
 use tokio::sync::Semaphore;
 
@@ -278,11 +278,9 @@ async fn failures_are_reported_with_their_attempt_number_and_the_last_as_a_dead_
     assert!(seen.as_ref().unwrap().dead_lettered_at.is_some());
 }
 
-#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+// PostgreSQL's `json` type rejects invalid JSON.
+#[on_backends(sqlite, matrix(mariadb, mysql))]
 async fn an_unreadable_event_is_reported_with_its_readable_fields(t: TestDb) {
-    if t.backend == Backend::Postgres {
-        return; // PostgreSQL's `json` type rejects invalid JSON.
-    }
     let [broken] = write_keys(&t, ["a"]).await;
     let id = row(&t, broken).await.id;
     set(&t, broken, "payload = '{not json'").await;

@@ -3,7 +3,7 @@
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{DeadLetterPolicy, Error, MemoryDelivery};
-use hare_seaorm_tests::{Backend, TestDb, on_backends};
+use hare_seaorm_tests::{TestDb, on_backends};
 
 use super::bench::{MINUTE, relay, relay_with_clock, row, sequences, set, write, write_keys};
 use super::logs;
@@ -95,11 +95,9 @@ async fn a_skipped_event_that_fails_before_its_last_attempt_holds_its_key(t: Tes
     assert_eq!(sequences(&receiver.take()), [behind]);
 }
 
-#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+// PostgreSQL's `json` type rejects invalid JSON.
+#[on_backends(sqlite, matrix(mariadb, mysql))]
 async fn an_unreadable_event_follows_the_policy_too(t: TestDb) {
-    if t.backend == Backend::Postgres {
-        return; // PostgreSQL's `json` type rejects invalid JSON.
-    }
     let [broken, behind] = write_keys(&t, ["a", "a"]).await;
     set(&t, broken, "payload = '{not json'").await;
     let receiver = MemoryDelivery::new();

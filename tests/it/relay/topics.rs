@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use hare_seaorm::wakeup::{InProcessWakeup, OutboxWakeup};
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
-use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 
 use super::bench::{Seen, at, is_for, relay, relay_with_clock, row, set, write, write_keys};
 
@@ -134,11 +134,9 @@ async fn patterns_are_compared_byte_for_byte(t: TestDb) {
     assert_eq!(counts, [1, 1, 2, 1, 1, 0, 2, 1, 1, 1, 1, 1, 1, 5, 1]);
 }
 
-#[on_every_backend]
+// PostgreSQL cannot store NUL in text.
+#[on_backends(mariadb, mysql, sqlite)]
 async fn a_nul_in_a_topic_is_an_ordinary_character(t: TestDb) {
-    if t.backend == Backend::Postgres {
-        return; // PostgreSQL cannot store NUL in text.
-    }
     for topic in ["n\0a", "n\0b", "n", "na"] {
         write(&t, topic, None).await;
     }

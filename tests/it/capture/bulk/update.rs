@@ -457,7 +457,8 @@ async fn a_failing_update_leaves_neither_rows_nor_events(t: Shop) {
     assert_eq!(sizes, [json!(3), json!(3), json!(4), json!(4)]);
 }
 
-#[on_every_backend]
+// MariaDB and MySQL have no `UPDATE ... FROM`.
+#[on_backends(postgres, sqlite)]
 async fn an_update_from_another_table_is_refused_where_rows_are_read_first(t: Shop) {
     insert_widgets!(t, both, [1]);
     plain::ActiveModel {
@@ -466,9 +467,6 @@ async fn an_update_from_another_table_is_refused_where_rows_are_read_first(t: Sh
     }
     .insert_plain(&t)
     .await;
-    if t.backend.is_mysql_family() {
-        return;
-    }
     let mut update = Entity::update_many().col_expr(Column::Size, Expr::val(5));
     QueryTrait::query(&mut update).from(plain::Entity);
     let update = update
