@@ -13,7 +13,7 @@ use tokio::process::Command;
 use crate::relay::bench::{MINUTE, at, sequences, set, write, write_keys};
 
 fn program(url: &str, arguments: &[&str]) -> Command {
-    // `scripts/test --sqlite` builds the program without transports. A test's thread has its name.
+    // A plain `cargo test` builds the program without transports. A test's thread has its name.
     let test = std::thread::current();
     assert!(
         !(arguments.contains(&"--to") && test.name().unwrap_or_default().ends_with("::sqlite")),
@@ -329,10 +329,38 @@ async fn pause_prints_when_the_pause_ends(t: TestDb) {
     }
 }
 
+#[on_backends(mariadb)]
+async fn a_mariadb_url_and_a_printed_date_are_accepted(t: TestDb) {
+    let url = t.url.replacen("mysql:", "mariadb:", 1);
+    let until = async || {
+        let paused = objects(&url, &["paused"]).await;
+        paused[0]["until"].as_str().unwrap().to_owned()
+    };
+    objects(&url, &["pause", "a", "--for", "1D 30min"]).await;
+    let printed = until().await;
+    objects(&url, &["resume", "a"]).await;
+    objects(&url, &["pause", "a", "--until", &printed]).await;
+    let parse = |text: &str| chrono::DateTime::parse_from_rfc3339(text).unwrap();
+    let difference = parse(&until().await) - parse(&printed);
+    assert_eq!(difference.num_minutes(), 0);
+}
+
+#[tokio::test]
+async fn retry_with_an_id_names_the_right_commands() {
+    let id = uuid::Uuid::now_v7().to_string();
+    let arguments = ["retry", &id, "--subscription", "mail"];
+    let (code, _, errors) = run("sqlite::memory:", &arguments).await;
+    let command = format!("`hare-outbox dead retry {id} --subscription 'mail'`");
+    assert!(
+        code == 2 && errors.contains(&command) && errors.contains("retry --topic"),
+        "{errors}"
+    );
+}
+
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_dashboard_is_served_on_loopback_and_rejects_other_host_names(t: TestDb) {
     write(&t, "mail.sent", None).await;
-    let mut server = program(&t.url, &["serve", "--listen", "127.0.0.1:0"])
+    let mut server = program(&t.url, &["serve", "--listen", "localhost:0"])
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
@@ -1014,7 +1042,7 @@ async fn a_password_with_a_space_is_not_shown() {
 #[tokio::test]
 async fn the_last_character_of_a_password_is_hidden_too() {
     for last in [")", ">", ",", ";"] {
-        let url = format!("nodb://127.0.0.1:1/shop?password=s3cret{last}");
+        let url = format!("postgres://127.0.0.1:port/shop?password=s3cret{last}");
         let (code, _, errors) = run(&url, &["status"]).await;
         assert!(
             code == 2 && errors.contains("password=\u{2026} "),

@@ -6,9 +6,12 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use chrono::{DateTime, Utc};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use hare_seaorm::relay::DeadLetterFilter;
 use uuid::Uuid;
+
+use crate::times::{parse_age, parse_since, parse_until};
 
 const EXIT_STATUS: &str = "\
 Exit status:
@@ -44,7 +47,7 @@ const GLOBAL_HEADING: &str = "Global options";
 #[derive(Parser)]
 #[command(name = "hare-outbox", version, after_help = EXIT_STATUS)]
 pub(crate) struct Arguments {
-    /// Database URL (postgres://, mysql:// or sqlite://)
+    /// Database URL (postgres://, mysql://, mariadb:// or sqlite://)
     ///
     /// Prefer the environment variable: other users can see command-line arguments.
     #[arg(
@@ -144,6 +147,9 @@ pub(crate) enum Command {
     ///
     /// To retry dead letters, use `hare-outbox dead retry`.
     Retry {
+        // Accepted only so that the error can name the right command.
+        #[arg(hide = true, value_name = "ID", value_parser = parse_retry_id)]
+        ids: Vec<Uuid>,
         #[command(flatten)]
         filter: TopicOptions,
     },
@@ -172,8 +178,8 @@ pub(crate) enum Command {
         /// Reason to show to other operators
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
-        /// Resume automatically after this duration, such as 30m or 2h
-        #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
+        /// Resume automatically after a duration such as 1h30m, or at a date (UTC by default)
+        #[arg(long = "for", visible_alias = "until", value_name = "TIME", value_parser = parse_until)]
         duration: Option<Duration>,
     },
     /// Resume delivery of a paused topic
@@ -209,7 +215,12 @@ pub(crate) enum Command {
     /// Serve the web dashboard
     Serve {
         /// Address to listen on. There is no login: anyone who can reach it can read payloads
-        #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:8080")]
+        #[arg(
+            long,
+            value_name = "ADDRESS",
+            default_value = "127.0.0.1:8080",
+            value_parser = parse_listen
+        )]
         listen: SocketAddr,
         /// Allow retrying, deleting and pausing from the dashboard (loopback addresses only)
         #[arg(long)]
@@ -341,9 +352,9 @@ pub(crate) struct CatchUpOptions {
     /// Missed topic, or a prefix pattern such as 'library.*' (repeatable)
     #[arg(short, long = "topic", value_name = "TOPIC", required = true)]
     pub(crate) topics: Vec<String>,
-    /// Queue only events newer than this duration, such as 12h, 7d or 4w
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
-    pub(crate) since: Option<Duration>,
+    /// Queue only events newer than a duration such as 7d, or than a date (UTC by default)
+    #[arg(long, value_name = "TIME", value_parser = parse_since)]
+    pub(crate) since: Option<DateTime<Utc>>,
     /// Also queue outdated events, and repeat the later events of their keys
     #[arg(long)]
     pub(crate) include_outdated: bool,
@@ -464,9 +475,9 @@ pub(crate) struct ReplayOptions {
     /// Replay only events with this ordering key
     #[arg(long)]
     pub(crate) key: Option<String>,
-    /// Replay only events newer than this duration, such as 12h, 7d or 4w
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
-    pub(crate) since: Option<Duration>,
+    /// Replay only events newer than a duration such as 7d, or than a date (UTC by default)
+    #[arg(long, value_name = "TIME", value_parser = parse_since)]
+    pub(crate) since: Option<DateTime<Utc>>,
     /// Start after this sequence number
     #[arg(long, value_name = "SEQUENCE", default_value_t = 0)]
     pub(crate) after: i64,
@@ -517,10 +528,10 @@ impl EventSelection {
 #[group(required = true, multiple = true)]
 pub(crate) struct CleanupAges {
     /// Delete events delivered more than this long ago, such as 12h, 7d or 4w
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", value_parser = parse_age)]
     pub(crate) published: Option<Duration>,
     /// Delete dead letters whose last attempt failed more than this long ago
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", value_parser = parse_age)]
     pub(crate) dead_lettered: Option<Duration>,
 }
 
@@ -529,26 +540,24 @@ fn parse_id(text: &str) -> Result<Uuid, &'static str> {
         .map_err(|_| "expected a UUID; `hare-outbox tail` lists recent event IDs")
 }
 
-/// Parses a whole number followed by a single unit, such as `90s` or `7d`.
-fn parse_duration(text: &str) -> Result<Duration, &'static str> {
-    const EXPECTED: &str = "expected a number followed by s, m, h, d or w, such as 7d";
-    let unit_start = text
-        .find(|character: char| !character.is_ascii_digit())
-        .unwrap_or(text.len());
-    let (number, unit) = text.split_at(unit_start);
-    let seconds_per_unit: u64 = match unit {
-        "s" => 1,
-        "m" => 60,
-        "h" => 60 * 60,
-        "d" => 24 * 60 * 60,
-        "w" => 7 * 24 * 60 * 60,
-        _ => return Err(EXPECTED),
+fn parse_retry_id(text: &str) -> Result<Uuid, &'static str> {
+    text.parse().map_err(|_| "to select a topic, use --topic")
+}
+
+/// Parses `HOST:PORT`, either part alone, or the URL that `serve` prints. A missing host means
+/// loopback, because the dashboard has no login.
+fn parse_listen(text: &str) -> Result<SocketAddr, &'static str> {
+    let text = text.to_ascii_lowercase();
+    let text = text.strip_prefix("http://").unwrap_or(&text);
+    let text = text.trim_end_matches('/');
+    let parse = |address: &str| match address.split_once(':') {
+        Some(("localhost" | "", port)) => format!("127.0.0.1:{port}").parse::<SocketAddr>(),
+        _ => address.parse(),
     };
-    let number: u64 = number.parse().map_err(|_| EXPECTED)?;
-    number
-        .checked_mul(seconds_per_unit)
-        .map(Duration::from_secs)
-        .ok_or("the duration is too long")
+    parse(text)
+        .or_else(|_| parse(&format!(":{text}")))
+        .or_else(|_| parse(&format!("{text}:8080")))
+        .map_err(|_| "expected `localhost` or an IP address, and a port, such as localhost:8080")
 }
 
 #[cfg(test)]
@@ -582,24 +591,23 @@ mod tests {
     }
 
     #[test]
-    fn a_duration_needs_a_number_and_one_unit() {
-        assert_eq!(parse_duration("90s"), Ok(Duration::from_secs(90)));
-        assert_eq!(
-            parse_duration("2w"),
-            Ok(Duration::from_secs(14 * 24 * 60 * 60))
-        );
-        for invalid in [
-            "",
-            "7",
-            "d",
-            "-1d",
-            "7 d",
-            "7D",
-            "1d12h",
-            "99999999999999999999d",
-            "9999999999999999999w",
+    fn an_address_needs_only_its_host_or_its_port() {
+        for (text, expected) in [
+            ("0.0.0.0:80", Some("0.0.0.0:80")),
+            ("[::1]:80", Some("[::1]:80")),
+            ("localhost:80", Some("127.0.0.1:80")),
+            ("http://LocalHost:80/", Some("127.0.0.1:80")),
+            (":80", Some("127.0.0.1:80")),
+            ("80", Some("127.0.0.1:80")),
+            ("localhost", Some("127.0.0.1:8080")),
+            ("[::1]", Some("[::1]:8080")),
+            ("localhost:65536", None),
+            ("localhost1:80", None),
+            ("localhost.example:80", None),
+            ("https://localhost:80", None),
         ] {
-            assert!(parse_duration(invalid).is_err(), "{invalid}");
+            let address = parse_listen(text).ok().map(|address| address.to_string());
+            assert_eq!(address.as_deref(), expected, "{text}");
         }
     }
 }

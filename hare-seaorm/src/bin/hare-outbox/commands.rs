@@ -29,7 +29,7 @@ use crate::outcome::Outcome;
 use crate::output::{CleanupCounts, Output};
 use crate::progress::{spinner, with_progress};
 use crate::replay::replay;
-use crate::retrying::{check_all_dead_lettered, suggest_dead_lettering};
+use crate::retrying::{check_all_dead_lettered, explain_retry_by_id, suggest_dead_lettering};
 use crate::serve::serve;
 use crate::sql::print_sql;
 use crate::subscriptions;
@@ -39,7 +39,7 @@ use crate::text::{
     sanitize_error,
 };
 use crate::topics::{closest, unknown_topic_warning};
-use crate::urls::explain_failure;
+use crate::urls::{driver_url, explain_failure};
 
 /// How long `tail` sleeps after a query that found no new events.
 const TAIL_POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -68,6 +68,11 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Outcome, BoxError> {
         && let Some(problem) = arguments.command.subscription_problem()
     {
         return Err(format!("cannot use --subscription: {problem}").into());
+    }
+    if let Command::Retry { ids, .. } = &arguments.command
+        && !ids.is_empty()
+    {
+        return Err(explain_retry_by_id(ids, arguments.subscription.as_deref()).into());
     }
     if let Command::Sql(options) = &arguments.command {
         let output = Output {
@@ -133,7 +138,7 @@ fn needs_confirmation(command: &Command) -> bool {
 
 /// Opens a small connection pool. If that fails, the error includes a troubleshooting hint.
 async fn connect(url: &str) -> Result<DatabaseConnection, BoxError> {
-    let mut options = ConnectOptions::new(url);
+    let mut options = ConnectOptions::new(driver_url(url)?);
     options
         .max_connections(2)
         .connect_timeout(Duration::from_secs(10))
@@ -238,7 +243,7 @@ impl Session {
                 payload,
                 filter,
             } => self.tail(&filter.topics, lines, no_follow, payload).await,
-            Command::Retry { filter } => self.retry(&filter.topics).await,
+            Command::Retry { filter, .. } => self.retry(&filter.topics).await,
             Command::Cancel { key } => self.cancel(&key).await,
             Command::Replay(options) => self.replay(&options).await,
             Command::Pause {

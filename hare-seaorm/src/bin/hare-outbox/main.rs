@@ -17,6 +17,7 @@ mod sql;
 mod subscriptions;
 mod terminal;
 mod text;
+mod times;
 mod topics;
 mod urls;
 mod waits;

@@ -1,9 +1,7 @@
 //! The `replay` command, which reports its progress on standard error.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use chrono::{DateTime, TimeDelta, Utc};
 use hare_seaorm::admin::{OutboxAdmin, receiver};
 use hare_seaorm::{Error, Receiver};
 
@@ -21,7 +19,6 @@ pub(crate) async fn replay(
     options: &ReplayOptions,
 ) -> Result<ReplayCounts, BoxError> {
     let url = options.to.as_str();
-    let since = options.since.map(time_ago).transpose()?;
     let mut delivery = receiver(url, options.destination.as_deref())?;
     if let Some(names) = &options.forward_headers {
         let filtered: Receiver = Receiver::new("default", delivery).forward_headers(names);
@@ -76,7 +73,7 @@ pub(crate) async fn replay(
     if let Some(key) = &options.key {
         replay = replay.ordering_key(key);
     }
-    if let Some(since) = since {
+    if let Some(since) = options.since {
         replay = replay.written_since(since);
     }
     let result = with_progress(&bar, replay).await;
@@ -93,12 +90,4 @@ pub(crate) async fn replay(
         }
         Err(error) => Err(error.into()),
     }
-}
-
-/// Returns the time `age` before now, by the local clock. Fails if that time is out of range.
-pub(crate) fn time_ago(age: Duration) -> Result<DateTime<Utc>, &'static str> {
-    TimeDelta::from_std(age)
-        .ok()
-        .and_then(|age| Utc::now().checked_sub_signed(age))
-        .ok_or("invalid value for `--since`: the duration is too long")
 }

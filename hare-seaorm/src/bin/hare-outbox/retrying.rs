@@ -1,9 +1,10 @@
-//! Errors and hints for `retrying dead-letter` and `dead delete`.
+//! Errors and hints for `retry`, `retrying dead-letter` and `dead delete`.
 
 use std::collections::BTreeSet;
 
 use hare_seaorm::Error;
 use hare_seaorm::admin::OutboxAdmin;
+use uuid::Uuid;
 
 use crate::arguments::EventSelection;
 use crate::outcome::Outcome;
@@ -12,6 +13,17 @@ use crate::text::subscription_flag;
 
 /// The maximum number of events that get a hint each.
 const MAX_HINTS: u64 = 10;
+
+/// Returns the error for `retry` with event ids.
+pub(crate) fn explain_retry_by_id(ids: &[Uuid], subscription: Option<&str>) -> String {
+    let ids = Vec::from_iter(ids.iter().map(Uuid::to_string)).join(" ");
+    let flag = subscription_flag(subscription);
+    format!(
+        "`retry` selects events by topic, not by ID\n\
+         hint: for a dead letter, run `hare-outbox dead retry {ids}{flag}`\n\
+         hint: for an event that is still retrying, run `hare-outbox retry --topic <TOPIC>{flag}`"
+    )
+}
 
 /// Checks that all selected events have become dead letters, and prints an error if not.
 pub(crate) async fn check_all_dead_lettered(

@@ -12,7 +12,6 @@ use crate::errors::BoxError;
 use crate::outcome::Outcome;
 use crate::output::Output;
 use crate::progress::{spinner, with_progress};
-use crate::replay::time_ago;
 use crate::terminal::{confirm_deletion, write_stderr};
 use crate::text::{pluralize, sanitize, truncate};
 use crate::topics::matches_any;
@@ -223,8 +222,8 @@ async fn catch_up(
          `catch_up_subscription` from the application instead\n",
     );
     let mut catch_up = admin.catch_up_subscription(name, &options.topics);
-    if let Some(age) = options.since {
-        catch_up = catch_up.written_since(time_ago(age)?);
+    if let Some(since) = options.since {
+        catch_up = catch_up.written_since(since);
     }
     if options.include_outdated {
         catch_up = catch_up.include_outdated();

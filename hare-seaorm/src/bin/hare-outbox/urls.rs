@@ -1,4 +1,4 @@
-//! Detects URLs whose password is not percent-encoded.
+//! Checks the scheme of a database URL, and detects URLs whose password is not percent-encoded.
 //!
 //! A URL parser ends the host at the first `/`, `?` or `#`, even inside a password. The driver then
 //! uses pieces of the password as the host, port or database name, and may quote them in an error.
@@ -6,6 +6,21 @@
 
 const HINT: &str = "hint: percent-encode special characters in the password, database name or vhost: \
                     `#` as %23, `/` as %2F, `?` as %3F, `@` as %40 and `%` as %25";
+
+/// Returns a database URL with the scheme that SeaORM has for its driver.
+pub(crate) fn driver_url(url: &str) -> Result<String, &'static str> {
+    let (scheme, rest) = url.split_once(':').unwrap_or_default();
+    match scheme.trim_start().to_ascii_lowercase().as_str() {
+        "postgres" | "postgresql" | "mysql" | "sqlite" => Ok(url.to_owned()),
+        "mariadb" => Ok(format!("mysql:{rest}")),
+        "sqlite3" => Ok(format!("sqlite:{rest}")),
+        // Do not quote the URL. Without a scheme, a password in it cannot be recognised.
+        _ => Err(
+            "cannot connect to the database: its URL must start with postgres://, mysql://, \
+                  mariadb:// or sqlite://",
+        ),
+    }
+}
 
 /// Returns the text to print when using `url` has failed with the error message `cause`.
 ///
@@ -49,7 +64,7 @@ pub(crate) fn has_split_password(url: &str) -> bool {
 /// result is empty if the URL has no scheme, or if its scheme does not support a password.
 fn addresses(url: &str) -> Vec<&str> {
     match url.split_once("://") {
-        None | Some(("sqlite" | "kafka", _)) => Vec::new(),
+        None | Some(("sqlite" | "sqlite3" | "kafka", _)) => Vec::new(),
         Some(("nats" | "tls", list)) => list.split("://").collect(),
         Some((_, address)) => vec![address],
     }
@@ -72,6 +87,20 @@ fn has_valid_port(authority: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_scheme_of_a_url_is_translated() {
+        for (url, expected) in [
+            ("MariaDB://mariadb:a@b/c", Some("mysql://mariadb:a@b/c")),
+            ("sqlite3://a.db", Some("sqlite://a.db")),
+            ("sqlite::memory:", Some("sqlite::memory:")),
+            ("postgresql://a/b", Some("postgresql://a/b")),
+            ("oracle://a/b", None),
+            ("a.db", None),
+        ] {
+            assert_eq!(driver_url(url).ok().as_deref(), expected, "{url}");
+        }
+    }
 
     #[test]
     fn a_split_password_gets_a_hint_instead_of_the_cause() {
