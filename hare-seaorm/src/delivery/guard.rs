@@ -109,10 +109,11 @@ async fn wait_for_timeout(
     };
     tokio::select! {
         () = tokio::time::sleep(timeout) => {
-            format!("the batch was not delivered within {timeout:?}")
+            format!("the batch was not delivered within {timeout:?} (based on `delivery_timeout`)")
         }
         () = shutdown_expired => format!(
-            "the batch was not delivered within {shutdown_timeout:?} after the relay was stopped"
+            "the batch was not delivered within {shutdown_timeout:?} after the relay was stopped \
+             (based on `delivery_timeout`)"
         ),
     }
 }

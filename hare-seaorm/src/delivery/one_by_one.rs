@@ -115,11 +115,11 @@ pub(super) async fn send_within(
 
 fn timeout_text(timeout: Duration, pool_permit: Option<&PoolPermit>) -> String {
     match pool_permit.and_then(PoolPermit::exhausted_pool_size) {
-        None => format!("not delivered within {timeout:?}"),
+        None => format!("not delivered within {timeout:?} (`delivery_timeout`)"),
         Some(size) => format!(
-            "not delivered within {timeout:?}, and the handler's pool is exhausted \
-             (`max_connections` is {size}): if the call has waited for a connection, run every \
-             statement on its transaction, lower `concurrency`, or enlarge the pool"
+            "not delivered within {timeout:?} (`delivery_timeout`), and the handler's pool is \
+             exhausted (`max_connections` is {size}): if the call has waited for a connection, run \
+             every statement on its transaction, lower `concurrency`, or enlarge the pool"
         ),
     }
 }

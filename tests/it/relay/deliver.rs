@@ -72,7 +72,7 @@ async fn a_send_that_takes_too_long_fails_alone(t: TestDb) {
     assert_eq!((outcome.delivered, outcome.failed), (1, 1));
     assert_eq!(
         row(&t, slow).await.last_error.as_deref(),
-        Some("not delivered within 50ms")
+        Some("not delivered within 50ms (`delivery_timeout`)")
     );
     assert!(row(&t, fast).await.published_at.is_some());
 }

@@ -252,7 +252,7 @@ async fn a_subscription_has_its_own_delivery_timeout(t: TestDb) {
         .unwrap();
     let send = sends.next().await;
     queue
-        .until_count("last_error = 'not delivered within 1ms'", 1)
+        .until_count("last_error LIKE 'not delivered within 1ms %'", 1)
         .await;
 
     // With the relay's own timeout, a shutdown would give up after 10 s.

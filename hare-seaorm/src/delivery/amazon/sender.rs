@@ -116,7 +116,10 @@ impl<S: Service> BatchSender<S> {
             self.service.send_batch(&self.destination, messages),
         )
         .await
-        .unwrap_or_else(|_| Err(SendError::NoResponse("the request timed out".to_owned())))
+        .unwrap_or_else(|_| {
+            let reason = "the request timed out (`delivery_timeout`)";
+            Err(SendError::NoResponse(reason.to_owned()))
+        })
     }
 }
 

@@ -414,7 +414,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
                 "Kafka did not acknowledge the resent message in the remaining time",
             ),
             None => DeliveryError::failed(format!(
-                "Kafka did not acknowledge the message within {:?}",
+                "Kafka did not acknowledge the message within {:?} (`delivery_timeout`)",
                 self.timeout
             )),
         }

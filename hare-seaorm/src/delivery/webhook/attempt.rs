@@ -308,7 +308,11 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             .headers(headers)
             .body(body.to_owned());
         let Ok(result) = timeout_at(deadline, request.send()).await else {
-            let message = format!("{} did not respond within {timeout:?}", origin(url));
+            let message = format!(
+                "{} did not respond within {timeout:?} (the shorter of `time_limit` and \
+                 `delivery_timeout`)",
+                origin(url)
+            );
             return Err(DeliveryError::failed(message));
         };
         let response = result.map_err(|error| request_error(url, error))?;

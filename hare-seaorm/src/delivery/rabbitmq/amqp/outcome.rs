@@ -20,7 +20,7 @@ pub(super) enum PublishError {
     Blocked,
     #[error("RabbitMQ did not open a channel within {0:?}")]
     ChannelTimedOut(Duration),
-    #[error("RabbitMQ did not confirm the message within {0:?}")]
+    #[error("RabbitMQ did not confirm the message within {0:?} (for an event, `delivery_timeout`)")]
     Unconfirmed(Duration),
     #[error("RabbitMQ rejected the message")]
     Rejected(#[source] lapin::Error),

@@ -83,7 +83,10 @@ impl From<CommandError> for DeliveryError {
     fn from(error: CommandError) -> Self {
         match error {
             CommandError::Unavailable(_) => Self::unavailable(error),
-            CommandError::Failed(_) | CommandError::Unanswered(_) => Self::failed(error),
+            CommandError::Failed(_) => Self::failed(error),
+            CommandError::Unanswered(reason) => {
+                Self::failed(format!("{reason} (see `delivery_timeout`)"))
+            }
         }
     }
 }
