@@ -9,7 +9,7 @@ use super::causes::Case;
 use super::checker::Checker;
 use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::{Code, Piece};
+use crate::capture::data::options::{Code, Payload, Piece};
 use crate::capture::data::table_name::{TableName, table_ref};
 use crate::capture::event::routing::{ROW_KEY, piece_text, topics_for_label};
 use crate::capture::schema::registry;
@@ -46,7 +46,16 @@ impl Writers {
             let labels = entity.labels();
             labels.filter_map(|label| topics_for_label(entity, label))
         });
-        own.flatten().chain(others).collect()
+        // `tenant_topic` requires both options.
+        let tenant_prefixes = self
+            .0
+            .iter()
+            .filter(|entity| {
+                entity.topic_with.is_some() && entity.payload == Payload::BeforeAndAfter
+            })
+            .map(|entity| format!("{}.{}.", entity.app, entity.name).to_lowercase());
+        KnownTopics::from_iter(own.flatten().chain(others))
+            .with_tenant_prefixes(tenant_prefixes.collect())
     }
 
     /// Returns a warning for each former label whose undelivered events have other ordering keys
@@ -113,12 +122,10 @@ impl Writers {
                 ));
             }
         }
-        let with_fix = |mistake| {
-            let fix = "after you add a topic, `hare-outbox subscriptions catch-up` queues its \
-                       retained events";
-            about_subscription(&stored.name, &format!("{mistake} ({fix})"))
-        };
-        mistakes.into_iter().map(with_fix).collect()
+        mistakes
+            .iter()
+            .map(|mistake| with_catch_up(stored, mistake))
+            .collect()
     }
 
     /// Returns the ordering keys that renames have changed.
@@ -137,6 +144,19 @@ impl Writers {
                 .map(move |label| (entity, label.as_str()))
         })
     }
+}
+
+/// Returns the first of the [`topic_mistakes`](Writers::topic_mistakes) that is a missing tenant.
+pub(crate) fn missing_tenant(stored: &StoredSubscription, known: &KnownTopics) -> Option<String> {
+    let mut patterns = stored.topics.iter();
+    let mistake = patterns.find_map(|pattern| known.missing_tenant(pattern, &stored.topics))?;
+    Some(with_catch_up(stored, &mistake))
+}
+
+fn with_catch_up(stored: &StoredSubscription, mistake: &str) -> String {
+    let fix =
+        "after you add a topic, `hare-outbox subscriptions catch-up` queues its retained events";
+    about_subscription(&stored.name, &format!("{mistake} ({fix})"))
 }
 
 fn rename_warning((entity, label): Rename) -> String {

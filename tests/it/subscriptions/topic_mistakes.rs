@@ -1,6 +1,6 @@
 //! Misspelled topics, and topics that reach no subscription.
 
-use hare_seaorm::{MemoryDelivery, capture};
+use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription, capture};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::{ConnectionTrait, TransactionTrait};
@@ -61,6 +61,40 @@ async fn a_direct_relay_gets_the_suggestion_too(t: Notebook) {
     let running = relay.start().unwrap();
     logs::named("hare.topic_mismatch", &"did you mean `notebook.note.*`?").await;
     running.stop().await;
+}
+
+/// `saas.Bill` is an entity with tenant topics in `capture/tenants.rs`.
+#[on_backends(sqlite)]
+async fn a_topic_without_its_tenant_is_reported_once_events_have_one(t: TestDb) {
+    const FIX: &str = "use `saas.bill.*` for all tenants";
+    let warnings = async |relay: &OutboxRelay| {
+        flush(relay).await;
+        let lines = logs::take_own("hare.topic_mismatch");
+        assert!(
+            lines.iter().all(|line| line.text.contains(FIX)),
+            "{lines:?}"
+        );
+        lines.len()
+    };
+    let new_relay = || {
+        let tenant = Subscription::new("tenant-7", MemoryDelivery::new());
+        let (relay, _) = relay_of(&t, "search", &["saas.bill.updated"]);
+        relay.subscribe(tenant.topics(["saas.bill.7.inserted"]))
+    };
+    logs::listen();
+    let relay = new_relay();
+    assert_eq!(warnings(&relay).await, 0);
+    for expected in [1, 0] {
+        write(&t, "saas.bill.7.inserted", None).await;
+        assert_eq!(warnings(&relay).await, expected);
+    }
+    assert_eq!(warnings(&new_relay()).await, 1);
+    let report = admin(&t).check().await.unwrap();
+    assert!(report.warnings().concat().contains(FIX), "{report}");
+
+    // The entity's function evidently returns topics without a tenant too.
+    write(&t, "saas.bill.inserted", None).await;
+    assert_eq!(warnings(&new_relay()).await, 0);
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
@@ -130,7 +164,11 @@ async fn the_command_catches_up_on_a_corrected_topic(t: TestDb) {
     flush(&relay).await;
     assert_eq!(taken(&mail), [missed]);
 
-    let command = [&command[..], &["--include-outdated", "--since", "1h"]].concat();
+    let command = [
+        &command[..],
+        &["--include-outdated", "--since", "2020-01-31"],
+    ]
+    .concat();
     let counts = json!({"name": "mail", "queued": 1, "outdated": 1, "repeated": 1, "erased": 0});
     assert_eq!(objects(&t.url, &command).await, [counts]);
     flush(&relay).await;

@@ -80,6 +80,9 @@ pub(in crate::relay) async fn warn_of_topics(
     let recent = Survey::Store(&context.store).recent_topics().await;
     let recent = context.store.ok_or_log(recent);
     for problem in mistakes(&known.accepting(recent.unwrap_or_default().into_keys())) {
+        if !context.state.reported_rules.allows(problem.clone()) {
+            continue;
+        }
         tracing::warn!(
             name: "hare.topic_mismatch",
             outbox = context.store.outbox(), problem,
