@@ -6,8 +6,9 @@ use axum::Router;
 use axum::response::Html;
 use axum::routing::{get, post};
 use hare_seaorm::dashboard::Dashboard;
-use hare_seaorm::{OutboxRelay, Subscription};
+use hare_seaorm::{OutboxMessage, OutboxRelay, Subscription, outbox};
 use hare_seaorm_tests::{Backend, TestDb, chromium, within};
+use serde_json::json;
 use tokio::sync::mpsc;
 
 use crate::site::{Site, deliver, picky_receiver, write};
@@ -51,6 +52,17 @@ async fn problems(width: u32, is_dark: bool) -> Vec<String> {
     for payload in ["busy", "fine"] {
         write(&t, "payment", "", payload).await;
     }
+    // An update, with more events of its key than its page lists.
+    let update = json!({
+        "model": "shop.Order", "operation": "update", "pk": 1,
+        "before": {"estimated_delivery_window": long},
+        "after": {"estimated_delivery_window": "tomorrow"},
+    });
+    let update = OutboxMessage::new("shop.order.updated", &update).unwrap();
+    let update = outbox::enqueue(&t.db, update.ordering_key("Order:1")).await;
+    for _ in 0..25 {
+        write(&t, "mail", "Order:1", "fine").await;
+    }
     deliver(&t).await;
     let subscribed = TestDb::new(Backend::Sqlite).await;
     let dispatched = write(&subscribed, long, "", "gone").await;
@@ -77,8 +89,8 @@ async fn problems(width: u32, is_dark: bool) -> Vec<String> {
         .route(
             "/write",
             post(|| async move {
-                let message = hare_seaorm::OutboxMessage::new("written.meanwhile", &1).unwrap();
-                hare_seaorm::outbox::enqueue(&db, message).await.unwrap();
+                let message = OutboxMessage::new("written.meanwhile", &1).unwrap();
+                outbox::enqueue(&db, message).await.unwrap();
             }),
         )
         .route(
@@ -95,6 +107,7 @@ async fn problems(width: u32, is_dark: bool) -> Vec<String> {
         "?show=operations".to_owned(),
         format!("?event={}", dead.id),
         format!("?event={}", blocked.id),
+        format!("?event={}", update.unwrap().event.id),
         "?act=delete%26state=dead".to_owned(),
         "?act=pause".to_owned(),
         "?act=pause%26exact_topic=mail*".to_owned(),
