@@ -251,7 +251,8 @@ async fn leases_are_renewed_while_a_connection_stays_in_use(t: Club) {
     assert!(t.outbox().await[0].published_at.is_some());
 }
 
-#[on_backends(sqlite)]
+/// Must run alone, which only nextest can arrange: see `.config/nextest.toml`.
+#[on_backends(sqlite_with_services)]
 async fn the_pool_is_not_held_while_another_process_has_the_write_lock(t: Club) {
     logs::listen();
     let db = t.another_pool(6).await;

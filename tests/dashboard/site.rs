@@ -34,7 +34,6 @@ impl Site {
         tokio::spawn(async move { axum::serve(listener, router).await });
         let builder = Client::builder().no_proxy().redirect(Policy::none());
         // The transports enable TLS, and loading the system's root certificates is slow.
-        #[cfg(feature = "transports")]
         let builder = builder.tls_certs_only([]);
         let client = builder.build().unwrap();
         Self { address, client }

@@ -331,6 +331,7 @@ fn parse_list<'a>(lines: impl IntoIterator<Item = &'a str>) -> Functions {
     functions
 }
 
+#[hare_seaorm_tests::needs_services]
 #[test]
 fn every_writing_method_of_seaorm_is_reviewed() {
     let mut functions = functions_of_seaorm(&metadata());
@@ -359,6 +360,7 @@ fn every_writing_method_of_seaorm_is_reviewed() {
     assert!(removed.is_empty(), "not in SeaORM any more: {removed:?}");
 }
 
+#[hare_seaorm_tests::needs_services]
 #[test]
 fn every_method_of_a_seaorm_connection_has_a_capturing_counterpart() {
     let metadata = metadata();
@@ -385,6 +387,7 @@ fn every_method_of_a_seaorm_connection_has_a_capturing_counterpart() {
     }
 }
 
+#[hare_seaorm_tests::needs_services]
 #[test]
 fn every_trait_of_a_seaorm_transaction_is_reviewed() {
     use sea_orm::{ConnectionTrait, StreamTrait, TransactionSession, TransactionTrait};

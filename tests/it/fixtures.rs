@@ -1,4 +1,4 @@
-//! The fixtures themselves: a reused database must not show what an earlier test did.
+//! The fixtures themselves: a test must not see an earlier one's database or process.
 
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, Empty, Shop, TestDb, on_backends};
@@ -83,4 +83,45 @@ async fn a_reused_database_equals_a_new_one(t: Empty) {
     let (replacement, state) = run("DO 0").await;
     assert_ne!(replacement, first);
     assert_eq!(state, new);
+}
+
+#[tokio::test]
+async fn tests_of_one_run_have_separate_processes_and_report_their_failures() {
+    let run = Command::new(std::env::current_exe().unwrap())
+        .args(["fixtures::isolated::", "--ignored"])
+        .env(isolated::MUST_FAIL, "1")
+        .output();
+    let output = String::from_utf8(run.await.unwrap().stdout).unwrap();
+    assert!(output.contains("FAILED. 2 passed; 1 failed"), "{output}");
+    assert!(output.contains("fails on purpose"), "{output}");
+}
+
+mod isolated {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use hare_seaorm_tests::{Private, on_backends, own_process};
+
+    pub(super) const MUST_FAIL: &str = "HARE_TEST_MUST_FAIL";
+
+    static SWITCH: AtomicBool = AtomicBool::new(false);
+
+    #[on_backends(sqlite)]
+    #[ignore = "run by the test above"]
+    async fn database_test(_backend: Private) {
+        assert!(!SWITCH.swap(true, Ordering::Relaxed));
+    }
+
+    #[tokio::test]
+    #[own_process]
+    #[ignore = "run by the test above"]
+    async fn tokio_test() {
+        assert!(!SWITCH.swap(true, Ordering::Relaxed));
+    }
+
+    #[test]
+    #[own_process]
+    #[ignore = "run by the test above"]
+    fn failing_test() {
+        assert!(std::env::var_os(MUST_FAIL).is_none(), "fails on purpose");
+    }
 }

@@ -537,6 +537,7 @@ async fn other_databases_reject_writes_and_relays_that_use_listen_notify(t: Shop
     assert!(error.to_string().contains("needs PostgreSQL"), "{error}");
 }
 
+#[hare_seaorm_tests::needs_services]
 #[tokio::test]
 async fn invalid_options_are_reported_before_an_event_is_written() {
     let t = TestDb::new(Backend::Postgres).await;
@@ -584,6 +585,7 @@ async fn invalid_options_are_reported_before_an_event_is_written() {
     );
 }
 
+#[hare_seaorm_tests::needs_services]
 #[tokio::test]
 async fn a_thousand_signals_are_one_statement() {
     let t = TestDb::new(Backend::Postgres).await;
@@ -609,6 +611,7 @@ async fn a_thousand_signals_are_one_statement() {
     assert_eq!(listener.payloads().await, [""]);
 }
 
+#[hare_seaorm_tests::needs_services]
 #[test]
 fn a_runtime_that_shuts_down_loses_no_later_signal() {
     let runtime = || {
@@ -638,6 +641,7 @@ fn a_runtime_that_shuts_down_loses_no_later_signal() {
     });
 }
 
+#[hare_seaorm_tests::needs_services]
 #[test]
 fn relays_of_two_runtimes_share_a_wakeup_whichever_stops_first() {
     let runtime = || {
@@ -678,6 +682,7 @@ fn relays_of_two_runtimes_share_a_wakeup_whichever_stops_first() {
     }
 }
 
+#[hare_seaorm_tests::needs_services]
 #[test]
 fn a_relay_can_be_dropped_outside_a_runtime() {
     let runtime = tokio::runtime::Builder::new_multi_thread()

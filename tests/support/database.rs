@@ -15,6 +15,7 @@ use sea_orm_migration::prelude::*;
 
 use crate::formatting::format_statements;
 use crate::gate::Gate;
+use crate::process::in_own_process;
 use crate::reuse::{Lease, Tables};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -492,16 +493,14 @@ impl Private {
     }
 }
 
-/// Runs a test as `tokio::test` does, on two threads.
+/// Runs a test as `tokio::test` does, on two threads and in its own process.
 #[doc(hidden)]
 pub fn run_test(test: LocalBoxFuture<'_, ()>) {
-    let mut runtime = tokio::runtime::Builder::new_multi_thread();
-    runtime
-        .worker_threads(2)
-        .enable_all()
-        .build()
-        .unwrap()
-        .block_on(test);
+    in_own_process(|| {
+        let mut runtime = tokio::runtime::Builder::new_multi_thread();
+        let runtime = runtime.worker_threads(2).enable_all().build().unwrap();
+        runtime.block_on(test);
+    });
 }
 
 /// Waits until the server reports a session that waits for a lock in this database.

@@ -16,6 +16,7 @@ mod formatting;
 pub mod freeze;
 pub mod gate;
 pub mod port;
+pub mod process;
 pub mod proxy;
 pub mod replica;
 mod reuse;
@@ -34,7 +35,9 @@ pub mod wakeup;
 pub use database::{Backend, Empty, Migrator, OutboxOnly, Private, TestDb, numbers, unique_name};
 pub use events::Event;
 pub use freeze::{freeze, thaw};
-pub use hare_seaorm_test_macros::{on_backends, on_every_backend, on_every_broker};
+pub use hare_seaorm_test_macros::{
+    needs_services, on_backends, on_every_backend, on_every_broker, own_process,
+};
 pub use port::free_port;
 pub use proxy::Proxy;
 pub use replica::Replica;

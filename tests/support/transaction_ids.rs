@@ -5,14 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use hare_seaorm::outbox::{self, TRANSACTION_ID_HEADER};
 use serde_json::Value as Json;
 use uuid::Uuid;
-
-/// Under `cargo test`, another test of the same process may have turned the ids on.
-static ARE_ENABLED: AtomicBool = AtomicBool::new(false);
 
 /// Returns whether the program of this seed has transaction ids.
 pub fn are_used_by(seed: u64) -> bool {
@@ -29,7 +25,6 @@ pub fn ordered(seeds: Range<u64>) -> Vec<u64> {
 /// Turns the ids on if the program of this seed has them, and returns whether it does.
 pub fn enable_for(seed: u64) -> bool {
     if are_used_by(seed) {
-        ARE_ENABLED.store(true, Ordering::SeqCst);
         hare_seaorm::enable_transaction_ids();
     }
     are_used_by(seed)
@@ -43,9 +38,6 @@ pub fn check<'a>(
     has_ids: bool,
     events: impl IntoIterator<Item = (&'a outbox::Model, Option<i64>)>,
 ) -> Result<(), String> {
-    if !has_ids && ARE_ENABLED.load(Ordering::SeqCst) {
-        return Ok(());
-    }
     let (mut ids, mut transactions) = (BTreeMap::new(), BTreeMap::new());
     for (event, transaction) in events {
         let headers: Json = event.headers.parse().expect("JSON");

@@ -125,6 +125,7 @@ async fn ids_follow_the_database_transaction(t: Shop) {
 }
 
 #[test]
+#[hare_seaorm_tests::own_process]
 fn the_contract_lists_the_header_only_if_ids_are_enabled() {
     let contract = Contract::new("shop", "1.0.0").entity::<both::Entity>();
     let format = || {

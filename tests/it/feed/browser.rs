@@ -112,6 +112,7 @@ async fn check(browser: &mut Command) {
     );
 }
 
+#[hare_seaorm_tests::needs_services]
 #[tokio::test]
 async fn chromium_misses_nothing_across_reconnections() {
     let profile = tempfile::tempdir().unwrap();

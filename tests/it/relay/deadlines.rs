@@ -261,6 +261,7 @@ async fn a_failed_poll_is_repeated_before_a_long_poll_interval_ends(t: TestDb) {
     within(handle.stop()).await;
 }
 
+#[hare_seaorm_tests::needs_services]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_relay_stops_while_the_database_is_down() {
     let mut server = Server::start(Backend::Postgres).await;

@@ -29,17 +29,25 @@ fn blocking_handler() -> (impl OutboxDelivery, UnboundedReceiver<(i64, Sender<()
 /// Runs an `async fn(TestDb)` on each database, in a runtime with 16 threads.
 macro_rules! on_many_threads {
     ($test:ident) => {
-        on_many_threads!($test: postgres Postgres, mariadb MariaDb, mysql MySql, sqlite Sqlite);
-    };
-    ($test:ident: $($name:ident $backend:ident),*) => {
         mod $test {
-            $(
-                #[tokio::test(flavor = "multi_thread", worker_threads = 16)]
-                async fn $name() {
-                    let t = super::TestDb::new(super::Backend::$backend).await;
-                    Box::pin(super::$test(t)).await;
-                }
-            )*
+            on_many_threads!($test, sqlite, Sqlite);
+            on_many_threads!($test, postgres, Postgres, "needs postgres: run scripts/test");
+            on_many_threads!($test, mariadb, MariaDb, "needs mariadb: run scripts/test");
+            on_many_threads!($test, mysql, MySql, "needs mysql: run scripts/test");
+        }
+    };
+    ($test:ident: sqlite) => {
+        mod $test {
+            on_many_threads!($test, sqlite, Sqlite);
+        }
+    };
+    ($test:ident, $name:ident, $backend:ident $(, $needs:literal)?) => {
+        #[tokio::test(flavor = "multi_thread", worker_threads = 16)]
+        #[hare_seaorm_tests::own_process]
+        $(#[cfg_attr(not(feature = "full"), ignore = $needs)])?
+        async fn $name() {
+            let t = super::TestDb::new(super::Backend::$backend).await;
+            Box::pin(super::$test(t)).await;
         }
     };
 }
@@ -84,7 +92,7 @@ async fn a_subscription_that_blocks_its_threads_does_not_delay_another(t: TestDb
     queue.until_count(PUBLISHED, 15).await;
 }
 
-on_many_threads!(a_blocked_call_holds_its_key_beyond_its_timeout_and_its_run: sqlite Sqlite);
+on_many_threads!(a_blocked_call_holds_its_key_beyond_its_timeout_and_its_run: sqlite);
 async fn a_blocked_call_holds_its_key_beyond_its_timeout_and_its_run(t: TestDb) {
     let queue = Mode::Direct.queue(&t).await;
     let first = queue.write([0]).await[0];
@@ -115,6 +123,7 @@ async fn a_blocked_call_holds_its_key_beyond_its_timeout_and_its_run(t: TestDb) 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+#[hare_seaorm_tests::own_process]
 async fn calls_leave_the_threads_of_the_runtime_once_one_has_blocked() {
     let t = TestDb::new(Backend::Sqlite).await;
     let queue = Mode::Direct.queue(&t).await;

@@ -78,6 +78,7 @@ async fn leases_are_renewed_while_handlers_hold_every_connection(t: TestDb) {
     assert_eq!(within(polling).await.unwrap().unwrap().delivered, 10);
 }
 
+#[hare_seaorm_tests::needs_services]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_spare_connection_has_the_session_settings_of_the_pool() {
     let t = TestDb::new(Backend::Postgres).await;

@@ -486,6 +486,7 @@ async fn an_unavailable_route_is_not_called_again_in_the_same_poll() {
 }
 
 /// The probe's lease could otherwise expire during a slow claim of the same poll.
+#[hare_seaorm_tests::needs_services]
 #[tokio::test]
 async fn a_probe_is_sent_while_the_next_claim_runs() {
     // On PostgreSQL a claim is one statement, so the gate can close between two claims.

@@ -402,6 +402,7 @@ async fn write_in_trace(t: &TestDb, topic: &str, trace: u128) -> (String, String
 }
 
 #[tokio::test]
+#[hare_seaorm_tests::own_process]
 async fn each_send_has_messaging_attributes_and_links_to_its_writer() {
     let t = TestDb::new(Backend::Sqlite).await;
     let links = [
@@ -447,6 +448,7 @@ async fn each_send_has_messaging_attributes_and_links_to_its_writer() {
 }
 
 #[tokio::test]
+#[hare_seaorm_tests::own_process]
 async fn a_routed_batch_has_one_span_with_a_link_per_traced_event() {
     let t = TestDb::new(Backend::Sqlite).await;
     let links = [
@@ -476,6 +478,7 @@ async fn a_routed_batch_has_one_span_with_a_link_per_traced_event() {
 }
 
 #[tokio::test]
+#[hare_seaorm_tests::own_process]
 async fn a_span_reports_the_type_of_an_outage() {
     let t = TestDb::new(Backend::Sqlite).await;
     write(&t, "shop.order", None).await;

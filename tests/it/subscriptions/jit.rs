@@ -198,6 +198,7 @@ async fn assert_never_compiled(covered: &[&str], build: fn(&DatabaseConnection) 
     }
 }
 
+#[hare_seaorm_tests::needs_services]
 #[tokio::test]
 async fn no_statement_of_a_direct_relay_is_compiled() {
     Box::pin(assert_never_compiled(&[], |db| {
@@ -210,6 +211,7 @@ async fn no_statement_of_a_direct_relay_is_compiled() {
     .await;
 }
 
+#[hare_seaorm_tests::needs_services]
 #[tokio::test]
 async fn no_statement_of_a_relay_with_subscriptions_is_compiled() {
     async fn once(_: &Transaction, event: Model) -> Result<(), DeliveryError> {

@@ -2,13 +2,16 @@
 //!
 //! `hare_seaorm_tests` re-exports them. Each attribute replaces the function with a module of the
 //! same name, so a test is named `FUNCTION::postgres`, `FUNCTION::sqlite` and so on. The body is
-//! compiled once, however many tests call it.
+//! compiled once, however many tests call it. Each of these tests runs in its own process.
+//!
+//! Without the feature `full`, as in a plain `cargo test`, only the `sqlite` tests run. The others
+//! are ignored.
 
 use proc_macro::TokenStream;
 use proc_macro2::{Group, Ident, Span};
 use quote::quote;
 use syn::parse::{Nothing, Parse, ParseStream};
-use syn::{Attribute, Token, parenthesized, parse_macro_input};
+use syn::{Attribute, ItemFn, Token, parenthesized, parse_macro_input, parse_quote};
 
 /// Runs a test on PostgreSQL, MariaDB, MySQL and SQLite.
 ///
@@ -28,8 +31,8 @@ pub fn on_every_backend(arguments: TokenStream, item: TokenStream) -> TokenStrea
 /// Like [`macro@on_every_backend`], on the listed backends only.
 ///
 /// The backends are `postgres`, `postgres18`, `mariadb`, `mysql` and `sqlite`. A SQLite test that
-/// needs a broker or an installed program uses `sqlite_with_services` instead, which
-/// `scripts/test --sqlite` leaves out.
+/// needs a broker or an installed program uses `sqlite_with_services` instead, which a plain
+/// `cargo test` ignores.
 ///
 /// ```text
 /// #[on_backends(postgres, mariadb, mysql)]
@@ -97,6 +100,38 @@ pub fn on_every_broker(arguments: TokenStream, item: TokenStream) -> TokenStream
         }
     }
     .into()
+}
+
+/// Marks a `#[test]` or `#[tokio::test]` that needs a server or an installed program.
+///
+/// A plain `cargo test` ignores it. It is named `FUNCTION::with_services`, so that `scripts/test`
+/// can select it by name. This attribute must come first.
+#[proc_macro_attribute]
+pub fn needs_services(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    parse_macro_input!(arguments as Nothing);
+    let mut test = parse_macro_input!(item as ItemFn);
+    let case = Ident::new("with_services", test.sig.ident.span());
+    let name = std::mem::replace(&mut test.sig.ident, case);
+    let ignore = ignore_unless_full("needs services");
+    quote!(mod #name { use super::*; #ignore #test }).into()
+}
+
+/// Runs a `#[test]` or `#[tokio::test]` in its own process, because it uses process-wide state.
+///
+/// This attribute must come last, after `#[tokio::test]` has made the function synchronous.
+#[proc_macro_attribute]
+pub fn own_process(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    parse_macro_input!(arguments as Nothing);
+    let mut test = parse_macro_input!(item as ItemFn);
+    let body = &test.block;
+    *test.block = parse_quote!({ ::hare_seaorm_tests::process::in_own_process(|| #body) });
+    quote!(#test).into()
+}
+
+/// Returns an `#[ignore]` attribute, or nothing with the feature `full`.
+fn ignore_unless_full(reason: &str) -> Option<proc_macro2::TokenStream> {
+    let message = format!("{reason}: run scripts/test");
+    (!cfg!(feature = "full")).then(|| quote!(#[ignore = #message]))
 }
 
 /// The arguments of [`macro@on_backends`].
@@ -189,8 +224,14 @@ fn backend_tests(
     let (ignore, attributes): (Vec<_>, Vec<_>) = attributes
         .iter()
         .partition(|attribute| attribute.path().is_ident("ignore"));
-    let ignore = quote!(#(#ignore)*);
+    let ignore = |backend: &Ident| match backend.to_string().as_str() {
+        _ if !ignore.is_empty() => Some(quote!(#(#ignore)*)),
+        "sqlite" => None,
+        "sqlite_with_services" => ignore_unless_full("needs services"),
+        server => ignore_unless_full(&format!("needs {server}")),
+    };
     let tests = |names: &[Ident]| {
+        let ignore = names.iter().map(ignore);
         let values = names.iter().map(backend_value);
         let values = values.collect::<syn::Result<Vec<_>>>()?;
         syn::Result::Ok(quote! {

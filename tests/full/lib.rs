@@ -1,0 +1,3 @@
+//! Enables the feature `full` of `hare-seaorm-tests` in every Cargo command with `--workspace`.
+//!
+//! This package is not a default member, so a plain `cargo test` builds the tests without it.
