@@ -14,18 +14,64 @@ mod loan {
     }
 }
 
+mod order {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "history_order")]
+    #[hare(capture(app = "bazaar", payload = "before_and_after", history))]
+    pub struct Model {
+        #[sea_orm(primary_key)]
+        pub id: i32,
+        pub total: i32,
+    }
+}
+
+mod line {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "history_line")]
+    #[hare(capture(app = "bazaar", payload = "before_and_after", history))]
+    pub struct Model {
+        #[sea_orm(primary_key)]
+        pub id: i32,
+        pub order_id: i32,
+    }
+}
+
+mod payment {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "history_payment")]
+    #[hare(capture(app = "bazaar", payload = "before_and_after", history))]
+    pub struct Model {
+        #[sea_orm(primary_key)]
+        pub id: i32,
+        pub order_id: i32,
+    }
+}
+
 use std::time::Duration;
 
 use chrono::{TimeDelta, Utc};
 use hare_seaorm::capture::{ContextHeaders, with_context};
-use hare_seaorm::history::{self, Change, EraseOptions, PageOptions};
+use hare_seaorm::history::{self, Change, EraseOptions, Family, PageOptions};
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
+use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::Migrator;
 use sea_orm::{
     ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbErr, EntityTrait,
     IntoActiveModel, QueryOrder, QuerySelect, Schema, Set, TryIntoModel,
 };
-use sea_orm_migration::MigratorTrait;
+use sea_orm_migration::{MigratorTrait, SchemaManager};
 
 async fn database() -> Result<DatabaseConnection, DbErr> {
     let options = ConnectOptions::new("sqlite::memory:")
@@ -130,10 +176,44 @@ async fn a_rows_history_can_be_read_undone_and_erased() -> Result<(), Box<dyn st
     let options = EraseOptions::new().header("user");
     let report = history::erase_with(&changes, options, &db).await?;
     println!("still stored: {:?}", report.remaining_headers);
-    assert_eq!(Vec::from_iter(report.remaining_headers), ["request"]);
+    assert_eq!(
+        Vec::from_iter(report.remaining_headers),
+        ["hare-undo", "request"]
+    );
     let erased = history::of(&loan, &db).await?;
     assert!(
         erased.changes.len() == 3 && erased.changes.iter().all(|change| change.after.is_none())
     );
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_order_is_read_with_its_lines_and_payments() -> Result<(), Box<dyn std::error::Error>> {
+    let db = database().await?;
+    let manager = &SchemaManager::new(&db);
+    OutboxTable::new("hare_history")
+        .index_parent(manager, "order_id")
+        .await?;
+    let schema = Schema::new(db.get_database_backend());
+    for table in [
+        schema.create_table_from_entity(order::Entity),
+        schema.create_table_from_entity(line::Entity),
+        schema.create_table_from_entity(payment::Entity),
+    ] {
+        db.execute(&table).await?;
+    }
+    let (id, total) = (Set(7), Set(12));
+    order::ActiveModel { id, total }.insert(&db).await?;
+    let (id, order_id) = (Set(1), Set(7));
+    line::ActiveModel { id, order_id }.insert(&db).await?;
+    let (id, order_id) = (Set(1), Set(7));
+    payment::ActiveModel { id, order_id }.insert(&db).await?;
+
+    let family = Family::of::<order::Entity>(7)
+        .children([line::Column::OrderId])
+        .children([payment::Column::OrderId]);
+    let changes = history::of_family(&family, &db).await?;
+    let models = Vec::from_iter(changes.iter().map(|change| change.model.as_str()));
+    assert_eq!(models, ["bazaar.Order", "bazaar.Line", "bazaar.Payment"]);
     Ok(())
 }

@@ -62,7 +62,7 @@ impl TableDdl<'_> {
                  ORDER BY SEQ_IN_INDEX"
             }
             _ => {
-                "SELECT c.name, i.\"unique\" AS is_unique, TRUE AS is_valid \
+                "SELECT COALESCE(c.name, '') AS name, i.\"unique\" AS is_unique, TRUE AS is_valid \
                  FROM pragma_index_list(?, ?) i, pragma_index_info(i.name, ?) c \
                  WHERE i.name = ? ORDER BY c.seqno"
             }

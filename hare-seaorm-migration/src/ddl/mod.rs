@@ -24,6 +24,8 @@ pub(crate) enum Goal<'a> {
     Column(&'a str),
     NoColumn(&'a str),
     Index(&'a IndexCreateStatement),
+    /// An index on expressions, which the catalog does not list by name.
+    IndexNamed(&'a str),
     NoIndex(&'a str),
 }
 
@@ -139,8 +141,12 @@ impl<'a> TableDdl<'a> {
     }
 
     /// Drops the column if it exists.
-    pub(crate) async fn drop_column(&self, name: &'static str) -> Result<(), DbErr> {
-        let sql = self.sql(Table::alter().table(self.table_ref()).drop_column(name));
+    pub(crate) async fn drop_column(&self, name: &str) -> Result<(), DbErr> {
+        let sql = self.sql(
+            Table::alter()
+                .table(self.table_ref())
+                .drop_column(name.to_owned()),
+        );
         self.ensure(Goal::NoColumn(name), &sql).await.map(drop)
     }
 
@@ -149,14 +155,7 @@ impl<'a> TableDdl<'a> {
         let spec = index.get_index_spec().clone();
         let name = spec.get_name().unwrap_or_default();
         let is_postgres = self.backend() == DbBackend::Postgres;
-        if is_postgres
-            && self
-                .find_index(name)
-                .await?
-                .is_some_and(|found| !found.is_valid)
-        {
-            self.drop_index(name, false).await?;
-        }
+        self.drop_invalid_index(name).await?;
         // sea-query can build an index on a schema-qualified table only for PostgreSQL, and panics
         // for other databases. Write that statement by hand for them.
         let sql = if is_postgres || self.schema.is_none() {
@@ -171,6 +170,15 @@ impl<'a> TableDdl<'a> {
             )
         };
         self.ensure(Goal::Index(&index), &sql).await.map(drop)
+    }
+
+    /// Drops the index if it is `INVALID`, which only happens on PostgreSQL.
+    pub(crate) async fn drop_invalid_index(&self, name: &str) -> Result<(), DbErr> {
+        let is_postgres = self.backend() == DbBackend::Postgres;
+        if is_postgres && self.find_index(name).await?.is_some_and(|it| !it.is_valid) {
+            self.drop_index(name, false).await?;
+        }
+        Ok(())
     }
 
     /// Drops the index if the table has it, valid or not.
@@ -237,6 +245,9 @@ impl<'a> TableDdl<'a> {
             Goal::Column(name) => Ok(contains_column(&self.column_names().await?, name)),
             Goal::NoColumn(name) => Ok(!contains_column(&self.column_names().await?, name)),
             Goal::Index(index) => self.has_index(index).await,
+            Goal::IndexNamed(name) => {
+                Ok(self.find_index(name).await?.is_some_and(|it| it.is_valid))
+            }
             Goal::NoIndex(name) => Ok(self.find_index(name).await?.is_none()),
         }
     }

@@ -2,6 +2,7 @@
 
 mod autovacuum;
 mod layout;
+mod parent_index;
 mod schedule;
 mod subscriptions;
 mod validation;

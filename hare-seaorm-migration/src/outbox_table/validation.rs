@@ -25,6 +25,23 @@ impl OutboxTable {
         self.fail_if_any(problems)
     }
 
+    /// Validates the arguments of [`index_parent`](Self::index_parent), which puts `field` into SQL
+    /// and into the names of indexes and columns.
+    pub(super) fn validate_for_index_parent(
+        &self,
+        backend: DbBackend,
+        field: &str,
+    ) -> Result<(), DbErr> {
+        let mut problems = self.name_problems(backend);
+        let is_name = field.chars().all(|it| it.is_alphanumeric() || it == '_');
+        if !is_name || !(1..=44).contains(&field.len()) {
+            problems.push(format!(
+                "`{field}` cannot be indexed; pass a Rust field name of at most 44 bytes"
+            ));
+        }
+        self.fail_if_any(problems)
+    }
+
     /// Combines `problems` into one error, or returns `Ok` if there are none.
     fn fail_if_any(&self, problems: Vec<String>) -> Result<(), DbErr> {
         if problems.is_empty() {

@@ -10,6 +10,9 @@
 //! hare_seaorm::history::Entity`, which writes events only to `hare_history`. Create the table with
 //! `hare_seaorm_migration::recommended_migrations()`.
 //!
+//! [`of`] returns the changes of one row, [`of_family`] those of a parent and its children, and
+//! [`with_header`] those of a user or a request.
+//!
 //! If events are missing, [`History::at`] returns an error, and [`History::known_since`] reports
 //! how far back the history is complete.
 //!
@@ -39,13 +42,14 @@
 //! #     }
 //! # }
 //! use hare_seaorm::capture::{ContextHeaders, with_context};
-//! use hare_seaorm::history;
+//! use hare_seaorm::{Connection, history};
 //! use sea_orm::{ConnectOptions, ConnectionTrait, Database, IntoActiveModel, Schema, Set, TryIntoModel};
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! # let db = Database::connect(ConnectOptions::new("sqlite::memory:").max_connections(1).to_owned()).await?;
-//! # Migrator::up(&db, None).await?;
+//! # let options = ConnectOptions::new("sqlite::memory:").max_connections(1).to_owned();
+//! let db = Connection::new(Database::connect(options).await?);
+//! # Migrator::up(db.plain(), None).await?;
 //! # db.execute(&Schema::new(db.get_database_backend()).create_table_from_entity(loan::Entity)).await?;
 //! let loan = loan::ActiveModel { status: Set("open".to_owned()), ..Default::default() }.insert(&db).await?;
 //! let lost = loan::ActiveModel { status: Set("lost".to_owned()), ..loan.clone().into_active_model() };
@@ -89,8 +93,13 @@
 //!
 //! # Skipped updates
 //!
-//! With `skip_unchanged`, `hare_history` still records every update that changes a column of the
-//! model, even an ignored or excluded one. A history in an ordinary outbox lacks those updates:
+//! An update of only the columns in the capture option `ignore(...)` is recorded nowhere.
+//! [`History::at`] returns these columns as `NotSet`, and [`History::differences`] omits them.
+//! Their changes are not gaps, and never block an [`undo`](undo()).
+//!
+//! With `skip_unchanged`, `hare_history` still records every update that changes any other column
+//! of the model, even one that `skip_unchanged(ignore(...))` or `exclude` lists. A history in an
+//! ordinary outbox lacks those updates:
 //!
 //! - [`History::at`] returns the ignored columns as `NotSet`, and [`History::differences`] omits
 //!   them. A change of these columns is not a gap.
@@ -103,9 +112,9 @@
 //!
 //! # Performance
 //!
-//! [`of`], [`of_id`] and [`with_header`] are unbounded: they hold all matching changes in memory.
-//! [`of_paged`], [`of_id_paged`] and [`with_header_paged`] return the same changes one page at a
-//! time. See [`PageOptions`] for an example.
+//! [`of`], [`of_id`], [`of_family`] and [`with_header`] are unbounded: they hold all matching
+//! changes in memory. [`of_paged`], [`of_id_paged`], [`of_family_paged`] and [`with_header_paged`]
+//! return the same changes one page at a time. See [`PageOptions`] for an example.
 //!
 //! `hare_history` has an index for looking up a row's events, and an outbox by default has none. On
 //! PostgreSQL and SQLite, a lookup or an erasure there scans the whole table, unless a migration
@@ -135,10 +144,12 @@ pub use entity::{ActiveModel, Column, Entity, Model, PrimaryKey, Relation};
 pub use erasure::column::{ColumnErasureReport, erase_column};
 pub use erasure::options::{EraseOptions, ErasureReport};
 pub use erasure::{erase, erase_with};
+pub use read::family::Family;
 pub use read::key_search::with_key;
 pub use read::load::{of, of_id, with_header};
 pub use read::paging::{
-    ChangePage, Cursor, HistoryPage, PageOptions, of_id_paged, of_paged, with_header_paged,
+    ChangePage, Cursor, HistoryPage, PageOptions, of_family, of_family_paged, of_id_paged,
+    of_paged, with_header_paged,
 };
 pub use read::timeline::History;
 pub use read::transaction_search::with_transaction_id;

@@ -52,7 +52,7 @@ impl<'c> Scanner<'c> {
         // Without an index, each further match for a header can cost a scan of the rest of the
         // table. A page may need only the first match, to compare it with those of other tables.
         let list_len = match search.filter {
-            EventFilter::Keys(_) | EventFilter::Text { .. } => MIN_LIST_LEN,
+            EventFilter::Keys(_) | EventFilter::Text { .. } | EventFilter::Field(_) => MIN_LIST_LEN,
             EventFilter::Header { .. } => 1,
         };
         Self {

@@ -24,6 +24,11 @@ pub(super) fn history_table(entity: &AnyEntity) -> &TableName {
     &entity.history.as_ref().unwrap_or(&entity.outbox).table
 }
 
+/// Returns true if `change` is one of the entity's, and was read from its [`history_table`].
+pub(super) fn is_in_history(entity: &AnyEntity, change: &Change) -> bool {
+    change.model == entity.label && change.location.outbox == *history_table(entity)
+}
+
 /// Returns the identifiers with which the statements in `store` refer to `table`.
 pub(super) fn table_names(conn: Conn<'_>, table: &TableName) -> TableNames {
     TableNames::of::<outbox::Entity>(conn.backend()).in_table(table_ref(table))

@@ -153,10 +153,7 @@ impl<'c> KeySearch<'c> {
     /// Starts a scan of the events below the sequence `before` that may mention `key`.
     fn scan(&self, key: &Key, before: i64) -> Scanner<'c> {
         let search = EventSearch {
-            filter: EventFilter::Text {
-                labels: labels_of(self.entity).map(str::to_owned).collect(),
-                words: key.iter().flat_map(words).take(MAX_WORDS).collect(),
-            },
+            filter: text_filter(self.entity, key),
             after: 0,
             before,
             direction: Direction::NewestFirst,
@@ -198,6 +195,14 @@ impl<'c> KeySearch<'c> {
         let rows = self.conn.query_all(&union).await.map_err(read_error)?;
         spellings.insert(text, rows.len() == 1);
         Ok(rows.len() == 1)
+    }
+}
+
+/// Returns a filter for the entity's events that may mention `key`. It scans the table.
+pub(super) fn text_filter(entity: &AnyEntity, key: &Key) -> EventFilter {
+    EventFilter::Text {
+        labels: labels_of(entity).map(str::to_owned).collect(),
+        words: key.iter().flat_map(words).take(MAX_WORDS).collect(),
     }
 }
 

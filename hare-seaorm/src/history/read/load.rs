@@ -348,7 +348,10 @@ pub(super) async fn check_undeclared_rename(
 }
 
 /// Returns the entity's horizon: the time up to which its events may have been deleted.
-async fn load_horizon(conn: Conn<'_>, entity: &'static AnyEntity) -> Result<Horizon, Error> {
+pub(super) async fn load_horizon(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+) -> Result<Horizon, Error> {
     // Horizons are recorded per topic, so list the entity's topics. `topics` is `None` if a
     // function chooses them at run time. `horizon::read` then returns the latest horizon of any
     // topic.

@@ -6,6 +6,7 @@
 mod catalog;
 mod erasure;
 pub(crate) mod horizon;
+mod parent_field;
 mod read;
 mod retention;
 
@@ -14,6 +15,7 @@ pub(crate) use erasure::{
     ERASED_FIELDS, ErasedEvent, MAX_LOCKED_EVENTS, StoredPayload, Unpublished, erase,
     lock_payloads, overwrite_columns, read_payloads, unpublished,
 };
+pub(crate) use parent_field::ParentField;
 pub(crate) use read::{
     Direction, EventFilter, EventKey, EventSearch, EventSize, ReadMode, StoredEvent, event_sizes,
     events_at, events_of_keys, events_with_header, existing_ids, oldest_keys,

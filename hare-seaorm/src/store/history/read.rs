@@ -199,6 +199,18 @@ pub(crate) struct EventSearch {
     pub(crate) direction: Direction,
 }
 
+impl EventSearch {
+    /// Returns a search of the whole table.
+    pub(crate) fn all(filter: EventFilter, direction: Direction) -> Self {
+        Self {
+            filter,
+            after: 0,
+            before: i64::MAX,
+            direction,
+        }
+    }
+}
+
 /// The events that a search matches.
 #[derive(Debug, Clone)]
 pub(crate) enum EventFilter {
@@ -212,6 +224,8 @@ pub(crate) enum EventFilter {
         labels: Vec<String>,
         words: Vec<String>,
     },
+    /// A search by a [`ParentField`](super::ParentField): the table `o` and a `WHERE` clause.
+    Field(Fragment),
 }
 
 /// The order of a search, by sequence.
@@ -240,7 +254,11 @@ pub(crate) async fn event_sizes(
 
 /// Builds the query for [`event_sizes`]. The payloads are measured outside the subquery that has
 /// the `LIMIT`. Inside it, a plan with a sort would measure every matching event.
-fn event_sizes_statement(names: &TableNames, search: &EventSearch, limit: usize) -> Statement {
+pub(super) fn event_sizes_statement(
+    names: &TableNames,
+    search: &EventSearch,
+    limit: usize,
+) -> Statement {
     let matching = match &search.filter {
         EventFilter::Keys(keys) => table_sql!(
             names,
@@ -257,6 +275,7 @@ fn event_sizes_statement(names: &TableNames, search: &EventSearch, limit: usize)
             "{table} AS o WHERE {condition}",
             condition = text_condition(names.backend, labels, words),
         ),
+        EventFilter::Field(matching) => matching.clone(),
     };
     let direction = match search.direction {
         Direction::OldestFirst => "",

@@ -13,13 +13,14 @@ use crate::error::Error;
 
 /// The position after a page. Pass it to [`PageOptions::after`](super::PageOptions::after).
 ///
-/// A cursor is valid only for the row or header whose page returned it. To send it to a client or
-/// store it, convert it with `to_string` and `parse`, or with serde. The text is opaque and safe to
-/// use in a URL.
+/// A cursor is valid only for the row, header or family whose page returned it. To send it to a
+/// client or store it, convert it with `to_string` and `parse`, or with serde. The text is opaque
+/// and safe to use in a URL.
 ///
 /// A cursor is neither signed nor encrypted. It holds event positions, times, table names and a
 /// hash of the key or header, but no column values. An altered cursor can select only events that
-/// have the requested header, or a primary key that the requested row has had.
+/// have the requested header, belong to the requested family, or have a primary key that the
+/// requested row has had.
 #[doc(alias = "page token", alias = "continuation token")]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cursor(pub(super) Position);
@@ -27,7 +28,8 @@ pub struct Cursor(pub(super) Position);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Position {
     Row(RowPosition),
-    Header(HeaderPosition),
+    #[serde(rename = "Header")]
+    Merge(MergePosition),
 }
 
 /// A position in one row's history. Times are in nanoseconds since the Unix epoch.
@@ -45,10 +47,10 @@ pub(super) struct RowPosition {
     pub(super) known_since: Option<i64>,
 }
 
-/// A position in the changes that have a given header.
+/// A position in the changes of a header or a family.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct HeaderPosition {
-    /// The [`fingerprint`] of the header's name and value.
+pub(super) struct MergePosition {
+    /// The [`fingerprint`] of the header's name and value, or of the family.
     pub(super) query: u64,
     /// The sequence after which the next page starts, by table name. Tables without further changes
     /// are left out, so that they are not scanned again for each page.
@@ -68,8 +70,8 @@ pub(super) fn fingerprint(name: &str, value: &str) -> u64 {
 pub(super) fn mismatch_error() -> Error {
     Error::validation(
         "the history cursor",
-        "it belongs to another row or header; pass the `next` cursor of the same read, or no \
-         cursor for the first page",
+        "it belongs to another row or header, or to another family; pass the `next` cursor of the \
+         same read, or no cursor for the first page",
     )
 }
 

@@ -10,7 +10,8 @@ use crate::json::JsonText;
 const CHANGE_OVERHEAD_BYTES: usize = 512;
 
 /// The size and the start of a page, for [`of_paged`](super::of_paged),
-/// [`of_id_paged`](super::of_id_paged) and [`with_header_paged`](super::with_header_paged).
+/// [`of_id_paged`](super::of_id_paged), [`of_family_paged`](super::of_family_paged) and
+/// [`with_header_paged`](super::with_header_paged).
 ///
 /// ```
 /// use hare_seaorm::history::{self, PageOptions};
@@ -65,7 +66,8 @@ impl PageOptions {
     /// minimum is 1.
     ///
     /// A change that exceeds the budget by itself gets a page of its own. In addition to the page,
-    /// a read buffers up to 2 MiB of events per table, or one event if that is larger.
+    /// a read buffers up to 2 MiB of events per table, or one event if that is larger. The read of
+    /// a family buffers that much for the parent, and up to three times per foreign key.
     pub fn memory_budget(mut self, bytes: usize) -> Self {
         self.memory_budget = bytes;
         self
