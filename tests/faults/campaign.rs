@@ -1,6 +1,6 @@
 //! Injects the faults one after another. [`crate::reckoning`] verifies the results.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,6 +17,7 @@ use uuid::Uuid;
 use crate::backlog::Backlog;
 use crate::compare::Event;
 use crate::consumers::Consumers;
+use crate::failure_events::DeadLetter;
 use crate::receiver::Receiver;
 use crate::relays::{LEASE, Relays};
 use crate::replaying::Replaying;
@@ -72,7 +73,7 @@ pub(crate) struct Tally {
     pub(crate) replays: usize,
 }
 
-/// The state of the outbox when the fourth subscription was added.
+/// The state of the outbox when the archive was added.
 #[derive(Debug)]
 pub(crate) struct Addition {
     /// The newest event just before.
@@ -95,6 +96,10 @@ pub(crate) struct Campaign<T> {
     pub(crate) addition: Option<Addition>,
     /// Events that were committed on a primary and lost in a failover.
     pub(crate) discarded: Vec<Event>,
+    /// The dead letters that former primaries recorded, including those that a failover lost.
+    pub(crate) before_failovers: HashSet<DeadLetter>,
+    /// When each payment was retried after its failure had been handled.
+    pub(crate) retried_at: HashMap<Uuid, Instant>,
     pub(crate) backlog: Arc<Backlog>,
     pub(crate) relays: Relays,
     pub(crate) receiver: Receiver,
@@ -129,6 +134,8 @@ impl<T: Topology> Campaign<T> {
             consumers,
             addition: None,
             discarded: Vec::new(),
+            before_failovers: HashSet::new(),
+            retried_at: HashMap::new(),
             backlog: Backlog::watch(t.db.clone(), consumers),
             relays: Relays::start(relay_urls.collect(), receiver.port, consumers),
             receiver,
@@ -176,6 +183,9 @@ impl<T: Topology> Campaign<T> {
             self.pause(500).await;
             self.relays.check();
             self.relays.thaw(Instant::now());
+            if self.consumers == Consumers::Subscriptions {
+                self.retry_handled_payments().await;
+            }
             if let Some(started_at) = overtime_started_at {
                 // On a slow machine, the relays need more time between faults to make progress.
                 self.until_covered(started_at.elapsed()).await;
@@ -305,12 +315,14 @@ impl<T: Topology> Campaign<T> {
         }
     }
 
-    /// Retries all dead letters. An event may become one only because its relays were repeatedly
-    /// killed or frozen.
+    /// Retries all dead letters, except for the intended ones of [`Subscriber::Billing`]. Another
+    /// event may become one only because its relays were repeatedly killed or frozen.
     pub(crate) async fn retry_dead_letters(&mut self) {
         self.retry_dead_letters_of(None).await;
         for subscriber in self.relays.subscribers.clone() {
-            self.retry_dead_letters_of(Some(subscriber)).await;
+            if subscriber != Subscriber::Billing {
+                self.retry_dead_letters_of(Some(subscriber)).await;
+            }
         }
     }
 

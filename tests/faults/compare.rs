@@ -197,6 +197,7 @@ pub(crate) mod tests {
                 id: event.id,
                 key: event.key.clone(),
                 lease_token: Uuid::from_u128(relay.into()),
+                failure: None,
             },
             at: Instant::now(),
             answer,

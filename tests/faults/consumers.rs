@@ -2,6 +2,7 @@
 
 use hare_seaorm_tests::TestDb;
 
+use crate::failure_events::record_dead_letters;
 use crate::retention::record_deletions;
 use crate::subscribers::Subscriber;
 
@@ -19,6 +20,7 @@ impl Consumers {
     pub(crate) async fn prepare(self, t: &TestDb) {
         if self == Self::Subscriptions {
             record_deletions(t).await;
+            record_dead_letters(t).await;
             // Otherwise a relay that does not declare one of them could dispatch the first events.
             for subscriber in Subscriber::INITIAL {
                 subscriber.create(&t.db).await;
@@ -46,13 +48,16 @@ impl Consumers {
     }
 
     /// Returns a `FROM` item with the `sequence` and `id` of each undelivered event. An event that
-    /// has been dispatched appears once for each subscription that still needs it.
+    /// has been dispatched appears once for each subscription that still needs it. The dead letters
+    /// of [`Subscriber::Billing`] are intended, and do not count.
     pub(crate) fn undelivered(self) -> &'static str {
         match self {
             Self::Router => "hare_outbox WHERE published_at IS NULL",
             Self::Subscriptions => {
                 "(SELECT sequence, id FROM hare_outbox WHERE published_at IS NULL UNION ALL \
-                 SELECT sequence, id FROM hare_delivery WHERE published_at IS NULL) AS undelivered"
+                 SELECT sequence, id FROM hare_delivery WHERE published_at IS NULL \
+                 AND (dead_lettered_at IS NULL OR subscription_id <> \
+                 (SELECT id FROM hare_subscription WHERE name = 'billing'))) AS undelivered"
             }
         }
     }

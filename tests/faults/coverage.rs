@@ -63,7 +63,12 @@ impl<T: Topology> Campaign<T> {
     }
 
     async fn requirements(&self) -> Vec<Requirement> {
-        let mut requirements = required_calls(&self.receiver.deliveries());
+        let mut deliveries = self.receiver.deliveries();
+        // The order of these calls is not checked.
+        deliveries.retain(|Delivery { sent, .. }| {
+            sent.route != Route::Declining && sent.failure.is_none()
+        });
+        let mut requirements = required_calls(&deliveries);
         for (what, rows) in self.required_rows() {
             let count = self.t.count(&rows).await.try_into().unwrap();
             requirements.push(Requirement::new(what, count, 1));

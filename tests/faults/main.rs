@@ -13,9 +13,10 @@
 //! The relays' connections also go silent, a lagging replica is promoted, and the primary turns
 //! read-only in a switchover. A failover discards events: those may arrive, but need not.
 //!
-//! A second campaign has the same faults, but delivers to three subscriptions, and adds a fourth
-//! halfway. No relay declares all four, some have a batch handler, and a cleanup deletes events
-//! throughout.
+//! A second campaign has the same faults, but delivers to five subscriptions, and adds a sixth
+//! halfway. No relay declares all six, some have a batch handler, and a cleanup deletes events
+//! throughout. One subscription gives up on most events, and another handles its
+//! [`failure_events`].
 //!
 //! On Galera, Group Replication and Citus clusters, nodes die and rejoin instead, and no event may
 //! be lost.
@@ -36,6 +37,7 @@ mod compare;
 mod consumers;
 mod coverage;
 mod durable_claim;
+mod failure_events;
 mod handlers;
 mod listening;
 mod lost_leases;

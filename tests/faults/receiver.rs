@@ -1,4 +1,4 @@
-//! The server that the relays deliver to. It serves all three routes, so that one log shows the
+//! The server that the relays deliver to. It serves all routes, so that one log shows the
 //! order of the calls across receivers.
 
 use std::io;
@@ -14,11 +14,13 @@ use uuid::Uuid;
 
 use hare_seaorm_tests::free_port;
 
+use crate::failure_events::Failure;
 use crate::routes::{Answer, Misbehaviour, Route};
 use crate::subscribers::Subscriber;
 
 /// The responses for the [`Answer`]s of the same names.
 pub(crate) const ACCEPTED: &str = "accepted\n";
+pub(crate) const DECLINED: &str = "declined\n";
 pub(crate) const THROTTLED: &str = "throttled\n";
 pub(crate) const UNAVAILABLE: &str = "unavailable\n";
 
@@ -43,6 +45,8 @@ pub(crate) struct Sent {
     pub(crate) lease_token: Uuid,
     /// The end of the lease before any renewal, by the database's clock.
     pub(crate) lease_until: SystemTime,
+    /// Set by a handler of `FailedEvent`. The event is then the dead letter, and has no lease.
+    pub(crate) failure: Option<Failure>,
 }
 
 /// One attempt to deliver an event.
@@ -158,6 +162,7 @@ async fn receive(connection: TcpStream, state: Arc<State>) -> io::Result<()> {
     match answer {
         Answer::Accepted => connection.write_all(ACCEPTED.as_bytes()).await,
         Answer::Refused => connection.write_all(b"refused\n").await,
+        Answer::Declined => connection.write_all(DECLINED.as_bytes()).await,
         Answer::Throttled => connection.write_all(THROTTLED.as_bytes()).await,
         Answer::Unavailable => connection.write_all(UNAVAILABLE.as_bytes()).await,
         // Hang until the relay times out and closes the connection.

@@ -8,7 +8,10 @@ use std::time::{Duration, Instant, SystemTime};
 
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
-use hare_seaorm::{CallableDelivery, OutboxRelay, Receiver, Start, Subscription, TopicRouter};
+use hare_seaorm::{
+    CallableDelivery, DeadLetterPolicy, FailedEvent, OutboxRelay, Receiver, Start, Subscription,
+    TopicRouter,
+};
 use hare_seaorm_tests::server::send;
 use hare_seaorm_tests::within;
 use sea_orm::{ConnectOptions, Database};
@@ -20,9 +23,10 @@ use tracing_subscriber::util::SubscriberInitExt;
 use uuid::Uuid;
 
 use crate::consumers::Consumers;
+use crate::failure_events::Failure;
 use crate::handlers::{self, Mode};
 use crate::lost_leases::OnLostLease;
-use crate::receiver::{ACCEPTED, Sent, THROTTLED, UNAVAILABLE};
+use crate::receiver::{ACCEPTED, DECLINED, Sent, THROTTLED, UNAVAILABLE};
 use crate::routes::{HANGING_TOPIC, QUOTA_PERIOD, Route, THROTTLING_TOPIC};
 use crate::subscribers::Subscriber;
 
@@ -117,7 +121,8 @@ fn log_lost_lease(token: Uuid) {
 /// Returns the delivery of the relay with the number `relay`.
 fn router(relay: u32, port: u16) -> TopicRouter {
     let delivery = |route: Route| {
-        let function = move |event: Model| deliver(event, Call::new(1), None, route, relay, port);
+        let function =
+            move |event: Model| deliver(event, None, Call::new(1), None, route, relay, port);
         Mode::of(relay).wrap(CallableDelivery::new(function))
     };
     // Hanging events are held for long, so kills often hit them. The limit keeps the number of
@@ -136,11 +141,21 @@ fn router(relay: u32, port: u16) -> TopicRouter {
 /// Returns a subscription of the relay with the number `relay`. Its limits have the same purpose as
 /// those in [`router`].
 fn subscription(subscriber: Subscriber, relay: u32, port: u16) -> Subscription {
-    let handle = move |event: Model, call| {
+    let send = move |event: Model, failure: Option<Failure>, call: Call| {
         let route = subscriber.route(&event.topic);
-        deliver(event, call, Some(subscriber), route, relay, port)
+        deliver(event, failure, call, Some(subscriber), route, relay, port)
     };
-    let subscription = if subscriber == Subscriber::Search && Mode::of(relay) != Mode::Inline {
+    let handle = move |event: Model, call: Call| send(event, None, call);
+    let subscription = if subscriber == Subscriber::Failures {
+        let report = move |failed: FailedEvent<Model>| {
+            send(
+                failed.event().clone(),
+                Some(Failure::of(&failed)),
+                Call::new(1),
+            )
+        };
+        Subscription::typed(subscriber.name(), report)
+    } else if subscriber == Subscriber::Search && Mode::of(relay) != Mode::Inline {
         let handle_all = move |events: Vec<Model>| async move {
             let call = Call::new(events.len());
             for event in events {
@@ -161,6 +176,11 @@ fn subscription(subscriber: Subscriber, relay: u32, port: u16) -> Subscription {
             .rate_limit(500, Duration::from_secs(1))
             .burst(20),
         Subscriber::Archive => subscription.start_at(Start::Retained),
+        Subscriber::Billing => subscription
+            .max_in_flight(30)
+            .max_delivery_attempts(2)
+            .dead_letter_policy(DeadLetterPolicy::Skip),
+        Subscriber::Failures => subscription.failures_of([Subscriber::Billing.name()]),
     }
 }
 
@@ -182,12 +202,18 @@ impl Call {
 
 async fn deliver(
     event: Model,
+    failure: Option<Failure>,
     call: Call,
     subscriber: Option<Subscriber>,
     route: Route,
     relay: u32,
     port: u16,
 ) -> Result<(), DeliveryError> {
+    let (lease_token, lease_until) = match (event.lease_token, event.lease_until) {
+        (Some(token), Some(until)) => (token, until.into()),
+        _ if failure.is_some() => (Uuid::nil(), SystemTime::UNIX_EPOCH),
+        _ => panic!("a claimed event has a lease"),
+    };
     let mut sent = Sent {
         relay,
         subscriber,
@@ -196,14 +222,12 @@ async fn deliver(
         at: SystemTime::now(),
         duration: Duration::ZERO,
         call_size: call.size,
-        lease_until: event
-            .lease_until
-            .expect("a claimed event has a lease")
-            .into(),
+        lease_until,
         sequence: event.sequence,
         id: event.id,
         key: event.ordering_key,
-        lease_token: event.lease_token.expect("a claimed event has a lease"),
+        lease_token,
+        failure,
     };
     let duration = handlers::duration(sent.id, sent.key.as_deref());
     if !duration.is_zero() {
@@ -230,6 +254,7 @@ async fn deliver(
         .map_err(DeliveryError::failed)?;
     match answer.as_str() {
         ACCEPTED => Ok(()),
+        DECLINED => Err(DeliveryError::failed("declined").permanent()),
         THROTTLED => Err(DeliveryError::throttled("over quota", QUOTA_PERIOD)),
         UNAVAILABLE => Err(DeliveryError::unavailable("over quota").retry_after(QUOTA_PERIOD)),
         other => Err(DeliveryError::failed(format!(

@@ -15,13 +15,16 @@ use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
+use crate::routes::PAYMENT_TOPIC;
+
 /// How long events are kept after their dispatch. Other topics are kept forever.
 ///
 /// With zero, an event stays only because a subscription needs it. The longer period leaves events
 /// for the subscription that is added halfway, and bounds their number in a long campaign.
-const RETENTIONS: [(&str, Duration); 3] = [
+const RETENTIONS: [(&str, Duration); 4] = [
     ("shop.order", Duration::ZERO),
     ("shop.mail", Duration::ZERO),
+    (PAYMENT_TOPIC, Duration::ZERO),
     ("shop.account.*", Duration::from_secs(30)),
 ];
 

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) const HANGING_TOPIC: &str = "shop.export";
 pub(crate) const THROTTLING_TOPIC: &str = "shop.sms";
+pub(crate) const PAYMENT_TOPIC: &str = "shop.payment";
 
 /// The throttling receiver accepts this many calls per [`QUOTA_PERIOD`].
 pub(crate) const QUOTA: u32 = 5;
@@ -17,6 +18,8 @@ pub(crate) enum Route {
     Default,
     Hanging,
     Throttling,
+    /// Creates dead letters. Only a subscription uses it.
+    Declining,
 }
 
 impl Route {
@@ -37,6 +40,8 @@ pub(crate) enum Answer {
     /// The receiver has the event, but does not respond.
     AcceptedInSilence,
     Refused,
+    /// A permanent error.
+    Declined,
     /// The call exceeds the quota. The relay should defer this event only.
     Throttled,
     /// The call exceeds the quota. The relay should pause the whole receiver.
@@ -45,7 +50,7 @@ pub(crate) enum Answer {
     None,
 }
 
-/// Chooses the answers of all three receivers until they recover.
+/// Chooses the answers of all receivers until they recover.
 #[derive(Debug, Default)]
 pub(crate) struct Misbehaviour {
     hanging_calls: u32,
@@ -66,6 +71,11 @@ impl Misbehaviour {
             },
             Route::Hanging => self.hang(),
             Route::Throttling => self.throttle(),
+            Route::Declining => match rand::random_range(0..10) {
+                0..3 => Answer::Declined,
+                3..9 => Answer::None,
+                _ => Answer::Accepted,
+            },
         }
     }
 

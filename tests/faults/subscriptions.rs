@@ -1,4 +1,4 @@
-//! The steps that only a campaign with subscriptions has: adding the fourth, and checking each.
+//! The steps that only a campaign with subscriptions has: adding the archive, and checking each.
 
 use std::collections::HashSet;
 
@@ -41,7 +41,7 @@ impl<T: Topology> Campaign<T> {
     /// Requires enough events for each subscription and for the cleanup.
     pub(crate) async fn subscription_requirements(&self) -> Vec<Requirement> {
         let events = read_events(&self.t.db, self.consumers).await;
-        let mut requirements = Vec::from(Subscriber::INITIAL.map(|subscriber| {
+        let mut requirements = Vec::from(Subscriber::ORDERED.map(|subscriber| {
             let wanted = events.iter().filter(|one| subscriber.matches(&one.topic));
             let what = format!("events of {subscriber:?}");
             Requirement::new(what, wanted.count(), MIN_EVENTS)
@@ -65,6 +65,7 @@ impl<T: Topology> Campaign<T> {
             Requirement::new("new events of Archive", new, MIN_EVENTS),
             Requirement::new("events deleted", deleted, MIN_EVENTS),
         ]);
+        requirements.extend(self.failure_requirements().await);
         requirements
     }
 
@@ -76,7 +77,7 @@ impl<T: Topology> Campaign<T> {
 
     /// Compares each subscription's deliveries with the committed `events` of its topics.
     pub(crate) async fn check_subscriptions(&self, events: &[Event]) {
-        for subscriber in Subscriber::INITIAL {
+        for subscriber in Subscriber::ORDERED {
             let is_wanted = |event: &Event| subscriber.matches(&event.topic);
             self.check_subscription(subscriber, events, is_wanted).await;
         }
@@ -92,6 +93,8 @@ impl<T: Topology> Campaign<T> {
         let retained = wanted.partition_point(|event| event.sequence <= addition.last_sequence);
         let what = "retained events of Archive";
         self.require(&Requirement::new(what, retained, MIN_EVENTS));
+
+        self.check_failure_events(events).await;
     }
 
     /// Checks that the subscription has received exactly the wanted events, and returns those.
@@ -108,7 +111,7 @@ impl<T: Topology> Campaign<T> {
         wanted
     }
 
-    fn deliveries_to(&self, subscriber: Subscriber) -> Vec<Delivery> {
+    pub(crate) fn deliveries_to(&self, subscriber: Subscriber) -> Vec<Delivery> {
         let mut deliveries = self.receiver.deliveries();
         deliveries.retain(|delivery| delivery.sent.subscriber == Some(subscriber));
         deliveries
@@ -116,7 +119,7 @@ impl<T: Topology> Campaign<T> {
 }
 
 /// Returns the ids of the events that the receiver accepted.
-fn accepted(deliveries: &[Delivery]) -> HashSet<Uuid> {
+pub(crate) fn accepted(deliveries: &[Delivery]) -> HashSet<Uuid> {
     let accepted = deliveries.iter().filter(|delivery| delivery.is_accepted());
     accepted.map(|delivery| delivery.sent.id).collect()
 }

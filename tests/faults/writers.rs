@@ -24,7 +24,7 @@ use tokio::task::JoinHandle;
 use uuid::Uuid;
 
 use crate::backlog::Backlog;
-use crate::routes::{HANGING_TOPIC, QUOTA, THROTTLING_TOPIC};
+use crate::routes::{HANGING_TOPIC, PAYMENT_TOPIC, QUOTA, THROTTLING_TOPIC};
 
 pub struct Profile;
 
@@ -312,8 +312,11 @@ async fn begin_and_write(
     } else {
         "shop.mail"
     };
-    let step = OutboxMessage::new(topic, &"")?.ordering_key(format!("{JOB_PREFIX}{job}"));
-    ids.push(outbox::enqueue(&transaction, step).await?.event.id);
+    let payment = rng.random_ratio(1, 10).then_some(PAYMENT_TOPIC);
+    for topic in payment.into_iter().chain([topic]) {
+        let step = OutboxMessage::new(topic, &"")?.ordering_key(format!("{JOB_PREFIX}{job}"));
+        ids.push(outbox::enqueue(&transaction, step).await?.event.id);
+    }
     let keyless = OutboxMessage::new(any_topic(rng, "shop.mail"), &"")?;
     ids.push(outbox::enqueue(&transaction, keyless).await?.event.id);
     if has_burst {

@@ -19,6 +19,9 @@ use std::ops::Range;
 
 use hare_seaorm_tests::{Backend, TestDb};
 
+/// A run of this many programs must meet the [requirements](Run::require) of its test.
+const COVERAGE_PROGRAMS: u64 = 30;
+
 /// Changes a setting for all future connections to a PostgreSQL database.
 async fn set(t: &TestDb, setting: &str) {
     let database = t.url.rsplit('/').next().expect("a database");
@@ -57,6 +60,12 @@ impl Run {
             passed: 0,
             events: 0,
         }
+    }
+
+    /// Prints how often a situation has occurred. Panics if it never has, unless the run was short.
+    fn require(&self, count: usize, what: &str) {
+        println!("{}: {count} {what}", self.on);
+        assert!(count > 0 || self.passed < COVERAGE_PROGRAMS, "no {what}");
     }
 
     /// Records that a program passed.

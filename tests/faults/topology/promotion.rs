@@ -7,6 +7,8 @@ use sea_orm::Database;
 
 use super::{POLL_INTERVAL, Replicated, on_server};
 use crate::campaign::Campaign;
+use crate::consumers::Consumers;
+use crate::failure_events::read_dead_letters;
 use crate::reckoning::read_events;
 
 /// How far the relays get ahead of a lagging replica, in sequences. A promoted PostgreSQL standby
@@ -59,6 +61,10 @@ impl Campaign<Replicated> {
         discarded.retain(|event| !survivors.contains(&event.id));
         assert!(!discarded.is_empty(), "the replica did not lag");
         self.discarded.extend(discarded);
+        if self.consumers == Consumers::Subscriptions {
+            self.before_failovers
+                .extend(read_dead_letters(&old_db).await);
+        }
         self.tally.failovers += 1;
     }
 

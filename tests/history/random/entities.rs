@@ -76,7 +76,7 @@ pub mod tag {
 
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "random_tag")]
-    #[hare(capture(app = "random", payload = "before_and_after", history))]
+    #[hare(capture(app = "random", payload = "before_and_after", history, ignore(views)))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub code: String,
@@ -84,6 +84,7 @@ pub mod tag {
         pub other_ref: Option<i32>,
         pub tag_ref: Option<String>,
         pub pos: i32,
+        pub views: i32,
         pub big: Option<i64>,
         pub wide: Option<f64>,
         pub note: Option<String>,
@@ -110,7 +111,7 @@ pub mod link {
 
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "random_link")]
-    #[hare(capture(app = "random", payload = "before_and_after"))]
+    #[hare(capture(app = "random", payload = "before_and_after", ignore(views)))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,
@@ -120,6 +121,7 @@ pub mod link {
         pub other_ref: Option<i32>,
         pub tag_ref: Option<String>,
         pub pos: i32,
+        pub views: i32,
         pub amount: Option<BigDecimal>,
         pub zoned: Option<DateTimeWithTimeZone>,
         pub time_date: Option<TimeDate>,
@@ -187,6 +189,9 @@ fn nullable<T: Into<Value> + Nullable>(
 impl Table {
     pub const ALL: [Self; 3] = [Self::Node, Self::Tag, Self::Link];
 
+    /// The tables that have the ignored column `views`.
+    pub const WITH_VIEWS: [Self; 2] = [Self::Tag, Self::Link];
+
     pub fn name(self) -> &'static str {
         match self {
             Self::Node => "random_node",
@@ -201,6 +206,15 @@ impl Table {
             Self::Tag => "random.Tag",
             Self::Link => "random.Link",
         }
+    }
+
+    pub fn of_label(label: &str) -> Self {
+        let table = Self::ALL.into_iter().find(|table| table.label() == label);
+        table.expect("a known label")
+    }
+
+    pub fn has_views(self) -> bool {
+        Self::WITH_VIEWS.contains(&self)
     }
 
     pub fn key_columns(self) -> &'static [&'static str] {

@@ -5,6 +5,9 @@
 //! - `at(t)` equals the snapshot taken between two transactions at `t`, and never fails.
 //! - Undoing the requests in reverse order restores each snapshot exactly.
 //! - After random cleanups, `at(t)` is right, or reports that `t` is before `known_since()`.
+//! - An update of only the ignored column `views` has no event. `at` omits that column, and an undo
+//!   keeps its value.
+//! - The events of an undo, and no others, have the header `hare-undo`.
 //!
 //! `at` follows a row through key changes. For the keys involved in one, the test only requires
 //! that a returned row is in the snapshot.
@@ -44,6 +47,9 @@ pub struct Totals {
     commits: u64,
     /// Committed requests with a cascade, except those that only delete rows of the same table.
     cascades: u64,
+    /// Undone changes of a row whose `views` had changed since, for each of `Table::WITH_VIEWS`.
+    undos_after_views: [u64; 2],
+    undo_events: u64,
     deleted_events: u64,
     answers: u64,
     incomplete_answers: u64,
@@ -62,6 +68,8 @@ impl Totals {
             Some("too few commits")
         } else if self.cascades * 15 < self.programs {
             Some("too few cascades")
+        } else if self.undos_after_views.contains(&0) || self.undo_events == 0 {
+            Some("no undo followed an update of only `views`")
         } else if !has_tested_cleanups {
             Some("the cleanups tested nothing")
         } else {

@@ -1,6 +1,6 @@
 //! Runs one program and compares history and undo with snapshots of the tables.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::Utc;
 use hare_seaorm::Error;
@@ -24,7 +24,12 @@ use crate::library::in_request;
 
 pub type Failure = Box<dyn std::error::Error>;
 
-/// The contents of the tables between two transactions.
+const UNDO_HEADER: &str = "hare-undo";
+
+/// The value of the ignored column `views` in each row that has one.
+type Views = BTreeMap<Key, i32>;
+
+/// The contents of the tables between two transactions, except for `views`.
 #[derive(Clone, Default)]
 struct Snapshot {
     /// The sorted lines of `Schema::dump`.
@@ -79,6 +84,9 @@ impl<'a> Program<'a> {
         let mut requests = Vec::new();
         for number in 0..count {
             requests.push(Box::pin(self.request(number)).await?);
+            if self.random.random_bool(0.4) {
+                Box::pin(self.view()).await?;
+            }
         }
         Box::pin(self.check_histories(false)).await?;
 
@@ -94,6 +102,7 @@ impl<'a> Program<'a> {
                 self.undo(number, changes).await?;
             }
         }
+        Box::pin(self.check_headers(&requests)).await?;
         if cleans_up {
             for _ in 0..self.random.random_range(1..=2) {
                 let cleanup = Cleanup::generate(&mut self.random, self.times.len());
@@ -118,14 +127,43 @@ impl<'a> Program<'a> {
             .expect("the snapshot of the empty tables")
     }
 
-    /// Generates and runs a request, takes a snapshot, and returns the request's changes.
-    async fn request(&mut self, number: usize) -> Result<Vec<Change>, Failure> {
-        let rows = self.latest().rows.clone();
-        let generator = Generator {
+    fn generator(&mut self) -> Generator<'_> {
+        Generator {
+            rows: self.latest().rows.clone(),
             random: &mut self.random,
             schema: self.schema,
-            rows,
-        };
+        }
+    }
+
+    /// Updates only `views`. No undo reverts this, and no history may notice it.
+    async fn view(&mut self) -> Result<(), Failure> {
+        let request = self.generator().view();
+        self.log.push(format!("view: {:?}", request.writes));
+        in_request("view", Box::pin(transact(&request, self.db))).await?;
+        Ok(())
+    }
+
+    /// Checks that no view has an event, and that exactly the events of undos are marked as such.
+    async fn check_headers(&mut self, requests: &[Vec<Change>]) -> Result<(), Failure> {
+        self.log.push("check headers".to_owned());
+        let views = Box::pin(history::with_header("request", "view", self.db)).await?;
+        if !views.is_empty() {
+            return Err(format!("updates of only `views` have events: {views:?}").into());
+        }
+        let undos = Box::pin(history::with_header("request", "undo", self.db)).await?;
+        let ordinary = requests.iter().flatten().map(|change| (change, None));
+        for (change, expected) in ordinary.chain(undos.iter().map(|change| (change, Some(true)))) {
+            if change.header::<bool>(UNDO_HEADER)? != expected {
+                return Err(format!("`{UNDO_HEADER}` is not {expected:?} in {change:?}").into());
+            }
+        }
+        self.totals.undo_events += undos.len() as u64;
+        Ok(())
+    }
+
+    /// Generates and runs a request, takes a snapshot, and returns the request's changes.
+    async fn request(&mut self, number: usize) -> Result<Vec<Change>, Failure> {
+        let generator = self.generator();
         let request = if number == 0 {
             generator.first_request()
         } else {
@@ -164,10 +202,7 @@ impl<'a> Program<'a> {
     fn note_changes(&mut self, request: &Request, changes: &[Change]) {
         let mut has_cascaded = false;
         for change in changes {
-            let table = Table::ALL
-                .into_iter()
-                .find(|table| table.label() == change.model)
-                .expect("a known label");
+            let table = Table::of_label(&change.model);
             let key_in = |image: &JsonText| {
                 Key::of_image(table, &image.parse::<serde_json::Value>().unwrap())
             };
@@ -210,6 +245,9 @@ impl<'a> Program<'a> {
                 continue;
             }
             let mut found = with_table!(table, read_rows::<entity::Entity>(self.db).await)?;
+            for row in &mut found {
+                row.remove("views");
+            }
             found.sort_by_key(|row| Key::of_row(table, row));
             self.keys
                 .extend(found.iter().map(|row| Key::of_row(table, row)));
@@ -218,11 +256,59 @@ impl<'a> Program<'a> {
         Ok(Snapshot { dump, rows })
     }
 
-    /// Undoes a request and checks that the tables are exactly as they were before it.
+    async fn views(&self) -> Result<Views, DbErr> {
+        let mut views = Views::new();
+        for table in Table::WITH_VIEWS {
+            for row in with_table!(table, read_rows::<entity::Entity>(self.db).await)? {
+                views.insert(
+                    Key::of_row(table, &row),
+                    row["views"].clone().unwrap::<i32>(),
+                );
+            }
+        }
+        Ok(views)
+    }
+
+    /// Returns what an undo of `changes` must make of `views`. A row keeps its value, also if its
+    /// key changes. A restored row gets the value that it had when it was deleted.
+    fn undo_views(&mut self, mut views: Views, changes: &[Change]) -> Views {
+        for change in changes.iter().rev() {
+            let table = Table::of_label(&change.model);
+            let Some(index) = Table::WITH_VIEWS.iter().position(|other| *other == table) else {
+                continue;
+            };
+            let [before, after] = [&change.before, &change.after].map(|image| {
+                let image: serde_json::Value = image.as_ref()?.parse().unwrap();
+                let recorded = image["views"].as_i64().expect("an event has `views`");
+                Some((
+                    Key::of_image(table, &image),
+                    i32::try_from(recorded).unwrap(),
+                ))
+            });
+            let current = after.map(|(key, recorded)| {
+                let current = views.remove(&key).expect("the row exists");
+                self.totals.undos_after_views[index] += u64::from(current != recorded);
+                current
+            });
+            if let Some((key, recorded)) = before {
+                views.insert(key, current.unwrap_or(recorded));
+            }
+        }
+        views
+    }
+
+    /// Undoes a request and checks that the tables are exactly as they were before it, except for
+    /// `views`.
     async fn undo(&mut self, number: usize, changes: &[Change]) -> Result<(), Failure> {
         self.log.push(format!("undo request {number}"));
-        Box::pin(history::undo(changes, self.db)).await?;
+        let views = Box::pin(self.views()).await?;
+        let expected = self.undo_views(views, changes);
+        in_request("undo", Box::pin(history::undo(changes, self.db))).await?;
         let time = Utc::now();
+        let found = Box::pin(self.views()).await?;
+        if found != expected {
+            return Err(format!("wrong `views`\nexpected: {expected:?}\nfound: {found:?}").into());
+        }
         let (found, expected) = (self.dump().await?, self.snapshots[number].clone());
         if found != expected.dump {
             let (found, expected) = (found.join("\n"), expected.dump.join("\n"));

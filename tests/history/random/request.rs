@@ -53,6 +53,38 @@ impl Generator<'_> {
         }
     }
 
+    /// Returns a request that changes at most the ignored column `views`.
+    pub fn view(mut self) -> Request {
+        let writes = Table::WITH_VIEWS.into_iter().filter_map(|table| {
+            let mut row = self.rows[table as usize].choose(&mut *self.random)?.clone();
+            let mut set = Row::from([self.views()]);
+            let call = match self.random.random_range(0..3) {
+                0 => {
+                    set.extend(key_of(table, &row));
+                    Call::Update(set)
+                }
+                1 => {
+                    row.extend(set);
+                    Call::UpsertViews(row)
+                }
+                _ => Call::UpdateMany {
+                    set,
+                    pos: None,
+                    filter: self.filter(),
+                },
+            };
+            Some(Write { table, call })
+        });
+        Request {
+            writes: writes.collect(),
+            rolls_back: false,
+        }
+    }
+
+    fn views(&mut self) -> (&'static str, Value) {
+        ("views", self.random.random_range(0..1_000_i32).into())
+    }
+
     fn write(&mut self) -> Write {
         // Most references point to nodes, so writes to them cascade most often.
         let table = pick(
@@ -185,6 +217,9 @@ impl Generator<'_> {
                 .expect("a field");
             row.insert(field.name, pick(self.random, &field.values));
         }
+        if table.has_views() && self.random.random_bool(0.5) {
+            row.extend([self.views()]);
+        }
         for reference in &definition.references {
             if !table.key_columns().contains(&reference.columns[0]) && self.random.random_bool(0.5)
             {
@@ -206,6 +241,9 @@ impl Generator<'_> {
         ]);
         for reference in &definition.references {
             row.extend(self.reference(reference));
+        }
+        if table.has_views() {
+            row.extend([self.views()]);
         }
         for field in &definition.fields {
             row.insert(field.name, pick(self.random, &field.values));

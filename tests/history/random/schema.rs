@@ -146,6 +146,9 @@ impl Schema {
                 let not_null = if is_not_null { " NOT NULL" } else { "" };
                 parts.push(format!("{column} {sql_type}{not_null}"));
             }
+            if table.has_views() {
+                parts.push("views integer NOT NULL".to_owned());
+            }
             parts.push(format!("PRIMARY KEY ({})", table.key_columns().join(", ")));
             let deferral = if is_postgres { definition.deferral } else { "" };
             for columns in &definition.unique {
@@ -225,7 +228,7 @@ impl Schema {
         selects.join(" UNION ALL ")
     }
 
-    /// Returns the names and types of a table's columns.
+    /// Returns the names and types of a table's columns, except for `views`.
     fn columns(&self, table: Table, backend: Backend) -> Vec<(&'static str, &'static str)> {
         let (dialect, case_sensitive, case_insensitive) = match backend {
             Backend::Postgres => (0, "text", "citext"),

@@ -21,6 +21,8 @@ pub enum Call {
     InsertMany(Vec<Row>),
     /// Overwrites all other columns of a row that has the same primary key.
     Upsert(Vec<Row>),
+    /// Overwrites only `views`.
+    UpsertViews(Row),
     /// Holds the primary key and the columns to set.
     Update(Row),
     UpdateMany {
@@ -87,7 +89,7 @@ impl Write {
         self.table == table
             && match self.call {
                 Call::Insert(_) | Call::InsertMany(_) => operation == Operation::Insert,
-                Call::Upsert(_) => operation != Operation::Delete,
+                Call::Upsert(_) | Call::UpsertViews(_) => operation != Operation::Delete,
                 Call::Update(_) | Call::UpdateMany { .. } | Call::ChangeKey { .. } => {
                     operation == Operation::Update
                 }
@@ -109,6 +111,11 @@ impl Write {
                 let mut on_conflict = OnConflict::columns(key.iter().copied());
                 on_conflict.update_columns(others);
                 insert_many(table, rows, Some(on_conflict), db).await
+            }
+            Call::UpsertViews(row) => {
+                let mut on_conflict = OnConflict::columns(table.key_columns().iter().copied());
+                on_conflict.update_column("views");
+                insert_many(table, std::slice::from_ref(row), Some(on_conflict), db).await
             }
             Call::Update(row) => with_table!(
                 table,

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use hare_seaorm::history;
 use hare_seaorm_tests::TestDb;
+use sea_orm::{EntityTrait, QueryOrder};
 use serde_json::{Value as Json, json};
 
 use super::program::Program;
 use super::run::Failure;
-use super::schema::{self, Table};
+use super::schema::{self, Destination, Table};
 use super::write::Write;
 
 /// One change to one row.
@@ -16,6 +18,37 @@ struct Change {
     operation: String,
     before: Json,
     after: Json,
+}
+
+impl Change {
+    fn of_event(payload: &Json) -> Self {
+        Self {
+            operation: payload["operation"].as_str().expect("a text").to_owned(),
+            before: payload["before"].clone(),
+            after: payload["after"].clone(),
+        }
+    }
+
+    fn without(&self, columns: &[&str]) -> Self {
+        Self {
+            operation: self.operation.clone(),
+            before: without(&self.before, columns),
+            after: without(&self.after, columns),
+        }
+    }
+
+    /// Returns whether an entity that ignores `columns` has no event for this change.
+    fn is_ignored(&self, columns: &[&str]) -> bool {
+        !columns.is_empty() && without(&self.before, columns) == without(&self.after, columns)
+    }
+}
+
+fn without(image: &Json, columns: &[&str]) -> Json {
+    let mut image = image.clone();
+    if let Some(values) = image.as_object_mut() {
+        values.retain(|column, _| !columns.contains(&column.as_str()));
+    }
+    image
 }
 
 impl std::fmt::Debug for Change {
@@ -27,12 +60,49 @@ impl std::fmt::Debug for Change {
 /// Identifies a row by its table and its key after the change, or before it for a delete.
 type Row = (&'static str, String);
 
-/// Compares the events with the trigger log and with the stored rows. Returns the number of events.
-pub async fn compare(t: &TestDb, program: &Program) -> Result<usize, Failure> {
-    let logged = logged(t).await;
+pub struct Compared {
+    /// The number of events in the outbox.
+    pub events: usize,
+    /// The table of each update that changed only a column in `ignore`.
+    pub ignored: Vec<Table>,
+}
+
+/// Compares the outbox and `hare_history` with the trigger log and with the stored rows.
+pub async fn compare(t: &TestDb, program: &Program) -> Result<Compared, Failure> {
+    let (logged, stored) = (logged(t).await, schema::rows(t).await);
     let emitted = emitted(t).await?;
-    let count = emitted.len();
-    compare_rows(t, &emitted).await?;
+    let events = emitted.len();
+    for (destination, emitted) in [
+        (Destination::Outbox, emitted),
+        (Destination::History, recorded(t).await),
+    ] {
+        compare_rows(destination, &emitted, &stored)
+            .and_then(|()| compare_changes(t, program, destination, logged.clone(), emitted))
+            .map_err(|failure| format!("{destination:?}: {failure}"))?;
+    }
+    let ignored = logged.iter().filter(|(table, change)| {
+        change.before != change.after
+            && change.is_ignored(Destination::History.ignored_columns(*table))
+    });
+    let ignored = ignored.map(|(table, _)| *table).collect();
+    Ok(Compared { events, ignored })
+}
+
+/// Compares the events of `destination` with the trigger log.
+fn compare_changes(
+    t: &TestDb,
+    program: &Program,
+    destination: Destination,
+    mut logged: Vec<(Table, Change)>,
+    emitted: Vec<(Table, Change)>,
+) -> Result<(), Failure> {
+    let has_event = |(table, change): &(Table, Change)| {
+        destination.records(*table) && !change.is_ignored(destination.ignored_columns(*table))
+    };
+    if let Some(unwanted) = emitted.iter().find(|change| !has_event(change)) {
+        return Err(format!("{unwanted:?} should have no event"));
+    }
+    logged.retain(has_event);
     let (mut logged, mut emitted) = (by_row(logged), by_row(emitted));
     let rows: Vec<Row> = logged.keys().chain(emitted.keys()).cloned().collect();
     for row in rows {
@@ -48,7 +118,16 @@ pub async fn compare(t: &TestDb, program: &Program) -> Result<usize, Failure> {
         let merges = any(Write::writes_a_row_twice);
         let [logged, emitted] =
             [&mut logged, &mut emitted].map(|changes| changes.remove(&row).unwrap_or_default());
-        let [logged, emitted] = [logged, emitted].map(|changes| normalize(changes, skips, merges));
+        let ignored = destination.ignored_columns(table(row.0));
+        let [logged, emitted] = [logged, emitted].map(|mut changes| {
+            // Ignored columns also change between events, which would keep those from merging.
+            if merges {
+                changes = Vec::from_iter(changes.iter().map(|change| change.without(ignored)));
+            }
+            let mut changes = normalize(changes, skips, merges);
+            changes.retain(|change| !change.is_ignored(ignored));
+            changes
+        });
         let is_consistent = if t.backend.is_mysql_family() {
             // Foreign key actions do not fire triggers on MariaDB and MySQL, so the log may lack
             // some of the events. `compare_rows` checks those.
@@ -67,7 +146,7 @@ pub async fn compare(t: &TestDb, program: &Program) -> Result<usize, Failure> {
             ));
         }
     }
-    Ok(count)
+    Ok(())
 }
 
 fn key(table: Table, image: &Json) -> Json {
@@ -113,11 +192,7 @@ async fn emitted(t: &TestDb) -> Result<Vec<(Table, Change)>, Failure> {
     let events = t.events().await.into_iter().map(|event| {
         let part = |name: &str| event.payload[name].clone();
         let table = table(&event.topic);
-        let change = Change {
-            operation: event.operation().to_owned(),
-            before: part("before"),
-            after: part("after"),
-        };
+        let change = Change::of_event(&event.payload);
         let image = if change.after.is_null() {
             &change.before
         } else {
@@ -162,10 +237,27 @@ async fn emitted(t: &TestDb) -> Result<Vec<(Table, Change)>, Failure> {
     events.collect()
 }
 
-/// Replays the events on empty tables, and compares the result with the stored rows.
-async fn compare_rows(t: &TestDb, emitted: &[(Table, Change)]) -> Result<(), Failure> {
+/// Returns the changes in `hare_history`.
+async fn recorded(t: &TestDb) -> Vec<(Table, Change)> {
+    let select = history::Entity::find().order_by_asc(history::Column::Sequence);
+    let events = select.all(&t.db).await.expect("the history can be read");
+    let read = |event: &history::Model| {
+        let payload: Json = event.payload.parse().expect("JSON");
+        (table(&event.topic), Change::of_event(&payload))
+    };
+    events.iter().map(read).collect()
+}
+
+/// Replays the events on empty tables, and compares the result with the stored rows, apart from
+/// their ignored columns.
+fn compare_rows(
+    destination: Destination,
+    emitted: &[(Table, Change)],
+    stored_rows: &[(String, String)],
+) -> Result<(), Failure> {
     let mut rows: BTreeMap<Row, Json> = BTreeMap::new();
     for (table, change) in emitted {
+        let change = change.without(destination.ignored_columns(*table));
         let row = |image: &Json| (table.name(), key(*table, image).to_string());
         let previous = if change.before.is_null() {
             None
@@ -185,9 +277,12 @@ async fn compare_rows(t: &TestDb, emitted: &[(Table, Change)]) -> Result<(), Fai
         }
     }
     let mut stored = BTreeMap::new();
-    for (name, image) in schema::rows(t).await {
-        let (table, image) = (table(&name), image.parse().expect("JSON"));
-        stored.insert((table.name(), key(table, &image).to_string()), image);
+    for (name, image) in stored_rows {
+        let (table, image) = (table(name), image.parse().expect("JSON"));
+        if destination.records(table) {
+            let image = without(&image, destination.ignored_columns(table));
+            stored.insert((table.name(), key(table, &image).to_string()), image);
+        }
     }
     let differs = |row: &&Row| rows.get(*row) != stored.get(*row);
     match rows.keys().chain(stored.keys()).find(differs) {

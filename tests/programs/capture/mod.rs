@@ -1,6 +1,7 @@
 //! Compares each program's events with a log that triggers write. Both must have the same changes
 //! to the same rows, in the same order per row. The logged rows determine the ordering keys, and
-//! the program's steps determine which events share a transaction id.
+//! the program's steps determine which events share a transaction id. An update of only ignored
+//! columns must have no event, neither in the outbox nor in `hare_history`.
 
 mod citus;
 mod compare;
@@ -17,11 +18,13 @@ use futures_util::FutureExt;
 use hare_seaorm_tests::{TestDb, on_every_backend, transaction_ids};
 
 use crate::{Run, vacuum};
+use compare::Compared;
 use program::Program;
 use run::{Failure, Runner};
+use schema::Table;
 
-/// Runs a program on empty tables, and returns the number of events.
-async fn check(t: &TestDb, runner: &Runner<'_>, program: &Program) -> Result<usize, Failure> {
+/// Runs a program on empty tables.
+async fn check(t: &TestDb, runner: &Runner<'_>, program: &Program) -> Result<Compared, Failure> {
     schema::clear(t).await;
     let run = AssertUnwindSafe(runner.run(program)).catch_unwind();
     match tokio::time::timeout(Duration::from_secs(60), run).await {
@@ -64,16 +67,27 @@ async fn events_match_the_trigger_log(t: TestDb) {
 async fn run_programs(t: &TestDb, database: &str) {
     let runner = Runner::new(t).await;
     let mut run = Run::on(database, 30);
+    let mut ignored = Vec::new();
     for seed in transaction_ids::ordered(run.seeds.clone()) {
         transaction_ids::enable_for(seed);
         vacuum(t, seed).await;
         let program = Program::from_seed(seed);
         match check(t, &runner, &program).await {
-            Ok(events) => run.passed(events),
+            Ok(compared) => {
+                run.passed(compared.events);
+                ignored.extend(compared.ignored);
+            }
             Err(failure) => {
                 let (program, failure) = shrink(t, &runner, program, failure).await;
                 panic!("HARE_TEST_SEED={seed} on {database}\n{program}\n{failure}");
             }
         }
+    }
+    for table in Table::IGNORING_SIZE {
+        let count = ignored.iter().filter(|other| **other == table).count();
+        run.require(
+            count,
+            &format!("updates of only the ignored column of {table:?}"),
+        );
     }
 }

@@ -231,7 +231,26 @@ impl Generator {
                 });
             }
         }
+        // Later steps often find no page, because it has been deleted with its book.
+        if self.chance(0.3) {
+            let (table, call) = (Table::Page, Self::grow(Filter::All, false));
+            steps.push(Step::Write {
+                write: Write { table, call },
+                cancel_after: None,
+                uses_inner: false,
+            });
+        }
         steps
+    }
+
+    /// Returns an update of only `size`.
+    fn grow(filter: Filter, returns: bool) -> Call {
+        Call::UpdateMany {
+            set: Row(Vec::new()),
+            grow: true,
+            filter,
+            returns,
+        }
     }
 
     fn steps(&mut self, count: std::ops::RangeInclusive<usize>, depth: usize) -> Vec<Step> {
@@ -269,6 +288,9 @@ impl Generator {
         let table = self.pick(&Table::ALL);
         let returns = self.chance(0.3);
         let call = match self.random.random_range(0..20) {
+            _ if Table::IGNORING_SIZE.contains(&table) && self.chance(0.25) => {
+                Self::grow(self.filter(table), returns)
+            }
             0..9 => self.model_call(table),
             9 => Call::One(self.changed_row(table)),
             10 => Call::One(self.key(table)),

@@ -63,7 +63,7 @@ table!(book, "press_book", [
     Author,
 });
 
-table!(page, "press_page", [], {
+table!(page, "press_page", [ignore(size)], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub book_id: i32,
     #[sea_orm(primary_key, auto_increment = false)]
@@ -77,7 +77,8 @@ table!(page, "press_page", [], {
 });
 
 table!(note, "press_note", [
-    ordering_key = "press.Author:{author_id}", ordering_key_may_change
+    ordering_key = "press.Author:{author_id}", ordering_key_may_change,
+    history, ignore(size), skip_unchanged(ignore(sold))
 ], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: i32,
@@ -129,6 +130,28 @@ pub enum Table {
     Folder,
 }
 
+/// A table that receives events.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Destination {
+    Outbox,
+    History,
+}
+
+impl Destination {
+    pub fn records(self, table: Table) -> bool {
+        self == Self::Outbox || table == Table::Note
+    }
+
+    /// Returns the columns whose changes alone add no event here.
+    pub fn ignored_columns(self, table: Table) -> &'static [&'static str] {
+        match (table, self) {
+            (Table::Note, Self::Outbox) => &["size", "sold"],
+            _ if Table::IGNORING_SIZE.contains(&table) => &["size"],
+            _ => &[],
+        }
+    }
+}
+
 /// Runs code with the module of a table as `entity`.
 macro_rules! with_table {
     ($table:expr, $code:expr) => {
@@ -158,6 +181,9 @@ impl Table {
         Self::Folder,
         Self::Label,
     ];
+
+    /// The tables with `ignore(size)`.
+    pub const IGNORING_SIZE: [Self; 2] = [Self::Page, Self::Note];
 
     pub fn name(self) -> &'static str {
         with_table!(self, sea_orm::EntityName::table_name(&entity::Entity))
@@ -300,11 +326,11 @@ pub async fn rows(t: &TestDb) -> Vec<(String, String)> {
 
 /// Deletes all rows, log entries and events, and restarts the generated keys at 1.
 pub async fn clear(t: &TestDb) {
-    let tables = Table::ALL
-        .iter()
-        .rev()
-        .map(|table| table.name())
-        .chain(["shadow_log", "hare_outbox"]);
+    let tables = Table::ALL.iter().rev().map(|table| table.name()).chain([
+        "shadow_log",
+        "hare_outbox",
+        "hare_history",
+    ]);
     let deletes: String = tables
         .map(|table| format!("DELETE FROM {table};"))
         .collect();

@@ -249,6 +249,12 @@ impl Program {
             (1..=3).map(|id| random.row(id, false)).collect(),
         ))];
         first.extend(random.steps(4..=9, 0));
+        if mode == Mode::CloudEvents {
+            for _ in 0..3 {
+                let index = random.0.random_range(1..=first.len());
+                first.insert(index, Step::Write(random.ignored_write()));
+            }
+        }
         let concurrent = match random.chance(0.2) {
             true => (1..=3)
                 .map(|session| random.session(session * 100))
@@ -344,6 +350,22 @@ impl Random {
             10 => Write::Delete(self.row(id, false)),
             _ => Write::DeleteMany(id + 3),
         })
+    }
+
+    /// Generates an update or upsert of only the column that [`Mode::CloudEvents`] ignores.
+    fn ignored_write(&mut self) -> Write {
+        let id = self.0.random_range(1..=3);
+        let mut row = self.row(id, true);
+        let assigned = ("unsigned", self.value("unsigned"));
+        match self.0.random_range(0..3) {
+            0 => Write::Upsert(vec![row, self.row(id + 1, true)], vec!["unsigned"]),
+            1 => Write::UpdateMany(id, vec![assigned], false),
+            _ => {
+                row.retain(|(name, _)| ["id", "region"].contains(name));
+                row.push(assigned);
+                Write::Update(row)
+            }
+        }
     }
 
     /// Generates writes to the session's own rows, interleaved with updates of the shared row.
@@ -557,6 +579,8 @@ struct Outcome {
     /// The events of each row, in order. Those of the shared row are sorted by topic and by its
     /// counter.
     events: BTreeMap<String, Vec<Json>>,
+    /// The number of updates of only ignored columns.
+    ignored: usize,
 }
 
 struct Side {
@@ -611,9 +635,9 @@ impl Side {
             .rows("SELECT CAST(every AS text) FROM every ORDER BY id, region")
             .await;
         let events = self.t.outbox().await;
-        if let Err(failure) = oracle::compare(&self.t, program.mode, has_ids, &events).await {
-            panic!("{program}\n{runner:?}: {failure}");
-        }
+        let ignored = oracle::compare(&self.t, program.mode, has_ids, &events)
+            .await
+            .unwrap_or_else(|failure| panic!("{program}\n{runner:?}: {failure}"));
         Outcome {
             results,
             rows: rows
@@ -621,6 +645,7 @@ impl Side {
                 .map(|row| row.try_get_by_index(0).unwrap())
                 .collect(),
             events: Self::summarize(events),
+            ignored,
         }
     }
 
@@ -697,6 +722,7 @@ async fn both_strategies_produce_the_same_results_rows_and_events(t: TestDb) {
     ];
     let side = Side::new(t, &settings).await;
     let mut run = Run::on(version, 30);
+    let mut ignored = 0;
     for seed in transaction_ids::ordered(run.seeds.clone()) {
         vacuum(&side.t, seed).await;
         vacuum(&twin.t, seed).await;
@@ -709,7 +735,9 @@ async fn both_strategies_produce_the_same_results_rows_and_events(t: TestDb) {
             difference(&outcome, &expected)
         );
         run.passed(outcome.events.values().map(Vec::len).sum());
+        ignored += outcome.ignored;
     }
+    run.require(ignored, "updates of only ignored columns");
 }
 
 fn difference(outcome: &Outcome, expected: &Outcome) -> String {

@@ -118,7 +118,8 @@ pair!(
     portable_cloud,
     payload = "before_and_after",
     envelope = "cloudevents",
-    skip_unchanged(ignore(number))
+    skip_unchanged(ignore(number)),
+    ignore(unsigned)
 );
 
 /// The non-key columns.

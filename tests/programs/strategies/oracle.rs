@@ -8,15 +8,20 @@ use serde_json::{Value as Json, json};
 /// A long ordering key keeps this many characters, and ends in a hash.
 const KEPT_CHARS: usize = 190;
 
+/// `*=` compares the bytes of two rows, so it is stricter than the library. `jsonb` is less strict.
 const LOG: &str = "
     CREATE TABLE change_log (entry jsonb);
     CREATE FUNCTION log_row() RETURNS trigger LANGUAGE plpgsql AS $$
-    DECLARE r every;
+    DECLARE r every; compared every;
     BEGIN
       IF TG_OP = 'DELETE' THEN r := old; ELSE r := new; END IF;
+      compared := r; compared.number := old.number; compared.unsigned := old.unsigned;
       INSERT INTO change_log VALUES (jsonb_build_object(
         'operation', lower(TG_OP), 'transaction', txid_current(),
         'changes_flag', TG_OP = 'UPDATE' AND old.flag IS DISTINCT FROM new.flag,
+        'changes_unsigned', TG_OP = 'UPDATE' AND old.unsigned IS DISTINCT FROM new.unsigned,
+        'is_ignored', TG_OP = 'UPDATE' AND compared *= old,
+        'may_be_ignored', TG_OP = 'UPDATE' AND to_jsonb(compared) = to_jsonb(old),
         'id', r.id, 'region', r.region, 'number', r.number, 'flag', r.flag, 'uuid', r.uuid,
         'colour', r.colour, 'text', r.text));
       RETURN NULL;
@@ -31,7 +36,7 @@ pub enum Mode {
     /// Refuses to change `flag`, the column of its ordering key.
     After,
     Both,
-    /// With `skip_unchanged`, and the default ordering key.
+    /// With `skip_unchanged(ignore(number))`, `ignore(unsigned)` and the default ordering key.
     CloudEvents,
 }
 
@@ -62,15 +67,16 @@ pub async fn create(t: &TestDb) {
     t.execute(LOG).await;
 }
 
-/// Compares `events`, the whole outbox in sequence order, with the log.
+/// Compares `events`, the whole outbox in sequence order, with the log. Returns the number of
+/// updates that changed `unsigned` and rightly have no event.
 pub async fn compare(
     t: &TestDb,
     mode: Mode,
     has_ids: bool,
     events: &[outbox::Model],
-) -> Result<(), String> {
+) -> Result<usize, String> {
     let start = |key: &str| String::from_iter(key.chars().take(KEPT_CHARS));
-    let mut expected = Vec::new();
+    let (mut required, mut optional, mut ignored) = (Vec::new(), Vec::new(), 0);
     for row in t.rows("SELECT entry FROM change_log").await {
         let row: Json = row.try_get_by_index(0).unwrap();
         if mode == Mode::After && row["changes_flag"] == true {
@@ -80,7 +86,14 @@ pub async fn compare(
         }
         let pk = json!({"id": row["id"], "region": row["region"]});
         let key = start(&mode.ordering_key(&row));
-        expected.push(json!([row["transaction"], row["operation"], pk, key]));
+        let change = json!([row["transaction"], row["operation"], pk, key]);
+        if mode != Mode::CloudEvents || row["may_be_ignored"] == false {
+            required.push(change);
+        } else if row["is_ignored"] == false {
+            optional.push(change);
+        } else if row["changes_unsigned"] == true {
+            ignored += 1;
+        }
     }
     let rows = t
         .rows("SELECT written_in FROM hare_outbox ORDER BY sequence")
@@ -92,14 +105,20 @@ pub async fn compare(
         let change = payload.get("data").unwrap_or(&payload);
         let key = start(event.ordering_key.as_deref().unwrap());
         let found = json!([transaction, change["operation"], change["pk"], key]);
-        let Some(index) = expected.iter().position(|logged| *logged == found) else {
-            return Err(format!("the event {found} is not in the log: {expected:?}"));
-        };
-        expected.swap_remove(index);
+        let is_logged = [&mut required, &mut optional].into_iter().any(|changes| {
+            let index = changes.iter().position(|logged| *logged == found);
+            index.map(|index| changes.swap_remove(index)).is_some()
+        });
+        if !is_logged {
+            return Err(format!(
+                "the event {found} is not among the changes {required:?}"
+            ));
+        }
         transactions.push((event, Some(transaction)));
     }
-    if mode != Mode::CloudEvents && !expected.is_empty() {
-        return Err(format!("these changes have no event: {expected:?}"));
+    if !required.is_empty() {
+        return Err(format!("these changes have no event: {required:?}"));
     }
-    transaction_ids::check(has_ids, transactions)
+    transaction_ids::check(has_ids, transactions)?;
+    Ok(ignored)
 }

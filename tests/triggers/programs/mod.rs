@@ -1,7 +1,8 @@
 //! Random programs in which concurrent sessions mix library writes, SeaORM's builders and raw SQL.
 //! An independent trigger logs every change. Each logged change must have exactly one event, in
 //! order per row, and applying the events must reproduce the tables. The log also determines the
-//! ordering key of each event, and which events share a transaction id.
+//! ordering key of each event, and which events share a transaction id. An update of only an
+//! ignored column must have neither an event nor a copy in `hare_history`.
 //!
 //! `HARE_TEST_PROGRAMS` sets the number of programs per server, and `HARE_TEST_SEED` the seed of
 //! the first one. A seed determines the steps of the sessions, but not their interleaving.
@@ -33,6 +34,7 @@ const RESET: &str = "
     SET LOCAL session_replication_role = replica;
     DELETE FROM parcel; DELETE FROM crate; DELETE FROM depot; DELETE FROM tally;
     DELETE FROM express_parcel; DELETE FROM change_log; DELETE FROM hare_outbox;
+    DELETE FROM hare_history;
     SET LOCAL session_replication_role = origin;
     INSERT INTO depot SELECT generate_series(0, 14, 2), NULL, 0;
     INSERT INTO crate SELECT id, id / 4 * 4, 0 FROM depot;
@@ -71,6 +73,11 @@ fn required_cases(kinds: &[Kind]) -> Vec<String> {
     }
     for table in [Table::Crate, Table::ExpressParcel, Table::Tally] {
         cases.extend(ORIGINS.map(|origin| format!("write to {table:?} refused by {origin}")));
+    }
+    for table in Table::IGNORING_VIEWS {
+        for writer in ["SeaORM", "raw SQL"] {
+            cases.push(format!("ignored update of library.{table:?} by {writer}"));
+        }
     }
     cases.push("transaction id from library and trigger".to_owned());
     cases

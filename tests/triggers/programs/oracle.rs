@@ -20,6 +20,20 @@ struct Image {
     id: i32,
     parent_id: Option<i32>,
     amount: i32,
+    views: i32,
+}
+
+impl Image {
+    /// Returns the values whose changes have events.
+    fn compared(self, model: &str) -> Self {
+        let views = if ignores_views(model) { 0 } else { self.views };
+        Self { views, ..self }
+    }
+}
+
+fn ignores_views(model: &str) -> bool {
+    let mut tables = Table::IGNORING_VIEWS.iter();
+    tables.any(|table| model == format!("library.{table:?}"))
 }
 
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -54,6 +68,12 @@ impl Change {
     fn changes_parent(&self) -> bool {
         let images = self.before.zip(self.after);
         images.is_some_and(|(before, after)| before.parent_id != after.parent_id)
+    }
+
+    /// Returns whether this is an update that must have no event.
+    fn is_ignored(&self) -> bool {
+        let compared = |image: Option<Image>| Some(image?.compared(&self.model));
+        ignores_views(&self.model) && compared(self.before) == compared(self.after)
     }
 
     /// Splits a move between partitions into the delete and the insert that row triggers see.
@@ -104,6 +124,18 @@ pub async fn compare(t: &TestDb, has_ids: bool) -> Result<Vec<String>, String> {
                 "a change of the ordering key was not refused: {logged:?}"
             ));
         }
+        if logged.change.is_ignored() {
+            if logged.change.before != logged.change.after {
+                // Only the raw statements leave names unquoted.
+                let is_raw = logged.query.contains("SET views");
+                let writer = if is_raw { "raw SQL" } else { "SeaORM" };
+                cases.push(format!(
+                    "ignored update of {} by {writer}",
+                    logged.change.model
+                ));
+            }
+            continue;
+        }
         for key in logged.change.keys() {
             histories.entry(key).or_default().log.push(logged.clone());
         }
@@ -131,7 +163,10 @@ pub async fn compare(t: &TestDb, has_ids: bool) -> Result<Vec<String>, String> {
             replica.remove(&(change.model.clone(), before.id));
         }
         if let Some(after) = change.after {
-            replica.insert((change.model.clone(), after.id), after);
+            replica.insert(
+                (change.model.clone(), after.id),
+                after.compared(&change.model),
+            );
         }
         for change in change.split_move() {
             for key in change.keys() {
@@ -168,7 +203,8 @@ pub async fn compare(t: &TestDb, has_ids: bool) -> Result<Vec<String>, String> {
     let mut stored = BTreeMap::new();
     for table in Table::iter() {
         for image in read::<Image>(t, &format!("{} t", table.name())).await {
-            stored.insert((format!("library.{table:?}"), image.id), image);
+            let model = format!("library.{table:?}");
+            stored.insert((model.clone(), image.id), image.compared(&model));
         }
     }
     if replica != stored {
@@ -176,7 +212,21 @@ pub async fn compare(t: &TestDb, has_ids: bool) -> Result<Vec<String>, String> {
             "the events produce {replica:?}\nthe tables hold {stored:?}"
         ));
     }
+    compare_history(t).await?;
     Ok(cases)
+}
+
+/// Checks that `hare_history` has a copy of each parcel's event, and nothing else.
+async fn compare_history(t: &TestDb) -> Result<(), String> {
+    const DIFFERENCES: &str = "
+        (SELECT id, e.payload AS event, h.payload AS copy
+         FROM (SELECT * FROM hare_outbox WHERE topic LIKE 'library.parcel.%') e
+         FULL JOIN hare_history h USING (id)
+         WHERE e.payload::jsonb IS DISTINCT FROM h.payload::jsonb) t";
+    match read::<serde_json::Value>(t, DIFFERENCES).await.first() {
+        Some(difference) => Err(format!("the history differs from the outbox: {difference}")),
+        None => Ok(()),
+    }
 }
 
 /// Returns whether a transaction has events from both the library and a trigger.

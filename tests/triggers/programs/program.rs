@@ -5,7 +5,7 @@ use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use sea_orm::{EnumIter, Iterable};
 
-#[derive(Debug, Clone, Copy, EnumIter)]
+#[derive(Debug, Clone, Copy, PartialEq, EnumIter)]
 pub enum Table {
     Depot,
     Crate,
@@ -15,6 +15,9 @@ pub enum Table {
 }
 
 impl Table {
+    /// The tables with `ignore(views)`. Only `Parcel` has `history`.
+    pub const IGNORING_VIEWS: [Self; 2] = [Self::Crate, Self::Parcel];
+
     pub fn name(self) -> &'static str {
         match self {
             Self::Depot => "depot",
@@ -84,6 +87,13 @@ pub struct Write {
     pub other_id: i32,
     pub parent_id: Option<i32>,
     pub amount: i32,
+}
+
+impl Write {
+    /// Returns whether an update, an upsert or a `MERGE` assigns only `views`.
+    pub fn is_view(self) -> bool {
+        Table::IGNORING_VIEWS.contains(&self.table) && self.amount % 3 == 1
+    }
 }
 
 #[derive(Debug)]

@@ -1,5 +1,6 @@
 -- All tables have the same columns, so that any write can run on any of them.
-CREATE TABLE depot (id int PRIMARY KEY, parent_id int, amount int NOT NULL CHECK (amount >= 0));
+CREATE TABLE depot (id int PRIMARY KEY, parent_id int, amount int NOT NULL CHECK (amount >= 0),
+  views int NOT NULL DEFAULT 0);
 CREATE TABLE crate (LIKE depot INCLUDING ALL,
   FOREIGN KEY (parent_id) REFERENCES depot ON DELETE CASCADE ON UPDATE CASCADE);
 CREATE TABLE parcel (LIKE depot INCLUDING ALL,

@@ -4,7 +4,7 @@ use sea_orm::sea_query::{Expr, ExprTrait, OnConflict};
 use sea_orm::sqlx::postgres::PgPoolCopyExt;
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DatabaseConnection, DbBackend, DbErr, Delete, Insert,
-    QueryFilter, RuntimeErr, Set, Statement, Update,
+    NotSet, QueryFilter, RuntimeErr, Set, Statement, Update,
 };
 
 use super::program::{Kind, Orm, Raw, Table, Write};
@@ -18,6 +18,7 @@ macro_rules! writer {
             pub id: i32,
             pub parent_id: Option<i32>,
             pub amount: i32,
+            pub views: i32,
         });
 
         async fn $name(db: &impl ConnectionTrait, orm: Orm, write: Write) -> Result<u64, DbErr> {
@@ -27,13 +28,19 @@ macro_rules! writer {
                 id: Set(id),
                 parent_id: Set(write.parent_id),
                 amount: Set(write.amount),
+                views: Set(write.amount),
             });
-            let row = rows[0].clone();
+            let mut row = rows[0].clone();
+            if write.is_view() && matches!(orm, Orm::Update | Orm::GenericUpdate) {
+                (row.parent_id, row.amount) = (NotSet, NotSet);
+            }
             let range = Expr::col(Column::Id).between(write.id, write.other_id);
-            let sum = Expr::col(Column::Amount).add(write.amount);
+            let counter = if write.is_view() { Column::Views } else { Column::Amount };
+            let sum = Expr::col(counter).add(write.amount);
             let mut conflict = OnConflict::column(Column::Id);
             match orm {
                 Orm::InsertOrSkip => conflict.do_nothing(),
+                _ if write.is_view() => conflict.update_column(Column::Views),
                 _ => conflict.update_columns([Column::ParentId, Column::Amount]),
             };
             Ok(match orm {
@@ -42,7 +49,7 @@ macro_rules! writer {
                 Orm::Delete => row.delete(db).await?.rows_affected,
                 Orm::InsertMany => Entity::insert_many(rows).exec_without_returning(db).await?,
                 Orm::UpdateMany => {
-                    let update = Entity::update_many().col_expr(Column::Amount, sum);
+                    let update = Entity::update_many().col_expr(counter, sum);
                     update.filter(range).exec(db).await?.rows_affected
                 }
                 Orm::DeleteMany => {
@@ -66,7 +73,7 @@ macro_rules! writer {
                     insert.exec_without_returning(db).await?
                 }
                 Orm::BuilderUpdate => {
-                    let update = Update::many(Entity).col_expr(Column::Amount, sum);
+                    let update = Update::many(Entity).col_expr(counter, sum);
                     update.filter(range).exec(db).await?.rows_affected
                 }
                 Orm::BuilderDelete => {
@@ -78,7 +85,7 @@ macro_rules! writer {
 }
 
 // Each strategy has a table that others reference, a partitioned table, a table whose ordering key
-// may change, and one whose key may not.
+// may change, one whose key may not, and one with an ignored column.
 writer!(depots, "depot", name = "Depot");
 writer!(
     crates,
@@ -86,14 +93,17 @@ writer!(
     name = "Crate",
     strategy = "portable",
     ordering_key = "parent:{parent_id}",
-    ordering_key_may_change
+    ordering_key_may_change,
+    ignore(views)
 );
 writer!(
     parcels,
     "parcel",
     name = "Parcel",
     ordering_key = "parent:{parent_id}",
-    ordering_key_may_change
+    ordering_key_may_change,
+    ignore(views),
+    history
 );
 writer!(
     express_parcel,
@@ -151,13 +161,17 @@ impl Write {
         let table = self.table.name();
         let parent = self.parent_id.map_or("NULL".into(), |id| id.to_string());
         let range = format!("id BETWEEN {id} AND {other_id}");
+        let counter = if self.is_view() { "views" } else { "amount" };
         match raw {
             Raw::Insert => format!("INSERT INTO {table} VALUES ({id}, {parent}, {amount})"),
+            Raw::Update if self.is_view() => {
+                format!("UPDATE {table} SET views = views + 1 WHERE {range}")
+            }
             Raw::Update => format!("UPDATE {table} SET parent_id = {parent} WHERE {range}"),
             Raw::Delete => format!("DELETE FROM {table} WHERE {range}"),
             Raw::Upsert => format!(
                 "INSERT INTO {table} SELECT generate_series({id}, {other_id}), {parent}, {amount} \
-                 ON CONFLICT (id) DO UPDATE SET amount = {table}.amount + excluded.amount"
+                 ON CONFLICT (id) DO UPDATE SET {counter} = {table}.{counter} + excluded.amount"
             ),
             Raw::ShiftKeys => format!("UPDATE {table} SET id = id - 1 WHERE {range}"),
             Raw::Script => [Raw::Update, Raw::Delete, Raw::Insert, Raw::Upsert]
@@ -166,7 +180,7 @@ impl Write {
             Raw::Merge => format!(
                 "MERGE INTO {table} USING generate_series({id}, {other_id}) AS n ON id = n \
                  WHEN MATCHED AND n % 3 = 0 THEN DELETE \
-                 WHEN MATCHED THEN UPDATE SET amount = {amount} \
+                 WHEN MATCHED THEN UPDATE SET {counter} = {amount} \
                  WHEN NOT MATCHED THEN INSERT VALUES (n, {parent}, {amount})"
             ),
             Raw::Copy => format!("COPY {table} (id, amount) FROM STDIN"),
