@@ -95,6 +95,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: scripts/features
+      - run: cargo test --locked
 
   deny:
     runs-on: ubuntu-24.04

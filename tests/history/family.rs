@@ -266,7 +266,10 @@ async fn the_indexes_serve_every_search_and_accept_any_payload(t: TestDb) {
     .await;
     let is_mysql = t.backend.is_mysql_family();
     let table = if is_mysql { "TABLE " } else { "" };
-    t.execute(&format!("ANALYZE {table}hare_history")).await;
+    // SQLite keeps no statistics by default. With them, it would scan a table this small.
+    if t.backend != Backend::Sqlite {
+        t.execute(&format!("ANALYZE {table}hare_history")).await;
+    }
 
     let mut db = t.another_pool(1).await;
     let statements = Arc::new(Mutex::new(Vec::<Statement>::new()));

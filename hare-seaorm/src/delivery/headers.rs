@@ -41,7 +41,8 @@ pub(crate) type Header = (String, String);
 /// - The library's headers are always sent, and so is any header that starts with `hare-outbox-`.
 ///   The exception is the ordering key of a `WebhookDelivery`. Its own list and that of an
 ///   enclosing `Receiver` or `Subscription` each withhold the key unless they name its header.
-/// - The [cause](crate::relay::CAUSE_ID_HEADER) and its depth are sent only if they are listed.
+/// - The [cause](crate::relay::CAUSE_ID_HEADER), its depth and `hare-undo` are sent only if they
+///   are listed.
 /// - An empty list, such as `Vec::<String>::new()`, sends no other header of the event.
 /// - A second call replaces the list.
 /// - [`check`](super::OutboxDelivery::check) rejects a name that is empty, starts or ends with

@@ -282,7 +282,7 @@ fn missed_updates(entity: &AnyEntity, operand: &Operand) -> Option<String> {
     let is_compared = entity.compared_columns().any(|column| column.name == name);
     let fix = if !entity.operations.contains(Operation::Update) {
         "the entity does not capture updates: add `update` to `operations`, or select only \
-         inserts with `on_insert`"
+         inserts with `on_insert`, and without `when_changed`"
     } else if entity.ignored_columns().any(|column| column.name == name) {
         "the entity ignores the column: remove it from `ignore`, or compare another column"
     } else if entity.skips_unchanged() && !is_compared {

@@ -91,6 +91,14 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
     pub(super) fn accepts(&self, event: &M) -> Result<bool, DeliveryError> {
         match &self.filter {
             Filter::Changes(changes) => changes.accepts(event, &self.upcasts),
+            // The payload of another topic might fit the type by accident.
+            Filter::Custom(topic) if *topic != event.topic() && self.dead_letters.is_some() => {
+                Err(DeliveryError::failed(format!(
+                    "the dead letter has the topic {}, but the handler takes only `{topic}`: take \
+                     `FailedEvent<outbox::Model>`, or list fewer subscriptions in `failures_of`",
+                    quote(event.topic())
+                )))
+            }
             // A subscription that was created at run time can have any topics.
             Filter::Custom(topic) if *topic != event.topic() && !self.has_listed_topics => {
                 Err(DeliveryError::failed(format!(

@@ -119,7 +119,7 @@ impl<E: CapturedEntity> EntityChange<E> {
         &self.decoded.event
     }
 
-    /// Returns true if [`history::undo`](crate::history::undo) made this change.
+    /// Returns true if [`history::undo`](crate::history::undo()) made this change.
     ///
     /// An undo matches conditions like any other write. For example, undoing the cancellation of a
     /// paid order makes it paid again, and a handler should not ship it a second time.

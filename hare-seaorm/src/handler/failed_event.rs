@@ -37,13 +37,13 @@ use crate::store::Store;
 /// let subscription = Subscription::typed("unpaid", report).failures_of(["payments"]);
 /// ```
 ///
-/// The relay loads the dead letter before each call. If it has been retried, the handler is not
-/// called, and gets a new failure event if the retry fails too. If it has been deleted, the failure
+/// The relay loads the event before each call, and skips the call unless it is still a dead letter.
+/// A retry that fails too gets another failure event. If the event has been deleted, the failure
 /// event becomes a dead letter.
 ///
 /// Conditions, `upcast` and `default_value` apply to the dead letter. `inherit_headers` and
-/// `forward_headers` do not. If `I` cannot decode it, the attempt fails. To handle such events too,
-/// take `FailedEvent<outbox::Model>`.
+/// `forward_headers` do not. If `I` cannot decode it, or is the `ReceivedEvent` of another topic,
+/// the attempt fails. To handle such events too, take `FailedEvent<outbox::Model>`.
 #[doc(alias = "fault", alias = "dead letter handler")]
 #[derive(Clone)]
 pub struct FailedEvent<I = outbox::Model> {
@@ -123,7 +123,8 @@ pub(crate) struct DeadLetterLoader {
 impl DeadLetterLoader {
     /// Sets the outbox. Call it before delivering an event.
     pub(crate) fn attach(&self, store: &Store) {
-        self.store.get_or_init(|| store.for_any_run());
+        // On a former primary, a new dead letter would look as if it had been retried.
+        self.store.get_or_init(|| store.for_any_run().on_primary());
     }
 
     /// Returns the dead letter of `failure`, or `None` if it has been retried.
@@ -149,8 +150,8 @@ impl DeadLetterLoader {
         };
         let Some((event, _)) = found.map_err(DeliveryError::failed)? else {
             let error = format!(
-                "the dead letter with the sequence {} in the subscription {} was deleted before \
-                 its failure was handled: handle it by hand, and keep dead letters for longer",
+                "the dead letter with the sequence {} in the subscription {} no longer exists: it \
+                 was deleted, or retried and delivered; check its outcome, and handle it by hand",
                 payload.sequence,
                 quote(&payload.subscription)
             );

@@ -98,7 +98,7 @@ impl<T: Any, X: Into<Box<dyn StdError + Send + Sync>> + 'static> IntoReceipt for
 /// | [`ReceivedChange<T>`] | Those that you [list](crate::Subscription::topics) |
 /// | The outbox's model `M` | All |
 /// | A `Vec` of one of these, for [batches](crate::Subscription::batch_size) | The same |
-/// | A [`FailedEvent`] of one of these | Set by [`failures_of`](crate::Subscription::failures_of) |
+/// | A [`FailedEvent`] of one event | Set by [`failures_of`](crate::Subscription::failures_of) |
 ///
 /// This trait is sealed.
 #[diagnostic::on_unimplemented(

@@ -8,8 +8,8 @@ use std::time::Duration;
 use hare_seaorm::outbox::{self, Model};
 use hare_seaorm::relay::{CAUSE_DEPTH_HEADER, CAUSE_ID_HEADER, DeadLetterFilter};
 use hare_seaorm::{
-    CallableDelivery, EntityChange, FailedEvent, MemoryDelivery, OutboxMessage, OutboxRelay,
-    Subscription, Transaction, history,
+    CallableDelivery, CustomEvent, EntityChange, FailedEvent, MemoryDelivery, OutboxMessage,
+    OutboxRelay, ReceivedEvent, Subscription, Transaction, history,
 };
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
@@ -201,7 +201,7 @@ async fn a_retried_dead_letter_is_skipped_and_a_deleted_one_fails(t: TestDb) {
     payments.dead_letters().remove(&all).await.unwrap();
     assert_eq!(flush(&watching).await.dead_lettered, 1);
     let error = dead_letters_of(&t, "watcher").await.remove(0).last_error;
-    assert!(error.unwrap().contains("was deleted before its failure"));
+    assert!(error.unwrap().contains("no longer exists"));
     assert_eq!(calls.lock().unwrap().len(), 0);
 }
 
@@ -251,6 +251,27 @@ async fn a_change_is_decoded_and_an_erasure_leaves_no_copy(t: Notebook) {
         t.count("hare_outbox WHERE payload LIKE '%secret%'").await,
         0
     );
+}
+
+#[on_backends(sqlite)]
+async fn a_dead_letter_of_another_topic_is_not_decoded(t: TestDb) {
+    #[derive(serde::Serialize, serde::Deserialize)]
+    struct Refund(Json);
+
+    impl CustomEvent for Refund {
+        const TOPIC: &'static str = "refund";
+    }
+
+    let calls = Calls::<ReceivedEvent<Refund>>::default();
+    let watcher = Subscription::with_state("watcher", calls.clone(), record);
+    let relay = empty_relay(&t.db)
+        .subscribe(refusing("payments"))
+        .subscribe(watcher.failures_of(["payments"]).max_delivery_attempts(1));
+    write(&t, "charge", None).await;
+    flush(&relay).await;
+    assert_eq!(calls.lock().unwrap().len(), 0);
+    let error = dead_letters_of(&t, "watcher").await.remove(0).last_error;
+    assert!(error.unwrap().contains("has the topic `charge`"));
 }
 
 #[on_backends(sqlite)]

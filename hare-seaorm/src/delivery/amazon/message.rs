@@ -11,6 +11,7 @@ use crate::delivery::headers::Header;
 use crate::delivery::{DeliveryError, HeaderNames, REPLAY_ID_HEADER, deduplication_id};
 use crate::event::cause::is_cause_header;
 use crate::event::transaction::TRANSACTION_ID_HEADER;
+use crate::event::undo::UNDO_HEADER;
 use crate::outbox::OutboxEvent;
 use crate::store::write::not_before;
 
@@ -52,6 +53,7 @@ impl Message {
         // filters.
         headers.retain(|(name, _)| name != REPLAY_ID_HEADER);
         let mut optional = Vec::from_iter(ordering_key.clone());
+        optional.extend(headers.extract_if(.., |(name, _)| *name == UNDO_HEADER));
         optional.extend(headers.extract_if(.., |(name, _)| *name == TRANSACTION_ID_HEADER));
         let json_name = names.name("headers");
         let attributes = to_attributes(headers, optional, &json_name);

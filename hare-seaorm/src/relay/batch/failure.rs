@@ -97,6 +97,7 @@ impl FailedAttempt {
         if self.record.retry_after.is_some() {
             return None;
         }
+        let failure = watched.failure_of(event.sequence, event.id, &event.topic, *depth)?;
         // `max_depth` cannot end a loop through failure events, because it makes dead letters.
         let first_too_deep = options.max_depth.map_or(0, |max| max.saturating_add(1));
         if *depth > first_too_deep.max(MAX_QUIET_DEPTH) {
@@ -110,7 +111,7 @@ impl FailedAttempt {
             );
             return None;
         }
-        watched.failure_of(event.sequence, event.id, &event.topic, *depth)
+        Some(failure)
     }
 
     pub(in crate::relay) fn log(&self, store: &Store) {

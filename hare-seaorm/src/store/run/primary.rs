@@ -19,7 +19,7 @@ const MYSQL_READ_ONLY: &str = "SELECT 1 AS one FROM DUAL \
 impl Store {
     /// Returns a copy whose queries fail with [`Error::Retryable`] on a read-only server. Each
     /// query then takes a transaction and one more statement, except on SQLite.
-    pub(in crate::store) fn on_primary(&self) -> Self {
+    pub(crate) fn on_primary(&self) -> Self {
         Self {
             requires_primary: self.backend() != DbBackend::Sqlite,
             ..self.clone()
