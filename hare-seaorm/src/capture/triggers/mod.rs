@@ -80,8 +80,8 @@
 //! plain transaction. For a script with `LOCK` or `SET TRANSACTION`, the headers are sent as SQL
 //! text, which statement logs show.
 //!
-//! An [undo](crate::history::undo()) always passes its headers to the triggers, which adds two round
-//! trips to each of its writes.
+//! An [undo](crate::history::undo()) always passes its headers to the triggers, which adds two
+//! round trips to each of its writes.
 //!
 //! # Renaming a table
 //!
