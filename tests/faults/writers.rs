@@ -75,6 +75,8 @@ pub(crate) const SHARED_PREFIX: &str = "shared-";
 const SHARED_KEY_LIFE: Duration = Duration::from_millis(500);
 /// Exceeds the relays' poll interval.
 const LATE_COMMIT_DELAY: Duration = Duration::from_millis(250);
+/// Also exceeds the time to dispatch and claim an event on a busy machine.
+const VERY_LATE_COMMIT_DELAY: Duration = Duration::from_secs(1);
 
 /// A writer's record of a transaction.
 #[derive(Debug)]
@@ -271,8 +273,10 @@ async fn begin_and_write(
         let key = format!("{SHARED_PREFIX}{period}");
         let line = OutboxMessage::new("shop.mail", &"")?.ordering_key(key);
         ids.push(outbox::enqueue(&transaction, line).await?.event.id);
-        if rng.random_ratio(1, 5) {
-            tokio::time::sleep(LATE_COMMIT_DELAY).await;
+        match rng.random_range(0..10) {
+            0 | 1 => tokio::time::sleep(LATE_COMMIT_DELAY).await,
+            2 => tokio::time::sleep(VERY_LATE_COMMIT_DELAY).await,
+            _ => {}
         }
     }
     // Lock the keys in sorted order, to avoid deadlocks.
