@@ -68,6 +68,27 @@ pub fn may_refuse(backend: Backend, schema: Schema, write: &Write, what: &str) -
         .any(|(words, applies)| *applies && what.contains(words))
 }
 
+/// Returns whether one run hit the MySQL bug that stops a sorted delete at the first row that its
+/// own cascade has removed. That depends on the table's statistics, so two plain runs can differ.
+pub fn stopped_early(
+    backend: Backend,
+    schema: Schema,
+    write: &Write,
+    captured: &Outcome,
+    plain: &Outcome,
+) -> bool {
+    let is_part_of = |part: &Outcome, whole: &Outcome| {
+        matches!(
+            (&part.reply, &whole.reply),
+            (Reply::Count(fewer @ 1..), Reply::Count(all)) if fewer < all
+        ) && whole.after.keys().all(|key| part.after.contains_key(key))
+    };
+    (backend, schema) == (Backend::MySql, Schema::Trees)
+        && matches!(write.statement, Statement::Delete(_))
+        && write.clauses.has_order
+        && (is_part_of(plain, captured) || is_part_of(captured, plain))
+}
+
 pub fn same_outcome(captured: &Outcome, plain: &Outcome) -> Result<(), Failure> {
     if captured.reply.is_like(&plain.reply) && captured.after == plain.after {
         return Ok(());

@@ -172,6 +172,10 @@ impl Runner<'_> {
             let plain = self.run_step(step, Side::Plain, captured).await?;
             for ((write, captured), plain) in step.writes.iter().zip(captured).zip(&plain) {
                 self.set_context(step.caller, write, &captured.before);
+                if compare::stopped_early(self.t.backend, self.schema, write, captured, plain) {
+                    // The later writes would start from different rows.
+                    return self.check_capture(write, captured);
+                }
                 compare::same_outcome(captured, plain)?;
                 self.check_capture(write, captured)?;
                 tally.add(captured);
