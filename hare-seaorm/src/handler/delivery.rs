@@ -1,5 +1,6 @@
 //! The delivery that calls a typed handler with one event at a time.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use derive_where::derive_where;
@@ -115,16 +116,16 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
 impl<M: OutboxEvent> OutboxDelivery<M> for HandlerDelivery<M> {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
         let (event, failure) = match &self.dead_letters {
-            None => (event.clone(), None),
+            None => (Cow::Borrowed(event), None),
             Some(dead_letters) => match dead_letters.load(event).boxed().await? {
-                Some((dead_letter, failure)) => (dead_letter, Some(failure)),
+                Some((dead_letter, failure)) => (Cow::Owned(dead_letter), Some(failure)),
                 None => return Ok(Receipt::default()),
             },
         };
         if !self.accepts(&event)? {
             return Ok(Receipt::default());
         }
-        (self.call)(event, failure, Arc::clone(&self.upcasts)).await
+        (self.call)(event.into_owned(), failure, Arc::clone(&self.upcasts)).await
     }
 
     fn skips_without_sending(&self, event: &M) -> bool {

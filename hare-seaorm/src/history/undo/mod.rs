@@ -90,8 +90,8 @@ use crate::transaction::{Written, atomic};
 /// effects of a handler, such as an email or a shipment.
 ///
 /// Handlers and consumers get the undo's events like any others. For example, undoing the
-/// cancellation of an order makes it `paid` again. To let them tell the difference, every event of
-/// an undo has the header `hare-undo` with the value `true`, which [`Change::is_undo`] and
+/// cancellation of an order makes it `paid` again. To distinguish an undo from a new change, each
+/// of its events has the header `hare-undo` with the value `true`, which [`Change::is_undo`] and
 /// [`EntityChange::is_undo`](crate::EntityChange::is_undo) test. A typed handler of the entity
 /// always gets the header. For other receivers, a `forward_headers` list must name it.
 ///
