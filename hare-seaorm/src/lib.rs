@@ -168,6 +168,7 @@ pub mod delivery;
 mod error;
 mod event;
 pub mod feed;
+mod forward;
 mod handler;
 pub mod history;
 pub mod inbox;

@@ -23,6 +23,7 @@ use tokio::sync::oneshot;
 use tracing::Instrument;
 
 use super::attribution;
+use super::erased_output::{ErasedFuture, erase_output, restore_output};
 use super::reservation::{ReservationGuard, Reserve};
 use super::rollback::{log_rollback_failure, reopen_on_sqlite};
 use crate::context::inherit_context;
@@ -35,27 +36,28 @@ use crate::context::inherit_context;
 ///
 /// # Cancel safety
 /// If cancelled, `work` still runs to completion and its result is dropped.
-pub(crate) async fn run_to_completion<T, F>(work: F) -> Result<T, DbErr>
-where
-    F: Future<Output = Result<T, DbErr>> + Send + 'static,
-    T: Send + 'static,
-{
-    let (sender, receiver) = oneshot::channel();
-    // Return the result through a channel, so that the spawned future always has the type
-    // `BoxFuture<()>`. tokio's task code is then compiled once, not once per `F` and `T`. Sending
-    // fails only if the caller was cancelled.
-    spawn_and_join(Box::pin(async move { drop(sender.send(work.await)) })).await?;
-    receiver
-        .await
-        .unwrap_or_else(|_| Err(runtime_shutdown_error()))
+pub(crate) fn run_to_completion<T: Send + 'static>(
+    work: impl Future<Output = Result<T, DbErr>> + Send + 'static,
+) -> impl Future<Output = Result<T, DbErr>> {
+    restore_output(run_in_task(erase_output(work)))
 }
 
 /// Spawns `work` and waits for it. Resumes its panic, and fails if the runtime shuts down first.
-async fn spawn_and_join(work: BoxFuture<'static, ()>) -> Result<(), DbErr> {
-    let task = tokio::spawn(inherit_context(attribution::inherit(work)).in_current_span());
-    task.await.map_err(|error| match error.try_into_panic() {
-        Ok(panic) => std::panic::resume_unwind(panic),
-        Err(_) => runtime_shutdown_error(),
+fn run_in_task(work: ErasedFuture<'static>) -> ErasedFuture<'static> {
+    Box::pin(async {
+        // With the channel, all tasks have one type. If the caller was cancelled, sending fails,
+        // and the task drops the result under the inherited span, headers and attribution.
+        let (sender, receiver) = oneshot::channel();
+        let work: BoxFuture<'static, ()> = Box::pin(async { drop(sender.send(work.await)) });
+        let task = tokio::spawn(inherit_context(attribution::inherit(work)).in_current_span());
+        if let Err(error) = task.await
+            && let Ok(panic) = error.try_into_panic()
+        {
+            std::panic::resume_unwind(panic);
+        }
+        receiver
+            .await
+            .unwrap_or_else(|_| Err(runtime_shutdown_error()))
     })
 }
 

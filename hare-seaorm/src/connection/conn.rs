@@ -23,6 +23,7 @@ use super::server::{UNKNOWN_VERSION, postgres_version};
 use super::session::{LockedFacts, SessionGuard};
 use crate::error::Error;
 use crate::event::transaction::new_id;
+use crate::forward::forward_async;
 
 /// A borrowed connection of any type, together with its [`Kind`].
 ///
@@ -485,7 +486,6 @@ impl<C: ConnectionTrait> DynConnection for C {
     }
 }
 
-#[async_trait::async_trait]
 impl ConnectionTrait for Conn<'_> {
     fn get_database_backend(&self) -> DbBackend {
         self.backend()
@@ -496,31 +496,31 @@ impl ConnectionTrait for Conn<'_> {
     fn is_mock_connection(&self) -> bool {
         self.is_mock()
     }
-    async fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
-        self.inner.run(Sql::Raw(statement)).await
-    }
-    async fn execute_unprepared(&self, sql: &str) -> Result<ExecResult, DbErr> {
-        self.inner.run_unprepared(sql).await
-    }
-    async fn query_one_raw(&self, statement: Statement) -> Result<Option<QueryResult>, DbErr> {
-        self.inner.fetch_one(Sql::Raw(statement)).await
-    }
-    async fn query_all_raw(&self, statement: Statement) -> Result<Vec<QueryResult>, DbErr> {
-        self.inner.fetch_all(Sql::Raw(statement)).await
-    }
-    async fn execute<S: StatementBuilder>(&self, statement: &S) -> Result<ExecResult, DbErr> {
-        self.inner.run(Sql::new(statement, self)).await
-    }
-    async fn query_one<S: StatementBuilder>(
-        &self,
-        statement: &S,
-    ) -> Result<Option<QueryResult>, DbErr> {
-        self.inner.fetch_one(Sql::new(statement, self)).await
-    }
-    async fn query_all<S: StatementBuilder>(
-        &self,
-        statement: &S,
-    ) -> Result<Vec<QueryResult>, DbErr> {
-        self.inner.fetch_all(Sql::new(statement, self)).await
+    forward_async! {
+        fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
+            self.inner.run(Sql::Raw(statement))
+        }
+        fn execute_unprepared<'s>(&self, sql: &'s str) -> Result<ExecResult, DbErr> {
+            self.inner.run_unprepared(sql)
+        }
+        fn query_one_raw(&self, statement: Statement) -> Result<Option<QueryResult>, DbErr> {
+            self.inner.fetch_one(Sql::Raw(statement))
+        }
+        fn query_all_raw(&self, statement: Statement) -> Result<Vec<QueryResult>, DbErr> {
+            self.inner.fetch_all(Sql::Raw(statement))
+        }
+        fn execute<'s, S: StatementBuilder>(&self, statement: &'s S) -> Result<ExecResult, DbErr> {
+            self.inner.run(Sql::new(statement, self))
+        }
+        fn query_one<'s, S: StatementBuilder>(&self, statement: &'s S)
+            -> Result<Option<QueryResult>, DbErr>
+        {
+            self.inner.fetch_one(Sql::new(statement, self))
+        }
+        fn query_all<'s, S: StatementBuilder>(&self, statement: &'s S)
+            -> Result<Vec<QueryResult>, DbErr>
+        {
+            self.inner.fetch_all(Sql::new(statement, self))
+        }
     }
 }

@@ -13,6 +13,7 @@ mod cancellation;
 mod catalog;
 mod conn;
 mod downcast;
+mod erased_output;
 mod exclusive;
 mod extensions;
 mod identifier;
@@ -47,6 +48,7 @@ pub(crate) use catalog::CatalogScope;
 pub(crate) use conn::{CallbackConn, Conn, unknown_connection};
 pub use downcast::{ConnectionRef, register, register_wrapper};
 pub(crate) use downcast::{DataStatement, downcast_statement};
+pub(crate) use erased_output::{AnyOutput, ErasedFuture, erase_output, restore_output};
 pub(crate) use exclusive::ExclusiveConn;
 pub(crate) use extensions::{Extension, is_citus_view};
 #[cfg(feature = "macros")]

@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 use super::reference::resolve;
 
 /// A value of the JSON Schema keyword `type`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum JsonType {
     /// The schema does not restrict the type.
     Any,

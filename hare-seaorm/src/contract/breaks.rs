@@ -8,7 +8,7 @@
 //! An *alternative* is one of the choices that a schema allows, and has a single JSON type. For
 //! example, a nullable string has two alternatives.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 
@@ -97,14 +97,14 @@ struct Comparison<'d> {
     later_document: &'d Json,
     /// The pairs of alternatives that have been compared already. Skipping them keeps the
     /// comparison of a recursive type from looping forever.
-    visited: BTreeSet<VisitedPair>,
+    visited: HashSet<VisitedPair>,
     breaks: Vec<String>,
 }
 
 /// Identifies a pair of alternatives. Each is identified by its [origin](Alternative::origin),
 /// which is usually the `$ref` that led to it. An alternative without an origin is identified by
 /// its JSON text.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct VisitedPair {
     json_type: JsonType,
     earlier: String,
@@ -116,7 +116,7 @@ impl<'d> Comparison<'d> {
         Self {
             earlier_document,
             later_document,
-            visited: BTreeSet::new(),
+            visited: HashSet::new(),
             breaks: Vec::new(),
         }
     }

@@ -1,6 +1,6 @@
 //! Creates, resolves and rewrites the `$ref`s between schemas, and the ids that they point to.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashSet};
 
 use serde_json::{Map, Value as Json, json};
 
@@ -62,7 +62,7 @@ pub(super) fn percent_decode(fragment: &str) -> String {
 ///
 /// Returns JSON `null` if a reference is dangling, circular or points outside the document.
 pub(super) fn resolve<'d>(document: &'d Json, mut schema: &'d Json) -> &'d Json {
-    let mut visited = BTreeSet::new();
+    let mut visited = HashSet::new();
     while let Some(reference) = schema["$ref"].as_str() {
         if !visited.insert(reference) {
             return &Json::Null;

@@ -2,12 +2,15 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
+
 use super::delivery::HandlerDelivery;
 use super::function::{Handled, HandlerInput};
 use crate::delivery::{
     BatchCall, BatchLimits, DeliveryError, OutboxDelivery, Receipt, deliver_in_one_call,
 };
 use crate::error::ConfigError;
+use crate::forward::forward_async;
 use crate::outbox::OutboxEvent;
 
 /// Calls a handler with its last argument.
@@ -69,28 +72,37 @@ pub(crate) struct BatchDelivery<M> {
     handler: BatchHandler<M>,
 }
 
-impl<M> BatchDelivery<M> {
+impl<M: OutboxEvent> BatchDelivery<M> {
     pub(crate) fn new(single: HandlerDelivery<M>, handler: BatchHandler<M>) -> Self {
         Self {
             single: Arc::new(single),
             handler,
         }
     }
+
+    fn handle_batch<'a>(
+        &'a self,
+        events: &'a [M],
+        limits: BatchLimits,
+    ) -> BoxFuture<'a, Vec<Result<Receipt, DeliveryError>>> {
+        Box::pin(async move {
+            let call = (self.handler)(Arc::clone(&self.single));
+            deliver_in_one_call(call, events, limits).await
+        })
+    }
 }
 
-#[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for BatchDelivery<M> {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        self.single.deliver(event).await
-    }
+    forward_async! {
+        fn deliver<'e>(&self, event: &'e M) -> Result<Receipt, DeliveryError> {
+            self.single.deliver(event)
+        }
 
-    async fn deliver_batch(
-        &self,
-        events: &[M],
-        limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
-        let call = (self.handler)(Arc::clone(&self.single));
-        deliver_in_one_call(call, events, limits).await
+        fn deliver_batch<'e>(&self, events: &'e [M], limits: BatchLimits)
+            -> Vec<Result<Receipt, DeliveryError>>
+        {
+            self.handle_batch(events, limits)
+        }
     }
 
     fn keeps_key_order(&self) -> bool {

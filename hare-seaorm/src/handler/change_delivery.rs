@@ -16,6 +16,7 @@ use super::upcast::Upcasts;
 use crate::capture::CapturedEntity;
 use crate::delivery::{DeliveryError, OutboxDelivery, Receipt, call_result};
 use crate::error::ConfigError;
+use crate::forward::forward_async;
 use crate::outbox::{self, OutboxEvent};
 
 type BoxError = Box<dyn StdError + Send + Sync>;
@@ -173,10 +174,11 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
     }
 }
 
-#[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for ChangeDelivery<M> {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        self.inner.deliver(event).await
+    forward_async! {
+        fn deliver<'life1>(&self, event: &'life1 M) -> Result<Receipt, DeliveryError> {
+            self.inner.deliver(event)
+        }
     }
 
     fn skips_without_sending(&self, event: &M) -> bool {

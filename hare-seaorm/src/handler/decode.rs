@@ -5,7 +5,7 @@
 //!
 //! Invariant: no error contains a column value.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use itertools::Itertools;
 use sea_orm::sea_query::FromValueTuple;
@@ -62,7 +62,7 @@ pub(super) struct Envelope<'u> {
     sequence: i64,
     upcasts: &'u Upcasts,
     /// For each side, the values that its row cannot represent.
-    exact: BTreeMap<String, Members>,
+    exact: HashMap<String, Members>,
     /// The implied former names that an upcast has converted or removed. `changed` keeps them.
     converted: Vec<&'static str>,
 }

@@ -14,6 +14,7 @@ use super::substitutions::Substitutions;
 use super::upcast::{Upcast, Upcasts};
 use crate::delivery::{DeliveryError, OutboxDelivery, Receipt};
 use crate::error::ConfigError;
+use crate::forward::forward_async;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::quote;
 
@@ -110,22 +111,30 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
             Filter::All | Filter::Custom(_) | Filter::Received => Ok(true),
         }
     }
+
+    /// Calls the handler, unless it skips `event`.
+    fn handle<'a>(&'a self, event: &'a M) -> BoxFuture<'a, Result<Receipt, DeliveryError>> {
+        Box::pin(async move {
+            let (event, failure) = match &self.dead_letters {
+                None => (Cow::Borrowed(event), None),
+                Some(dead_letters) => match dead_letters.load(event).boxed().await? {
+                    Some((dead_letter, failure)) => (Cow::Owned(dead_letter), Some(failure)),
+                    None => return Ok(Receipt::default()),
+                },
+            };
+            if !self.accepts(&event)? {
+                return Ok(Receipt::default());
+            }
+            (self.call)(event.into_owned(), failure, Arc::clone(&self.upcasts)).await
+        })
+    }
 }
 
-#[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for HandlerDelivery<M> {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        let (event, failure) = match &self.dead_letters {
-            None => (Cow::Borrowed(event), None),
-            Some(dead_letters) => match dead_letters.load(event).boxed().await? {
-                Some((dead_letter, failure)) => (Cow::Owned(dead_letter), Some(failure)),
-                None => return Ok(Receipt::default()),
-            },
-        };
-        if !self.accepts(&event)? {
-            return Ok(Receipt::default());
+    forward_async! {
+        fn deliver<'e>(&self, event: &'e M) -> Result<Receipt, DeliveryError> {
+            self.handle(event)
         }
-        (self.call)(event.into_owned(), failure, Arc::clone(&self.upcasts)).await
     }
 
     fn skips_without_sending(&self, event: &M) -> bool {

@@ -117,14 +117,12 @@ impl SubscriptionInbox {
             inbox::was_processed_before(Conn::new(&db), &name, &event_id, created_at).await
         };
         // On MySQL, a handler needs only `INSERT` on the inbox.
-        let is_inherited = run_to_completion(lookup.boxed())
-            .await
-            .unwrap_or_else(|error| {
-                if is_denied(&error) {
-                    latch.close();
-                }
-                false
-            });
+        let is_inherited = run_to_completion(lookup).await.unwrap_or_else(|error| {
+            if is_denied(&error) {
+                latch.close();
+            }
+            false
+        });
         if is_inherited && latch.allows() {
             tracing::warn!(
                 name: "hare.inbox_inherited",

@@ -70,13 +70,17 @@ async fn plan_and_run(
 }
 
 /// Like [`capture`], but returns only the number of affected rows.
-pub(crate) async fn count(
-    conn: Conn<'_>,
+///
+/// The future is boxed, so that generic callers do not prove it `Send` again.
+pub(crate) fn count<'a>(
+    conn: Conn<'a>,
     entity: &'static AnyEntity,
     write: Write,
-) -> Result<Handled<u64>, DbErr> {
-    let handled = capture(conn, entity, write, ResultMode::Count).await?;
-    Ok(handled.map(|outcome| outcome.affected))
+) -> BoxFuture<'a, Result<Handled<u64>, DbErr>> {
+    Box::pin(async move {
+        let handled = capture(conn, entity, write, ResultMode::Count).await?;
+        Ok(handled.map(|outcome| outcome.affected))
+    })
 }
 
 /// Runs a planned write and writes its events, in a single statement if possible.

@@ -8,6 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use sea_orm::sqlx::pool::PoolConnection;
 use sea_orm::sqlx::{Sqlite, SqlitePool};
@@ -124,12 +125,13 @@ pub(super) async fn reserve(
     *state.next_attempt_at.lock() = None;
 
     let (guard, released) = oneshot::channel();
-    tokio::spawn(async move {
+    let hold = async move {
         if timeout(max_hold, released).await.is_err() {
             state.give_up(size, "the write took too long");
         }
         drop((others, lock));
-    });
+    };
+    tokio::spawn(hold.boxed());
     Ok(Some(Reservation {
         connection,
         others: guard,

@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use sea_orm::{ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, Statement};
+use sea_orm::{
+    ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, ExecResult, QueryResult, Statement,
+};
 
 use super::last_result::Effect;
-use super::request::{Request, Response, impl_connection_trait};
+use super::request::{self, Request, Response, impl_connection_trait};
 use super::{LastResultUse, Session, SessionGuard};
 use crate::connection::cancellation::finish_if_cancelled;
 use crate::connection::rollback::RollbackDetector;
@@ -26,14 +29,15 @@ impl<'a> SessionGuard<'a> {
             return state.set_rollback_only(RollbackReason::IncompleteWrite);
         };
         let (inner, lock) = (Arc::clone(self.session.inner()), Arc::clone(&self.lock));
-        runtime.spawn(async move {
+        let task = async move {
             if inner.execute_raw(statement).await.is_err() {
                 state.set_rollback_only(RollbackReason::IncompleteWrite);
             }
             // The next lock holder may commit, which fails while a clone of `inner` exists.
             drop(inner);
             drop(lock);
-        });
+        };
+        runtime.spawn(task.boxed());
     }
 
     /// Runs a statement of the application or the library.
@@ -104,7 +108,7 @@ impl<'a> SessionGuard<'a> {
     }
 }
 
-impl_connection_trait!(SessionGuard<'_>, run, SessionGuard::session);
+impl_connection_trait!(SessionGuard<'_>, SessionGuard::session);
 
 /// Sends a statement. If it fails, determines whether MySQL rolled the transaction back, and
 /// records the result in `detector`.

@@ -21,7 +21,11 @@ mod request;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use sea_orm::{ConnectionTrait, DatabaseTransaction, DbBackend, DbErr};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use sea_orm::{
+    ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, ExecResult, QueryResult, Statement,
+};
 use tokio::sync::OwnedMutexGuard;
 use uuid::Uuid;
 
@@ -321,6 +325,11 @@ impl Session {
         })
     }
 
+    /// Boxes [`lock_and_run`](Self::lock_and_run) for `impl_connection_trait!`.
+    fn run(&self, request: Request) -> BoxFuture<'_, Result<Response, DbErr>> {
+        self.lock_and_run(request).boxed()
+    }
+
     /// Locks the session and runs `request`.
     ///
     /// If a generic write is suspended, a statement that may write is added to its count of writes.
@@ -373,14 +382,15 @@ impl Drop for Session {
             Poll::Ready(_lock) => drop(inner),
             Poll::Pending => {
                 if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-                    runtime.spawn(async move {
+                    let roll_back = async move {
                         let _lock = acquire.await;
                         drop(inner);
-                    });
+                    };
+                    runtime.spawn(roll_back.boxed());
                 }
             }
         }
     }
 }
 
-impl_connection_trait!(Session, lock_and_run, std::convert::identity);
+impl_connection_trait!(Session, std::convert::identity);

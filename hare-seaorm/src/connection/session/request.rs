@@ -1,5 +1,6 @@
 //! The statement methods of `ConnectionTrait` as data, so that one function can run them all.
 
+use futures_util::future::BoxFuture;
 use sea_orm::{ConnectionTrait, DatabaseTransaction, DbErr, ExecResult, QueryResult, Statement};
 
 /// A call of one of the methods.
@@ -48,18 +49,26 @@ impl Request {
     }
 }
 
-impl Response {
-    pub(super) fn into_result(self) -> Result<ExecResult, DbErr> {
-        self.result
-            .ok_or_else(|| DbErr::Custom("internal error: a query has no result".to_owned()))
-    }
+type Running<'a, T = Response> = BoxFuture<'a, Result<T, DbErr>>;
+
+pub(super) fn exec_result(response: Running<'_>) -> Running<'_, ExecResult> {
+    let missing = || DbErr::Custom("internal error: a query has no result".to_owned());
+    Box::pin(async move { response.await?.result.ok_or_else(missing) })
 }
 
-/// Implements `ConnectionTrait` for `$connection`, whose method `$run` runs a [`Request`].
-/// `$session` converts a reference to it into a `&Session`.
+pub(super) fn optional_row(response: Running<'_>) -> Running<'_, Option<QueryResult>> {
+    Box::pin(async { Ok(response.await?.rows.pop()) })
+}
+
+pub(super) fn rows(response: Running<'_>) -> Running<'_, Vec<QueryResult>> {
+    Box::pin(async { Ok(response.await?.rows) })
+}
+
+/// Implements `ConnectionTrait` for `$connection`, whose method `run` runs a [`Request`].
+/// `$session` converts a reference to it into a `&Session`. The caller must import this module and
+/// the types in the signatures.
 macro_rules! impl_connection_trait {
-    ($connection:ty, $run:ident, $session:expr) => {
-        #[async_trait::async_trait]
+    ($connection:ty, $session:expr) => {
         impl sea_orm::ConnectionTrait for $connection {
             fn get_database_backend(&self) -> sea_orm::DbBackend {
                 sea_orm::ConnectionTrait::get_database_backend(&**$session(self).inner())
@@ -70,27 +79,21 @@ macro_rules! impl_connection_trait {
             fn is_mock_connection(&self) -> bool {
                 $session(self).pool.is_mock
             }
-            async fn execute_raw(
-                &self,
-                statement: sea_orm::Statement,
-            ) -> Result<sea_orm::ExecResult, DbErr> {
-                self.$run(Request::Execute(statement)).await?.into_result()
-            }
-            async fn execute_unprepared(&self, sql: &str) -> Result<sea_orm::ExecResult, DbErr> {
-                let request = Request::ExecuteUnprepared(sql.to_owned());
-                self.$run(request).await?.into_result()
-            }
-            async fn query_one_raw(
-                &self,
-                statement: sea_orm::Statement,
-            ) -> Result<Option<sea_orm::QueryResult>, DbErr> {
-                Ok(self.$run(Request::QueryOne(statement)).await?.rows.pop())
-            }
-            async fn query_all_raw(
-                &self,
-                statement: sea_orm::Statement,
-            ) -> Result<Vec<sea_orm::QueryResult>, DbErr> {
-                Ok(self.$run(Request::QueryAll(statement)).await?.rows)
+            $crate::forward::forward_async! {
+                fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
+                    request::exec_result(self.run(Request::Execute(statement)))
+                }
+                fn execute_unprepared<'s>(&self, sql: &'s str) -> Result<ExecResult, DbErr> {
+                    request::exec_result(self.run(Request::ExecuteUnprepared(sql.to_owned())))
+                }
+                fn query_one_raw(&self, statement: Statement)
+                    -> Result<Option<QueryResult>, DbErr>
+                {
+                    request::optional_row(self.run(Request::QueryOne(statement)))
+                }
+                fn query_all_raw(&self, statement: Statement) -> Result<Vec<QueryResult>, DbErr> {
+                    request::rows(self.run(Request::QueryAll(statement)))
+                }
             }
         }
     };

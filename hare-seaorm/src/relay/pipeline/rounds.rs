@@ -3,7 +3,7 @@
 //! A round holds the first event of each lane, or whole lanes if the delivery keeps the order of
 //! keys. A lane ends at the first event that is not delivered, and the rest of it is released.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::iter::zip;
 
 use super::sender::{BatchSender, SendResult, call};
@@ -144,7 +144,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             return results;
         }
         let destination = |event: &E::Model| self.control.destination(event.sequence());
-        let last_accepted: BTreeMap<Destination, i64> = zip(events, &results)
+        let last_accepted: HashMap<Destination, i64> = zip(events, &results)
             .filter(|(_, result)| result.is_ok())
             .map(|(event, _)| (destination(event), event.sequence()))
             .collect();

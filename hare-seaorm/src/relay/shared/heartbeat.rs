@@ -10,6 +10,7 @@ use std::sync::OnceLock;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// A renewal is due after a third of the lease, and can need a heartbeat for each round trip.
@@ -35,7 +36,7 @@ impl Heartbeat {
             let interval = (lease / BEATS_PER_LEASE).clamp(MIN_INTERVAL, MAX_INTERVAL);
             let beat = move || {
                 while dropped.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
-                    runtime.spawn(async {});
+                    runtime.spawn(async {}.boxed());
                 }
             };
             let thread = std::thread::Builder::new().name("hare-heartbeat".to_owned());

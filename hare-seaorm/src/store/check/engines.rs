@@ -2,7 +2,6 @@
 //!
 //! Tested in `tests/databases/engines.rs`.
 
-use futures_util::FutureExt;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
 use super::citus;
@@ -53,7 +52,7 @@ impl Store {
                 Ok(Vec::new())
             }
         };
-        self.run("identifying the database", query.boxed()).await
+        self.run("identifying the database", query).await
     }
 }
 

@@ -5,7 +5,6 @@
 //! tenant, hiding an outbox in `public` is intended. A hidden table is therefore reported only if
 //! it has due events and no sign of a relay. Tested in `tests/it/hidden_tables.rs`.
 
-use futures_util::FutureExt;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 
 use crate::connection::Conn;
@@ -29,7 +28,7 @@ impl Store {
     pub(crate) async fn hidden_table_warnings(&self) -> Result<Vec<String>, Error> {
         let (db, names) = (self.db().clone(), self.names.clone());
         let query = async move { warnings(Conn::new(&db), &names).await };
-        self.run("looking for hidden tables", query.boxed()).await
+        self.run("looking for hidden tables", query).await
     }
 }
 

@@ -73,6 +73,7 @@ use super::run::Store;
 use super::sql::charset::Charset;
 use super::sql::table::TableNames;
 use super::sql::{in_sequences, max_list_len, statement};
+use crate::connection::Conn;
 use crate::error::Error;
 pub(crate) use claimed::{
     Claimed, ClaimedRow, DecodedRow, EventSummary, Ownership, UnreadableEvent,
@@ -118,7 +119,7 @@ impl Store {
                 let db = self.pool();
                 let names = self.names.clone();
                 let request = request.clone();
-                let claim = async move { steps::claim(&db, &names, &request).await };
+                let claim = async move { steps::claim(&Conn::new(&db), &names, &request).await };
                 self.run(DURING, claim).await
             }
         }
@@ -134,7 +135,7 @@ impl Store {
         request.lease.holder = charset.name(&request.lease.holder);
         let names = self.names_with_floor().into_owned();
         self.in_transaction(DURING, move |transaction| {
-            Box::pin(async move { steps::claim(transaction, &names, &request).await })
+            Box::pin(async move { steps::claim(&Conn::new(transaction), &names, &request).await })
         })
         .await
     }

@@ -19,6 +19,7 @@ use super::DURING;
 use super::claimed::Claimed;
 use super::parts::Parts;
 use super::request::ClaimRequest;
+use crate::connection::Conn;
 use crate::store::queue::indexes::find_indexes;
 use crate::store::queue::waiting::DueRange;
 use crate::store::run::{all, model, sequence, with_label};
@@ -36,7 +37,7 @@ const MAX_TRIES: usize = 100;
 const MAX_PAGE_SIZE: usize = 2_048;
 
 pub(super) async fn claim(
-    db: &impl ConnectionTrait,
+    db: &Conn<'_>,
     names: &TableNames,
     request: &ClaimRequest,
 ) -> Result<Claimed, DbErr> {
@@ -54,7 +55,7 @@ pub(super) async fn claim(
 }
 
 /// Runs the steps once. Returns `None` on SQLite if a selected event changed before it was leased.
-async fn try_claim(db: &impl ConnectionTrait, parts: &Parts<'_>) -> Result<Option<Claimed>, DbErr> {
+async fn try_claim(db: &Conn<'_>, parts: &Parts<'_>) -> Result<Option<Claimed>, DbErr> {
     let names = parts.names;
     let request = parts.request;
     let is_mysql = names.backend == DbBackend::MySql;
@@ -98,7 +99,7 @@ async fn try_claim(db: &impl ConnectionTrait, parts: &Parts<'_>) -> Result<Optio
 }
 
 /// Finds the heads that the claim starts from and, on MySQL, locks them.
-async fn first_heads(db: &impl ConnectionTrait, parts: &Parts<'_>) -> Result<Vec<Head>, DbErr> {
+async fn first_heads(db: &Conn<'_>, parts: &Parts<'_>) -> Result<Vec<Head>, DbErr> {
     let scan = &parts.request.scan;
     let lock = |query| query_small_rows(db, DURING, "sequence, has_due_time, lane", query);
     if let Some(window) = scan.window {
@@ -131,10 +132,7 @@ fn searches_in_pages(parts: &Parts<'_>) -> bool {
 
 /// Returns the sequences of the first heads without a due time, in order. It reads the queue in
 /// pages, and probes the lane index once per key and page. Takes no locks.
-async fn find_heads_in_pages(
-    db: &impl ConnectionTrait,
-    parts: &Parts<'_>,
-) -> Result<Vec<i64>, DbErr> {
+async fn find_heads_in_pages(db: &Conn<'_>, parts: &Parts<'_>) -> Result<Vec<i64>, DbErr> {
     let wanted = parts.request.scan.heads;
     // Start with a small page, because the claim may start behind the blocked events.
     let mut page_size = wanted.next_power_of_two().min(MAX_PAGE_SIZE);
@@ -160,7 +158,7 @@ async fn find_heads_in_pages(
 /// On SQLite, the rows are aggregated into one JSON text, because the driver takes longer to pass a
 /// row between threads than the database takes to find it.
 async fn query_small_rows<T: FromQueryResult + DeserializeOwned>(
-    db: &impl ConnectionTrait,
+    db: &Conn<'_>,
     during: &'static str,
     columns: &str,
     mut query: Statement,
@@ -244,11 +242,7 @@ fn truncate_lanes(events: &mut Vec<Candidate>, can_claim: impl Fn(&Candidate) ->
 
 /// Selects the events of the batch from the lanes of `heads`, up to the limit. `heads` must be in
 /// sequence order.
-async fn choose(
-    db: &impl ConnectionTrait,
-    parts: &Parts<'_>,
-    heads: &[Head],
-) -> Result<Vec<Candidate>, DbErr> {
+async fn choose(db: &Conn<'_>, parts: &Parts<'_>, heads: &[Head]) -> Result<Vec<Candidate>, DbErr> {
     let request = parts.request;
     let mut chosen: Vec<Candidate> = heads
         .iter()

@@ -11,7 +11,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr};
@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::Instrument;
 
-use crate::connection::CloseOnCancel;
+use crate::connection::{AnyOutput, CloseOnCancel, ErasedFuture};
 use crate::error::is_query_canceled;
 
 /// How long a stopping relay waits for the database.
@@ -68,18 +68,18 @@ impl Deadline {
     /// Except on SQLite, an expiry adds the operation `during` to `timed_out`, and a success
     /// removes it. While the operation is in that set, it also gets a [server-side
     /// timeout](Self::server_timeout).
-    pub(super) async fn enforce<T: Send + 'static>(
+    pub(super) async fn enforce(
         &self,
         backend: DbBackend,
         during: &'static str,
-        mut work: BoxFuture<'static, Result<T, DbErr>>,
-    ) -> Result<Result<T, DbErr>, Expiry> {
+        mut work: ErasedFuture<'static>,
+    ) -> Result<Result<AnyOutput, DbErr>, Expiry> {
         if backend == DbBackend::Sqlite {
             let outcome = self.race(&mut work).await;
             if outcome.is_err() {
                 // Let `work` finish in the background. Its result is discarded, because the caller
                 // gets the `Expiry` instead.
-                tokio::spawn(work.in_current_span());
+                tokio::spawn(work.map(drop).in_current_span().boxed());
             }
             return outcome;
         }

@@ -53,7 +53,10 @@ use super::sql::floor::{Floors, QueueId};
 use super::sql::max_list_len;
 use super::sql::table::{IndexNames, TableNames};
 use crate::connection::reservation::Reserve;
-use crate::connection::{Conn, close_idle_connections, run_to_completion, session_defaults};
+use crate::connection::{
+    AnyOutput, Conn, ErasedFuture, close_idle_connections, erase_output, restore_output,
+    run_to_completion, session_defaults,
+};
 use crate::error::{Error, is_read_only, is_unknown_index};
 use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
@@ -350,8 +353,7 @@ impl Store {
         read: RowDecoder<T>,
     ) -> Result<Vec<T>, Error> {
         let rows = self.rows(during, statement).await?;
-        let decoded: Result<_, DbErr> = rows.iter().map(read).collect();
-        decoded.map_err(|error| Error::database(during, error))
+        decode(&rows, read).map_err(|error| Error::database(during, error))
     }
 
     /// Runs a statement that yields at most one row, and decodes that row.
@@ -383,23 +385,32 @@ impl Store {
     }
 
     /// Runs `work` in a READ COMMITTED transaction, which is rolled back if `work` fails.
-    pub(super) async fn in_transaction<T: Send + 'static>(
+    pub(super) fn in_transaction<T: Send + 'static>(
         &self,
         during: &'static str,
         work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>>
         + Send
         + 'static,
-    ) -> Result<T, Error> {
+    ) -> impl Future<Output = Result<T, Error>> {
+        let work: TransactionWork = Box::new(|transaction| erase_output(work(transaction)));
+        restore_output(self.erased_transaction(during, work))
+    }
+
+    fn erased_transaction(
+        &self,
+        during: &'static str,
+        work: TransactionWork,
+    ) -> ErasedFuture<'_, Error> {
         let pool = self.pool();
         let limits = Limits {
             idle: None,
             ..self.limits(during)
         };
-        self.run(during, async move {
+        let transaction = async move {
             let defaults = session_defaults(&pool.db).await;
             read_committed(&pool, defaults, limits, work).await
-        })
-        .await
+        };
+        self.run_erased(during, transaction.boxed())
     }
 
     /// Runs `work` in a separate task until `work` finishes or misses the deadline. The task
@@ -407,18 +418,25 @@ impl Store {
     ///
     /// `work` must not move its statements to another task, where the deadline could not cancel
     /// them.
-    pub(crate) async fn run<T: Send + 'static>(
+    pub(crate) fn run<T: Send + 'static>(
         &self,
         during: &'static str,
         work: impl Future<Output = Result<T, DbErr>> + Send + 'static,
-    ) -> Result<T, Error> {
+    ) -> impl Future<Output = Result<T, Error>> {
+        restore_output(self.run_erased(during, erase_output(work)))
+    }
+
+    fn run_erased(
+        &self,
+        during: &'static str,
+        work: ErasedFuture<'static>,
+    ) -> ErasedFuture<'_, Error> {
         let db = self.db.clone();
         let outbox = self.outbox;
         let deadline = self.deadline.clone();
         let pool = self.pool();
         let indexes = Arc::clone(&self.names.indexes);
-        let work = work.boxed();
-        let work = async move {
+        let work = Box::pin(async move {
             pool.reserve.before_reading(&pool.db).await?;
             let result = work.await;
             if result.as_ref().is_err_and(is_unknown_index) {
@@ -426,37 +444,36 @@ impl Store {
                 *indexes.lock() = IndexNames::default();
             }
             result
-        }
-        .boxed();
-        let task =
-            run_to_completion(
-                async move { Ok(supervise(&db, outbox, deadline, during, work).await) },
-            );
-        let value = task
-            .boxed()
-            .await
-            .map_err(|error| Error::database(during, error))??;
-        if let Some(deadline) = &self.deadline {
-            *deadline.last_round_trip.lock() = Some(RoundTrip {
-                ended_at: self.clock().monotonic(),
-                wall_time: chrono::Utc::now(),
-            });
-        }
-        Ok(value)
+        });
+        let task = async move { Ok(supervise(&db, outbox, deadline, during, work).await) };
+        Box::pin(async move {
+            let outcome = run_to_completion(task).await;
+            let value = outcome.map_err(|error| Error::database(during, error))??;
+            if let Some(deadline) = &self.deadline {
+                *deadline.last_round_trip.lock() = Some(RoundTrip {
+                    ended_at: self.clock().monotonic(),
+                    wall_time: chrono::Utc::now(),
+                });
+            }
+            Ok(value)
+        })
     }
 }
+
+/// The statements of a transaction.
+type TransactionWork = Box<dyn for<'t> FnOnce(&'t DatabaseTransaction) -> ErasedFuture<'t> + Send>;
 
 /// Runs `work` under the deadline. A missed deadline becomes an [`Error::Retryable`].
 ///
 /// Closes the pool's idle connections after a failure that suggests they are unusable: a read-only
 /// database, a timeout while acquiring a connection, or a statement timeout.
-async fn supervise<T: Send + 'static>(
+async fn supervise(
     db: &DatabaseConnection,
     outbox: &'static str,
     deadline: Option<Deadline>,
     during: &'static str,
-    work: BoxFuture<'static, Result<T, DbErr>>,
-) -> Result<T, Error> {
+    work: ErasedFuture<'static>,
+) -> Result<AnyOutput, Error> {
     let outcome = match &deadline {
         Some(deadline) => {
             deadline
@@ -520,11 +537,16 @@ pub(super) async fn all<T>(
     statement: Statement,
     read: RowDecoder<T>,
 ) -> Result<Vec<T>, DbErr> {
-    db.query_all_raw(statement)
-        .await?
-        .iter()
-        .map(read)
-        .collect()
+    decode(&db.query_all_raw(statement).await?, read)
+}
+
+fn decode<T>(rows: &[QueryResult], read: RowDecoder<T>) -> Result<Vec<T>, DbErr> {
+    // `collect` would compile some twenty more functions for each `T`.
+    let mut decoded = Vec::with_capacity(rows.len());
+    for row in rows {
+        decoded.push(read(row)?);
+    }
+    Ok(decoded)
 }
 
 /// Decodes the `sequence` column of a row.

@@ -139,11 +139,14 @@ impl Store {
         let set = Arc::clone(set);
         if self.backend() == DbBackend::Sqlite {
             let db = self.pool();
-            let steps = async move { dispatch(&db, &names, &set, options, from).await };
+            let steps = async move { dispatch(&Conn::new(&db), &names, &set, options, from).await };
             return self.run(DURING, steps).await;
         }
         let dispatching = self.in_transaction(DURING, move |transaction| {
-            Box::pin(async move { dispatch(transaction, &names, &set, options, from).await })
+            Box::pin(async move {
+                let conn = Conn::new(transaction);
+                dispatch(&conn, &names, &set, options, from).await
+            })
         });
         let dispatched = dispatching.await?;
         if let Some(dispatched) = &dispatched
@@ -211,7 +214,7 @@ impl Store {
 
 /// Runs the steps of a dispatch. Returns `None` if `set` is out of date.
 async fn dispatch(
-    db: &impl ConnectionTrait,
+    db: &Conn<'_>,
     names: &TableNames,
     set: &SubscriptionSet,
     options: DispatchOptions,
@@ -245,7 +248,7 @@ async fn dispatch(
     if is_protected {
         // The revision does not cover hidden subscriptions.
         let needs = [(Table::Subscription, Command::Select)];
-        require_rows(Conn::new(db), names, &needs).await?;
+        require_rows(*db, names, &needs).await?;
     }
     let (length, rows, unsubscribed_topics) = fan_out(&events, set);
     let recipients = rows.iter().map(|&(id, _)| id).collect();
@@ -289,7 +292,7 @@ async fn dispatch(
 /// The check can use a later snapshot. If an earlier event has been published in between, its rows
 /// are already visible.
 async fn read_front(
-    db: &impl ConnectionTrait,
+    db: &Conn<'_>,
     names: &TableNames,
     from: Option<i64>,
 ) -> Result<(Vec<QueryResult>, Vec<String>), DbErr> {
@@ -365,7 +368,7 @@ fn fan_out(events: &[FrontEvent], set: &SubscriptionSet) -> (usize, Vec<Delivery
 ///
 /// It publishes nothing and returns `None` if the subscriptions no longer have `revision`.
 async fn write(
-    db: &impl ConnectionTrait,
+    db: &Conn<'_>,
     names: &TableNames,
     events: &[FrontEvent],
     blocked_keys: HashSet<&str>,

@@ -5,8 +5,6 @@
 //! other statement goes to [`CapturingConnection::run`], and runs uncaptured if that returns
 //! [`Handled::Passthrough`].
 
-use std::pin::Pin;
-
 use futures_util::future::BoxFuture;
 use sea_orm::{
     ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, Statement, StatementBuilder,
@@ -18,6 +16,7 @@ use crate::capture::engine::uncaptured::StatementOutput;
 use crate::capture::entry::unprepared::announce;
 use crate::capture::triggers::session::RawContext;
 use crate::connection::{CallbackConn, Connection, Transaction, downcast_statement};
+use crate::forward::forward_async;
 
 type DbFuture<'a, T> = BoxFuture<'a, Result<T, DbErr>>;
 
@@ -102,29 +101,6 @@ fn query_all<'a, S: StatementBuilder>(
     })
 }
 
-/// Defines a method with the signature that `#[async_trait]` generates, which calls the function of
-/// the same name above.
-///
-/// The method itself must not contain an `async` block. Under its lifetime bounds, the compiler
-/// [does not cache](https://github.com/rust-lang/rust/issues/87012) the proof that a future is
-/// `Send`, and would repeat it for every method of every type.
-macro_rules! forward {
-    ($capturing:expr, $name:ident $(<$life:lifetime $(, $builder:ident)?>)? ($input:ty) -> $output:ty) => {
-        fn $name<'life0, $($life,)? 'async_trait, $($($builder)?)?>(
-            &'life0 self,
-            statement: $input,
-        ) -> Pin<Box<dyn Future<Output = Result<$output, DbErr>> + Send + 'async_trait>>
-        where
-            $($($builder: 'async_trait + StatementBuilder,)?)?
-            Self: 'async_trait,
-            'life0: 'async_trait,
-            $($life: 'async_trait,)?
-        {
-            $name($capturing(self), statement)
-        }
-    };
-}
-
 /// Implements `ConnectionTrait` for `$connection`. The method `$inner` returns the connection that
 /// it wraps, and the function `$capturing` converts it to a [`CapturingConnection`].
 macro_rules! impl_connection_trait {
@@ -142,13 +118,39 @@ macro_rules! impl_connection_trait {
                 self.$inner().is_mock_connection()
             }
 
-            forward!($capturing, execute_raw(Statement) -> ExecResult);
-            forward!($capturing, query_one_raw(Statement) -> Option<QueryResult>);
-            forward!($capturing, query_all_raw(Statement) -> Vec<QueryResult>);
-            forward!($capturing, execute_unprepared<'life1>(&'life1 str) -> ExecResult);
-            forward!($capturing, execute<'life1, S>(&'life1 S) -> ExecResult);
-            forward!($capturing, query_one<'life1, S>(&'life1 S) -> Option<QueryResult>);
-            forward!($capturing, query_all<'life1, S>(&'life1 S) -> Vec<QueryResult>);
+            forward_async! {
+                fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
+                    execute_raw($capturing(self), statement)
+                }
+                fn query_one_raw(&self, statement: Statement)
+                    -> Result<Option<QueryResult>, DbErr>
+                {
+                    query_one_raw($capturing(self), statement)
+                }
+                fn query_all_raw(&self, statement: Statement) -> Result<Vec<QueryResult>, DbErr> {
+                    query_all_raw($capturing(self), statement)
+                }
+                fn execute_unprepared<'life1>(&self, sql: &'life1 str)
+                    -> Result<ExecResult, DbErr>
+                {
+                    execute_unprepared($capturing(self), sql)
+                }
+                fn execute<'life1, S: StatementBuilder>(&self, statement: &'life1 S)
+                    -> Result<ExecResult, DbErr>
+                {
+                    execute($capturing(self), statement)
+                }
+                fn query_one<'life1, S: StatementBuilder>(&self, statement: &'life1 S)
+                    -> Result<Option<QueryResult>, DbErr>
+                {
+                    query_one($capturing(self), statement)
+                }
+                fn query_all<'life1, S: StatementBuilder>(&self, statement: &'life1 S)
+                    -> Result<Vec<QueryResult>, DbErr>
+                {
+                    query_all($capturing(self), statement)
+                }
+            }
         }
     };
 }

@@ -1,6 +1,6 @@
 //! The state that the individual calls of a pipeline share across batches.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::iter::from_fn;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -39,7 +39,7 @@ struct State {
     /// The highest number of a call that has ended.
     last_ended: u64,
     /// The highest number of a call that each destination has accepted.
-    last_accepted: BTreeMap<Destination, u64>,
+    last_accepted: HashMap<Destination, u64>,
 }
 
 impl CallSlots {
