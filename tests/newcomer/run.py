@@ -58,7 +58,7 @@ def packaged():
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
     for crate in (HOME / "package/package").glob("*.crate"):
-        run("tar", "-xzf", crate, "-C", folder)
+        run("tar", "-xzmf", crate, "-C", folder)  # Cargo would take old times for no change
     crates = {crate: next(folder.glob(f"{crate}-[0-9]*")) for crate in CRATES}
     # One lock file cannot hold these and the clone's crates under the same version.
     for path in crates.values():
@@ -97,14 +97,13 @@ def prepare(crates, clone, database):
         ["tokio", "--features", "full"],
     ):
         run("cargo", "add", "--quiet", *added, cwd=APPLICATIONS / "generated")
+    run("bash", "-ec", commands("new"), cwd=APPLICATIONS, HARE=str(clone))
     for kind, place, text in blocks():
         if kind == "file":
             file = APPLICATIONS / place.replace("new/", "library/", 1)
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_text(text)
-        elif place == "new":
-            run("bash", "-ec", text, cwd=APPLICATIONS, HARE=str(clone))
-        elif place not in ("git", "cli"):
+        elif place not in ("new", "git", "cli"):
             run("bash", "-ec", text, cwd=APPLICATIONS / place, HARE=str(clone), DATABASE_URL=database)
 
 
@@ -166,7 +165,9 @@ def workspace(members, crates):
     shutil.rmtree(APPLICATIONS, ignore_errors=True)
     for member in members:
         shutil.copytree(ROOT / "tests/newcomer" / member, APPLICATIONS / member)
-    shutil.copy(ROOT / "tests/databases/writing_methods.rs", APPLICATIONS / "newest/tests")
+    source = (ROOT / "tests/databases/writing_methods.rs").read_text()
+    source = source.replace("#[hare_seaorm_tests::needs_services]\n", "")
+    (APPLICATIONS / "newest/tests/writing_methods.rs").write_text(source)
     patches = "".join(f'{crate} = {{ path = "{path}" }}\n' for crate, path in crates.items())
     names = ", ".join(f'"{member}"' for member in members)
     (APPLICATIONS / "Cargo.toml").write_text(
@@ -307,7 +308,8 @@ def main():
         run("psql", "-qc", schema, postgres)
         clone = repository()
         prepare(packaged(), clone, postgres)
-        run("cargo", "build", "--workspace", cwd=APPLICATIONS, RUSTFLAGS="-D warnings")
+        # Without `--all-targets`, the tests' dependencies would rebuild the library.
+        run("cargo", "build", "--workspace", "--all-targets", cwd=APPLICATIONS, RUSTFLAGS="-D warnings")
         # Of the whole workspace, or they would be built with other features.
         run("cargo", "test", "--workspace", "--test", "*", cwd=APPLICATIONS, RUSTFLAGS="-D warnings")
         new_delivers()
