@@ -106,6 +106,8 @@ class Project:
         workspace = self.folder.parent
         profiles = "[profile." + (ROOT / "Cargo.toml").read_text().split("\n[profile.", 1)[1]
         lints = '[workspace.lints.rust]\nwarnings = "deny"\n'
+        # The project is built again after each step, and the library only once.
+        profiles += "[profile.dev.package.lending]\nincremental = true\n"
         (workspace / "Cargo.toml").write_text(f'[workspace]\nresolver = "3"\n{lints}{profiles}')
         shutil.copy(ROOT / "Cargo.lock", workspace)
         shell(script, workspace)
@@ -227,7 +229,9 @@ def follow_readme(workspace):
 
 
 def main():
-    os.environ.update(HARE=str(ROOT), CARGO_TARGET_DIR=str(TARGET), CARGO_INCREMENTAL="0")
+    os.environ.update(HARE=str(ROOT), CARGO_TARGET_DIR=str(TARGET))
+    os.environ["CARGO_PROFILE_DEV_INCREMENTAL"] = "false"
+    os.environ.pop("CARGO_INCREMENTAL", None)  # it would override the project's profile
     os.environ.pop("TEST_DATABASE_URL", None)
     if "--dependencies" in sys.argv:
         with tempfile.TemporaryDirectory() as workspace:
