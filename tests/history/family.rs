@@ -291,7 +291,8 @@ async fn the_indexes_serve_every_search_and_accept_any_payload(t: TestDb) {
         let (explain, column) = match t.backend {
             Backend::Postgres => ("EXPLAIN", "QUERY PLAN"),
             Backend::Sqlite => ("EXPLAIN QUERY PLAN", "detail"),
-            _ => ("EXPLAIN", "key"),
+            // MySQL 9.6 prints a tree by default.
+            _ => ("EXPLAIN FORMAT=TRADITIONAL", "key"),
         };
         search.sql = format!("{explain} {}", search.sql);
         let rows = t.db.query_all_raw(search).await.unwrap();
