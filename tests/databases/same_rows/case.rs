@@ -17,6 +17,9 @@ use serde_json::{Value as Json, json};
 use super::tables::{Schema, Table, lot};
 use super::write::Write;
 
+/// The text of MariaDB's error 1020, which snapshot isolation raises for a stale row.
+pub(super) const RECORD_CHANGED: &str = "Record has changed since last read";
+
 /// Rows by their table, tenant and id.
 type Rows = BTreeMap<(&'static str, i32, i32), lot::Model>;
 

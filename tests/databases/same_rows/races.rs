@@ -5,12 +5,12 @@
 //! row 1. It may also unlink row 2, so that the number of matching rows stays the same.
 
 use futures_util::FutureExt;
-use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
+use hare_seaorm_tests::database::{isolates_snapshots, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::sea_query::{Expr, ExprTrait, Query, SelectStatement};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
-use super::case::{Case, Outcome, Scope, for_each_case, for_each_case_of};
+use super::case::{Case, Outcome, RECORD_CHANGED, Scope, for_each_case, for_each_case_of};
 use super::tables::{Schema, Table};
 use super::write::Write;
 
@@ -21,9 +21,26 @@ fn links() -> SelectStatement {
     Query::select().column("lot_id").from("link").take()
 }
 
+/// The outcome of a write that raced with another session.
+#[must_use]
+struct Race(Scope, Outcome);
+
+impl Race {
+    /// Like [`Outcome::assert`], but expects snapshot isolation to abort the caller's transaction.
+    #[track_caller]
+    fn assert(&self, count: u64, values: impl IntoIterator<Item = i32>) {
+        match self {
+            Self(Scope::Transaction, outcome) if isolates_snapshots() => {
+                outcome.assert_error(RECORD_CHANGED);
+            }
+            Self(_, outcome) => outcome.assert(count, values),
+        }
+    }
+}
+
 /// Runs `write` while another session commits `change`. In a transaction, the commit follows the
 /// caller's first read. On a pool, it happens while the write waits for a lock.
-async fn race(case: Case<'_>, change: &str, write: Write) -> Outcome {
+async fn race(case: Case<'_>, change: &str, write: Write) -> Race {
     case.fill(4).await;
     case.execute(
         "CREATE TABLE IF NOT EXISTS link (lot_id integer PRIMARY KEY); \
@@ -47,7 +64,7 @@ async fn race(case: Case<'_>, change: &str, write: Write) -> Outcome {
         (&mut write).await;
         std::pin::Pin::new(&mut write).take_output().unwrap()
     };
-    case.observe(racing.boxed_local()).await
+    Race(case.scope, case.observe(racing.boxed_local()).await)
 }
 
 async fn delete_orphans(case: Case<'_>) {

@@ -1,14 +1,14 @@
 //! Writes whose locking read can select other rows than the statement does.
 
 use futures_util::FutureExt;
-use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
+use hare_seaorm_tests::database::{isolates_snapshots, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::{Backend, TestDb, numbers, on_backends, on_every_backend};
 use sea_orm::sea_query::{Expr, ExprTrait, Query};
 use sea_orm::{ActiveModelTrait, ConnectionTrait, Order, QueryFilter, Set, TransactionTrait};
 
-use super::case::{Api, Case, Scope, for_each_case, for_each_case_of};
+use super::case::{Api, Case, RECORD_CHANGED, Scope, for_each_case, for_each_case_of};
 use super::tables::{Schema, Table, lot};
 use super::write::Write;
 
@@ -156,7 +156,9 @@ async fn a_write_fails_if_a_view_shows_its_locking_read_outdated_rows(t: TestDb)
             session.execute("SELECT * FROM link").await;
             t.execute(change).await;
             let outcome = case.observe(session.finish(write).boxed_local()).await;
-            if case.api == Api::Plain {
+            if isolates_snapshots() {
+                outcome.assert_error(RECORD_CHANGED);
+            } else if case.api == Api::Plain {
                 outcome.assert(1, expected);
             } else {
                 outcome.assert_error("retry the transaction");
@@ -196,8 +198,10 @@ async fn an_insert_emits_no_event_for_a_key_that_only_its_snapshot_selects(t: Te
             let outcome = case
                 .observe(session.finish(Write::Insert(insert.into())))
                 .await;
-            // Which of these queries reads the snapshot depends on the server.
-            if outcome.rows.len() == 3 || case.api == Api::Plain {
+            if isolates_snapshots() {
+                outcome.assert_error(RECORD_CHANGED);
+            } else if outcome.rows.len() == 3 || case.api == Api::Plain {
+                // Which of these queries reads the snapshot depends on the server.
                 outcome.assert(1, [1, 2, 3]);
             } else {
                 outcome.assert_error("retry the transaction");

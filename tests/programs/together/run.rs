@@ -41,9 +41,10 @@ impl Fault {
             _ => None,
         };
         let code = driver.and_then(|driver| driver.code()).unwrap_or_default();
-        let is_lock_timeout = driver
+        // A stale row under MariaDB's snapshot isolation, or a lock timeout.
+        let is_mysql_conflict = driver
             .and_then(|driver| driver.try_downcast_ref::<MySqlDatabaseError>())
-            .is_some_and(|driver| driver.number() == 1205);
+            .is_some_and(|driver| [1020, 1205].contains(&driver.number()));
         let is_busy = code.len() < 5
             && code
                 .parse()
@@ -51,7 +52,7 @@ impl Fault {
         let is_retryable = Error::find(error).is_some_and(Error::is_retryable);
         if is_retryable
             || is_busy
-            || is_lock_timeout
+            || is_mysql_conflict
             || ["40001", "40P01", "55P03"].contains(&&*code)
         {
             return Self::Aborted(error.to_string());
