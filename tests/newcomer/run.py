@@ -58,7 +58,8 @@ def packaged():
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
     for crate in (HOME / "package/package").glob("*.crate"):
-        run("tar", "-xzmf", crate, "-C", folder)  # Cargo would take old times for no change
+        # `-m` resets the modification times, or Cargo would skip the rebuild.
+        run("tar", "-xzmf", crate, "-C", folder)
     crates = {crate: next(folder.glob(f"{crate}-[0-9]*")) for crate in CRATES}
     # One lock file cannot hold these and the clone's crates under the same version.
     for path in crates.values():
@@ -309,7 +310,8 @@ def main():
         clone = repository()
         prepare(packaged(), clone, postgres)
         # Without `--all-targets`, the tests' dependencies would rebuild the library.
-        run("cargo", "build", "--workspace", "--all-targets", cwd=APPLICATIONS, RUSTFLAGS="-D warnings")
+        build = ["cargo", "build", "--workspace", "--all-targets"]
+        run(*build, cwd=APPLICATIONS, RUSTFLAGS="-D warnings")
         # Of the whole workspace, or they would be built with other features.
         run("cargo", "test", "--workspace", "--test", "*", cwd=APPLICATIONS, RUSTFLAGS="-D warnings")
         new_delivers()

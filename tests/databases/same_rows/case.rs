@@ -17,9 +17,6 @@ use serde_json::{Value as Json, json};
 use super::tables::{Schema, Table, lot};
 use super::write::Write;
 
-/// The text of MariaDB's error 1020, which snapshot isolation raises for a stale row.
-pub(super) const RECORD_CHANGED: &str = "Record has changed since last read";
-
 /// Rows by their table, tenant and id.
 type Rows = BTreeMap<(&'static str, i32, i32), lot::Model>;
 
@@ -351,6 +348,13 @@ impl Outcome {
         let error = self.result.as_ref().unwrap_err().to_string();
         assert!(error.contains(text), "{error}");
         self.assert_no_effect();
+    }
+
+    /// Asserts that MariaDB's snapshot isolation rejected the write, with a retryable error.
+    #[track_caller]
+    pub(super) fn assert_record_changed(&self) {
+        self.assert_error("Record has changed since last read");
+        assert!(self.result.as_ref().is_err_and(hare_seaorm::is_retryable));
     }
 
     /// Like [`assert`](Self::assert), but also accepts [`Error::Unsupported`] without any effect.

@@ -10,7 +10,7 @@ use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::sea_query::{Expr, ExprTrait, Query, SelectStatement};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
-use super::case::{Case, Outcome, RECORD_CHANGED, Scope, for_each_case, for_each_case_of};
+use super::case::{Case, Outcome, Scope, for_each_case, for_each_case_of};
 use super::tables::{Schema, Table};
 use super::write::Write;
 
@@ -31,7 +31,7 @@ impl Race {
     fn assert(&self, count: u64, values: impl IntoIterator<Item = i32>) {
         match self {
             Self(Scope::Transaction, outcome) if isolates_snapshots() => {
-                outcome.assert_error(RECORD_CHANGED);
+                outcome.assert_record_changed();
             }
             Self(_, outcome) => outcome.assert(count, values),
         }

@@ -8,7 +8,7 @@ use hare_seaorm_tests::{Backend, TestDb, numbers, on_backends, on_every_backend}
 use sea_orm::sea_query::{Expr, ExprTrait, Query};
 use sea_orm::{ActiveModelTrait, ConnectionTrait, Order, QueryFilter, Set, TransactionTrait};
 
-use super::case::{Api, Case, RECORD_CHANGED, Scope, for_each_case, for_each_case_of};
+use super::case::{Api, Case, Scope, for_each_case, for_each_case_of};
 use super::tables::{Schema, Table, lot};
 use super::write::Write;
 
@@ -157,7 +157,7 @@ async fn a_write_fails_if_a_view_shows_its_locking_read_outdated_rows(t: TestDb)
             t.execute(change).await;
             let outcome = case.observe(session.finish(write).boxed_local()).await;
             if isolates_snapshots() {
-                outcome.assert_error(RECORD_CHANGED);
+                outcome.assert_record_changed();
             } else if case.api == Api::Plain {
                 outcome.assert(1, expected);
             } else {
@@ -199,7 +199,7 @@ async fn an_insert_emits_no_event_for_a_key_that_only_its_snapshot_selects(t: Te
                 .observe(session.finish(Write::Insert(insert.into())))
                 .await;
             if isolates_snapshots() {
-                outcome.assert_error(RECORD_CHANGED);
+                outcome.assert_record_changed();
             } else if outcome.rows.len() == 3 || case.api == Api::Plain {
                 // Which of these queries reads the snapshot depends on the server.
                 outcome.assert(1, [1, 2, 3]);

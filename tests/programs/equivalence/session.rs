@@ -33,7 +33,14 @@ impl Reply {
             _ => {
                 let mut variant = format!("{error:?}");
                 variant.truncate(variant.find([' ', '(']).unwrap_or(variant.len()));
-                Self::Failed(variant, Fault::of(&error))
+                let fault = match Fault::of(&error) {
+                    // MariaDB's error 1020 is the serialisation failure of snapshot isolation.
+                    Fault::Refused { text, .. } if text.starts_with("Record has changed") => {
+                        Fault::Aborted(text)
+                    }
+                    fault => fault,
+                };
+                Self::Failed(variant, fault)
             }
         }
     }

@@ -41,10 +41,9 @@ impl Fault {
             _ => None,
         };
         let code = driver.and_then(|driver| driver.code()).unwrap_or_default();
-        // A stale row under MariaDB's snapshot isolation, or a lock timeout.
-        let is_mysql_conflict = driver
+        let is_lock_timeout = driver
             .and_then(|driver| driver.try_downcast_ref::<MySqlDatabaseError>())
-            .is_some_and(|driver| [1020, 1205].contains(&driver.number()));
+            .is_some_and(|driver| driver.number() == 1205);
         let is_busy = code.len() < 5
             && code
                 .parse()
@@ -52,7 +51,7 @@ impl Fault {
         let is_retryable = Error::find(error).is_some_and(Error::is_retryable);
         if is_retryable
             || is_busy
-            || is_mysql_conflict
+            || is_lock_timeout
             || ["40001", "40P01", "55P03"].contains(&&*code)
         {
             return Self::Aborted(error.to_string());
