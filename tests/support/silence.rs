@@ -81,24 +81,33 @@ impl Silence {
         let _ = (client.set_nodelay(true), server.set_nodelay(true));
         let (mut from_client, mut to_client) = client.into_split();
         let (mut from_server, mut to_server) = server.into_split();
-        let answers = tokio::spawn(async move {
+        let answers = async {
             let _ = tokio::io::copy(&mut from_server, &mut to_client).await;
-        });
-        let (mut request, mut is_silent) = (vec![0; 256 * 1024], false);
-        while let Ok(length @ 1..) = from_client.read(&mut request).await {
-            let request = &request[..length];
-            if is_silent {
-                continue;
+        };
+        let until_silent = async {
+            let mut request = vec![0; 256 * 1024];
+            while let Ok(length @ 1..) = from_client.read(&mut request).await {
+                let request = &request[..length];
+                if number < self.silent_below.load(Ordering::SeqCst)
+                    || self.is_triggered_by(request)
+                {
+                    return true;
+                }
+                if to_server.write_all(request).await.is_err() {
+                    break;
+                }
             }
-            if number < self.silent_below.load(Ordering::SeqCst) || self.is_triggered_by(request) {
-                is_silent = true;
-                self.silenced.send_modify(|count| *count += 1);
-            } else if to_server.write_all(request).await.is_err() {
-                break;
-            }
+            false
+        };
+        let is_silent = tokio::select! {
+            () = answers => false,
+            is_silent = until_silent => is_silent,
+        };
+        if is_silent {
+            // Answers stop too, or the client would see the server end an idle transaction.
+            self.silenced.send_modify(|count| *count += 1);
+            let _ = tokio::io::copy(&mut from_client, &mut tokio::io::sink()).await;
+            self.closed.send_modify(|count| *count += 1);
         }
-        answers.abort();
-        self.closed
-            .send_modify(|count| *count += usize::from(is_silent));
     }
 }
