@@ -23,6 +23,29 @@ impl Statements {
         statements
     }
 
+    /// Like [`watch`](Self::watch). The first statement that contains `text` is followed by `sql`
+    /// in another session, before the statement's caller continues.
+    pub fn watch_and_interrupt(
+        db: &mut DatabaseConnection,
+        t: &TestDb,
+        text: &'static str,
+        sql: String,
+    ) -> Self {
+        let statements = Self::default();
+        let seen = Arc::clone(&statements.seen);
+        let (url, once) = (t.url.clone(), Once::new());
+        db.set_metric_callback(move |info| {
+            seen.lock().unwrap().push(info.statement.sql.clone());
+            if !info.statement.sql.contains(text) {
+                return;
+            }
+            // The callback is synchronous, so the other session needs a thread and a runtime.
+            let interrupt = || on_server(&url, std::slice::from_ref(&sql)).unwrap();
+            once.call_once(|| std::thread::scope(|scope| scope.spawn(interrupt).join().unwrap()));
+        });
+        statements
+    }
+
     /// A counter that can be awaited, of the statements that have ended on this pool from now on.
     pub fn count(db: &mut DatabaseConnection) -> watch::Receiver<usize> {
         let (sender, receiver) = watch::channel(0);
@@ -52,15 +75,7 @@ pub async fn pool_interrupted_by(
     sql: &'static str,
 ) -> DatabaseConnection {
     let mut db = t.another_pool(1).await;
-    let (url, once) = (t.url.clone(), Once::new());
-    db.set_metric_callback(move |info| {
-        if !info.statement.sql.contains(text) {
-            return;
-        }
-        // The callback is synchronous, so the other session needs a thread and a runtime.
-        let interrupt = || on_server(&url, &[sql.to_owned()]).unwrap();
-        once.call_once(|| std::thread::scope(|scope| scope.spawn(interrupt).join().unwrap()));
-    });
+    Statements::watch_and_interrupt(&mut db, t, text, sql.to_owned());
     db
 }
 

@@ -100,6 +100,18 @@ async fn run_cases<'t, 'f>(
 
 /// In the SQL arguments of these methods, `$table` stands for the written table.
 impl<'t> Case<'t> {
+    /// Creates `table`, and returns its case for a transaction of a [`Connection`].
+    pub(super) async fn create(t: &'t TestDb, schema: Schema, table: Table) -> Self {
+        schema.create(t, table).await;
+        Self {
+            t,
+            table,
+            api: Api::Builder,
+            scope: Scope::Transaction,
+            schema,
+        }
+    }
+
     pub(super) async fn execute(self, sql: &str) {
         self.t
             .execute(&sql.replace("$table", self.table.name()))

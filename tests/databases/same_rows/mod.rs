@@ -8,6 +8,7 @@ mod cascades;
 mod case;
 mod chunks;
 mod partial_keys;
+mod paths;
 mod policies;
 mod races;
 mod safeguards;

@@ -1,7 +1,7 @@
 //! Runs one statement through an entity's methods or through SeaORM's builders.
 
 use sea_orm::sea_query::{DeleteStatement, InsertStatement, UpdateStatement};
-use sea_orm::{ConnectionTrait, DbErr, Delete, Insert, QueryTrait, Set, Update};
+use sea_orm::{ConnectionTrait, DbErr, Delete, Insert, Order, QueryTrait, Set, Update};
 
 use super::tables::{Table, lot, lot_both, lot_portable, lot_portable_both};
 
@@ -35,6 +35,16 @@ macro_rules! exec {
 }
 
 impl Write {
+    /// Adds `ORDER BY column LIMIT limit` to an update or delete.
+    pub(super) fn first_by(mut self, column: &'static str, limit: u64) -> Self {
+        match &mut self {
+            Self::Update(update) => _ = update.order_by(column, Order::Asc).limit(limit),
+            Self::Delete(delete) => _ = delete.order_by(column, Order::Asc).limit(limit),
+            Self::Insert(_) => panic!("an insert has no limit"),
+        }
+        self
+    }
+
     /// Runs the statement with the methods of the entity of `table`.
     pub(super) async fn by_entity(
         self,
