@@ -6,9 +6,9 @@
 //! dropped. Other futures in the same task do not see it, and it never outlives the future. A task
 //! that the library spawns for a statement inherits the attribution through [`inherit`].
 //!
-//! Invariant: a statement is attributed to the library if and only if it is run by a captured write
-//! or in order to write events. Application code that the library calls during a write is wrapped
-//! in [`as_application`].
+//! Invariant: a statement is attributed to the library if and only if it is run by a captured
+//! write, or by a call that can write the library's tables in the application's transaction.
+//! Application code that the library calls during a write is wrapped in [`as_application`].
 
 use std::cell::Cell;
 use std::pin::Pin;

@@ -180,6 +180,22 @@ pub(crate) fn is_denied(error: &DbErr) -> bool {
     driver_details(error).mysql_number == Some(1142)
 }
 
+/// Returns true if the PostgreSQL role lacks a privilege on the relation `name`
+/// (`insufficient_privilege`). Only the message has the name.
+pub(crate) fn is_denied_on(error: &DbErr, name: &str) -> bool {
+    let details = driver_details(error);
+    details.postgres_code == "42501" && contains_name(details.message, name)
+}
+
+/// Returns true if `message` contains `name`, other than as a part of a longer name.
+fn contains_name(message: &str, name: &str) -> bool {
+    let continues = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
+    message.match_indices(name).any(|(start, _)| {
+        !message[..start].ends_with(continues)
+            && !message[start + name.len()..].starts_with(continues)
+    })
+}
+
 /// Returns true if a table does not exist: `undefined_table` on PostgreSQL, or error 1146 on MySQL.
 ///
 /// SQLite has no specific code for this, so its message is matched instead.

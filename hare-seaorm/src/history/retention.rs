@@ -10,7 +10,7 @@ use super::source::{check_visible, table_names};
 use crate::capture::TableName;
 #[cfg(feature = "rbac")]
 use crate::capture::{Operation, check_permission, table_ref};
-use crate::connection::Conn;
+use crate::connection::{Conn, attribution};
 use crate::error::Error;
 use crate::store::history as store;
 use crate::store::history::horizon;
@@ -35,7 +35,9 @@ const BATCH_SIZE: usize = 1_000;
 /// If cancelled, some events may already be deleted. Call it again to delete the rest.
 #[doc(alias = "retention", alias = "prune", alias = "purge")]
 pub async fn cleanup(older_than: Duration, db: &impl ConnectionTrait) -> Result<u64, Error> {
-    cleanup_on(Conn::new(db), older_than).boxed().await
+    attribution::as_library(cleanup_on(Conn::new(db), older_than))
+        .boxed()
+        .await
 }
 
 /// Implements [`cleanup`].

@@ -1,14 +1,57 @@
 //! In a `Transaction`, the session's last id and row count are right, or reading them fails.
 
+use std::time::Duration;
+
 use futures_util::TryStreamExt;
-use hare_seaorm::{Error, OutboxMessage, Transaction, outbox};
+use hare_seaorm::capture::{BoxError, CapturedChange, CapturedEntity, ChangeSink};
+use hare_seaorm::inbox::Inbox;
+use hare_seaorm::{Error, OutboxMessage, Transaction, history, outbox};
+use hare_seaorm_migration::OutboxTable;
+use hare_seaorm_tests::role::Role;
+use hare_seaorm_tests::shop::outbox::audit;
 use hare_seaorm_tests::{Backend, TestDb, on_backends};
 use sea_orm::sea_query::Expr;
 use sea_orm::{
-    ColumnTrait, ConnectionTrait, DbErr, QueryFilter, Statement, StreamTrait, TransactionTrait,
+    ColumnTrait, ConnectionTrait, DbErr, EntityTrait, QueryFilter, Statement, StreamTrait,
+    TransactionTrait,
 };
+use sea_orm_migration::SchemaManager;
 
-use super::tables::{create, row, seat};
+use super::tables::{create, row, seat, seat_both, seat_plain};
+
+crate::entities::entity!(seat_history, "seat_history", [payload = "before_and_after", history], {
+    #[sea_orm(primary_key)]
+    pub id: i32,
+    pub code: i32,
+    pub n: i32,
+});
+
+crate::entities::entity!(seat_sink, "seat_sink", [sink = super::CountingSink], {
+    #[sea_orm(primary_key)]
+    pub id: i32,
+    pub code: i32,
+    pub n: i32,
+});
+
+/// Updates both rows of `seat_plain`, and stores SQLite's count of them.
+pub struct CountingSink;
+
+impl<E: CapturedEntity> ChangeSink<E> for CountingSink {
+    async fn write<C: ConnectionTrait>(db: &C, _: Vec<CapturedChange<E>>) -> Result<(), BoxError> {
+        for value in ["1", "changes()"] {
+            let update = format!("UPDATE seat_plain SET n = {value}");
+            db.execute_unprepared(&update).await?;
+        }
+        Ok(())
+    }
+}
+
+fn row_count(t: &TestDb) -> &'static str {
+    match t.backend {
+        Backend::Sqlite => "changes()",
+        _ => "ROW_COUNT()",
+    }
+}
 
 fn last_id(t: &TestDb) -> &'static str {
     match t.backend {
@@ -165,10 +208,7 @@ async fn the_events_of_a_statement_do_not_change_lastval_between_its_rows(t: Tes
 
 #[on_backends(mariadb, mysql, sqlite)]
 async fn the_row_count_is_refused_only_directly_after_an_event(t: TestDb) {
-    let count = match t.backend {
-        Backend::Sqlite => "changes()",
-        _ => "ROW_COUNT()",
-    };
+    let count = row_count(&t);
     let txn = after_insert(&t).await;
     assert_eq!(read(&t, &txn, count).await, None);
     if t.backend == Backend::Sqlite {
@@ -247,4 +287,215 @@ async fn a_sequence_that_is_locked_but_unused_does_not_fail_the_read(t: TestDb) 
     assert_eq!(read(&t, &txn, "lastval()").await, Some(101));
     txn.commit().await.unwrap();
     assert_eq!(t.count("seat_plain").await, 3);
+}
+
+#[on_backends(postgres)]
+async fn a_role_that_may_only_insert_events_gets_a_refusal(t: TestDb) {
+    for table in ["seat", "seat_plain"] {
+        create(&t, table).await;
+    }
+    let role = Role::new(&t).await;
+    role.grant_only(&[
+        "ALL ON seat, seat_plain",
+        "USAGE ON SEQUENCE seat_id_seq, seat_plain_id_seq",
+        "INSERT ON hare_outbox",
+    ])
+    .await;
+    let txn = hare_seaorm::begin(&role.db).await.unwrap();
+    row!(seat, code: 3).insert(&txn).await.unwrap();
+    assert_eq!(read(&t, &txn, "lastval()").await, None);
+    assert_eq!(read(&t, &txn, "currval('seat_id_seq')").await, Some(101));
+    let insert = "INSERT INTO seat_plain (code) VALUES (3)";
+    txn.execute_unprepared(insert).await.unwrap();
+    assert_eq!(read(&t, &txn, "lastval()").await, Some(101));
+
+    row!(seat, code: 4).insert(&txn).await.unwrap();
+    let sets_no_id = "INSERT INTO seat_plain (id, code) VALUES (7, 7)";
+    txn.execute_unprepared(sets_no_id).await.unwrap();
+    assert_eq!(read(&t, &txn, "lastval()").await, None);
+    txn.commit().await.unwrap();
+    assert_eq!(t.count("hare_outbox").await, 2);
+
+    // The role may not read its own sequence, so the statement fails as it does without capture.
+    role.grant_only(&["ALL ON seat, seat_plain", "INSERT ON hare_outbox"])
+        .await;
+    let txn = hare_seaorm::begin(&role.db).await.unwrap();
+    row!(seat, code: 5).insert(&txn).await.unwrap();
+    let insert = "INSERT INTO seat_plain (code) VALUES (5)";
+    txn.execute_unprepared(insert).await.unwrap();
+    let read = txn.query_one_raw(select(&t, "lastval()")).await;
+    assert!(read.unwrap_err().to_string().contains("seat_plain_id_seq"));
+    txn.rollback().await.unwrap();
+    role.drop().await;
+}
+
+/// A call of the library in the application's transaction.
+#[derive(Debug, Clone, Copy)]
+enum Call {
+    Cancel,
+    CancelUnknownKey,
+    CancelInCustomOutbox,
+    Replace,
+    EnqueueDuplicateInCustomOutbox,
+    Erase,
+    EraseColumn,
+    CleanUpHistory,
+    Undo,
+    UpdateNoRows,
+    DeleteNoRows,
+    ProcessOnce,
+}
+
+impl Call {
+    const ALL: [Self; 12] = [
+        Self::Cancel,
+        Self::CancelUnknownKey,
+        Self::CancelInCustomOutbox,
+        Self::Replace,
+        Self::EnqueueDuplicateInCustomOutbox,
+        Self::Erase,
+        Self::EraseColumn,
+        Self::CleanUpHistory,
+        Self::Undo,
+        Self::UpdateNoRows,
+        Self::DeleteNoRows,
+        Self::ProcessOnce,
+    ];
+
+    /// Stores the events that the calls need, and returns the changes of a row.
+    async fn prepare(t: &TestDb) -> Vec<history::Change> {
+        for table in ["seat_both", "seat_history", "seat_plain"] {
+            create(t, table).await;
+        }
+        let (table, manager) = (OutboxTable::new("audit_outbox"), SchemaManager::new(&t.db));
+        table.create(&manager).await.unwrap();
+        let row = row!(seat_history, code: 3).insert(&t.db).await.unwrap();
+        // An erasure leaves pending events unchanged.
+        t.execute("DELETE FROM hare_outbox").await;
+        outbox::enqueue(&t.db, reminder()).await.unwrap();
+        outbox::enqueue(&t.db, custom_reminder()).await.unwrap();
+        history::of(&row, &t.db).await.unwrap().changes
+    }
+
+    /// Makes the call, and then returns the value of `expr`, unless it is refused.
+    async fn read_after(
+        self,
+        t: &TestDb,
+        txn: &Transaction,
+        changes: &[history::Change],
+        expr: &str,
+    ) -> Option<i64> {
+        let no_rows = seat_both::Column::Code.eq(0);
+        match self {
+            Self::Cancel => _ = outbox::cancel(txn, "a").await.unwrap(),
+            Self::CancelUnknownKey => _ = outbox::cancel(txn, "b").await.unwrap(),
+            Self::CancelInCustomOutbox => {
+                let cancel = outbox::cancel_for_outbox::<audit::Entity>(txn, "a");
+                _ = cancel.await.unwrap();
+            }
+            Self::Replace => _ = outbox::enqueue(txn, reminder()).await.unwrap(),
+            Self::EnqueueDuplicateInCustomOutbox => {
+                let message = OutboxMessage::for_outbox::<audit::Entity>("due", &1).unwrap();
+                let enqueued = outbox::enqueue(txn, message.idempotency_key("a")).await;
+                assert!(!enqueued.unwrap().is_new);
+            }
+            Self::Erase => history::erase(changes, txn).await.unwrap(),
+            Self::EraseColumn => {
+                let erasure = history::erase_column::<seat_history::Entity>("n", txn);
+                assert_eq!(erasure.await.unwrap().history_events, 1);
+            }
+            Self::CleanUpHistory => {
+                assert_eq!(history::cleanup(Duration::ZERO, txn).await.unwrap(), 1);
+            }
+            Self::Undo => history::undo(changes, txn).await.unwrap(),
+            Self::UpdateNoRows => {
+                let update = seat_both::Entity::update_many().filter(no_rows);
+                let update = update.col_expr(seat_both::Column::N, Expr::val(1));
+                update.exec(txn).await.unwrap();
+            }
+            Self::DeleteNoRows => {
+                let delete = seat_both::Entity::delete_many().filter(no_rows);
+                delete.exec(txn).await.unwrap();
+            }
+            Self::ProcessOnce => {
+                let mut value = None;
+                let handler = async |txn: &Transaction| {
+                    value = read(t, txn, expr).await;
+                    Ok::<_, DbErr>(())
+                };
+                let inbox = Inbox::new("billing");
+                _ = inbox.process_once(txn, 1, handler).await.unwrap();
+                return value;
+            }
+        }
+        read(t, txn, expr).await
+    }
+}
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+fn reminder() -> OutboxMessage {
+    let message = OutboxMessage::new("due", &1).unwrap();
+    message.delay(DAY).schedule_key("a")
+}
+
+fn custom_reminder() -> OutboxMessage<audit::Entity> {
+    let message = OutboxMessage::for_outbox::<audit::Entity>("due", &1).unwrap();
+    message.delay(DAY).schedule_key("a").idempotency_key("a")
+}
+
+#[on_backends(mariadb, mysql, sqlite)]
+async fn no_call_leaves_a_row_count_of_the_library(t: TestDb) {
+    let changes = Call::prepare(&t).await;
+    let mut wrong = Vec::new();
+    for call in Call::ALL {
+        let txn = hare_seaorm::begin(&t.db).await.unwrap();
+        let insert = "INSERT INTO seat_plain (code) VALUES (3), (4), (5)";
+        txn.execute_unprepared(insert).await.unwrap();
+        let count = call.read_after(&t, &txn, &changes, row_count(&t)).await;
+        let own = matches!(call, Call::UpdateNoRows | Call::DeleteNoRows).then_some(0);
+        wrong.extend(count.filter(|_| count != own).map(|count| (call, count)));
+
+        seat_plain::Entity::delete_many().exec(&txn).await.unwrap();
+        assert_eq!(read(&t, &txn, row_count(&t)).await, Some(5), "{call:?}");
+        txn.rollback().await.unwrap();
+    }
+    assert!(wrong.is_empty(), "{wrong:?}");
+}
+
+#[on_backends(postgres, mariadb, mysql, sqlite)]
+async fn no_call_leaves_an_id_of_the_library(t: TestDb) {
+    let changes = Call::prepare(&t).await;
+    let mut wrong = Vec::new();
+    for (call, own_id) in Call::ALL.into_iter().zip(200..) {
+        let txn = hare_seaorm::begin(&t.db).await.unwrap();
+        let set_id = match t.backend {
+            Backend::Postgres => format!(
+                "SELECT setval('seat_plain_id_seq', {own_id}, false); \
+                 INSERT INTO seat_plain (code) VALUES (3)"
+            ),
+            Backend::Sqlite => format!("INSERT INTO seat_plain (id, code) VALUES ({own_id}, 3)"),
+            _ => format!("DO LAST_INSERT_ID({own_id})"),
+        };
+        txn.execute_unprepared(&set_id).await.unwrap();
+        let id = call.read_after(&t, &txn, &changes, last_id(&t)).await;
+        wrong.extend(id.filter(|id| *id != own_id).map(|id| (call, id)));
+        txn.rollback().await.unwrap();
+    }
+    assert!(wrong.is_empty(), "{wrong:?}");
+}
+
+#[on_backends(sqlite)]
+async fn only_a_sink_reads_its_own_row_count(t: TestDb) {
+    for table in ["seat_sink", "seat_plain"] {
+        create(&t, table).await;
+    }
+    let txn = hare_seaorm::begin(&t.db).await.unwrap();
+    row!(seat_sink, code: 3).insert(&txn).await.unwrap();
+    let copy = seat_sink::Entity::update_many();
+    let copy = copy.col_expr(seat_sink::Column::N, Expr::cust("changes()"));
+    assert!(unless_refused(copy.exec(&txn).await).is_none());
+    assert_eq!(read(&t, &txn, "changes()").await, None);
+    txn.commit().await.unwrap();
+    assert_eq!(t.count("seat_plain WHERE n = 2").await, 2);
 }

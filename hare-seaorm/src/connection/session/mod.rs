@@ -262,6 +262,7 @@ impl Session {
     pub(super) async fn lock(&self) -> Result<SessionGuard<'_>, DbErr> {
         let lock = Arc::new(self.acquire_lock().await);
         self.check_usable()?;
+        self.last_result.record_next_call();
         Ok(SessionGuard {
             session: self,
             lock,

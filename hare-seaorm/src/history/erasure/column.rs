@@ -18,7 +18,7 @@ use super::{erase_error, reference, remaining_columns};
 use crate::capture::{self, AnyEntity, CapturedEntity, TableName};
 #[cfg(feature = "rbac")]
 use crate::capture::{Operation, check_permission, table_ref};
-use crate::connection::Conn;
+use crate::connection::{Conn, attribution};
 use crate::error::Error;
 use crate::history::change::image::parse_object;
 use crate::history::entity::Entity;
@@ -115,7 +115,9 @@ pub async fn erase_column<E: CapturedEntity>(
     field: &str,
     db: &impl ConnectionTrait,
 ) -> Result<ColumnErasureReport, Error> {
-    erase_on(Conn::new(db), E::captured(), field).boxed().await
+    attribution::as_library(erase_on(Conn::new(db), E::captured(), field))
+        .boxed()
+        .await
 }
 
 /// Implements [`erase_column`].

@@ -29,7 +29,7 @@ use super::warnings::warn_if_values_remain;
 #[cfg(feature = "rbac")]
 use crate::capture::check_permission;
 use crate::capture::{AnyEntity, Operation, TableName, table_ref};
-use crate::connection::Conn;
+use crate::connection::{Conn, attribution};
 use crate::error::Error;
 use crate::json::JsonText;
 use crate::store::history::{
@@ -106,7 +106,9 @@ pub async fn erase_with(
     options: EraseOptions,
     db: &impl ConnectionTrait,
 ) -> Result<ErasureReport, Error> {
-    erase_on(Conn::new(db), changes, &options).boxed().await
+    attribution::as_library(erase_on(Conn::new(db), changes, &options))
+        .boxed()
+        .await
 }
 
 /// Implements [`erase_with`].

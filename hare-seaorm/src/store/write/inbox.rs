@@ -8,8 +8,8 @@ use std::time::Duration;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr, QueryResult, Statement};
 
-use crate::connection::Conn;
 use crate::connection::reservation::Reserve;
+use crate::connection::{Conn, attribution};
 use crate::error::{is_duplicate, is_invisible_conflict};
 use crate::store::run::pool::StorePool;
 use crate::store::sql::clock::{Clock, time_value};
@@ -23,10 +23,8 @@ use crate::store::sql::{Fragment, number, padded, sql};
 /// function reports that failure as a duplicate.
 pub(crate) async fn add(conn: Conn<'_>, consumer: &str, event_id: &str) -> Result<bool, DbErr> {
     let backend = conn.backend();
-    match conn
-        .execute_raw(add_statement(backend, consumer, event_id))
-        .await
-    {
+    let insert = conn.execute_raw(add_statement(backend, consumer, event_id));
+    match attribution::as_library(insert).await {
         Ok(added) => Ok(added.rows_affected() > 0),
         Err(error) if is_invisible_conflict(&error) => Ok(false),
         // The only unique key of `hare_inbox` is `(consumer, event_id)`, so a duplicate means that

@@ -9,12 +9,12 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
 use super::sql::{InsertTarget, LastResultUse, count_function, id_function};
 use crate::connection::session::SessionGuard;
 use crate::connection::session::request::Request;
-use crate::error::Error;
+use crate::error::{Error, is_denied_on};
 
 /// Selects the sequences that the transaction may have used, with their table as `d.refobjid`.
 /// `nextval` locks its sequence until the transaction ends.
 const LOCKED_SEQUENCES: &str = "\
-    SELECT DISTINCT CAST(s.oid AS bigint) FROM pg_catalog.pg_locks l \
+    SELECT DISTINCT CAST(s.oid AS bigint), CAST(s.relname AS text) FROM pg_catalog.pg_locks l \
     JOIN pg_catalog.pg_class s ON s.oid = l.relation AND s.relkind = 'S' \
     JOIN pg_catalog.pg_depend d \
         ON d.classid = CAST('pg_catalog.pg_class' AS regclass) AND d.objid = s.oid \
@@ -37,7 +37,7 @@ impl SessionGuard<'_> {
         let backend = self.get_database_backend();
         if uses.reads_count
             && let Some(function) = count_function(backend)
-            && self.session.last_result.0.lock().is_count_replaced
+            && self.session.last_result.0.lock().count.is_replaced()
         {
             return Err(refusal(function, "use the `rows_affected` of the write"));
         }
@@ -117,10 +117,18 @@ impl SessionGuard<'_> {
         let sql = format!("{LOCKED_SEQUENCES} AND {condition}");
         for row in self.query_directly(sql, value).await? {
             let sequence: i64 = row.try_get_by_index(0)?;
-            // `currval` fails for a sequence that was only locked, as by `TRUNCATE`.
+            let name: String = row.try_get_by_index(1)?;
             self.execute_directly("SAVEPOINT hare_lastval").await?;
-            let sql = format!("SELECT currval(CAST({sequence} AS oid)) = lastval()");
-            let is_equal = self.is_true(sql).await.unwrap_or(false);
+            // An insert needs no privilege on an identity column's sequence, but both functions do:
+            // <https://www.postgresql.org/docs/current/functions-sequence.html>. A denial
+            // must come from `lastval`, because it then names the sequence that was used last.
+            let sql = format!(
+                "SELECT lastval() = CASE WHEN has_sequence_privilege(s, 'USAGE, SELECT') \
+                 THEN currval(s) END IS TRUE FROM CAST({sequence} AS oid) AS s"
+            );
+            // `currval` also fails for a sequence that was only locked, as by `TRUNCATE`.
+            let is_equal = self.is_true(sql).await;
+            let is_equal = is_equal.unwrap_or_else(|error| is_denied_on(&error, &name));
             self.execute_directly("ROLLBACK TO hare_lastval; RELEASE hare_lastval")
                 .await?;
             if is_equal {

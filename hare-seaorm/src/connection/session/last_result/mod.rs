@@ -1,5 +1,6 @@
-//! Keeps a statement from reading the id or the row count of an event's INSERT, through a function
-//! such as `LAST_INSERT_ID()`.
+//! Keeps a statement from reading the id or the row count of a write of the library, through a
+//! function such as `LAST_INSERT_ID()`. Every such write in the application's transaction must
+//! therefore be [attributed](attribution) to the library.
 //!
 //! This file records how each statement affects those values, without a round trip. Only a
 //! statement that [reads](LastResultUse) one is checked (`check.rs`).
@@ -28,7 +29,29 @@ struct State {
     library_insert: Option<LibraryInsert>,
     /// The id that MySQL would have without the library's inserts, if it is known.
     own_id: Option<u64>,
-    is_count_replaced: bool,
+    count: Count,
+}
+
+/// The origin of the session's row count.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+enum Count {
+    #[default]
+    Application,
+    /// On SQLite, a write of the call that holds the session's lock. It may be that of a sink or
+    /// an `extend` function, which is attributed to the library but may read its own count.
+    RunningCall,
+    Library,
+}
+
+impl Count {
+    /// Returns true if the statement that is about to run must not read the count.
+    fn is_replaced(self) -> bool {
+        match self {
+            Self::Application => false,
+            Self::RunningCall => !attribution::is_library(),
+            Self::Library => true,
+        }
+    }
 }
 
 #[derive(Debug, Default, Clone)]
@@ -44,8 +67,18 @@ impl LastResult {
     pub(super) fn record_exposure(&self, backend: DbBackend) {
         let mut state = self.0.lock();
         // On SQLite, only a write replaces the count.
-        state.is_count_replaced &= backend == DbBackend::Sqlite;
+        if backend != DbBackend::Sqlite {
+            state.count = Count::Application;
+        }
         state.own_id = None;
+    }
+
+    /// Records that another call or statement has acquired the session's lock.
+    pub(super) fn record_next_call(&self) {
+        let mut state = self.0.lock();
+        if state.count == Count::RunningCall {
+            state.count = Count::Library;
+        }
     }
 
     pub(in crate::connection) fn record_library_id(&self, id: u64) {
@@ -54,7 +87,7 @@ impl LastResult {
             id: Some(id),
             later_inserts: Vec::new(),
         });
-        state.is_count_replaced = true;
+        state.count = Count::Library;
     }
 
     pub(in crate::connection) fn record_own_id(&self, id: Option<u64>) {
@@ -94,7 +127,11 @@ impl<'a> Effect<'a> {
                 }
             }
             DbBackend::MySql => {
-                state.is_count_replaced = is_library;
+                state.count = if is_library {
+                    Count::Library
+                } else {
+                    Count::Application
+                };
                 if uses.sets_id || !(is_library || is_one(sql, &["select"])) {
                     let reports_id = !uses.sets_id && is_one(sql, &WRITES);
                     previous_id = state.own_id.take().filter(|_| reports_id);
@@ -103,11 +140,13 @@ impl<'a> Effect<'a> {
             }
             _ => {
                 let writes = writes_on_sqlite(sql);
-                if writes.any {
-                    state.is_count_replaced = writes.library_table;
-                }
                 if writes.library_table {
+                    state.count = Count::Library;
                     state.library_insert = Some(LibraryInsert::default());
+                } else if writes.any && is_library {
+                    state.count = Count::RunningCall;
+                } else if writes.any {
+                    state.count = Count::Application;
                 }
             }
         }
