@@ -37,6 +37,8 @@ mod same_rows;
 mod select_as;
 mod server_settings;
 mod tables;
+#[cfg(unix)]
+mod temporary_files;
 mod triggers;
 mod undecodable;
 mod upsert_parameters;

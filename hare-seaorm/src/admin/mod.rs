@@ -318,8 +318,9 @@ impl OutboxAdmin {
     /// subscription's topic that looks like a misspelling of a recent one.
     ///
     /// The check also reports an unfinished [switch back](Self::switch_back), statement-based
-    /// binary logging, an untested engine, and row-level security that hides events from this role.
-    /// Subscriptions are checked only if there is no other problem.
+    /// binary logging, an untested engine, row-level security that hides events from this role, and
+    /// SQLite without a temporary directory. Subscriptions are checked only if there is no other
+    /// problem.
     ///
     /// # Errors
     /// Returns [`Error::Database`] if the database's catalog cannot be read. Problems with the

@@ -107,6 +107,7 @@ use crate::store::sql::layout::NeededIndex;
 ///   on a view, or a cascade would be rejected.
 /// - `innodb_rollback_on_timeout` is on, and the connection is a plain one.
 /// - On SQLite, foreign keys are not enforced, or a plain pool has more than 32 connections.
+/// - SQLite cannot write temporary files, as on a read-only file system.
 ///
 /// ## Notes
 /// - On a plain connection, some kinds of write are rejected, uncaptured or not atomic.
@@ -168,7 +169,8 @@ pub async fn check_only<C: ConnectionTrait>(
 }
 
 /// Checks an outbox table by name, without its entity type. Additional columns in the table are
-/// allowed. Also checks the server's `binlog_format`, which relays depend on.
+/// allowed. Also checks the server's `binlog_format`, which relays depend on, and SQLite's
+/// temporary files.
 pub(crate) async fn check_outbox(
     db: &DatabaseConnection,
     table: &TableName,
@@ -176,6 +178,7 @@ pub(crate) async fn check_outbox(
     let mut checker = Checker::new(Conn::new(db));
     checker.check_engine().await.map_err(catalog_error)?;
     checker.check_binlog_format().await.map_err(catalog_error)?;
+    checker.check_temporary_files().await;
     checker
         .check_outbox_by_name(table)
         .await
@@ -276,6 +279,7 @@ async fn run_all_checks(
     checker.check_rollback_on_timeout().await?;
     checker.check_binlog_format().await?;
     checker.check_foreign_key_enforcement().await?;
+    checker.check_temporary_files().await;
     checker.check_stored_values(entities).boxed().await
 }
 

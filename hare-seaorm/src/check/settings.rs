@@ -8,6 +8,7 @@ use crate::connection::reservation::{
     IMMEDIATE_TRANSACTIONS, MAX_RESERVED_CONNECTIONS, sqlite_pool_size,
 };
 use crate::connection::{self, Kind};
+use crate::error::TEMP_DIRECTORY_HINT;
 use crate::store::check::engines;
 
 impl Checker<'_> {
@@ -102,6 +103,26 @@ impl Checker<'_> {
                  use for seconds, {effect}: {IMMEDIATE_TRANSACTIONS}"
             )),
             None => {}
+        }
+    }
+
+    /// Warns if SQLite cannot write a temporary file.
+    ///
+    /// The query [materializes](https://www.sqlite.org/lang_with.html#materialization_hints) more
+    /// than the 2 MB that a transient table keeps in memory by default. It uses no table of the
+    /// database, so its failure does not roll a transaction back.
+    pub(super) async fn check_temporary_files(&mut self) {
+        const PROBE: &str = "(WITH filler AS MATERIALIZED (SELECT zeroblob(3000000) AS bytes) \
+            SELECT length(bytes) > 0 FROM filler)";
+        if self.conn.backend() == DbBackend::Sqlite
+            && !self.conn.is_mock()
+            && let Err(error) = catalog::holds(self.conn, PROBE).await
+        {
+            self.report.add_warning(format!(
+                "SQLite cannot write a temporary file ({error}), so a captured write, or a \
+                 statement in a transaction, can fail if it changes more than 64 KiB of pages: \
+                 {TEMP_DIRECTORY_HINT}"
+            ));
         }
     }
 

@@ -165,6 +165,12 @@ pub(crate) fn is_sqlite_read_only(error: &DbErr) -> bool {
     driver_details(error).code.as_deref() == Some("8")
 }
 
+/// Returns true if SQLite found no writable directory for a temporary file
+/// (<https://www.sqlite.org/rescode.html#ioerr_gettemppath>).
+pub(super) fn lacks_temp_directory(error: &DbErr) -> bool {
+    driver_details(error).code.as_deref() == Some("6410")
+}
+
 /// Returns true if PostgreSQL rejected a statement because an earlier one aborted the transaction.
 pub(crate) fn is_aborted(error: &DbErr) -> bool {
     driver_details(error).postgres_code == "25P02"

@@ -29,7 +29,7 @@ pub(crate) use self::database::{
     is_unmatched_sqlite_conflict_target, lacks_rowid, may_be_citus_rejection,
     violated_key_ends_with,
 };
-use self::database::{is_lock_timeout, retry_reason, unknown_table_message};
+use self::database::{is_lock_timeout, lacks_temp_directory, retry_reason, unknown_table_message};
 pub(crate) use self::missing_table::{SEARCH_PATH_HINT, library_tables, migration_hint};
 pub(crate) use self::plain::PlainCall;
 use crate::logs::Chain;
@@ -139,8 +139,9 @@ pub enum Error {
         source: Cause,
     },
     /// One of the library's statements failed. Use [`Error::is_retryable`] to check whether a retry
-    /// may succeed. If a table is missing, the message names the migrations to run.
-    #[error("the database failed while {during}{}", missing_table_suffix(.source))]
+    /// may succeed. If a table is missing, or SQLite has no temporary directory, the message names
+    /// the fix.
+    #[error("the database failed while {during}{}", fix_suffix(.source))]
     Database {
         /// The operation that failed, such as "claiming events".
         during: &'static str,
@@ -184,8 +185,19 @@ fn headline(what: &str) -> String {
     }
 }
 
-/// Returns the end of the message of an [`Error::Database`]. It is empty unless a table is missing.
-fn missing_table_suffix(source: &DbErr) -> String {
+/// The fix if SQLite cannot create [temporary files](https://www.sqlite.org/tempfiles.html).
+///
+/// A statement in a transaction needs one as soon as its journal exceeds 64 KiB, and a captured
+/// write always runs in a transaction. The library cannot set `temp_store` itself, because that
+/// [drops the connection's temporary tables](https://www.sqlite.org/pragma.html#pragma_temp_store).
+pub(crate) const TEMP_DIRECTORY_HINT: &str = "set `SQLITE_TMPDIR` or `TMPDIR` to a writable \
+    directory, or the pragma `temp_store` to MEMORY in the connect options";
+
+/// Returns the end of the message of an [`Error::Database`]. It is empty unless the fix is known.
+fn fix_suffix(source: &DbErr) -> String {
+    if lacks_temp_directory(source) {
+        return format!(": SQLite has no directory for temporary files: {TEMP_DIRECTORY_HINT}");
+    }
     unknown_table_message(source)
         .map(|message| format!(": {}", missing_table::explain(message)))
         .unwrap_or_default()

@@ -9,7 +9,7 @@ use std::sync::{LazyLock, Weak};
 use parking_lot::Mutex;
 use sea_orm::DbErr;
 
-use super::database::{is_interrupted, is_undecodable};
+use super::database::{is_interrupted, is_undecodable, lacks_temp_directory};
 use super::{Error, is_conflict_or_lock_timeout};
 
 /// The driver errors that were taken out of a retryable [`Error`], and that may still exist.
@@ -38,7 +38,13 @@ impl PlainCall {
     ///
     /// An [`Error`] is replaced by its source if any statement could have failed in that way, as
     /// with a deadlock. An error that concerns the outbox stays an `Error`.
+    ///
+    /// SQLite's error for a missing temporary directory becomes an `Error`, which names the fix.
+    /// The cause is usually the transaction or savepoint that capture adds.
     pub(crate) fn convert(self, error: DbErr) -> DbErr {
+        if lacks_temp_directory(&error) {
+            return Error::database("running a captured write", error).into();
+        }
         let error = match Error::wrapped(&error) {
             Some(
                 Error::Database { source, .. }
