@@ -9,7 +9,7 @@ use sea_orm_migration::{MigratorTrait, SchemaManager};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
-use crate::{fines, holds, renewals, shipping, tables};
+use crate::{fines, holds, recalls, renewals, shipping, tables};
 
 /// Returns the path of a program in Cargo's output directory.
 pub(crate) fn program(name: &str) -> PathBuf {
@@ -95,7 +95,10 @@ impl Baseline {
         let session = t.another_pool(1).await;
         session.execute_unprepared(&dump).await.unwrap();
         session.close().await.unwrap();
-        if Self::since("ab0c7f3").contains(&self) {
+        if Self::since("bb662d8").contains(&self) {
+            hare_seaorm_migration::install(&t.db).await.unwrap();
+            recalls::Migrator::up(&t.db, None).await.unwrap();
+        } else if Self::since("ab0c7f3").contains(&self) {
             hare_seaorm_migration::install(&t.db).await.unwrap();
             renewals::Migrator::up(&t.db, None).await.unwrap();
         } else if Self::since("6ae9f33").contains(&self) {
@@ -186,6 +189,16 @@ pub(crate) struct DumpsSinceAb0c7f3;
 impl DumpsSinceAb0c7f3 {
     pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
         restore(Baseline::since("ab0c7f3"), backend).await
+    }
+}
+
+/// Like [`EveryDump`], for the baselines that have failure events, earlier causes and pending
+/// copies.
+pub(crate) struct DumpsSinceBb662d8;
+
+impl DumpsSinceBb662d8 {
+    pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
+        restore(Baseline::since("bb662d8"), backend).await
     }
 }
 

@@ -22,6 +22,12 @@ mod names;
 mod operations;
 mod pauses;
 mod rate_limits;
+#[path = "../released/src/recalls.rs"]
+#[expect(
+    elided_lifetimes_in_paths,
+    reason = "migrations are written as SeaORM's examples do"
+)]
+mod recalls;
 #[path = "../released/src/renewals.rs"]
 #[expect(
     elided_lifetimes_in_paths,
@@ -36,6 +42,7 @@ mod scheduling;
 )]
 mod shipping;
 mod stored;
+mod stored_failures;
 mod stored_handlers;
 mod stored_installed;
 mod stored_life_cycle;

@@ -133,6 +133,16 @@ mod since_ab0c7f3 {
     }
 }
 
+/// The keys that bb662d8 added.
+#[cfg(not(feature = "before-bb662d8"))]
+mod since_bb662d8 {
+    use super::length;
+
+    entities! {
+        ignoring, "ignoring": [payload = "before_and_after", ignore(name)];
+    }
+}
+
 fn length(text: &str) -> usize {
     text.len()
 }

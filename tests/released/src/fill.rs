@@ -40,6 +40,8 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
     crate::handlers::fill(db).await?;
     #[cfg(not(feature = "before-ab0c7f3"))]
     crate::installed::fill(db).await?;
+    #[cfg(not(feature = "before-bb662d8"))]
+    crate::failures::fill(db).await?;
     leased(db).await
 }
 

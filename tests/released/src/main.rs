@@ -27,6 +27,8 @@
 #![allow(deprecated, reason = "it uses the names of the released versions")]
 
 mod attributes;
+#[cfg(not(feature = "before-bb662d8"))]
+mod failures;
 mod fill;
 #[cfg(not(feature = "before-e72e732"))]
 mod fines;
@@ -40,6 +42,8 @@ mod installed;
 mod life_cycle;
 #[cfg(not(feature = "before-31edf3e"))]
 mod operations;
+#[cfg(not(feature = "before-bb662d8"))]
+mod recalls;
 #[cfg(not(feature = "before-ab0c7f3"))]
 mod renewals;
 #[cfg(not(feature = "before-e9e1b68"))]
