@@ -8,8 +8,8 @@ use hare_seaorm_tests::shop::widget::both::{ActiveModel, Column, Entity};
 use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends};
 use sea_orm::sea_query::{Expr, OnConflict, Query};
 use sea_orm::{
-    ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbBackend, Set, Statement,
-    TransactionTrait,
+    ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbBackend, QueryFilter, Set,
+    Statement, TransactionTrait,
 };
 
 const WRITERS: usize = 6;
@@ -83,7 +83,7 @@ async fn has_name(db: &impl ConnectionTrait, name: &str) -> bool {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn only_a_foreign_key_lookup_on_mysql_starts_the_snapshot_of_a_transaction(t: Shop) {
+async fn no_write_starts_the_snapshot_of_a_capturing_transaction(t: Shop) {
     t.execute("INSERT INTO plain (name) VALUES ('hot')").await;
     let row = |name: &str| ActiveModel {
         name: Set(name.to_owned()),
@@ -107,6 +107,13 @@ async fn only_a_foreign_key_lookup_on_mysql_starts_the_snapshot_of_a_transaction
         .values_panic([1.into()])
         .take();
     let update = Query::update().table("tally").value("n", 1).take();
+    t.execute("CREATE INDEX widget_size ON widget (size)").await;
+    let delete = Query::delete().from_table("tally").take();
+    let resized = || {
+        OnConflict::column(Column::Id)
+            .update_columns([Column::Id, Column::Size])
+            .to_owned()
+    };
     let starting = starting_the_snapshot! { t,
         "rows with generated keys": |txn|
             Entity::insert_many(["a", "b"].map(row)).exec_without_returning(&txn);
@@ -119,19 +126,19 @@ async fn only_a_foreign_key_lookup_on_mysql_starts_the_snapshot_of_a_transaction
         "an update of many": |txn|
             Entity::update_many().col_expr(Column::Size, Expr::value(3)).exec(&txn);
         "an update": |txn| ActiveModel { size: Set(4), ..with_id(50) }.update(&txn);
+        "an upsert of keys": |txn|
+            Entity::insert(with_id(51)).on_conflict(resized()).exec_without_returning(&txn);
+        "a delete with a subquery": |txn|
+            Entity::delete_many().filter(Expr::cust("id IN (SELECT id FROM tally)")).exec(&txn);
         "a delete": |txn| with_id(50).delete(&txn);
         "a delete of many": |txn| Entity::delete_many().exec(&txn);
         "an event": |txn| enqueue(&txn, OutboxMessage::new("own", &1).unwrap());
         "an event with a key": |txn| enqueue(&txn, message("once"));
         "an uncaptured insert": |txn| txn.execute(&insert);
         "an uncaptured update": |txn| txn.execute(&update);
+        "an uncaptured delete": |txn| txn.execute(&delete);
     };
-    let expected: &[&str] = if t.backend == Backend::MySql {
-        &["a delete", "a delete of many"]
-    } else {
-        &[]
-    };
-    assert_eq!(starting, expected);
+    assert_eq!(starting, [""; 0]);
 }
 
 #[on_backends(mariadb, mysql)]

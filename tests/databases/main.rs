@@ -13,6 +13,7 @@ mod logs;
 
 mod binary_log;
 mod captured_columns;
+mod catalog_lookups;
 mod collations;
 mod column_types;
 mod contract;

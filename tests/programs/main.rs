@@ -12,6 +12,7 @@
 
 mod capture;
 mod equivalence;
+mod load;
 mod strategies;
 mod together;
 

@@ -155,15 +155,16 @@ pub(crate) async fn begin_reserved(
 /// # Cancel safety
 /// If cancelled, the transaction is rolled back, unless its commit has already started. If `work`
 /// has started, it runs to completion before the rollback. If it has not started, it is skipped.
-pub(crate) async fn in_new_transaction<T, W>(
+pub(crate) async fn in_new_transaction<T, E, W>(
     pool: &DatabaseConnection,
     reserve: Reserve,
     options: TransactionOptions,
     work: W,
-) -> Result<T, DbErr>
+) -> Result<T, E>
 where
     T: Send + 'static,
-    W: for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>> + Send + 'static,
+    E: From<DbErr> + Send + 'static,
+    W: for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, E>> + Send + 'static,
 {
     let pool = pool.clone();
     // This channel only detects cancellation, and nothing is sent on it. If the caller drops this
@@ -180,7 +181,7 @@ where
             }
         };
         let (transaction, _guard) = begin_reserved(&pool, reserve, options).await?;
-        let outcome = async {
+        let outcome: Result<T, E> = async {
             check_not_cancelled()?;
             let value = work(&transaction).await?;
             check_not_cancelled()?;
@@ -194,7 +195,7 @@ where
                 log_rollback_failure(transaction.rollback().await);
             }
         }
-        outcome
+        Ok(outcome)
     })
-    .await
+    .await?
 }

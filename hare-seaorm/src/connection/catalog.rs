@@ -1,4 +1,5 @@
-//! Queries the database catalog, and retries if MariaDB omits a table from the result.
+//! Queries the database catalog, and retries if MariaDB omits a table from the result. On MySQL, a
+//! [`crate::Transaction`] uses a side connection (`side.rs`).
 //!
 //! Once a MariaDB transaction has used a table, it no longer waits for another table that is locked
 //! by DDL such as `ALTER` or `RENAME`. Instead, `information_schema` omits the locked table with
@@ -15,6 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::conn::Conn;
 use super::kind::Kind;
+use super::session::Fact;
 use crate::error::Error;
 
 /// How long to retry while a table is locked. The session that alters the table may itself be
@@ -24,6 +26,15 @@ const LOCKED_TABLE_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 const ER_WARN_I_S_SKIPPED_TABLE: u32 = 1684;
+
+/// An integer expression that hashes everything that MySQL's catalog queries depend on: the server,
+/// the database, the privileges, and whether foreign keys are enforced. MariaDB ignores the comment
+/// (<https://mariadb.com/kb/en/comment-syntax/>), and returns [`MARIADB_FINGERPRINT`].
+pub(crate) const SESSION_FINGERPRINT: &str = "/*!80000 CAST(CONV(LEFT(SHA2(CONCAT_WS('/', \
+    @@server_uuid, DATABASE(), CURRENT_USER(), CURRENT_ROLE(), @@foreign_key_checks), 224), 15), \
+    16, 10) AS SIGNED) + */ 0";
+
+pub(crate) const MARIADB_FINGERPRINT: i64 = 0;
 
 /// How many tables a catalog query covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +46,45 @@ pub(crate) enum CatalogScope {
 }
 
 impl Conn<'_> {
+    /// Records the value of [`SESSION_FINGERPRINT`], which saves the next catalog query a round trip.
+    pub(crate) fn record_fingerprint(self, fingerprint: i64) {
+        if let Some(facts) = self.locked_facts() {
+            facts.insert(Fact::HasFingerprint(fingerprint));
+        }
+    }
+
+    /// Returns the value of [`SESSION_FINGERPRINT`], and queries it unless it is known.
+    #[cfg(feature = "sqlx-mysql")]
+    pub(super) async fn session_fingerprint(self) -> Result<i64, DbErr> {
+        if let Some(known) = self.locked_facts().and_then(|facts| facts.fingerprint()) {
+            return Ok(known);
+        }
+        let sql = format!("SELECT CAST({SESSION_FINGERPRINT} AS SIGNED)");
+        let query = Statement::from_string(DbBackend::MySql, sql);
+        let row = self.query_one_raw(query).await?;
+        let fingerprint = row.map_or(Ok(MARIADB_FINGERPRINT), |row| row.try_get_by_index(0))?;
+        self.record_fingerprint(fingerprint);
+        Ok(fingerprint)
+    }
+
+    /// Runs a catalog query on a side connection. Returns `None` if this connection has to run it.
+    #[cfg_attr(
+        not(feature = "sqlx-mysql"),
+        expect(unused_variables, reason = "only MySQL has side connections")
+    )]
+    pub(crate) async fn query_aside(
+        self,
+        query: &Statement,
+    ) -> Result<Option<Vec<QueryResult>>, DbErr> {
+        #[cfg(feature = "sqlx-mysql")]
+        if let Kind::CapturingTransaction(session) = self.kind()
+            && let Some(pool) = &session.pool().mysql
+        {
+            return Box::pin(super::side::query(self, pool, query)).await;
+        }
+        Ok(None)
+    }
+
     /// Runs a [catalog query](Self::query_catalog), and decodes each row by position. `T` is a
     /// tuple, or the type of the first column.
     pub(crate) async fn catalog_rows<T: TryGetableMany>(
@@ -70,6 +120,9 @@ impl Conn<'_> {
             || self.is_mock()
         {
             return self.query_all_raw(query).await;
+        }
+        if let Some(rows) = self.query_aside(&query).await? {
+            return Ok(rows);
         }
         if scope == CatalogScope::OneTable {
             let rows = self.query_all_raw(query.clone()).await?;

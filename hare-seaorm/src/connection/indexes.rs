@@ -14,7 +14,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany};
 use super::catalog::CatalogScope;
 use super::conn::Conn;
 use super::identifier::backticked;
-use crate::error::{is_denied, is_unknown_table};
+use crate::error::{is_denied, is_unknown_or_denied, is_unknown_table};
 use crate::sql::{Token, TokenCursor, Tokenizer};
 
 #[derive(Debug, PartialEq, Eq)]
@@ -59,6 +59,20 @@ impl Conn<'_> {
         }
     }
 
+    /// Returns true if `table` is a table. Returns false for a view, for a name that is not in the
+    /// catalog, and if the role may not read the definition.
+    pub(crate) async fn is_base_table(
+        self,
+        schema: Option<&str>,
+        table: &str,
+    ) -> Result<bool, DbErr> {
+        match self.show_create_table("", schema, table).await {
+            Ok(definition) => Ok(defines_table(&definition)),
+            Err(error) if is_unknown_or_denied(&error) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Returns whether an integer column is `AUTO_INCREMENT`. Returns `None` for a view, and if the
     /// role may not read the table's definition.
     pub(crate) async fn is_auto_increment(
@@ -96,8 +110,7 @@ impl Conn<'_> {
     }
 
     /// Reads the indexes from `information_schema`, for roles that may not run `SHOW CREATE TABLE`.
-    /// On MySQL this query has a side effect: under REPEATABLE READ it starts the transaction's
-    /// snapshot, so later reads miss newer commits.
+    /// On MySQL, this query starts the snapshot of a plain transaction.
     async fn indexes_from_catalog(
         self,
         schema: Option<&str>,
@@ -132,13 +145,19 @@ impl Conn<'_> {
     }
 }
 
+/// Returns true if the output of `SHOW CREATE TABLE` is that of a table, and not of a view.
+fn defines_table(definition: &str) -> bool {
+    let tokens = Tokenizer::of_mysql_definition(definition);
+    tokens.take(3).any(|token| token.is_keyword("table"))
+}
+
 /// Returns whether the output of `SHOW CREATE TABLE` declares `column` as `AUTO_INCREMENT`, or
 /// `None` if it does not declare the column.
 fn parse_auto_increment(definition: &str, column: &str) -> Option<bool> {
-    let tokens: Vec<Token<'_>> = Tokenizer::of_mysql_definition(definition).collect();
-    if !tokens.iter().take(3).any(|token| token.is_keyword("table")) {
+    if !defines_table(definition) {
         return None;
     }
+    let tokens: Vec<Token<'_>> = Tokenizer::of_mysql_definition(definition).collect();
     let items = TokenCursor::new(&tokens, DbBackend::MySql).take_first_list();
     items.into_iter().find_map(|mut item| {
         let is_column = item.take_identifier()?.to_lowercase() == column.to_lowercase();

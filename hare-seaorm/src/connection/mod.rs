@@ -19,7 +19,11 @@ mod extensions;
 mod identifier;
 mod indexes;
 mod kind;
-#[cfg(any(feature = "sqlx-postgres", feature = "sqlx-sqlite"))]
+#[cfg(any(
+    feature = "sqlx-mysql",
+    feature = "sqlx-postgres",
+    feature = "sqlx-sqlite"
+))]
 mod per_pool;
 mod pool;
 mod pool_limit;
@@ -31,6 +35,8 @@ mod rollback;
 mod schema_cache;
 mod server;
 mod session;
+#[cfg(feature = "sqlx-mysql")]
+mod side;
 mod termination;
 pub(crate) mod transaction;
 mod transaction_state;
@@ -44,7 +50,7 @@ pub(crate) use abortable::AbortableTransaction;
 pub(crate) use cancellation::{
     begin_in_current_task, begin_reserved, in_new_transaction, run_to_completion,
 };
-pub(crate) use catalog::CatalogScope;
+pub(crate) use catalog::{CatalogScope, MARIADB_FINGERPRINT, SESSION_FINGERPRINT};
 pub(crate) use conn::{CallbackConn, Conn, unknown_connection};
 pub use downcast::{ConnectionRef, register, register_wrapper};
 pub(crate) use downcast::{DataStatement, downcast_statement};

@@ -56,6 +56,12 @@ pub(super) async fn begin_with_options(
         server_version: postgres_version(db).await,
         is_mock: db.is_mock_connection(),
         schema_cache,
+        #[cfg(feature = "sqlx-mysql")]
+        mysql: matches!(
+            db.inner,
+            sea_orm::DatabaseConnectionType::SqlxMySqlPoolConnection(_)
+        )
+        .then(|| db.get_mysql_connection_pool().clone()),
     };
     let session = Session::new(begin_cancel_safe(db, options).await?, pool, None);
     Ok(Transaction { session })

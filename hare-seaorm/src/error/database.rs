@@ -131,6 +131,19 @@ pub(super) fn is_lock_timeout(error: &DbErr) -> bool {
     details.postgres_code == "55P03" || details.mysql_number == Some(1205)
 }
 
+/// Returns true if MySQL cannot read a table that has been altered since the transaction's snapshot
+/// (`ER_TABLE_DEF_CHANGED`). The transaction stays open, but only a new one can read the table:
+/// <https://dev.mysql.com/doc/refman/8.4/en/innodb-consistent-read.html>.
+pub(crate) fn is_newer_than_snapshot(error: &DbErr) -> bool {
+    driver_details(error).mysql_number == Some(1412)
+}
+
+/// Returns true if MySQL rejected a locking read of `information_schema`
+/// (`ER_IS_QUERY_INVALID_CLAUSE`).
+pub(crate) fn is_unlockable_catalog(error: &DbErr) -> bool {
+    driver_details(error).mysql_number == Some(3550)
+}
+
 /// Returns true if a statement was cancelled, timed out, or lost its connection.
 ///
 /// That is SQLSTATE class 57 on PostgreSQL. MariaDB and MySQL have `70100`, class 08, and 3024 for

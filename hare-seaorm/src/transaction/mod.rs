@@ -7,4 +7,4 @@ mod savepoint;
 mod scope;
 
 pub(crate) use savepoint::{ResumedWrite, Savepoint};
-pub(crate) use scope::{Written, atomic, deliver_signals, in_one_statement};
+pub(crate) use scope::{Abort, Written, atomic, atomic_or_undo, deliver_signals, in_one_statement};

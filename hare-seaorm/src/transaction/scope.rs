@@ -1,11 +1,15 @@
 //! Runs a write and its events atomically: in a new transaction on a pool, or in a savepoint inside
 //! the caller's transaction.
 
+use std::convert::Infallible;
+
+use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
 use sea_orm::{ConnectionTrait, DbErr};
 
 use super::savepoint::Savepoint;
 use crate::connection::{Conn, ExclusiveConn, Kind, attribution, in_new_transaction};
+use crate::error::Error;
 use crate::wakeup::SignalBatch;
 
 /// The result of a write, with the wakeup signals for the events that it wrote.
@@ -31,6 +35,26 @@ impl<T> Written<T> {
     }
 }
 
+/// The reason why the work of [`atomic_or_undo`] is rolled back.
+#[derive(Debug)]
+pub(crate) enum Abort<U> {
+    Error(DbErr),
+    /// Nothing has failed, but the work must not take effect.
+    Undo(U),
+}
+
+impl<U> From<DbErr> for Abort<U> {
+    fn from(error: DbErr) -> Self {
+        Self::Error(error)
+    }
+}
+
+impl<U> From<Error> for Abort<U> {
+    fn from(error: Error) -> Self {
+        Self::Error(error.into())
+    }
+}
+
 /// Runs `work` so that either all of its writes are kept or none are.
 ///
 /// On a pool, `work` runs in a new transaction and its signals are sent after the commit. In a
@@ -48,26 +72,44 @@ where
     T: Send + 'static,
     W: for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<T>, DbErr>> + Send + 'static,
 {
+    let result = atomic_or_undo(conn, move |conn| Box::pin(work(conn).err_into()));
+    let Ok::<T, Infallible>(value) = result.await?;
+    Ok(value)
+}
+
+/// Like [`atomic`], for work that can ask to be [undone](Abort::Undo). The inner error is the
+/// reason that it gave.
+pub(crate) async fn atomic_or_undo<T, U, W>(conn: Conn<'_>, work: W) -> Result<Result<T, U>, DbErr>
+where
+    T: Send + 'static,
+    U: Send + 'static,
+    W: for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<T>, Abort<U>>> + Send + 'static,
+{
     let write = async move {
         if let Kind::Pool(pool) = conn.kind() {
             let captures_statements = conn.captures_statements();
             let options = conn.transaction_options();
-            let written = in_new_transaction(pool, conn.reserve(), options, move |transaction| {
+            let result = in_new_transaction(pool, conn.reserve(), options, move |transaction| {
                 work(
                     Conn::from_write_transaction(transaction)
                         .with_statement_capture(captures_statements),
                 )
             })
-            .await?;
-            return written.finish(conn).await;
+            .await;
+            return match result {
+                Ok(written) => written.finish(conn).await.map(Ok),
+                Err(Abort::Error(error)) => Err(error),
+                Err(Abort::Undo(reason)) => Ok(Err(reason)),
+            };
         }
         let exclusive = ExclusiveConn::acquire(conn).await?;
         let conn = exclusive.conn();
         let savepoint = Savepoint::open(&exclusive).await?;
-        let result = async { work(conn).await?.finish(conn).await }.await;
+        let result = async { Ok(work(conn).await?.finish(conn).await?) }.await;
         match result {
-            Ok(value) => savepoint.release().await.map(|()| value),
-            Err(cause) => Err(savepoint.roll_back(cause).await),
+            Ok(value) => savepoint.release().await.map(|()| Ok(value)),
+            Err(Abort::Error(cause)) => Err(savepoint.roll_back(cause).await),
+            Err(Abort::Undo(reason)) => savepoint.discard().await.map(|()| Err(reason)),
         }
     };
     attribution::as_library(write).await

@@ -12,6 +12,7 @@ mod paths;
 mod policies;
 mod races;
 mod safeguards;
+mod selection;
 mod statistics;
 mod syntax;
 mod tables;

@@ -1,4 +1,4 @@
-//! Snapshots of the statements that each path of an update or delete runs.
+//! Snapshots of the statements that each path of an update or delete runs, and of its log event.
 //!
 //! They omit the foreign key lookups, the savepoints and the insert of the events. After a
 //! deliberate change, run these tests with `INSTA_UPDATE=always`, and review the difference.
@@ -14,6 +14,7 @@ use sea_orm::sea_query::{Expr, ExprTrait, Query};
 use super::case::Case;
 use super::tables::{Schema, Table};
 use super::write::Write;
+use crate::logs;
 
 /// Collects the text of one snapshot.
 struct Recorder<'t> {
@@ -62,6 +63,12 @@ impl Example {
     }
 }
 
+fn paths() -> Vec<logs::Line> {
+    let mut lines = logs::about(&"path=");
+    lines.retain(|line| line.name == "hare.write_path");
+    lines
+}
+
 impl Recorder<'_> {
     async fn record(&mut self, example: Example) {
         let case = Case::create(self.t, example.schema, example.table).await;
@@ -79,8 +86,14 @@ impl Recorder<'_> {
             None => Statements::watch(&mut pool),
         };
         let write = (example.write)(case);
+        let earlier_paths = paths().len();
         let rows = write.by_builder(&Connection::new(pool)).await.unwrap();
         writeln!(self.text, "-- {}: {rows} affected", example.title).unwrap();
+        for line in paths().into_iter().skip(earlier_paths) {
+            let fields = ["path", "reason", "fallback"].map(|name| line.fields.get(name));
+            let fields = Vec::from_iter(fields.into_iter().flatten().map(String::as_str));
+            writeln!(self.text, "-- path: {}", fields.join("; ")).unwrap();
+        }
         for sql in statements.take() {
             let is_event = sql.starts_with("INSERT INTO") && sql.contains("hare_outbox");
             if !is_event && !sql.contains("pg_extension") {
@@ -185,6 +198,12 @@ fn on_mysql() -> Vec<Example> {
         })
         .after("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
         .interrupted_by(NEW_ROW),
+        example("verified update that meets a new row", table, |case| {
+            update(case, "n > 2")
+        })
+        .on(Schema::Tenants)
+        .after("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
+        .interrupted_by(NEW_ROW),
         example("delete of a tree", table, |case| delete(case, "n < 4"))
             .on(Schema::Tree("CASCADE"))
             .after(REPLIES),
@@ -198,6 +217,7 @@ fn on_mysql() -> Vec<Example> {
 
 #[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
 async fn each_path_runs_its_reviewed_statements(t: TestDb) {
+    logs::listen();
     t.execute(
         "CREATE TABLE link (id int PRIMARY KEY); INSERT INTO link VALUES (2), (3); \
          CREATE VIEW linked AS SELECT id FROM link GROUP BY id",

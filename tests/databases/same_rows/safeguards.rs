@@ -69,6 +69,26 @@ async fn safe_updates_reject_a_delete_without_a_filter(t: TestDb) {
 }
 
 #[on_backends(mariadb, mysql)]
+async fn safe_updates_reject_a_filter_without_a_key_that_matches_no_row(t: TestDb) {
+    let pool = t.another_pool(1).await;
+    for_each_case(&t, Schema::Flat, async |case| {
+        case.fill(3).await;
+        // The setting changes after the statements have been prepared.
+        for is_safe in [false, true] {
+            let setting = format!("SET sql_safe_updates = {is_safe}");
+            pool.execute_unprepared(&setting).await.unwrap();
+            let delete = case.delete(Some(Expr::col("n").gt(9)));
+            let outcome = case.run_on(&pool, delete).await;
+            match is_safe {
+                true => outcome.assert_error(UNSAFE),
+                false => outcome.assert(0, 1..=3),
+            }
+        }
+    })
+    .await;
+}
+
+#[on_backends(mariadb, mysql)]
 async fn safe_updates_accept_a_filter_on_the_key(t: TestDb) {
     set_chunk_rows(4);
     let pool = safe_pool(&t).await;

@@ -6,21 +6,11 @@ use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::{Backend, TestDb, numbers, on_backends, on_every_backend};
 use sea_orm::sea_query::{Expr, ExprTrait, Query};
-use sea_orm::{ActiveModelTrait, ConnectionTrait, Order, QueryFilter, Set, TransactionTrait};
+use sea_orm::{ActiveModelTrait, ConnectionTrait, QueryFilter, Set, TransactionTrait};
 
 use super::case::{Api, Case, Scope, for_each_case, for_each_case_of};
 use super::tables::{Schema, Table, lot};
 use super::write::Write;
-
-/// Adds `ORDER BY column LIMIT limit` to an update or delete.
-fn first_by(mut write: Write, column: &'static str, limit: u64) -> Write {
-    match &mut write {
-        Write::Update(update) => _ = update.order_by(column, Order::Asc).limit(limit),
-        Write::Delete(delete) => _ = delete.order_by(column, Order::Asc).limit(limit),
-        Write::Insert(_) => panic!("an insert has no limit"),
-    }
-    write
-}
 
 /// Returns a volatile condition that is always true.
 fn random(t: &TestDb) -> &'static str {
@@ -121,7 +111,7 @@ async fn a_limited_delete_removes_no_row_of_another_tenant(t: TestDb) {
     for_each_case(&t, Schema::Tenants, async |case| {
         for filter in ["tenant = 2 AND NOW() > 0", "tenant = 2 OR NOW() < 0"] {
             case.execute("DELETE FROM $table; INSERT INTO $table (tenant, id, n) VALUES (1, 1, 1), (2, 1, 2)").await;
-            let delete = first_by(case.delete(Some(case.expr(filter))), "id", 1);
+            let delete = case.delete(Some(case.expr(filter))).first_by("id", 1);
             case.run(delete).await.assert_unless_refused(1, [1]);
         }
     })
@@ -142,10 +132,10 @@ async fn a_write_fails_if_a_view_shows_its_locking_read_outdated_rows(t: TestDb)
         for (change, write, expected) in [
             (moved, case.delete(filter()), vec![2]),
             (moved, case.update("n", "0", filter()), vec![0, 2]),
-            (added, first_by(case.delete(filter()), "id", 1), vec![2]),
+            (added, case.delete(filter()).first_by("id", 1), vec![2]),
             (
                 added,
-                first_by(case.update("n", "0", filter()), "id", 1),
+                case.update("n", "0", filter()).first_by("id", 1),
                 vec![0, 2],
             ),
         ] {
@@ -227,24 +217,8 @@ async fn a_server_that_selects_the_wrong_rows_causes_no_wrong_events(t: TestDb) 
             (case.delete(filter()), vec![1, 2, 3]),
         ] {
             case.fill(5).await;
-            let outcome = case.run(first_by(write, "id", 2)).await;
+            let outcome = case.run(write.first_by("id", 2)).await;
             outcome.assert_unless_refused(2, expected);
-        }
-    })
-    .await;
-}
-
-#[on_backends(mariadb, mysql)]
-async fn a_limited_delete_that_cascades_to_its_own_rows_is_refused(t: TestDb) {
-    for_each_case(&t, Schema::Tree("CASCADE"), async |case| {
-        case.fill(4).await;
-        case.execute("UPDATE $table SET parent_id = 1 WHERE id = 2")
-            .await;
-        let outcome = case.run(first_by(case.delete(None), "id", 2)).await;
-        if case.api == Api::Plain {
-            outcome.assert(2, [4]);
-        } else {
-            outcome.assert_error("changes which rows it selects");
         }
     })
     .await;

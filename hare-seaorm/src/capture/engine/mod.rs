@@ -26,9 +26,11 @@
 //! 2. *Lock*: locks the matching rows and reads their before images ([`find`]), and does the same
 //!    for the captured rows that the write cascades to ([`cascade`]). This step is skipped if the
 //!    write can return everything that the events need.
-//! 3. *Write*: runs the caller's statement, reads the after images, and verifies that it wrote only
-//!    locked rows ([`scope`]).
+//! 3. *Write*: runs one statement ([`selection`]), reads the after images, and verifies that it
+//!    wrote only locked rows ([`scope`]).
 //! 4. *Emit*: builds the events and inserts them into the outbox, a chunk at a time ([`emit`]).
+//!
+//! [`path`] decides whether rows are locked first, and whether the statement lists their keys.
 //!
 //! With the `triggers` option, both strategies add a [`mark`] to the write. On Citus, most writes
 //! need the multi-statement strategy, and [`citus`] makes it use other forms of some statements.
@@ -62,13 +64,16 @@ pub(super) mod find;
 pub(super) mod mark;
 mod multi_statement;
 pub(super) mod outcome;
+mod path;
 pub(super) mod plan;
 pub(super) mod postgres;
 mod redirect;
+mod restrict;
 mod retry;
 pub(super) mod route;
 pub(super) mod run;
 mod scope;
+mod selection;
 mod single_statement;
 pub(super) mod snapshot;
 pub(super) mod uncaptured;

@@ -7,8 +7,9 @@ use sea_orm::DbErr;
 use super::capture_off;
 use super::multi_statement;
 use super::outcome::Outcome;
+use super::path::Path;
 use super::plan::{CascadeLookup, Plan};
-use super::single_statement::{self, Attempt, Request};
+use super::single_statement::{self, Attempt, Fallback, Request};
 use super::write::{ResultMode, Write};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::connection::Conn;
@@ -95,19 +96,23 @@ pub(crate) fn run(
 ) -> BoxFuture<'_, Result<Outcome, DbErr>> {
     let entity = plan.entity;
     let write = async move {
-        if let Attempt::Written(outcome) = try_single_statement(conn, &plan, mode).await? {
-            return Ok(outcome);
-        }
-        if matches!(plan.lookup, CascadeLookup::OnFallback) {
+        let mut attempt = try_single_statement(conn, &plan, mode).await?;
+        if matches!(attempt, Attempt::Fallback(_))
+            && matches!(plan.lookup, CascadeLookup::OnFallback)
+        {
             plan.lookup = CascadeLookup::Done(plan.look_up_cascades(conn).await?);
             // Try again. The first try checked for cascades in SQL, and that check stops the write
             // for any foreign key action, even one that leads to no captured rows. If the lookup
             // found no cascade to captured rows, this try runs without the check.
-            if let Attempt::Written(outcome) = try_single_statement(conn, &plan, mode).await? {
-                return Ok(outcome);
-            }
+            attempt = try_single_statement(conn, &plan, mode).await?;
         }
-        multi_statement::run(conn, plan, mode).await
+        match attempt {
+            Attempt::Written(outcome) => {
+                Path::SingleStatement.log(&entity.table, plan.write.operation, None);
+                Ok(outcome)
+            }
+            Attempt::Fallback(fallback) => multi_statement::run(conn, plan, mode, fallback).await,
+        }
     };
     Box::pin(write.inspect_err(move |error| explain_missing_column(entity, error)))
 }
@@ -138,11 +143,11 @@ async fn try_single_statement(
     mode: ResultMode,
 ) -> Result<Attempt, DbErr> {
     if !plan.is_captured {
-        return Ok(Attempt::Fallback);
+        return Ok(Attempt::Fallback(Fallback::Cascade));
     }
     let checks_cascades = match plan.lookup {
         CascadeLookup::Done(Some(_)) | CascadeLookup::AfterLockingRows => {
-            return Ok(Attempt::Fallback);
+            return Ok(Attempt::Fallback(Fallback::Cascade));
         }
         CascadeLookup::Done(None) => false,
         CascadeLookup::OnFallback | CascadeLookup::PerAttempt => true,

@@ -1,12 +1,13 @@
 //! Decides whether an UPDATE or DELETE wrote the rows that capture had locked, and how to repeat it
 //! if not.
 //!
-//! The caller's statement normally runs unchanged. It can then write a row that the locking SELECT
-//! did not return, for example one that another transaction has just inserted. That row has no
-//! before image, so the attempt fails with a [`Mismatch`] and is rolled back.
+//! If the caller's statement runs unchanged, it can write a row that the locking SELECT did not
+//! return, for example one that another transaction has just inserted. That row has no before
+//! image, so the attempt ends in a [`Mismatch`] and is rolled back.
 //!
-//! The next attempt is *restricted* to the rows that it locks, because a busy table could otherwise
-//! defeat every attempt. That is equivalent to the caller's statement if one of these holds:
+//! The next attempt is [restricted](super::restrict) to the rows that it locks, because a busy
+//! table could otherwise defeat every attempt. That is equivalent to the caller's statement if one
+//! of these holds:
 //!
 //! - The SELECT evaluates the filter as the write does. The restricted statement then writes the
 //!   rows that the original would have written at the time of the SELECT.
@@ -20,26 +21,25 @@
 //! Invariant: a mismatch is detected before any event is built, so no user code runs twice. Tested
 //! in `tests/databases/same_rows/`.
 
-use std::sync::Arc;
+use sea_orm::DbBackend;
 
-use sea_orm::sea_query::Expr;
-use sea_orm::{DbBackend, DbErr, Value};
-
-use super::find::keys::{MAX_POSTGRES_TUPLES, ambiguous_rows, matches_any, scalar_or_tuple};
-use super::write::Write;
+use super::find::keys::ambiguous_rows;
 use crate::capture::data::table_name::TableName;
-use crate::capture::sql::{Clauses, RowFilter, Volatility};
-use crate::connection::Conn;
+use crate::capture::sql::RowFilter;
 use crate::error::Error;
-use crate::sql::Fragment;
-use crate::store::write::insert::{bind_limit, max_allowed_packet};
+use crate::transaction::Abort;
 
 /// Which rows an attempt may write, if it locks rows first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// The caller's statement runs unchanged.
+    /// The caller's statement runs, and is verified.
     Original,
-    /// The statement is [restricted](restrict) to the locked rows.
+    /// The statement looks up the locked rows by their primary keys, and must write them all.
+    Keys,
+    /// Like `Keys`, for a delete whose cascade removes some of the locked rows. These do not count
+    /// towards its `LIMIT`, so enough rows have been locked to reach that.
+    Tree,
+    /// The statement is restricted to the locked rows, because the original cannot be verified.
     Locked,
     /// Like `Locked`, and it must write this many rows, as the original did.
     LockedWithCount(u64),
@@ -48,41 +48,37 @@ pub(super) enum Scope {
     LockedAfterSurplus(u64),
 }
 
-impl Scope {
-    /// Returns the scope of the first attempt. A volatile filter is evaluated only once, by the
-    /// SELECT.
-    pub(super) fn first(write: &Write) -> Self {
-        match write.clauses() {
-            Some(clauses) if clauses.filter.is_volatile() => Self::Locked,
-            _ => Self::Original,
-        }
-    }
-}
-
-/// The internal error of an attempt that may have written other rows than it had locked.
-#[derive(Debug, Clone, Copy, thiserror::Error)]
-#[error("the statement may have written other rows than were locked")]
+/// The result of an attempt that may have written other rows than it had locked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Mismatch {
-    pub(super) next: Scope,
+    pub(super) next: Next,
     /// Whether the cause may be the statement's own effects, which no retry removes. MySQL can
     /// cascade or evaluate a subquery between two rows.
     is_self_inflicted: bool,
 }
 
+/// What follows a [`Mismatch`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Next {
+    /// An attempt that chooses its scope as the first one did.
+    StartOver,
+    RetryWith(Scope),
+    GiveUp,
+}
+
+/// The reason why an attempt is rolled back.
+pub(super) type Failure = Abort<Mismatch>;
+
 impl Mismatch {
-    pub(super) fn retry_with(next: Scope) -> DbErr {
-        Self {
-            next,
-            is_self_inflicted: false,
-        }
-        .into()
+    pub(super) fn retry_with(scope: Scope) -> Failure {
+        Self::followed_by(Next::RetryWith(scope))
     }
 
-    pub(super) fn find(error: &DbErr) -> Option<Self> {
-        match error {
-            DbErr::TryIntoErr { source, .. } => source.downcast_ref().copied(),
-            _ => None,
-        }
+    pub(super) fn followed_by(next: Next) -> Failure {
+        Abort::Undo(Self {
+            next,
+            is_self_inflicted: false,
+        })
     }
 
     /// Returns the caller's error, after the last attempt at a write of `table`.
@@ -106,16 +102,6 @@ impl Mismatch {
     }
 }
 
-impl From<Mismatch> for DbErr {
-    fn from(mismatch: Mismatch) -> Self {
-        DbErr::TryIntoErr {
-            from: "a statement",
-            into: "events",
-            source: Arc::new(mismatch),
-        }
-    }
-}
-
 /// The result of a statement that does not return its rows.
 pub(super) struct Counts<'a> {
     pub(super) backend: DbBackend,
@@ -125,6 +111,8 @@ pub(super) struct Counts<'a> {
     pub(super) affected: u64,
     /// Whether the statement's cascade reaches rows of `table`.
     pub(super) cascades_to_itself: bool,
+    /// Whether the next SELECT will see every commit that this statement has seen.
+    pub(super) next_read_is_current: bool,
 }
 
 impl Counts<'_> {
@@ -137,42 +125,49 @@ impl Counts<'_> {
     ///
     /// That follows if it wrote each locked row, and no more rows than those. A stable filter
     /// implies the first part. Otherwise, `has_missed_rows` is the result of the lookup.
-    pub(super) fn verify(&self, scope: Scope, has_missed_rows: bool) -> Result<(), DbErr> {
+    pub(super) fn verify(&self, scope: Scope, has_missed_rows: bool) -> Result<(), Failure> {
         let Self {
             locked, affected, ..
         } = *self;
-        let is_select_exact =
-            !self.affects_own_selection() && !may_read_snapshot(self.filter, self.backend);
+        let is_independent = !self.affects_own_selection();
         let next = match scope {
             Scope::Original if self.wrote_only_locked_rows(has_missed_rows) => return Ok(()),
-            Scope::Original => match (is_select_exact, affected > locked) {
-                (true, false) => Scope::Locked,
-                (true, true) => Scope::LockedAfterSurplus(locked),
-                (false, false) => Scope::LockedWithCount(affected),
-                (false, true) => Scope::Original,
-            },
+            Scope::Original if affected > locked => {
+                match is_independent && self.next_read_is_current {
+                    true => Scope::LockedAfterSurplus(locked),
+                    false => Scope::Original,
+                }
+            }
+            Scope::Original if is_independent && !self.filter.may_read_snapshot(self.backend) => {
+                Scope::Locked
+            }
+            Scope::Original => Scope::LockedWithCount(affected),
+            Scope::Keys if affected != locked => Scope::Original,
             _ if affected > locked => return Err(ambiguous_rows(self.table).into()),
-            // After a filesort, MySQL silently stops a delete at the first row that its cascade has
-            // removed. A rollback can cause that plan, so a new count could be too low as well.
-            Scope::LockedWithCount(expected)
-                if affected < expected && has_missed_rows && self.cascades_to_itself =>
-            {
-                scope
+            Scope::LockedWithCount(expected) if affected < expected && self.cascades_to_itself => {
+                match (has_missed_rows, self.filter.has_limit()) {
+                    // After a filesort, MySQL silently stops a delete at the first row that its
+                    // cascade has removed. A rollback can cause that plan, so a new count could be
+                    // too low as well.
+                    (true, _) => scope,
+                    // The original went on to rows beyond the locked ones, and would do so again.
+                    (false, true) => return Err(self.mismatch(Next::GiveUp)),
+                    (false, false) => Scope::Original,
+                }
             }
             Scope::LockedWithCount(expected) if affected != expected => Scope::Original,
             Scope::LockedAfterSurplus(previous) if locked == previous => Scope::Original,
             _ => return Ok(()),
         };
-        Err(self.mismatch(next))
+        Err(self.mismatch(Next::RetryWith(next)))
     }
 
-    /// Returns the error that repeats this statement with the scope `next`.
-    pub(super) fn mismatch(&self, next: Scope) -> DbErr {
-        Mismatch {
+    /// Returns the failure that rolls this statement back.
+    pub(super) fn mismatch(&self, next: Next) -> Failure {
+        Abort::Undo(Mismatch {
             next,
             is_self_inflicted: self.affects_own_selection(),
-        }
-        .into()
+        })
     }
 
     fn affects_own_selection(&self) -> bool {
@@ -192,140 +187,101 @@ impl Counts<'_> {
     }
 }
 
-/// Returns the condition `columns IN (rows)`.
-pub(super) fn row_list(backend: DbBackend, columns: Vec<Expr>, rows: Vec<Expr>) -> Fragment {
-    let render = |expr| Fragment::of_expr(expr, backend);
-    if backend == DbBackend::Postgres && columns.len() > 1 && rows.len() > MAX_POSTGRES_TUPLES {
-        // `COALESCE` prevents a join, which stale statistics could turn into a nested loop.
-        let mut sql = Fragment::text("COALESCE(").followed_by(render(Expr::tuple(columns)));
-        sql.push(" IN (VALUES ");
-        sql.append(Fragment::joined(", ", rows.into_iter().map(render)));
-        sql.push("))");
-        return sql;
-    }
-    render(matches_any(backend, &scalar_or_tuple(columns), rows).into())
-}
-
-fn may_read_snapshot(filter: &RowFilter, backend: DbBackend) -> bool {
-    backend == DbBackend::MySql && filter.volatility >= Volatility::OtherRows
-}
-
-/// Restricts a write of `table` to the rows that match `is_locked`.
-///
-/// # Errors
-/// Fails if the statement would exceed the bind limit.
-pub(super) fn restrict(
-    clauses: &Clauses,
-    table: &TableName,
-    is_locked: Fragment,
-    backend: DbBackend,
-) -> Result<Clauses, Error> {
-    within_bind_limit(table, is_locked, backend, |is_locked| {
-        add_restriction(clauses, is_locked, backend)
-    })
-}
-
-/// Returns `restrict(is_locked)`. If that exceeds the bind limit, the keys become literals.
-///
-/// # Errors
-/// Fails if the statement still exceeds the limit.
-pub(super) fn within_bind_limit(
-    table: &TableName,
-    is_locked: Fragment,
-    backend: DbBackend,
-    restrict: impl Fn(Fragment) -> Clauses,
-) -> Result<Clauses, Error> {
-    let fitting = |is_locked| {
-        let restricted = restrict(is_locked);
-        let count = restricted.clone().into_sql(None).parameters().len();
-        (count <= bind_limit(backend)).then_some(restricted)
-    };
-    fitting(is_locked.clone())
-        .or_else(|| fitting(is_locked.with_simple_values_inline(backend)))
-        .ok_or_else(|| too_many_keys(table))
-}
-
-/// Rejects a restricted statement that exceeds MySQL's `max_allowed_packet`. The server would close
-/// the connection.
-pub(super) async fn check_size(
-    conn: Conn<'_>,
-    table: &TableName,
-    scope: Scope,
-    sql: &Fragment,
-) -> Result<(), DbErr> {
-    if scope == Scope::Original {
-        return Ok(());
-    }
-    // The text and the values travel in separate packets. These sizes allow for the overhead.
-    let value_bytes = sql.parameters().iter().map(|value| match value {
-        Value::String(Some(text)) => 16 + text.len(),
-        Value::Bytes(Some(bytes)) => 16 + bytes.len(),
-        _ => 32,
-    });
-    let bytes = usize::max(16 + sql.as_str().len(), value_bytes.sum());
-    match max_allowed_packet(conn, bytes).await? {
-        Some(max_bytes) if bytes >= max_bytes => Err(too_many_keys(table).into()),
-        _ => Ok(()),
-    }
-}
-
-fn too_many_keys(table: &TableName) -> Error {
-    Error::unsupported(
-        format!("this write of so many rows of `{table}`"),
-        "capture has to list their keys, which do not fit in one statement; write fewer rows at a \
-         time",
-    )
-}
-
-fn add_restriction(clauses: &Clauses, mut is_locked: Fragment, backend: DbBackend) -> Clauses {
-    let is_mysql = backend == DbBackend::MySql;
-    let mut restricted = clauses.clone();
-    let filter = &mut restricted.filter;
-    // A second evaluation could reject rows that the first one chose. An operand therefore stays
-    // only if that cannot happen, or if the SELECT may have read it from MySQL's snapshot.
-    let is_kept =
-        |operand| operand == Volatility::RowOnly || (is_mysql && operand == Volatility::OtherRows);
-    let has_removed = filter.retain(is_kept, backend);
-    if may_read_snapshot(filter, backend)
-        && !filter.is_volatile()
-        && let Some(sorts_first) = clauses.sorts_first(is_locked.clone())
-    {
-        filter.and(sorts_first);
-    }
-    if is_mysql && !has_removed && !filter.has_limit() {
-        // Hide the list from the optimizer. The original's plan determines the locks, and the order
-        // of the rows.
-        is_locked = Fragment::text("COALESCE").followed_by(is_locked.parenthesized());
-    }
-    // If a key is not unique, the limit would hide that from the count.
-    filter.lift_limit();
-    filter.and(is_locked);
-    restricted
-}
-
 #[cfg(test)]
 mod tests {
+    use super::Scope::{Keys, Locked, LockedAfterSurplus, LockedWithCount, Original, Tree};
     use super::*;
+    use crate::capture::sql::Clauses;
+    use crate::sql::Fragment;
 
-    #[test]
-    fn a_delete_of_a_tree_that_stops_early_keeps_the_first_count() {
-        let sql = Fragment::text("DELETE FROM t WHERE a < 10 ORDER BY a");
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    enum Verdict {
+        Accept,
+        Retry(Scope),
+        Refuse,
+    }
+
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    enum Given {
+        Postgres,
+        Sqlite,
+        MissedRows,
+        OwnCascade,
+        OldSnapshot,
+    }
+
+    /// Verifies a delete that had locked 5 rows.
+    fn verdict(scope: Scope, filter: &str, affected: u64, given: &[Given]) -> Verdict {
+        let backend = match given.first() {
+            Some(Given::Postgres) => DbBackend::Postgres,
+            Some(Given::Sqlite) => DbBackend::Sqlite,
+            _ => DbBackend::MySql,
+        };
+        let sql = Fragment::text(format!("DELETE FROM t WHERE {filter}"));
         let counts = Counts {
-            backend: DbBackend::MySql,
+            backend,
             table: &TableName {
                 schema: None,
                 table: "t".to_owned(),
             },
-            filter: &Clauses::parse(sql, DbBackend::MySql).filter,
-            locked: 9,
-            affected: 1,
-            cascades_to_itself: true,
+            filter: &Clauses::parse(sql, backend).filter,
+            locked: 5,
+            affected,
+            cascades_to_itself: given.contains(&Given::OwnCascade),
+            next_read_is_current: !given.contains(&Given::OldSnapshot),
         };
-        let next = |has_missed_rows| {
-            let result = counts.verify(Scope::LockedWithCount(4), has_missed_rows);
-            Mismatch::find(&result.unwrap_err()).unwrap().next
-        };
-        assert_eq!(next(true), Scope::LockedWithCount(4));
-        assert_eq!(next(false), Scope::Original);
+        match counts.verify(scope, given.contains(&Given::MissedRows)) {
+            Ok(()) => Verdict::Accept,
+            Err(Abort::Undo(Mismatch {
+                next: Next::RetryWith(scope),
+                ..
+            })) => Verdict::Retry(scope),
+            Err(_) => Verdict::Refuse,
+        }
+    }
+
+    #[test]
+    fn each_count_has_its_verdict() {
+        use Given::{MissedRows, OldSnapshot, OwnCascade, Postgres, Sqlite};
+        use Verdict::{Accept, Refuse, Retry};
+
+        const OTHER: &str = "a IN (SELECT a FROM u)";
+        const OWN: &str = "a IN (SELECT a FROM t)";
+        #[rustfmt::skip]
+        let cases: &[(Scope, &str, u64, &[Given], Verdict)] = &[
+            (Keys, "a", 5, &[], Accept),
+            (Keys, "a", 4, &[MissedRows], Retry(Original)),
+            (Keys, "a", 6, &[], Retry(Original)),
+            (Tree, "a LIMIT 2", 2, &[OwnCascade, MissedRows], Accept),
+            (Tree, "a", 6, &[OwnCascade], Refuse),
+            (Original, "a", 5, &[], Accept),
+            (Original, "a", 0, &[MissedRows], Accept),
+            (Original, "a", 4, &[Sqlite, MissedRows], Accept),
+            (Original, "a", 4, &[MissedRows], Retry(Locked)),
+            (Original, "a", 6, &[], Retry(LockedAfterSurplus(5))),
+            (Original, "a", 5, &[OwnCascade], Retry(LockedWithCount(5))),
+            (Original, "a", 5, &[Postgres, OwnCascade], Accept),
+            (Original, OTHER, 5, &[Postgres, MissedRows], Retry(Locked)),
+            (Original, OTHER, 5, &[MissedRows], Retry(LockedWithCount(5))),
+            (Original, OTHER, 6, &[], Retry(LockedAfterSurplus(5))),
+            (Original, OTHER, 6, &[OldSnapshot], Retry(Original)),
+            (Original, OWN, 6, &[], Retry(Original)),
+            (Locked, "a", 4, &[MissedRows], Accept),
+            (Locked, "a", 6, &[], Refuse),
+            (LockedWithCount(4), OTHER, 4, &[MissedRows], Accept),
+            (LockedWithCount(4), OTHER, 5, &[], Retry(Original)),
+            (LockedWithCount(4), "a", 1, &[OwnCascade], Retry(Original)),
+            (LockedWithCount(4), "a", 1, &[OwnCascade, MissedRows], Retry(LockedWithCount(4))),
+            (LockedWithCount(5), "a LIMIT 5", 1, &[OwnCascade], Refuse),
+            (LockedAfterSurplus(4), "a", 5, &[], Accept),
+            (LockedAfterSurplus(5), "a", 5, &[], Retry(Original)),
+        ];
+        for case @ &(scope, filter, affected, given, expected) in cases {
+            assert_eq!(
+                verdict(scope, filter, affected, given),
+                expected,
+                "{case:?}"
+            );
+        }
     }
 }

@@ -28,7 +28,7 @@ use crate::capture::data::row_change::{RowChange, Snapshot};
 use crate::capture::event::envelope::SNAPSHOT;
 use crate::capture::event::routing::topic_of;
 use crate::connection::Conn;
-use crate::transaction::Written;
+use crate::transaction::{Written, atomic};
 
 /// The rows that a backfill covers, and the options of their events.
 #[derive(Debug)]
@@ -96,10 +96,12 @@ async fn emit_batch(
     keys: &[Key],
     on_locked: OnLocked,
 ) -> Result<Vec<Key>, DbErr> {
-    let shared = Arc::clone(spec);
     let keys = Arc::<[Key]>::from(keys);
-    let emitted = retry_deadlocks(conn, spec.entity, move |conn| {
-        Box::pin(async move { lock_and_emit(conn, &shared, &keys, on_locked).await })
+    let emitted = retry_deadlocks(conn, &[spec.entity], || {
+        let (spec, keys) = (Arc::clone(spec), Arc::clone(&keys));
+        atomic(conn, move |conn| {
+            Box::pin(async move { lock_and_emit(conn, &spec, &keys, on_locked).await })
+        })
     })
     .await?;
     if let Some(checkpoint) = &spec.checkpoint {

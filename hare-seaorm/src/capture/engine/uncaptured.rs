@@ -10,15 +10,17 @@ use sea_orm::sea_query::{Expr, ExprTrait};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult};
 
 use super::cascade::UncapturedRows;
-use super::citus::adapt;
 use super::find::keys::{ambiguous_rows, matches_any, scalar_or_tuple, values_per_list};
 use super::find::shards;
 use super::mark;
-use super::retry::retry_mismatches;
-use super::scope::{Counts, Scope, check_size, restrict, row_list, within_bind_limit};
+use super::path::WriteFacts;
+use super::restrict::{row_list, within_bind_limit};
+use super::retry::{Attempt, retry_deadlocks, retry_mismatches};
+use super::scope::{Failure, Scope};
+use super::selection::Selection;
 use super::write::{Action, Write};
 use crate::capture::data::operation::Operation;
-use crate::capture::data::table_name::{TableName, table_ref, with_alias};
+use crate::capture::data::table_name::TableName;
 use crate::capture::schema::catalog::columns_changed_by_upsert;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::{Cascades, cascades_of_uncaptured};
@@ -26,7 +28,7 @@ use crate::capture::sql::Clauses;
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::sql::Fragment;
-use crate::transaction::{Written, atomic};
+use crate::transaction::{Written, atomic_or_undo};
 
 /// The output of a statement: the driver's result, or the rows of its `RETURNING` clause.
 #[derive(Debug)]
@@ -67,6 +69,31 @@ struct CascadingWrite {
     write: Write,
     cascades: Cascades,
     returns_rows: bool,
+}
+
+impl CascadingWrite {
+    /// Describes the write, whose rows are identified by the columns `key`.
+    fn facts<'a>(
+        &'a self,
+        clauses: &'a Clauses,
+        key: &[String],
+        backend: DbBackend,
+    ) -> WriteFacts<'a> {
+        WriteFacts {
+            backend,
+            table: &self.table,
+            operation: self.write.operation,
+            clauses: Some(clauses),
+            is_captured: false,
+            cascades: true,
+            needs_before_images: false,
+            needs_rows: self.returns_rows,
+            needs_result: false,
+            names_one_key: !key.is_empty() && key.iter().all(|name| clauses.filter.fixes(name)),
+            keeps_its_only_key: false,
+            fallback: None,
+        }
+    }
 }
 
 /// Looks up the foreign keys that `write` triggers on the uncaptured `table`. Returns `None` if the
@@ -143,21 +170,25 @@ pub(crate) async fn run(
         returns_rows,
     });
     let request = &request;
-    retry_mismatches(&request.table, &request.write, |scope| {
-        adapt(conn, move || {
+    let Cascades { keys, table, cause } = &request.cascades;
+    let entities = &keys.reachable_entities(table, cause);
+    retry_mismatches(conn, &request.table, |attempt| {
+        retry_deadlocks(conn, entities, move || {
             let request = Arc::clone(request);
-            atomic(conn, move |conn| Box::pin(attempt(conn, request, scope)))
+            atomic_or_undo(conn, move |conn| {
+                Box::pin(run_attempt(conn, request, attempt))
+            })
         })
     })
     .await
 }
 
 /// Runs one attempt in the transaction of `conn`: locks the rows, writes them and emits events.
-async fn attempt(
+async fn run_attempt(
     conn: Conn<'_>,
     request: Arc<CascadingWrite>,
-    scope: Scope,
-) -> Result<Written<StatementOutput>, DbErr> {
+    attempt: Attempt,
+) -> Result<Written<StatementOutput>, Failure> {
     let CascadingWrite {
         table,
         write,
@@ -169,35 +200,43 @@ async fn attempt(
     if clauses.alias.is_some() {
         shards::reject_if_distributed(conn, table).await?;
     }
-    let lock_for = cascades.statement_lock(conn, clauses, scope).await?;
-    let source = with_alias(table_ref(table), clauses.alias.as_deref());
+    let lock_for = cascades.statement_lock(conn, clauses, attempt).await?;
     let mut locked = UncapturedRows::new(&cascades.keys, table, &cascades.cause);
-    locked
-        .lock(conn, source, clauses.filter.to_condition(backend), lock_for)
-        .await?;
+    let report = locked.lock(conn, clauses, lock_for).await?;
     let mut cascade = cascades
         .find_dependents_of_uncaptured(conn, &locked)
-        .await?;
+        .await
+        .map_err(|error| attempt.cascade_failure(error))?;
 
-    let statement = match scope {
-        Scope::Original => clauses.clone(),
-        _ => restrict_to(&locked, clauses, table, backend)?,
+    let key = complete_key(&locked);
+    let selection = Selection {
+        facts: request.facts(clauses, key, backend),
+        write,
+        clauses,
+        attempt,
+        key: key.to_vec(),
+        rows: locked.len() as u64,
+        is_in_key_order: false,
+        report,
+        own_rows: cascade.own_rows,
+    };
+    let locked_write = selection.plan(conn).await?;
+    let scope = locked_write.scope;
+    let statement = if key.is_empty() && scope != Scope::Original {
+        restrict_with_nulls(&locked, &locked_write.clauses, table, backend)?
+    } else {
+        locked_write.statement(&mut || Ok(values_of(&locked, key)))?
     };
     let statement = statement.and_where(mark::expr(conn, cascade.entities()));
     let sql = statement
         .into_sql(None)
         .with_clause(write.returning.clone());
-    check_size(conn, table, scope, &sql).await?;
-    let (output, affected) = StatementOutput::of(conn, write, sql, *returns_rows).await?;
+    locked_write.check_size(conn, &sql).await?;
+    let (output, affected) = StatementOutput::of(conn, write, sql, *returns_rows)
+        .await
+        .map_err(|error| locked_write.failure(error))?;
 
-    let counts = Counts {
-        backend,
-        table,
-        filter: &clauses.filter,
-        locked: locked.len() as u64,
-        affected,
-        cascades_to_itself: cascade.includes_own_table,
-    };
+    let counts = locked_write.counts(affected);
     // Policies can let a delete write other rows than it can lock.
     let needs_lookup = counts.needs_lookup(scope)
         || (scope == Scope::Original && cascades.is_delete_under_policies());
@@ -230,20 +269,20 @@ fn supported_clauses<'w>(table: &TableName, write: &'w Write) -> Result<&'w Clau
     }
 }
 
-/// Returns each list of referenced columns, with the values of the rows that have no NULL in it.
-fn referenced_keys(rows: &UncapturedRows) -> impl Iterator<Item = (Vec<Expr>, Vec<Expr>)> {
-    rows.references.iter().map(|names| {
-        let values = rows.tuples(names).into_iter().map(scalar_or_tuple);
-        (
-            names.iter().cloned().map(Expr::col).collect(),
-            values.collect(),
-        )
-    })
+/// Returns the values of the columns `names`, in each row that has no NULL in them.
+fn values_of(rows: &UncapturedRows, names: &[String]) -> Vec<Expr> {
+    Vec::from_iter(rows.tuples(names).into_iter().map(scalar_or_tuple))
 }
 
-/// Returns one of the [`referenced_keys`] that has a value for every row.
-fn complete_key(rows: &UncapturedRows) -> Option<(Vec<Expr>, Vec<Expr>)> {
-    referenced_keys(rows).find(|(_, values)| values.len() == rows.len())
+fn columns_of(names: &[String]) -> Vec<Expr> {
+    names.iter().cloned().map(Expr::col).collect()
+}
+
+/// Returns a list of referenced columns that has a value in every row, or else no columns.
+fn complete_key(rows: &UncapturedRows) -> &[String] {
+    let mut keys = rows.references.iter();
+    let key = keys.find(|names| rows.tuples(names).len() == rows.len());
+    key.map_or(&[], Vec::as_slice)
 }
 
 /// Returns true unless the old key of each locked row is gone, which shows that it was written.
@@ -252,12 +291,12 @@ async fn may_remain(
     table: &TableName,
     locked: &UncapturedRows,
 ) -> Result<bool, DbErr> {
-    let Some((columns, values)) = complete_key(locked) else {
+    let key = complete_key(locked);
+    if key.is_empty() {
         return Ok(true);
-    };
-    let chunk_size = values_per_list(conn.backend(), columns.len());
-    let columns = scalar_or_tuple(columns);
-    for chunk in values.chunks(chunk_size) {
+    }
+    let columns = scalar_or_tuple(columns_of(key));
+    for chunk in values_of(locked, key).chunks(values_per_list(conn.backend(), key.len())) {
         let condition = matches_any(conn.backend(), &columns, chunk.to_vec());
         if shards::lock_and_count(conn, table, condition).await? > 0 {
             return Ok(true);
@@ -266,23 +305,20 @@ async fn may_remain(
     Ok(false)
 }
 
-/// Restricts the statement to the `locked` rows.
-fn restrict_to(
+/// Restricts the statement to the `locked` rows, which have no [complete key](complete_key).
+fn restrict_with_nulls(
     locked: &UncapturedRows,
     clauses: &Clauses,
     table: &TableName,
     backend: DbBackend,
 ) -> Result<Clauses, Error> {
-    if let Some((columns, values)) = complete_key(locked) {
-        return restrict(clauses, table, row_list(backend, columns, values), backend);
-    }
     if clauses.filter.is_volatile() {
         return Err(ambiguous_rows(table));
     }
     // No child can reference a key that has a NULL, so the condition alone may select such rows.
-    let lists = referenced_keys(locked).map(|(columns, values)| {
-        let list = row_list(backend, columns.clone(), values);
-        let nulls = columns
+    let lists = locked.references.iter().map(|names| {
+        let list = row_list(backend, columns_of(names), values_of(locked, names));
+        let nulls = columns_of(names)
             .into_iter()
             .map(|column| Fragment::of_expr(column.is_null(), backend));
         Fragment::joined(" OR ", nulls.chain([list])).parenthesized()

@@ -191,6 +191,14 @@ impl Write {
             .is_some_and(|assignment| assignment.may_change)
     }
 
+    /// Returns the columns to which an UPDATE assigns an expression.
+    pub(super) fn computed_columns(&self) -> impl Iterator<Item = &str> {
+        let assignments = self.assignments.iter();
+        assignments
+            .filter(|assignment| assignment.may_change && assignment.value.is_none())
+            .map(|assignment| assignment.column.as_str())
+    }
+
     /// Returns the change to existing rows that may trigger `ON UPDATE` or `ON DELETE` actions.
     /// Returns `None` for every insert, including an upsert, and for an update that only assigns
     /// columns to themselves.

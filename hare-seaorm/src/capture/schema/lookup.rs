@@ -23,7 +23,8 @@
 //! Every lookup validates the cached keys (`catalog/cache.rs` and `catalog/sqlite.rs`). The keys
 //! can still be stale in four cases, in which dependent rows get no event:
 //!
-//! - Above READ COMMITTED, PostgreSQL and MySQL read the catalog from the transaction's snapshot.
+//! - Above READ COMMITTED, PostgreSQL reads the catalog from the transaction's snapshot. So does a
+//!   plain transaction on MySQL.
 //! - If an update or upsert assigns no column that the entity declares as primary key or unique, a
 //!   check without the lock can rule out foreign keys. It misses one that is being added.
 //! - A write to an uncaptured table accepts foreign keys that are up to a second old.
@@ -40,7 +41,9 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::options::Code;
 use crate::capture::data::table_name::TableName;
 use crate::capture::sql::quoted_table;
-use crate::connection::{Conn, Kind, MysqlIndex, attribution, unknown_connection};
+use crate::connection::{
+    Conn, Kind, MysqlIndex, SESSION_FINGERPRINT, attribution, unknown_connection,
+};
 use crate::error::Error;
 
 /// The foreign keys through which a write may cascade to captured rows.
@@ -119,8 +122,8 @@ pub(crate) async fn cascades_of_uncaptured(
     if conn.is_mock() {
         return Ok(None);
     }
-    // In a MySQL transaction, avoid querying the foreign keys if possible. That query would start
-    // the transaction's snapshot early, so the caller's later reads would miss newer commits.
+    // In a MySQL transaction, avoid querying the foreign keys if possible. That query takes a side
+    // connection, or starts a plain transaction's snapshot and hides newer commits from its reads.
     // Querying the table's indexes starts no snapshot, and can rule out a cascade: a foreign key
     // only references indexed columns.
     let is_mysql_transaction =
@@ -271,12 +274,15 @@ pub(crate) async fn block_new_foreign_keys(
         // A locking read takes the table's metadata lock even if it matches no rows.
         (Kind::Transaction(_) | Kind::CapturingTransaction(_), DbBackend::MySql) => {
             let select_nothing = Query::select()
-                .expr(Expr::cust("1"))
+                .expr(Expr::cust("COUNT(*)"))
+                .expr(Expr::cust(format!("CAST({SESSION_FINGERPRINT} AS SIGNED)")))
                 .from(entity.table_ref.clone())
                 .and_where(Expr::cust("1 = 0"))
                 .lock(LockType::Update)
                 .take();
-            conn.query_one(&select_nothing).await?;
+            if let Some(row) = conn.query_one(&select_nothing).await? {
+                conn.record_fingerprint(row.try_get_by_index(1)?);
+            }
         }
         _ => {}
     }

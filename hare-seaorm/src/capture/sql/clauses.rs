@@ -1,10 +1,12 @@
 //! Splits an UPDATE or DELETE into its clauses, and joins them again after an edit.
 
+use itertools::Itertools;
 use sea_orm::DbBackend;
 use sea_orm::sea_query::{Expr, ReturningClause};
 
 use super::row_filter::RowFilter;
-use crate::sql::{Fragment, TokenCursor, Tokenizer, starts_with_keyword};
+use crate::connection::backticked;
+use crate::sql::{Fragment, Token, TokenCursor, Tokenizer, starts_with_keyword};
 
 /// The keywords that start the clauses after the target table, in the order of a statement.
 const KEYWORDS: [&str; 6] = ["JOIN", "SET", "FROM", "WHERE", "ORDER", "LIMIT"];
@@ -32,6 +34,8 @@ impl Clauses {
         let [with, target, join, set, from, condition, order, limit] = sql.split_at_offsets(ends);
         let tokens: Vec<_> = Tokenizer::new(target.as_str(), backend).collect();
         let mut cursor = TokenCursor::new(&tokens, backend);
+        cursor.skip_keywords(&["update", "delete", "from"]);
+        let table = cursor.take_qualified_name().unwrap_or_default();
         cursor.skip_past("as");
         let condition = (!condition.is_empty()).then(|| condition.after_keyword("WHERE"));
         Self {
@@ -42,7 +46,7 @@ impl Clauses {
             join,
             set,
             from,
-            filter: RowFilter::new(condition, order, limit, backend),
+            filter: RowFilter::new(table, condition, order, limit, backend),
         }
     }
 
@@ -101,6 +105,55 @@ impl Clauses {
                 Fragment::text(") AS hare_first)"),
             ],
         ))
+    }
+
+    /// Restricts a MariaDB or MySQL statement to `keys`, a condition that lists the primary keys of
+    /// `rows` rows, and makes it look them up. It could otherwise scan the table and lock every row.
+    pub(crate) fn force_primary_key(&mut self, keys: Fragment, rows: u64, is_mariadb: bool) {
+        let is_delete = self.set.is_empty();
+        if !is_mariadb {
+            // Beyond its memory limit, the range optimizer falls back to a scan:
+            // <https://dev.mysql.com/doc/refman/8.4/en/range-optimization.html#range-optimization-memory-use>.
+            let name = self.alias.as_ref().or(self.filter.table.last());
+            let name = backticked(name.map_or("", |name| name.as_str())).replace("*/", "");
+            let hints = format!(
+                " /*+ INDEX({name} `PRIMARY`) SET_VAR(range_optimizer_max_mem_size = 0) */"
+            );
+            // Both verbs have six letters.
+            let target = std::mem::take(&mut self.target);
+            self.target = target.with_insertions(vec![("UPDATE".len(), &hints)]);
+        } else if is_delete {
+            // A DELETE takes the hint from 11.8.1 on (<https://jira.mariadb.org/browse/MDEV-30469>).
+            // MariaDB 10 prefers any index to a scan if the limit is below the size of the table.
+            self.target.push(" /*M!110801 FORCE INDEX (PRIMARY) */");
+            self.filter.hide_condition();
+            let limit = self.filter.limit().map_or(rows, |limit| limit.min(rows));
+            self.filter.set_limit(limit);
+        } else {
+            self.target.push(" FORCE INDEX (PRIMARY)");
+        }
+        self.filter.and_first(keys);
+    }
+
+    /// Returns true if an assignment also sets a user variable, as in `n = (@n := @n + 1)`.
+    pub(crate) fn assigns_variable(&self) -> bool {
+        let mut pairs = self.set.tokens().tuple_windows();
+        pairs.any(|(token, next)| token == Token::Symbol(':') && next == Token::Symbol('='))
+    }
+
+    /// Returns the number of bound values.
+    pub(crate) fn parameter_count(&self) -> usize {
+        let filter = &self.filter;
+        let clauses = [
+            &self.with,
+            &self.join,
+            &self.set,
+            &self.from,
+            &filter.order,
+            &filter.limit,
+        ];
+        let clauses = clauses.into_iter().chain(&filter.condition);
+        clauses.map(|clause| clause.parameters().len()).sum()
     }
 
     /// Joins the clauses to a statement.

@@ -2,13 +2,15 @@
 
 use itertools::Itertools;
 use sea_orm::sea_query::Expr;
-use sea_orm::{Condition, DbBackend};
+use sea_orm::{Condition, DbBackend, Value};
 
-use super::subqueries::with_locking_subqueries;
+use super::subqueries::{subquery_tables, with_locking_subqueries};
 use super::volatility::Volatility;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::same_name;
-use crate::sql::{Fragment, PARAMETER_MARKER, Token, TokenCursor, Tokenizer, starts_with_keyword};
+use crate::sql::{
+    Fragment, PARAMETER_MARKER, QualifiedName, Token, TokenCursor, Tokenizer, starts_with_keyword,
+};
 
 /// The largest `LIMIT` that every database accepts.
 pub(crate) const MAX_LIMIT: u64 = i64::MAX.unsigned_abs();
@@ -16,6 +18,8 @@ pub(crate) const MAX_LIMIT: u64 = i64::MAX.unsigned_abs();
 /// The `WHERE`, `ORDER BY` and `LIMIT` clauses of an UPDATE or DELETE.
 #[derive(Debug, Clone)]
 pub(crate) struct RowFilter {
+    /// The name of the written table.
+    pub(super) table: QualifiedName,
     /// The `WHERE` condition, without the keyword. `None` matches every row.
     pub(crate) condition: Option<Fragment>,
     /// The `ORDER BY` clause, including the keywords. May be empty.
@@ -31,6 +35,7 @@ pub(crate) struct RowFilter {
 
 impl RowFilter {
     pub(super) fn new(
+        table: QualifiedName,
         condition: Option<Fragment>,
         order: Fragment,
         limit: Fragment,
@@ -41,10 +46,44 @@ impl RowFilter {
         Self {
             volatility: Volatility::of(tokens.iter().copied().chain(deciding_order), backend),
             equalities: equalities(TokenCursor::new(&tokens, backend)),
+            table,
             condition,
             order,
             limit,
         }
+    }
+
+    /// Returns the filter after `edit` has been applied to its condition and its order.
+    pub(super) fn map(&self, edit: impl Fn(&Fragment) -> Fragment, backend: DbBackend) -> Self {
+        let (condition, order) = (self.condition.as_ref().map(&edit), edit(&self.order));
+        Self::new(
+            self.table.clone(),
+            condition,
+            order,
+            self.limit.clone(),
+            backend,
+        )
+    }
+
+    pub(crate) fn has_order(&self) -> bool {
+        !self.order.is_empty()
+    }
+
+    /// Returns the `LIMIT`, if it is a bound value.
+    pub(crate) fn limit(&self) -> Option<u64> {
+        match self.limit.strip_prefix("LIMIT")?.as_value()? {
+            Value::BigUnsigned(limit) => *limit,
+            _ => None,
+        }
+    }
+
+    pub(crate) fn set_limit(&mut self, limit: u64) {
+        self.limit = Fragment::text("LIMIT ").followed_by(Fragment::value(limit));
+    }
+
+    /// Replaces the `ORDER BY` with `column`, which must be quoted.
+    pub(crate) fn set_order(&mut self, column: &str) {
+        self.order = Fragment::text(format!("ORDER BY {column}"));
     }
 
     pub(crate) fn has_limit(&self) -> bool {
@@ -52,7 +91,7 @@ impl RowFilter {
     }
 
     pub(crate) fn has_order_or_limit(&self) -> bool {
-        !self.order.is_empty() || self.has_limit()
+        self.has_order() || self.has_limit()
     }
 
     /// Returns true if a row that the filter has selected stays selected while it is locked.
@@ -65,22 +104,49 @@ impl RowFilter {
         self.volatility == Volatility::Volatile
     }
 
+    /// Returns true if a locking SELECT may take other rows from the transaction's snapshot, judging
+    /// by the text alone.
+    pub(crate) fn may_read_snapshot(&self, backend: DbBackend) -> bool {
+        backend == DbBackend::MySql && self.volatility >= Volatility::Subquery
+    }
+
     /// Returns true if a subquery of the condition may read the table `name`.
     pub(crate) fn reads_table(&self, name: &str) -> bool {
         let tokens = self.condition.iter().flat_map(Fragment::tokens);
-        self.volatility >= Volatility::OtherRows
+        self.volatility >= Volatility::Subquery
             && tokens.tuple_windows().any(|(token, next)| {
                 matches!(token, Token::Word(word) | Token::Quoted(word, _) if word == name)
                     && next != Token::Symbol('.')
             })
     }
 
+    /// Returns the tables and views that the subqueries read, except the written table.
+    pub(crate) fn other_tables(&self) -> Vec<QualifiedName> {
+        let deciding_order = self.has_limit().then_some(&self.order);
+        let parts = self.condition.iter().chain(deciding_order);
+        let tables = parts.flat_map(subquery_tables);
+        tables.filter(|name| *name != self.table).unique().collect()
+    }
+
+    /// Returns true if a row may match before each subquery of the condition has run.
+    pub(crate) fn may_skip_subqueries(&self) -> bool {
+        const CHOICES: [&str; 7] = ["or", "xor", "case", "if", "ifnull", "coalesce", "union"];
+        let tokens = self.condition.iter().flat_map(Fragment::tokens);
+        tokens.tuple_windows().any(|(token, next)| {
+            token.is_any_keyword(&CHOICES)
+                || token == Token::Symbol('|')
+                || (token.is_keyword("not") && next == Token::Symbol('('))
+        })
+    }
+
     /// Returns true if the condition matches at most one primary key of `entity`.
     pub(crate) fn names_one_key(&self, entity: &AnyEntity) -> bool {
-        let columns = || self.equalities.iter().flatten();
-        entity
-            .key()
-            .all(|key| columns().any(|column| column == key.name))
+        entity.key().all(|key| self.fixes(key.name))
+    }
+
+    /// Returns true if the condition matches only one value of `column`.
+    pub(crate) fn fixes(&self, column: &str) -> bool {
+        self.equalities.iter().flatten().any(|name| name == column)
     }
 
     /// Returns true if the filter consists of one primary key of `entity`, and nothing else.
@@ -95,6 +161,22 @@ impl RowFilter {
         let operands = self.condition.take().into_iter().chain([condition]);
         let operands = operands.map(Fragment::parenthesized);
         self.condition = Some(Fragment::joined(" AND ", operands));
+    }
+
+    /// Requires `condition`, which is evaluated before the current one.
+    pub(crate) fn and_first(&mut self, condition: Fragment) {
+        if let Some(current) = self.condition.replace(condition) {
+            self.and(current);
+        }
+    }
+
+    /// Keeps the optimizer of MariaDB or MySQL from using an index for the current condition.
+    pub(crate) fn hide_condition(&mut self) {
+        self.condition = self.condition.take().map(|condition| {
+            let mut hidden = Fragment::text("IF(").followed_by(condition);
+            hidden.push(", TRUE, FALSE)");
+            hidden
+        });
     }
 
     /// Removes those operands of the condition's top-level `AND` whose volatility is not `kept`.
@@ -132,7 +214,8 @@ impl RowFilter {
     /// Returns the condition for a SELECT, which then sees the same rows as the write.
     pub(crate) fn to_condition(&self, backend: DbBackend) -> Condition {
         let condition = self.condition.clone().map(|condition| {
-            with_locking_subqueries(condition.parenthesized(), backend).into_expr(backend)
+            with_locking_subqueries(condition.parenthesized(), &self.table, backend)
+                .into_expr(backend)
         });
         Condition::all().add_option(condition)
     }
@@ -169,7 +252,7 @@ impl RowFilter {
             }
         }
         let order = self.order.clone().with_insertions(insertions);
-        with_locking_subqueries(order, backend).with_clause(self.limit.clone())
+        with_locking_subqueries(order, &self.table, backend).with_clause(self.limit.clone())
     }
 }
 

@@ -5,8 +5,8 @@ use sea_orm::DbBackend;
 use crate::sql::Token;
 
 /// The keywords and types that can precede a parenthesis, and common built-in functions whose
-/// result depends only on their arguments. After an omission, a write needs a verification, and
-/// on MySQL concurrent inserts can make it fail with a retryable error.
+/// result depends only on their arguments. An omitted function counts as a stored one, so a write
+/// that calls it needs a verification.
 #[rustfmt::skip]
 const PURE_WORDS: &[&str] = &[
     "abs", "adddate", "all", "and", "any", "between", "bin_to_uuid", "binary", "by", "case", "cast",
@@ -20,6 +20,28 @@ const PURE_WORDS: &[&str] = &[
     "round", "row", "rtrim", "sha1", "sha2", "str_to_date", "subdate", "substr", "substring",
     "substring_index", "then", "timestampadd", "timestampdiff", "trim", "unhex", "upper",
     "uuid_to_bin", "values", "varchar", "week", "weekday", "when", "xor", "year",
+];
+
+/// Further such functions of MariaDB and MySQL.
+#[rustfmt::skip]
+const PURE_MYSQL_WORDS: &[&str] = &[
+    "addtime", "against", "ascii", "bit_count", "character_length", "conv", "convert_tz", "crc32",
+    "dayofmonth", "dayofyear", "div", "elt", "format", "from_base64", "interval",
+    "json_array", "json_contains_path", "json_exists", "json_keys", "json_object", "json_quote",
+    "json_search", "last_day", "lcase", "ln", "log", "match", "microsecond", "mid", "octet_length",
+    "of", "point", "position", "pow", "power", "quarter", "regexp", "regexp_instr",
+    "regexp_replace", "regexp_substr", "repeat", "reverse", "rlike", "rpad", "second", "sign",
+    "sqrt", "st_contains", "st_distance", "st_distance_sphere", "st_geomfromtext",
+    "st_intersects", "st_within", "strcmp", "subtime", "time_to_sec", "to_base64", "to_days",
+    "truncate", "ucase", "yearweek",
+];
+
+/// The keywords and aggregate functions that can precede a parenthesis in a subquery.
+#[rustfmt::skip]
+const SUBQUERY_WORDS: &[&str] = &[
+    "as", "avg", "count", "dense_rank", "distinct", "except", "exists", "from", "group_concat",
+    "having", "index", "intersect", "join", "lag", "lateral", "lead", "max", "min", "on", "over",
+    "rank", "row_number", "select", "some", "sum", "union", "using", "where",
 ];
 
 /// Like [`PURE_WORDS`], except on SQLite, where these functions can read the clock.
@@ -47,9 +69,11 @@ pub(crate) enum Volatility {
     RowOnly,
     /// The time of the statement.
     Clock,
-    /// Other rows, through a subquery or an unknown function.
-    OtherRows,
-    /// Chance, or the number of earlier evaluations.
+    /// Other rows, through a `SELECT`.
+    Subquery,
+    /// Anything that an unknown function or a `TABLE` query reads.
+    Unknown,
+    /// Chance, other sessions' locks, or the number of earlier evaluations.
     Volatile,
 }
 
@@ -65,18 +89,28 @@ impl Volatility {
 
     fn of_token(token: Token<'_>, next: Option<Token<'_>>, backend: DbBackend) -> Self {
         let is_call = next == Some(Token::Symbol('('));
+        let is_mysql = backend == DbBackend::MySql;
+        let skips_locked =
+            token.is_keyword("skip") && next.is_some_and(|next| next.is_keyword("locked"));
         match token {
             Token::Symbol(':') if next == Some(Token::Symbol('=')) => Self::Volatile,
             Token::Symbol(_) | Token::Literal => Self::RowOnly,
             _ if token.is_keyword("tablesample") => Self::Volatile,
             _ if is_call && token.is_any_keyword(VOLATILE_FUNCTIONS) => Self::Volatile,
+            // Unlike `NOW()`, `SYSDATE()` advances during a statement.
+            _ if is_mysql && (skips_locked || (is_call && token.is_keyword("sysdate"))) => {
+                Self::Volatile
+            }
             _ if reads_clock(token) => Self::Clock,
-            _ if token.is_any_keyword(&["select", "table"]) => Self::OtherRows,
+            _ if token.is_keyword("select") => Self::Subquery,
+            _ if token.is_keyword("table") => Self::Unknown,
             _ if backend != DbBackend::Sqlite && token.is_any_keyword(DATE_FUNCTIONS) => {
                 Self::RowOnly
             }
-            _ if is_call && !token.is_any_keyword(PURE_WORDS) => Self::OtherRows,
-            _ => Self::RowOnly,
+            _ if !is_call || token.is_any_keyword(PURE_WORDS) => Self::RowOnly,
+            _ if is_mysql && token.is_any_keyword(PURE_MYSQL_WORDS) => Self::RowOnly,
+            _ if token.is_any_keyword(SUBQUERY_WORDS) => Self::Subquery,
+            _ => Self::Unknown,
         }
     }
 }
@@ -88,7 +122,7 @@ pub(crate) fn reads_clock(token: Token<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::Volatility::{Clock, OtherRows, RowOnly, Volatile};
+    use super::Volatility::{Clock, RowOnly, Subquery, Unknown, Volatile};
     use super::*;
     use crate::sql::Fragment;
 
@@ -98,8 +132,10 @@ mod tests {
             ("lower(uuid) IN ('rand()') /* now() */", RowOnly),
             ("DATE(a) = 1 AND YEAR(b) = 2", RowOnly),
             ("a < CURRENT_TIMESTAMP AND (b)", Clock),
-            ("a < NOW() AND b IN (select 1)", OtherRows),
-            (r#""is_due"(a)"#, OtherRows),
+            ("a < NOW() AND b IN (select 1)", Subquery),
+            ("EXISTS (SELECT MAX(a) FROM (SELECT 1) d)", Subquery),
+            ("a IN (SELECT a FROM t FOR UPDATE SKIP LOCKED)", Volatile),
+            (r#""is_due"(a)"#, Unknown),
             ("a IN (SELECT a FROM t ORDER BY random() LIMIT 1)", Volatile),
             ("(@n := @n + 1) < 3", Volatile),
         ] {

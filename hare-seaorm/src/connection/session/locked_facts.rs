@@ -34,6 +34,8 @@ pub(crate) enum Fact {
     IsOpen,
     /// The newest savepoint is the [`LINGERING_SAVEPOINT`] of a finished write.
     HasUnreleasedSavepoint,
+    /// The session has this [fingerprint](crate::connection::SESSION_FINGERPRINT) on MySQL.
+    HasFingerprint(i64),
     /// The transaction holds the table's metadata lock on MySQL.
     IsLocked(TypeId),
     /// A delete cannot cascade to captured rows.
@@ -58,6 +60,14 @@ impl LockedFacts {
         if !self.contains(fact) {
             self.0.lock().push(fact);
         }
+    }
+
+    #[cfg(feature = "sqlx-mysql")]
+    pub(crate) fn fingerprint(&self) -> Option<i64> {
+        self.0.lock().iter().rev().find_map(|fact| match fact {
+            Fact::HasFingerprint(fingerprint) => Some(*fingerprint),
+            _ => None,
+        })
     }
 
     /// Returns true if the set contained `fact`.

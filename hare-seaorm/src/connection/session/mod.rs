@@ -87,6 +87,9 @@ pub(super) struct PoolInfo {
     pub(super) schema_cache: Arc<SchemaCache>,
     /// See [`postgres_version`](super::server::postgres_version).
     pub(super) server_version: u32,
+    /// The pool itself if it is for MariaDB or MySQL.
+    #[cfg(feature = "sqlx-mysql")]
+    pub(super) mysql: Option<sea_orm::sqlx::MySqlPool>,
 }
 
 /// The result of [`Session::resume_write`].

@@ -25,8 +25,19 @@ pub(crate) struct DependentRows {
     pub(super) batches: Vec<SpooledBatch>,
     rows: Spool,
     pub(super) visited: VisitedRows,
-    /// Whether the cascade reaches any row of the table that the statement writes.
-    pub(crate) includes_own_table: bool,
+    pub(crate) own_rows: OwnRows,
+}
+
+/// What a cascade does to rows of the table that its statement writes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum OwnRows {
+    /// It reaches none.
+    #[default]
+    None,
+    /// It only deletes rows, of which this many are among the statement's locked rows.
+    Deleted { locked: u64 },
+    /// It updates rows, or its effect on the locked rows is unknown.
+    Changed,
 }
 
 /// A batch whose rows have moved to a range of the spool.

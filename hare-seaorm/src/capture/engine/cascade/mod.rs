@@ -46,5 +46,5 @@ mod uncaptured_rows;
 mod visited;
 mod walk;
 
-pub(crate) use dependent_rows::DependentRows;
+pub(crate) use dependent_rows::{DependentRows, OwnRows};
 pub(crate) use uncaptured_rows::UncapturedRows;

@@ -3,7 +3,7 @@
 
 use itertools::Itertools;
 use sea_orm::sea_query::Expr;
-use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, Value};
+use sea_orm::{Condition, DbBackend, DbErr, Value};
 
 use super::changed_fields::differing_fields;
 use super::visited::{Visit, VisitedRows};
@@ -15,7 +15,7 @@ use crate::capture::data::row_change::RowChange;
 use crate::capture::data::table_name::same_name;
 use crate::capture::engine::emit::{EventBatch, build_events};
 use crate::capture::engine::find::keys::{non_unique_key, reject_duplicate_keys};
-use crate::capture::engine::find::mysql::select_all_rows;
+use crate::capture::engine::find::mysql::{query_preferring_index, select_all_rows};
 use crate::capture::engine::find::{
     LockFor, RowOrKey, existing_keys, read_by_keys, select_for_update, shards,
 };
@@ -54,6 +54,7 @@ pub(super) struct ReachedBatch {
 
 impl ReachedBatch {
     /// Locks and reads the rows that match `condition`, to which a foreign key will apply `change`.
+    /// MySQL uses `index` for that.
     ///
     /// # Errors
     /// Returns [`Error::Unsupported`] if two of the rows have the same primary key.
@@ -61,6 +62,7 @@ impl ReachedBatch {
         conn: Conn<'_>,
         entity: &'static AnyEntity,
         condition: &Condition,
+        index: Option<&str>,
         lock_for: LockFor,
         change: &ParentChange,
         foreign_key_columns: Vec<String>,
@@ -76,7 +78,7 @@ impl ReachedBatch {
             if checks_triggers {
                 select.expr_as(Expr::cust(HAS_BEFORE_DELETE_TRIGGER), TRIGGER_CHECK_ALIAS);
             }
-            results.extend(conn.query_all(&select).await?);
+            results.extend(query_preferring_index(conn, &select, index).await?);
         }
         let may_survive = match results.first() {
             Some(result) if checks_triggers => result.try_get("", TRIGGER_CHECK_ALIAS)?,

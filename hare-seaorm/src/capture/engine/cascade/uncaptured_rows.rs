@@ -4,15 +4,18 @@
 //! when it is bound.
 
 use itertools::Itertools;
-use sea_orm::sea_query::{Expr, ExprTrait, Func, Query, TableRef};
+use sea_orm::sea_query::{Expr, ExprTrait, Func, Query, SelectStatement};
 use sea_orm::{Condition, DbBackend, DbErr, QueryResult, Value};
 use uuid::Uuid;
 
 use super::referenced_values::ReferencedValues;
-use crate::capture::data::table_name::TableName;
-use crate::capture::engine::find::mysql::select_all_rows;
-use crate::capture::engine::find::{LockFor, shards};
+use crate::capture::data::table_name::{TableName, table_ref, with_alias};
+use crate::capture::engine::find::mysql::{
+    for_each_locked_row, query_preferring_index, select_all_rows,
+};
+use crate::capture::engine::find::{LockFor, Report, shards};
 use crate::capture::schema::foreign_keys::{ForeignKeys, ParentChange};
+use crate::capture::sql::Clauses;
 use crate::connection::Conn;
 
 /// A value of any column type, and the type that it has to be cast to.
@@ -48,16 +51,61 @@ impl UncapturedRows {
         }
     }
 
-    /// Locks and adds the rows that match `condition`. `source` is the table, with any alias.
+    /// Locks and adds the rows of the statement with `clauses`, and returns the read's report.
     pub(crate) async fn lock(
         &mut self,
         conn: Conn<'_>,
-        source: TableRef,
+        clauses: &Clauses,
+        lock_for: LockFor,
+    ) -> Result<Report, DbErr> {
+        let backend = conn.backend();
+        let mut select = self.select(clauses.alias.as_deref(), lock_for, backend);
+        Report::request(&mut select, clauses, backend);
+        let mut report = Report::default();
+        let condition = clauses.filter.to_condition(backend);
+        for condition in shards::split(conn, &self.table, condition).await? {
+            let query = backend.build(select.clone().cond_where(condition));
+            let mut add = |row| {
+                report
+                    .read(conn, &row)
+                    .and_then(|()| self.add(&row, backend))
+            };
+            for_each_locked_row(conn, query, &mut add).await?;
+        }
+        Ok(report)
+    }
+
+    /// Locks and adds the rows that match `condition`. MySQL uses `index` for that.
+    pub(super) async fn lock_children(
+        &mut self,
+        conn: Conn<'_>,
         condition: Condition,
+        index: Option<&str>,
         lock_for: LockFor,
     ) -> Result<(), DbErr> {
         let backend = conn.backend();
-        let mut select = Query::select().from(source).take();
+        for condition in shards::split(conn, &self.table, condition).await? {
+            let mut select = self.select(None, lock_for, backend);
+            select.cond_where(condition);
+            let mut add = |row| self.add(&row, backend);
+            if index.is_some() {
+                let rows = query_preferring_index(conn, &select, index).await?;
+                rows.into_iter().try_for_each(add)?;
+            } else {
+                conn.for_each_row(backend.build(&select), &mut add).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn select(
+        &self,
+        alias: Option<&str>,
+        lock_for: LockFor,
+        backend: DbBackend,
+    ) -> SelectStatement {
+        let mut select = Query::select();
+        select.from(with_alias(table_ref(&self.table), alias));
         for column in &self.columns {
             select.exprs(forms_of(Expr::col(column.clone()), backend));
         }
@@ -65,15 +113,12 @@ impl UncapturedRows {
         if let Some(lock) = lock_for.lock(backend) {
             select.lock(lock);
         }
-        for condition in shards::split(conn, &self.table, condition).await? {
-            let query = backend.build(select.clone().cond_where(condition));
-            let mut add = |row: QueryResult| {
-                let values = (0..self.columns.len()).map(|index| decode(&row, index, backend));
-                self.rows.push(values.try_collect()?);
-                Ok(())
-            };
-            conn.for_each_row(query, &mut add).await?;
-        }
+        select
+    }
+
+    fn add(&mut self, row: &QueryResult, backend: DbBackend) -> Result<(), DbErr> {
+        let values = (0..self.columns.len()).map(|index| decode(row, index, backend));
+        self.rows.push(values.try_collect()?);
         Ok(())
     }
 

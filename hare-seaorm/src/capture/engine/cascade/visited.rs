@@ -21,6 +21,8 @@ use crate::error::Error;
 pub(super) struct VisitedRows {
     captured: HashMap<VisitKey, VisitedRow>,
     uncaptured: HashMap<(TableName, ParentChange), HashSet<UncapturedRow>>,
+    /// The number of [excluded](Self::exclude) rows that the walk has reached.
+    pub(super) excluded_and_reached: u64,
 }
 
 struct VisitedRow {
@@ -28,6 +30,8 @@ struct VisitedRow {
     /// `None` if the statement itself writes several rows with this key.
     hash: Option<u64>,
     assigned: Vec<AssignedColumn>,
+    /// False for an excluded row until the walk reaches it.
+    is_reached: bool,
 }
 
 /// The result of [`VisitedRows::visit`].
@@ -49,6 +53,7 @@ impl VisitedRows {
             .or_insert_with(|| VisitedRow {
                 hash: Some(hash_of(row, foreign_keys)),
                 assigned: Vec::new(),
+                is_reached: false,
             });
     }
 
@@ -85,14 +90,18 @@ impl VisitedRows {
                 entry.insert(VisitedRow {
                     hash: Some(hash),
                     assigned,
+                    is_reached: true,
                 });
                 return Ok(Visit::First);
             }
             Entry::Occupied(entry) if entry.get().hash.is_some_and(|known| known != hash) => {
                 return Err(non_unique_key(row.entity));
             }
-            Entry::Occupied(entry) => &mut entry.into_mut().assigned,
+            Entry::Occupied(entry) => entry.into_mut(),
         };
+        self.excluded_and_reached += u64::from(!recorded.is_reached);
+        recorded.is_reached = true;
+        let recorded = &mut recorded.assigned;
         let mut visit = Visit::Duplicate;
         for (column, value) in change.assigned() {
             if recorded.iter().all(|(name, _)| name != column) {

@@ -4,18 +4,19 @@
 //! This traversal is the *walk*. The [parent module](super) explains it with an example. It keeps
 //! its own stack, because a chain of rows can be far deeper than a thread's stack allows.
 
-use sea_orm::{Condition, DbErr};
+use sea_orm::{Condition, DbBackend, DbErr};
 
-use super::dependent_rows::{DependentRows, SpooledBatch};
+use super::dependent_rows::{DependentRows, OwnRows, SpooledBatch};
 use super::reached::{ReachedBatch, required_lock};
 use super::referenced_values::{ReferencedValues, referenced_values};
 use super::uncaptured_rows::UncapturedRows;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::table_name::{TableName, table_ref};
+use crate::capture::data::table_name::TableName;
 use crate::capture::engine::find::keys::{
     chunk_rows, matches_any, scalar_or_tuple, values_per_list,
 };
 use crate::capture::engine::find::{LockFor, RowOrKey, Spool, lock_despite_policies};
+use crate::capture::engine::retry::Attempt;
 use crate::capture::engine::scope::Scope;
 use crate::capture::schema::citus;
 use crate::capture::schema::foreign_keys::{ForeignKey, ParentChange};
@@ -83,9 +84,13 @@ impl Cascades {
         &self,
         conn: Conn<'_>,
         clauses: &Clauses,
-        scope: Scope,
+        attempt: Attempt,
     ) -> Result<LockFor, DbErr> {
-        if scope == Scope::Original || !self.is_delete_under_policies() {
+        let is_restricted = match attempt.scope {
+            Some(scope) => scope != Scope::Original,
+            None => clauses.filter.is_volatile(),
+        };
+        if !is_restricted || !self.is_delete_under_policies() {
             return Ok(LockFor::Delete);
         }
         let mut filter = clauses.filter.clone();
@@ -103,6 +108,8 @@ struct Walk<'w> {
     /// The remaining steps. The last one is next.
     steps: Vec<Step<'w>>,
     found: DependentRows,
+    /// The [index](Self::index_of) of each foreign key for which it has been looked up.
+    indexes: Vec<(&'w ForeignKey, Option<String>)>,
 }
 
 enum Step<'w> {
@@ -115,6 +122,8 @@ enum Step<'w> {
 struct Children<'w> {
     key: &'w ForeignKey,
     condition: Condition,
+    /// The number of parent rows in `condition`.
+    parents: usize,
     effect: ParentChange,
 }
 
@@ -125,6 +134,7 @@ impl<'w> Walk<'w> {
             cascades,
             steps: Vec::new(),
             found: DependentRows::default(),
+            indexes: Vec::new(),
         }
     }
 
@@ -138,16 +148,58 @@ impl<'w> Walk<'w> {
                 Step::Visit(children) => {
                     reject_unlockable(self.conn, children.key).await?;
                     let child = &children.key.child;
-                    let has_rows = if child.is_captured(keys.backend) {
-                        self.visit_captured(&children).await?
+                    let index = self.index_of(&children).await?;
+                    let is_captured = child.is_captured(keys.backend);
+                    let has_rows = if is_captured {
+                        self.visit_captured(&children, index.as_deref()).await?
                     } else {
-                        self.visit_uncaptured(&children).await?
+                        self.visit_uncaptured(&children, index.as_deref()).await?
                     };
-                    self.found.includes_own_table |= has_rows && child.is(table, keys.backend);
+                    if has_rows && child.is(table, keys.backend) {
+                        self.record_own_rows(
+                            is_captured && children.effect == ParentChange::Delete,
+                        );
+                    }
                 }
             }
         }
         Ok(())
+    }
+
+    /// Records that a visit has reached rows of the statement's table.
+    fn record_own_rows(&mut self, are_known_deletes: bool) {
+        let found = &mut self.found;
+        found.own_rows = match found.own_rows {
+            OwnRows::None | OwnRows::Deleted { .. } if are_known_deletes => OwnRows::Deleted {
+                locked: found.visited.excluded_and_reached,
+            },
+            _ => OwnRows::Changed,
+        };
+    }
+
+    /// Returns the index that MySQL has to be told to use for `children`. For a list of values, it
+    /// could otherwise scan the table and lock every row, which the cascade itself does not.
+    async fn index_of(&mut self, children: &Children<'w>) -> Result<Option<String>, DbErr> {
+        let key = children.key;
+        if self.conn.backend() != DbBackend::MySql || children.parents == 1 {
+            return Ok(None);
+        }
+        if let Some((_, index)) = self
+            .indexes
+            .iter()
+            .find(|(known, _)| std::ptr::eq(*known, key))
+        {
+            return Ok(index.clone());
+        }
+        let TableName { schema, table } = &key.child.name;
+        let indexes = self.conn.mysql_indexes(schema.as_deref(), table).await?;
+        let index = indexes.into_iter().find(|index| {
+            let mut parts = index.parts.iter().zip(&key.columns);
+            index.parts.len() >= key.columns.len() && parts.all(|(part, name)| part.is_on(name))
+        });
+        let index = index.map(|index| index.name);
+        self.indexes.push((key, index.clone()));
+        Ok(index)
     }
 
     /// Schedules visits to the children of `parents`, which are rows of `table` that will undergo
@@ -172,6 +224,7 @@ impl<'w> Walk<'w> {
                 self.steps.push(Step::Visit(Children {
                     key,
                     condition: matches_any(keys.backend, &columns, operands.collect()),
+                    parents: chunk.len(),
                     effect: effect.clone(),
                 }));
             }
@@ -182,22 +235,29 @@ impl<'w> Walk<'w> {
     ///
     /// Several entities can map to the table. Each gets one batch, which holds the rows that were
     /// not visited before.
-    async fn visit_captured(&mut self, children: &Children<'w>) -> Result<bool, DbErr> {
+    async fn visit_captured(
+        &mut self,
+        children: &Children<'w>,
+        index: Option<&str>,
+    ) -> Result<bool, DbErr> {
         let Children {
             key,
             condition,
             effect,
+            ..
         } = children;
         let keys = &self.cascades.keys;
         let table = &key.child.name;
         let entities: Vec<_> = key.child.entities(keys.backend).collect();
         let mut has_rows = false;
-        for (index, entity) in entities.into_iter().enumerate().rev() {
+        for (position, entity) in entities.into_iter().enumerate().rev() {
             let lock_for = required_lock(entity, effect, keys.backend)?;
             let lock_for = children.lock(self.conn, lock_for).await?;
             let columns = keys.child_columns(table);
-            let mut batch =
-                ReachedBatch::lock(self.conn, entity, condition, lock_for, effect, columns).await?;
+            let mut batch = ReachedBatch::lock(
+                self.conn, entity, condition, index, lock_for, effect, columns,
+            )
+            .await?;
             has_rows |= !batch.rows.is_empty();
             let changed_again = batch.remove_visited(&mut self.found.visited)?;
             // All entities on the table read the same rows, so only the first continues the walk.
@@ -205,7 +265,7 @@ impl<'w> Walk<'w> {
                 .rows
                 .iter()
                 .chain(&changed_again)
-                .filter(|_| index == 0);
+                .filter(|_| position == 0);
             let parents = referenced_values(parents, keys)?;
             if !batch.rows.is_empty() {
                 self.steps.push(Step::Finish(self.found.spool(batch)));
@@ -216,17 +276,22 @@ impl<'w> Walk<'w> {
     }
 
     /// Locks children in an uncaptured table, and returns true if there are any.
-    async fn visit_uncaptured(&mut self, children: &Children<'w>) -> Result<bool, DbErr> {
+    async fn visit_uncaptured(
+        &mut self,
+        children: &Children<'w>,
+        index: Option<&str>,
+    ) -> Result<bool, DbErr> {
         let Children {
             key,
             condition,
             effect,
+            ..
         } = children;
         let table = &key.child.name;
         let lock_for = children.lock(self.conn, LockFor::Delete).await?;
         let mut locked = UncapturedRows::new(&self.cascades.keys, table, effect);
         locked
-            .lock(self.conn, table_ref(table), condition.clone(), lock_for)
+            .lock_children(self.conn, condition.clone(), index, lock_for)
             .await?;
         let has_rows = locked.len() > 0;
         self.found

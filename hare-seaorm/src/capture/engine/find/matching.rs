@@ -9,7 +9,9 @@ use super::keys::{
     ambiguous_rows, keys_per_chunk, matches_unqualified, non_unique_key, reject_duplicate_keys,
 };
 use super::lock::LockFor;
+use super::mysql::{for_each_locked_row, query_locked_rows};
 use super::reader::{Reader, RowOrKey};
+use super::report::Report;
 use super::shards;
 use super::spool::Spool;
 use crate::capture::data::key::Key;
@@ -37,6 +39,7 @@ pub(crate) struct LockedRows {
     pub(crate) rows: Spool,
     /// The values of [`Target::digest`].
     pub(crate) digests: HashSet<i64>,
+    pub(crate) report: Report,
 }
 
 impl Target<'_> {
@@ -76,24 +79,32 @@ impl Target<'_> {
     async fn lock_where(&self, condition: Condition, locked: &mut LockedRows) -> Result<(), DbErr> {
         let Reader { conn, entity, .. } = self.reader;
         let filter = &self.clauses.filter;
-        let LockedRows { rows, digests } = locked;
+        let LockedRows {
+            rows,
+            digests,
+            report,
+        } = locked;
         let mut read = |reader: Reader<'_>, row: &QueryResult| {
             if self.digest.is_some() {
                 digests.insert(row.try_get("", DIGEST_ALIAS)?);
             }
+            report.read(conn, row)?;
             reader.read(row)
         };
+        let query = |reader: Reader<'_>, limit| {
+            let mut select = self.select(reader.whole_rows);
+            Report::request(&mut select, self.clauses, conn.backend());
+            self.locking_query(select, condition.clone(), limit)
+        };
         if conn.can_stream() && !filter.names_one_key(entity) {
-            let query = self.locking_query(self.reader, condition, None);
             let mut add = |row| read(self.reader, &row).map(|row| rows.push(row));
-            return conn.for_each_row(query, &mut add).await;
+            return conn.for_each_row(query(self.reader, None), &mut add).await;
         }
 
         let chunk_size = keys_per_chunk(entity);
         let limit =
             (self.reader.whole_rows && !filter.has_limit()).then_some(chunk_size as u64 + 1);
-        let query = self.locking_query(self.reader, condition.clone(), limit);
-        let results = conn.query_all_raw(query).await?;
+        let results = query_locked_rows(conn, query(self.reader, limit)).await?;
         if Some(results.len() as u64) != limit {
             for row in results {
                 rows.push(read(self.reader, &row)?);
@@ -105,8 +116,7 @@ impl Target<'_> {
         let reader = self.reader.keys_only();
         let mut keys = Vec::new();
         let mut add = |row| read(reader, &row).map(|row| keys.push(row.key()));
-        let query = self.locking_query(reader, condition, None);
-        conn.for_each_row(query, &mut add).await?;
+        for_each_locked_row(conn, query(reader, None), &mut add).await?;
         for keys in keys.chunks(chunk_size) {
             let found = self.read_again(self.reader, keys).await?;
             // A restricted statement would silently skip the missing rows.
@@ -151,7 +161,7 @@ impl Target<'_> {
         reader: Reader<'_>,
         condition: Condition,
     ) -> Result<Vec<RowOrKey>, DbErr> {
-        let query = self.locking_query(reader, condition, None);
+        let query = self.locking_query(self.select(reader.whole_rows), condition, None);
         reader.read_all(&reader.conn.query_all_raw(query).await?)
     }
 
@@ -166,17 +176,16 @@ impl Target<'_> {
         select
     }
 
-    /// Builds the query that locks the rows of `condition`. `limit` applies unless the filter has
-    /// its own.
+    /// Makes `select` lock the rows of `condition`. `limit` applies unless the filter has its own.
     fn locking_query(
         &self,
-        reader: Reader<'_>,
+        mut select: SelectStatement,
         condition: Condition,
         limit: Option<u64>,
     ) -> sea_orm::Statement {
+        let reader = self.reader;
         let backend = reader.conn.backend();
         let filter = &self.clauses.filter;
-        let mut select = self.select(reader.whole_rows);
         select.cond_where(condition);
         if !filter.has_order_or_limit() && !filter.names_one_key(reader.entity) {
             self.add_lock_order(&mut select);
@@ -199,7 +208,7 @@ impl Target<'_> {
         for column in self.reader.entity.key() {
             let column = column.aliased_expr(self.clauses.alias.as_deref());
             let sort_key = match self.reader.conn.backend() {
-                // MySQL locks every row that it scans, so it must use the index of the write.
+                // MySQL locks every row that it scans, so the filter must choose the index.
                 DbBackend::MySql => return,
                 // Hide the column from the planner. With stale statistics, it would scan the whole
                 // primary key to save the sort.

@@ -5,6 +5,7 @@
 //!
 //! - [`matching`] locks the rows of a filter, and [`spool`] holds them until the write has run.
 //! - [`lock`] builds the locking SELECT, and [`reader`] decodes its rows.
+//! - [`report`] adds what a write on MySQL needs to know about that SELECT's session and time.
 //! - [`keys`] builds conditions on primary keys, and [`by_key`] reads rows with them.
 //! - [`inserted`] finds the row of a generic insert.
 //! - [`paging`] pages through a table in primary key order, which [`index_order`] reads.
@@ -23,13 +24,13 @@
 //! - PostgreSQL locks the rows in primary key order. It locks a whole table if policies keep the
 //!   rows of a cascade from being locked.
 //! - MySQL locks the rows of subqueries even under READ COMMITTED.
-//! - On MySQL, a cascade or an upsert on a prefix index can lock more rows. See
-//!   `docs/reference/databases.md#transactions-and-deadlocks`.
+//! - On MySQL, the read can use another index than the write would. An upsert on a prefix index can
+//!   lock more rows. See `docs/reference/databases.md#transactions-and-deadlocks`.
 //!
 //! On MySQL, capture reads rows only with locks, because the first plain read would start the
 //! snapshot of the caller's transaction. A catalog query counts as a plain read. Indexes therefore
-//! come from `SHOW CREATE TABLE` (`connection/indexes.rs`), and foreign keys are looked up after
-//! the rows are locked (`capture/engine/multi_statement/resolve.rs`).
+//! come from `SHOW CREATE TABLE` (`connection/indexes.rs`). Foreign keys are looked up after the
+//! rows are locked, and if possible on another connection (`connection/side.rs`).
 
 mod by_key;
 mod index_order;
@@ -40,6 +41,7 @@ mod matching;
 pub(super) mod mysql;
 pub(crate) mod paging;
 mod reader;
+mod report;
 pub(crate) mod shards;
 mod spill_file;
 mod spool;
@@ -49,4 +51,5 @@ pub(crate) use self::inserted::with_stored_values;
 pub(crate) use self::lock::{LockFor, lock_despite_policies, select_for_update};
 pub(crate) use self::matching::{DIGEST_ALIAS, LockedRows, Target, sort_like};
 pub(crate) use self::reader::{Reader, RowOrKey};
+pub(crate) use self::report::Report;
 pub(crate) use self::spool::Spool;

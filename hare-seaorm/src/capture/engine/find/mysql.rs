@@ -15,15 +15,15 @@
 
 use sea_orm::sea_query::SelectStatement;
 use sea_orm::sea_query::extension::mysql::{IndexHintScope, MySqlSelectStatementExt};
-use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult};
+use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::keys::order_by_key;
 use super::reader::{Reader, RowOrKey};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::row::select_rows;
-use crate::capture::sql::MAX_LIMIT;
+use crate::capture::sql::{MAX_LIMIT, without_shared_locks};
 use crate::connection::Conn;
-use crate::error::is_unknown_index;
+use crate::error::{is_unknown_index, is_unlockable_catalog};
 use crate::sql::Fragment;
 
 /// The maximum number of single-key SELECTs in one `UNION ALL`.
@@ -75,6 +75,57 @@ pub(crate) async fn query_by_index(
         Err(error) if is_unknown_index(&error) => Ok(None),
         result => result.map(Some),
     }
+}
+
+/// Runs `select`, with `FORCE INDEX` if there is an `index`.
+pub(crate) async fn query_preferring_index(
+    conn: Conn<'_>,
+    select: &SelectStatement,
+    index: Option<&str>,
+) -> Result<Vec<QueryResult>, DbErr> {
+    if let Some(name) = index
+        && let Some(rows) = query_by_index(conn, select, Index { name, columns: &[] }).await?
+    {
+        return Ok(rows);
+    }
+    conn.query_all(select).await
+}
+
+/// Runs a locking read, and passes each of its rows to `consume`.
+///
+/// MySQL cannot lock `information_schema`, not even through a view. If a subquery reads it, the
+/// subqueries take no locks, and the caller has to verify its write as for any view.
+pub(crate) async fn for_each_locked_row(
+    conn: Conn<'_>,
+    mut query: Statement,
+    consume: &mut (dyn FnMut(QueryResult) -> Result<(), DbErr> + Send),
+) -> Result<(), DbErr> {
+    if conn.backend() == DbBackend::MySql && query.sql.contains("LOCK IN SHARE MODE") {
+        match conn.for_each_row(query.clone(), consume).await {
+            Err(error) if is_unlockable_catalog(&error) => {
+                query.sql = without_shared_locks(&query.sql);
+            }
+            result => return result,
+        }
+    }
+    conn.for_each_row(query, consume).await
+}
+
+/// Like [`for_each_locked_row`], but returns all rows.
+pub(crate) async fn query_locked_rows(
+    conn: Conn<'_>,
+    query: Statement,
+) -> Result<Vec<QueryResult>, DbErr> {
+    if conn.backend() != DbBackend::MySql {
+        return conn.query_all_raw(query).await;
+    }
+    let mut rows = Vec::new();
+    let mut add = |row| {
+        rows.push(row);
+        Ok(())
+    };
+    for_each_locked_row(conn, query, &mut add).await?;
+    Ok(rows)
 }
 
 impl Reader<'_> {

@@ -6,6 +6,8 @@
 
 use std::ops::Range;
 
+use sea_orm::Value;
+
 use super::keys::{chunk_rows, keys_per_chunk};
 use super::reader::RowOrKey;
 use super::spill_file::{Record, SpillFile};
@@ -67,6 +69,26 @@ impl Spool {
             _ => self.get(index).map(|row| row.key()),
         };
         range.map(key).collect()
+    }
+
+    /// Returns true if the keys are single integers in ascending order. Any other key may
+    /// have an order that only the database knows.
+    pub(crate) fn is_in_key_order(&mut self) -> Result<bool, Error> {
+        let mut previous = None;
+        for index in 0..self.len() {
+            let position = match self.keys(index..index + 1)?[0][..] {
+                [Value::SmallInt(Some(number))] => i128::from(number),
+                [Value::Int(Some(number))] => i128::from(number),
+                [Value::BigInt(Some(number))] => i128::from(number),
+                [Value::Unsigned(Some(number))] => i128::from(number),
+                [Value::BigUnsigned(Some(number))] => i128::from(number),
+                _ => return Ok(false),
+            };
+            if previous.replace(position) >= Some(position) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Returns a copy of a row.

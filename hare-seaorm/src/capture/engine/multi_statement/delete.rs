@@ -7,6 +7,7 @@
 //! than were locked, a trigger may have skipped some, so the locked rows are looked up again.
 //! Tested in `tests/it/capture/kept.rs`.
 
+use std::borrow::Cow;
 use std::collections::HashSet;
 
 use itertools::Itertools;
@@ -15,12 +16,13 @@ use sea_orm::DbErr;
 use super::writer::Writer;
 use crate::capture::data::key::Key;
 use crate::capture::data::operation::Operation;
-use crate::capture::engine::cascade::DependentRows;
+use crate::capture::engine::cascade::{DependentRows, OwnRows};
 use crate::capture::engine::emit::build_events;
 use crate::capture::engine::find::keys::non_unique_key;
 use crate::capture::engine::find::{LockedRows, Spool, existing_keys};
 use crate::capture::engine::outcome::Outcome;
-use crate::capture::engine::scope::{Counts, Mismatch, Scope};
+use crate::capture::engine::path::Path;
+use crate::capture::engine::scope::{Counts, Failure, Mismatch, Scope};
 use crate::capture::engine::write::ResultMode;
 use crate::capture::sql::Clauses;
 use crate::error::is_rejected_by_rule;
@@ -30,73 +32,95 @@ use crate::transaction::Written;
 /// locked them.
 pub(super) async fn run(
     writer: &Writer<'_>,
+    path: Path,
     clauses: &Clauses,
     locked: Option<LockedRows>,
-) -> Result<Written<Outcome>, DbErr> {
-    let Writer {
-        conn,
-        entity,
-        scope,
-        ..
-    } = *writer;
-    let uses_returning = writer.has_returning() && !prefers_select(writer, clauses);
-    if uses_returning && writer.cascades.is_none() {
+) -> Result<Written<Outcome>, Failure> {
+    if path == Path::Returning {
         let cascade = DependentRows::default();
         let statement = writer.marked(clauses.clone(), &cascade);
         let (rows, outcome) = writer.query(statement, writer.reader()).await?;
-        return emit_deletes(writer, rows, &HashSet::new(), cascade, outcome).await;
+        return Ok(emit_deletes(writer, rows, &HashSet::new(), cascade, outcome).await?);
     }
 
-    let mut target = writer.target(clauses)?;
-    if let Some(cascades) = writer.cascades {
-        target.lock_for = cascades.statement_lock(conn, clauses, scope).await?;
-    }
-    let mut rows = match locked {
-        Some(locked) => locked.rows,
-        None => target.lock().await?.rows,
-    };
-    let mut cascade = writer.find_dependent_rows(&mut rows).await?;
-    let statement = writer.marked(writer.scoped(clauses, &mut rows)?, &cascade);
+    let (mut locked, mut cascade) = lock(writer, clauses, locked).await?;
+    let (write, statement) = writer
+        .plan_locked(clauses, &mut locked, cascade.own_rows)
+        .await?;
+    let statement = writer.marked(statement, &cascade);
+    let (scope, mut rows) = (write.scope, locked.rows);
 
     // The count is enough if the statement can delete no other rows than the locked ones.
-    let is_one_row = clauses.filter.names_one_key(entity) && rows.len() <= 1;
+    let is_one_row = clauses.filter.names_one_key(writer.entity) && rows.len() <= 1;
     let needs_keys = scope == Scope::Original && !is_one_row;
+    let uses_returning = writer.has_returning() && !writer.facts().prefers_select();
     let (outcome, survivors) = if uses_returning && (needs_keys || writer.mode == ResultMode::Rows)
     {
-        delete_with_returning(writer, statement, &mut rows).await?
+        delete_with_returning(writer, scope, statement, &mut rows).await?
     } else {
-        let outcome = writer.execute(statement).await?;
-        let counts = writer.counts(clauses, &rows, &outcome, &cascade);
-        let survivors = verify_count(writer, counts, needs_keys, &mut rows).await?;
+        let outcome = writer.execute(&write, statement).await?;
+        let counts = write.counts(outcome.affected);
+        let survivors = verify_count(writer, scope, counts, needs_keys, &mut rows).await?;
         (outcome, survivors)
     };
     if !survivors.is_empty() {
         // The children of the skipped rows still exist too, and must get no delete event.
         cascade.require_delete_check();
     }
-    emit_deletes(writer, rows, &survivors, cascade, outcome).await
+    Ok(emit_deletes(writer, rows, &survivors, cascade, outcome).await?)
 }
 
-/// Returns true if a SELECT should read the rows although SQLite has `RETURNING`. An `ExecResult`
-/// takes two statements either way, and virtual tables lack `RETURNING`.
-fn prefers_select(writer: &Writer<'_>, clauses: &Clauses) -> bool {
-    writer.needs_result() && clauses.is_selectable() && clauses.filter.is_stable()
+/// Locks the rows of the delete unless they are `locked`, and the rows that it cascades to.
+///
+/// On MySQL, a row that the statement's own cascade has removed does not count towards its `LIMIT`.
+/// This locks further rows, until the limit is reached by those that the cascade cannot remove.
+async fn lock(
+    writer: &Writer<'_>,
+    clauses: &Clauses,
+    mut locked: Option<LockedRows>,
+) -> Result<(LockedRows, DependentRows), Failure> {
+    let Writer { conn, attempt, .. } = *writer;
+    let is_first_choice = attempt.scope.is_none() && !clauses.filter.is_volatile();
+    let limit = clauses.filter.limit();
+    let limit = limit.filter(|_| is_first_choice && !writer.has_returning());
+    let mut clauses = Cow::Borrowed(clauses);
+    loop {
+        let mut target = writer.target(&clauses)?;
+        if let Some(cascades) = writer.cascades {
+            target.lock_for = cascades.statement_lock(conn, &clauses, attempt).await?;
+        }
+        let mut locked = match locked.take() {
+            Some(locked) => locked,
+            None => target.lock().await?,
+        };
+        let cascade = writer.find_dependent_rows(&mut locked.rows).await?;
+        let rows = locked.rows.len() as u64;
+        match (cascade.own_rows, limit) {
+            (OwnRows::Deleted { locked: removed }, Some(limit))
+                if rows - removed < limit && Some(rows) == clauses.filter.limit() =>
+            {
+                clauses.to_mut().filter.set_limit(2 * rows);
+            }
+            _ => return Ok((locked, cascade)),
+        }
+    }
 }
 
 /// Verifies that a delete without `RETURNING` has removed only `locked` rows. Returns the keys of
 /// the locked rows that still exist.
 async fn verify_count(
     writer: &Writer<'_>,
+    scope: Scope,
     counts: Counts<'_>,
     needs_keys: bool,
     locked: &mut Spool,
-) -> Result<HashSet<Key>, DbErr> {
+) -> Result<HashSet<Key>, Failure> {
     let mut survivors = HashSet::new();
-    if counts.affected < counts.locked || (needs_keys && counts.needs_lookup(writer.scope)) {
+    if counts.affected < counts.locked || (needs_keys && counts.needs_lookup(scope)) {
         let keys = locked.keys(0..locked.len())?;
         survivors = existing_keys(writer.conn, writer.entity, &keys).await?;
     }
-    counts.verify(writer.scope, !survivors.is_empty())?;
+    counts.verify(scope, !survivors.is_empty())?;
     if counts.affected + survivors.len() as u64 > counts.locked {
         return Err(non_unique_key(writer.entity).into());
     }
@@ -107,10 +131,11 @@ async fn verify_count(
 /// keys of the locked rows that still exist.
 async fn delete_with_returning(
     writer: &Writer<'_>,
+    scope: Scope,
     statement: Clauses,
     locked: &mut Spool,
-) -> Result<(Outcome, HashSet<Key>), DbErr> {
-    let is_original = writer.scope == Scope::Original;
+) -> Result<(Outcome, HashSet<Key>), Failure> {
+    let is_original = scope == Scope::Original;
     let mut reader = writer.reader();
     reader.whole_rows = writer.mode == ResultMode::Rows;
     let (mut deleted, outcome) = match writer.query(statement, reader).await {

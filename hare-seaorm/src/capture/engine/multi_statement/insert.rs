@@ -13,6 +13,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::emit::{EventBatch, build_events, emit};
 use crate::capture::engine::find::RowOrKey;
 use crate::capture::engine::outcome::Outcome;
+use crate::capture::engine::scope::Failure;
 use crate::capture::sql::{Conflict, InsertParts};
 use crate::error::Error;
 use crate::transaction::Written;
@@ -21,10 +22,10 @@ use crate::transaction::Written;
 pub(super) async fn run(
     writer: &Writer<'_>,
     insert: &ResolvedInsert<'_>,
-) -> Result<Written<Outcome>, DbErr> {
+) -> Result<Written<Outcome>, Failure> {
     let parts = insert.parts;
-    match (writer.conn.backend(), &parts.conflict) {
-        (DbBackend::MySql, Conflict::Fails) => run_on_mysql(writer, parts).await,
+    let written = match (writer.conn.backend(), &parts.conflict) {
+        (DbBackend::MySql, Conflict::Fails) => return run_on_mysql(writer, parts).await,
         (DbBackend::MySql, _) => upsert::mysql::run(writer, insert).await,
         // The caller needs the driver's `ExecResult`. Only SQLite takes this arm, because
         // `needs_result` is false on PostgreSQL.
@@ -37,7 +38,8 @@ pub(super) async fn run(
         }
         (_, Conflict::Updates(assignments)) => upsert::sqlite::run(writer, assignments).await,
         (_, Conflict::Fails | Conflict::Skips) => run_with_returning(writer).await,
-    }
+    };
+    Ok(written?)
 }
 
 /// Runs an insert with `RETURNING`, and emits an event for each returned row, in that order.
@@ -50,11 +52,14 @@ async fn run_with_returning(writer: &Writer<'_>) -> Result<Written<Outcome>, DbE
 }
 
 /// Runs an insert without a conflict clause on MySQL, reads its rows back and emits their events.
-async fn run_on_mysql(writer: &Writer<'_>, parts: &InsertParts) -> Result<Written<Outcome>, DbErr> {
+async fn run_on_mysql(
+    writer: &Writer<'_>,
+    parts: &InsertParts,
+) -> Result<Written<Outcome>, Failure> {
     let Writer { conn, entity, .. } = *writer;
     let inserted = insert_and_read(&writer.reader(), &writer.plan.write, parts).await?;
     let events = insert_events(entity, &inserted.rows);
-    emit(conn, events, inserted.into_outcome(entity, writer.mode)?).await
+    Ok(emit(conn, events, inserted.into_outcome(entity, writer.mode)?).await?)
 }
 
 fn insert_events(entity: &'static AnyEntity, rows: &[RowOrKey]) -> Result<EventBatch, Error> {

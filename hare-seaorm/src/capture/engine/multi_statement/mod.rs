@@ -4,8 +4,7 @@
 //! write. Each attempt runs in a transaction or savepoint and has these steps:
 //!
 //! 1. `resolve` looks up the foreign keys and indexes that affect the write.
-//! 2. `target` locks and reads the rows of an UPDATE or DELETE, unless the statement itself can
-//!    provide everything that the events need.
+//! 2. `target` locks and reads the rows of an UPDATE or DELETE, if its [`Path`] requires that.
 //! 3. `insert`, `upsert`, `update` or `delete` writes the rows, collects their images and emits the
 //!    events.
 //!
@@ -36,40 +35,50 @@ mod writer;
 
 use std::sync::Arc;
 
-use sea_orm::DbErr;
+use sea_orm::{DbBackend, DbErr};
 
 use self::resolve::{Resolved, ResolvedStatement, resolve};
 use self::writer::Writer;
 use super::outcome::Outcome;
+use super::path::Path;
 use super::plan::Plan;
-use super::retry::{retry_deadlocks, retry_mismatches};
-use super::scope::Scope;
+use super::retry::{Attempt, retry_deadlocks, retry_mismatches};
+use super::scope::Failure;
+use super::single_statement::Fallback;
 use super::write::ResultMode;
 use crate::connection::Conn;
-use crate::transaction::Written;
+use crate::transaction::{Written, atomic_or_undo};
 
 /// Runs a write in several statements, inside a transaction or savepoint.
-pub(super) async fn run(conn: Conn<'_>, plan: Plan, mode: ResultMode) -> Result<Outcome, DbErr> {
-    let entity = plan.entity;
-    let plan = Arc::new(plan);
-    let run_with = |scope| {
-        let plan = Arc::clone(&plan);
-        retry_deadlocks(conn, entity, move |conn| {
-            Box::pin(attempt(conn, plan, mode, scope))
+pub(super) async fn run(
+    conn: Conn<'_>,
+    plan: Plan,
+    mode: ResultMode,
+    fallback: Fallback,
+) -> Result<Outcome, DbErr> {
+    let (entities, plan) = (&[plan.entity], &Arc::new(plan));
+    let fallback = (conn.backend() == DbBackend::Postgres).then_some(fallback);
+    let run_with = |attempt| {
+        retry_deadlocks(conn, entities, move || {
+            let plan = Arc::clone(plan);
+            atomic_or_undo(conn, move |conn| {
+                Box::pin(run_attempt(conn, plan, mode, attempt, fallback))
+            })
         })
     };
-    let outcome = retry_mismatches(&entity.table, &plan.write, run_with).await?;
+    let outcome = retry_mismatches(conn, &plan.entity.table, run_with).await?;
     plan.known.record_lock();
     Ok(outcome)
 }
 
 /// Resolves the schema, writes the rows and emits their events, in the transaction of `conn`.
-async fn attempt(
+async fn run_attempt(
     conn: Conn<'_>,
     plan: Arc<Plan>,
     mode: ResultMode,
-    scope: Scope,
-) -> Result<Written<Outcome>, DbErr> {
+    attempt: Attempt,
+    fallback: Option<Fallback>,
+) -> Result<Written<Outcome>, Failure> {
     let Resolved {
         cascades,
         statement,
@@ -87,16 +96,19 @@ async fn attempt(
         cascades: cascades.as_deref(),
         mode,
         plan: &plan,
-        scope,
+        attempt,
+        fallback,
     };
-    let has_no_events = !plan.is_captured && cascades.is_none();
-    if has_no_events && writer.can_run_without_capture() {
-        let outcome = writer.run_without_capture().await?;
-        return Ok(Written::without_events(outcome));
-    }
+    let facts = writer.facts();
+    let path = Path::choose(&facts, None);
+    path.log(facts.table, facts.operation, facts.fallback);
     match statement {
+        _ if path == Path::WithoutEvents => {
+            let outcome = writer.run_without_capture().await?;
+            Ok(Written::without_events(outcome))
+        }
         ResolvedStatement::Insert(insert) => insert::run(&writer, &insert).await,
-        ResolvedStatement::Update(clauses) => update::run(&writer, clauses, locked).await,
-        ResolvedStatement::Delete(clauses) => delete::run(&writer, clauses, locked).await,
+        ResolvedStatement::Update(clauses) => update::run(&writer, path, clauses, locked).await,
+        ResolvedStatement::Delete(clauses) => delete::run(&writer, path, clauses, locked).await,
     }
 }

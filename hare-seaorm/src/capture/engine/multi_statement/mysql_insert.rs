@@ -11,7 +11,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::engine::find::mysql::Index;
 use crate::capture::engine::find::{Reader, RowOrKey};
-use crate::capture::engine::scope::{Mismatch, Scope};
+use crate::capture::engine::scope::{Failure, Mismatch, Next};
 use crate::capture::engine::write::Write;
 use crate::capture::engine::zero_key::{ZeroKey, reject_replaced_zero};
 use crate::capture::sql::InsertParts;
@@ -44,7 +44,7 @@ pub(super) async fn insert_and_read(
     reader: &Reader<'_>,
     write: &Write,
     parts: &InsertParts,
-) -> Result<InsertedRows, DbErr> {
+) -> Result<InsertedRows, Failure> {
     let Reader { conn, entity, .. } = *reader;
     let mut has_outdated_keys = false;
     let groups = match (&parts.select, &parts.rows) {
@@ -87,7 +87,7 @@ pub(super) async fn insert_and_read(
         let rows = match group.key_source {
             KeySource::Explicit(keys) => {
                 if parts.select.is_some() && result.rows_affected() != keys.len() as u64 {
-                    return Err(Mismatch::retry_with(Scope::Original));
+                    return Err(Mismatch::followed_by(Next::StartOver));
                 }
                 check_explicit_keys(reader, &keys, &result).await?;
                 read_by_explicit_keys(reader, &keys).await?
@@ -100,7 +100,7 @@ pub(super) async fn insert_and_read(
     }
     // This comes last, so that a key that no retry would find gets the more specific error.
     if has_outdated_keys {
-        return Err(Mismatch::retry_with(Scope::Original));
+        return Err(Mismatch::followed_by(Next::StartOver));
     }
     Ok(inserted)
 }

@@ -8,12 +8,13 @@
 //! Tested in `tests/databases/same_rows/verification.rs`.
 
 use itertools::Itertools;
-use sea_orm::{ConnectionTrait, DbErr};
+use sea_orm::DbErr;
 
 use super::mysql_update::digest_of;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::engine::find::DIGEST_ALIAS;
+use crate::capture::engine::find::mysql::query_locked_rows;
 use crate::capture::sql::{InsertParts, with_locking_subqueries};
 use crate::connection::{Conn, backticked};
 use crate::error::Error;
@@ -51,13 +52,13 @@ impl SelectedKeys {
         let backend = conn.backend();
         let columns = parts.columns.iter().map(|name| backticked(name)).join(", ");
         let with = Fragment::text(format!("WITH `hare_rows` ({columns}) AS ")).followed_by(
-            with_locking_subqueries(select.clone().parenthesized(), backend),
+            with_locking_subqueries(select.clone().parenthesized(), &[], backend),
         );
         let digest = digest_of(entity.key());
 
         let mut set = Fragment::text("SET @hare_checksum = (").followed_by(with.clone());
         set.push(&format!(" SELECT BIT_XOR({digest}) FROM `hare_rows`)"));
-        conn.execute_raw(set.into_statement(backend)).await?;
+        query_locked_rows(conn, set.into_statement(backend)).await?;
 
         let key = entity
             .key()
@@ -68,7 +69,7 @@ impl SelectedKeys {
             " SELECT {key}, {digest} AS {DIGEST_ALIAS}, \
              CAST(@hare_checksum AS SIGNED) AS hare_checksum FROM `hare_rows`"
         ));
-        let rows = conn.query_all_raw(query.into_statement(backend)).await?;
+        let rows = query_locked_rows(conn, query.into_statement(backend)).await?;
         // Without rows, the insert's count shows a difference.
         let mut difference: i64 = rows
             .first()

@@ -19,6 +19,7 @@ use crate::capture::engine::plan::{CascadeLookup, Plan};
 use crate::capture::engine::write::{Action, ResultMode};
 use crate::capture::schema::catalog::{columns_changed_by_upsert, may_be_referenced};
 use crate::capture::schema::citus::current_layout;
+use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::{
     Cascades, acquire_sqlite_write_lock, block_new_foreign_keys, cascades_of_locked,
     check_upsert_and_read_indexes, reject_cascading_upsert,
@@ -91,8 +92,8 @@ pub(super) async fn resolve<'p>(
 ///
 /// No foreign key may be added to the table between the lookup and the write. Locking the rows
 /// first prevents that without an extra statement. The order also matters on MySQL, where the
-/// lookup starts the transaction's snapshot. If the snapshot came first, later reads would miss the
-/// commits of the transactions whose row locks this one waited for.
+/// lookup starts the snapshot of a plain transaction. If the snapshot came first, later reads would
+/// miss the commits of the transactions whose row locks this one waited for.
 ///
 /// Returns the cascades and the locked rows. The rows are `None` if they were not locked, or if the
 /// write has to read them again with all columns.
@@ -122,7 +123,11 @@ async fn lock_rows_and_look_up(
         Some(locked) => locked,
         None => target.lock().await?,
     };
-    let cascades = cascades_of_locked(conn, entity, cause).await?;
+    // A delete of no rows cannot cascade. If it finds one after all, it is repeated.
+    let cascades = match locked.rows.len() {
+        0 if cause == ParentChange::Delete => None,
+        _ => cascades_of_locked(conn, entity, cause).await?,
+    };
     // Discard `locked` if it was read as keys only and the write cascades. Child rows are found by
     // the values that they reference, which need not be in the primary key.
     let is_reusable = target.reader.whole_rows || cascades.is_none();

@@ -20,14 +20,15 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::data::operation::Operation;
 use crate::capture::engine::assignments::updated_fields;
-use crate::capture::engine::cascade::DependentRows;
+use crate::capture::engine::cascade::{DependentRows, OwnRows};
 use crate::capture::engine::emit::{EventBatch, build_events};
 use crate::capture::engine::find::keys::non_unique_key;
 use crate::capture::engine::find::{
     LockedRows, Reader, Spool, Target, existing_keys, read_by_keys,
 };
 use crate::capture::engine::outcome::Outcome;
-use crate::capture::engine::scope::{Counts, Mismatch, Scope};
+use crate::capture::engine::path::Path;
+use crate::capture::engine::scope::{Counts, Failure, Mismatch, Next, Scope};
 use crate::capture::engine::write::ResultMode;
 use crate::capture::sql::Clauses;
 use crate::error::Error;
@@ -37,20 +38,21 @@ use crate::transaction::Written;
 /// already locked them.
 pub(super) async fn run(
     writer: &Writer<'_>,
+    path: Path,
     clauses: &Clauses,
     locked: Option<LockedRows>,
-) -> Result<Written<Outcome>, DbErr> {
+) -> Result<Written<Outcome>, Failure> {
     let entity = writer.entity;
     let update = Update::new(writer, clauses);
     let mut cascade = DependentRows::default();
-    let (mut images, mut outcome) = if writer.has_returning() && !update.needs_before_images {
-        let statement = writer.marked(clauses.clone(), &cascade);
-        let (after, outcome) = writer.query(statement, writer.reader()).await?;
-        (Images::after(after), outcome)
-    } else if update.can_run_on_one_row() {
-        update.run_on_one_row().await?
-    } else {
-        update.run_on_locked_rows(locked, &mut cascade).await?
+    let (mut images, mut outcome) = match path {
+        Path::Returning => {
+            let statement = writer.marked(clauses.clone(), &cascade);
+            let (after, outcome) = writer.query(statement, writer.reader()).await?;
+            (Images::after(after), outcome)
+        }
+        Path::ReadBack => update.run_on_one_row().await?,
+        _ => update.run_on_locked_rows(locked, &mut cascade).await?,
     };
 
     // Give the caller the after images if a separate SELECT has read them. MySQL has no
@@ -134,7 +136,7 @@ impl<'s> Update<'s> {
         &self,
         locked: Option<LockedRows>,
         cascade: &mut DependentRows,
-    ) -> Result<(Images, Outcome), DbErr> {
+    ) -> Result<(Images, Outcome), Failure> {
         let Self {
             writer, clauses, ..
         } = *self;
@@ -145,17 +147,19 @@ impl<'s> Update<'s> {
             None => target.lock().await?,
         };
         *cascade = writer.find_dependent_rows(&mut locked.rows).await?;
-        let statement = writer.marked(writer.scoped(clauses, &mut locked.rows)?, cascade);
+        let (write, statement) = writer
+            .plan_locked(clauses, &mut locked, cascade.own_rows)
+            .await?;
+        let statement = writer.marked(statement, cascade);
+        let scope = write.scope;
 
         let (after, outcome) = if writer.has_returning() {
             writer.query(statement, writer.reader()).await?
         } else {
-            let outcome = writer.execute(statement).await?;
-            let counts = writer.counts(clauses, &locked.rows, &outcome, cascade);
-            (
-                self.read_after_images(&target, &mut locked, counts).await?,
-                outcome,
-            )
+            let outcome = writer.execute(&write, statement).await?;
+            let counts = write.counts(outcome.affected);
+            let after = self.read_after_images(&target, &mut locked, scope, counts);
+            (after.await?, outcome)
         };
         let mut images = Images {
             before: locked.rows,
@@ -163,15 +167,15 @@ impl<'s> Update<'s> {
         };
         // The walk has excluded the locked rows. If the statement did not select one of them after
         // all, a change by the cascade would get no event.
-        if cascade.includes_own_table
+        if cascade.own_rows != OwnRows::None
             && images.after.len() < images.before.len()
-            && writer.scope == Scope::Original
+            && scope == Scope::Original
             && !clauses.filter.is_stable()
         {
             return Err(Mismatch::retry_with(Scope::Locked));
         }
         if self.needs_before_images && images.after.len() > 0 {
-            self.pair(&mut images).await?;
+            self.pair(&mut images, scope).await?;
         }
         if writer.has_returning() && writer.cascades.is_some() {
             images.after = self.reload_after_cascade(images.after).await?;
@@ -194,14 +198,6 @@ impl<'s> Update<'s> {
             ));
         }
         Ok(())
-    }
-
-    /// Returns `true` if the statement updates one row by its primary key and nothing has to be
-    /// read first. The key must not change, so that the same condition finds the row afterwards.
-    fn can_run_on_one_row(&self) -> bool {
-        !self.changes_key()
-            && !self.needs_before_images
-            && self.clauses.filter.is_only_a_key(self.writer.entity)
     }
 
     /// Runs the caller's statement on MySQL, and reads its one row back.
@@ -231,9 +227,10 @@ impl<'s> Update<'s> {
         &self,
         target: &Target<'_>,
         locked: &mut LockedRows,
+        scope: Scope,
         counts: Counts<'_>,
-    ) -> Result<Spool, DbErr> {
-        let Writer { entity, scope, .. } = *self.writer;
+    ) -> Result<Spool, Failure> {
+        let entity = self.writer.entity;
         let reader = self.writer.reader();
         if target.digest.is_some() && counts.needs_lookup(scope) {
             let found = read_if_changed(target, reader, locked).await?;
@@ -252,7 +249,7 @@ impl<'s> Update<'s> {
             return Ok(Spool::default());
         }
         if counts.affected < counts.locked {
-            return Err(counts.mismatch(Scope::first(&self.writer.plan.write)));
+            return Err(counts.mismatch(Next::StartOver));
         }
         if !reader.whole_rows && !self.changes_key() && !self.needs_before_images {
             return Ok(std::mem::take(&mut locked.rows));
@@ -274,8 +271,8 @@ impl<'s> Update<'s> {
     ///
     /// # Errors
     /// Fails with a [`Mismatch`] if the statement has returned a row that was not locked.
-    async fn pair(&self, images: &mut Images) -> Result<(), DbErr> {
-        let Writer { entity, scope, .. } = *self.writer;
+    async fn pair(&self, images: &mut Images, scope: Scope) -> Result<(), Failure> {
+        let entity = self.writer.entity;
         let skipped = self.skipped_keys(images).await?;
         let Images {
             before,

@@ -5,13 +5,18 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, Statem
 
 use super::target::target_of;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::engine::cascade::DependentRows;
+use crate::capture::data::operation::Operation;
+use crate::capture::engine::cascade::{DependentRows, OwnRows};
 use crate::capture::engine::find::keys::key_value_expr;
-use crate::capture::engine::find::{Reader, Spool, Target};
+use crate::capture::engine::find::{LockedRows, Reader, Spool, Target};
 use crate::capture::engine::mark;
 use crate::capture::engine::outcome::Outcome;
+use crate::capture::engine::path::WriteFacts;
 use crate::capture::engine::plan::Plan;
-use crate::capture::engine::scope::{Counts, Scope, check_size, restrict, row_list};
+use crate::capture::engine::retry::Attempt;
+use crate::capture::engine::scope::Failure;
+use crate::capture::engine::selection::{LockedWrite, Selection};
+use crate::capture::engine::single_statement::Fallback;
 use crate::capture::engine::write::ResultMode;
 use crate::capture::schema::lookup::Cascades;
 use crate::capture::sql::Clauses;
@@ -26,7 +31,9 @@ pub(super) struct Writer<'w> {
     pub(super) cascades: Option<&'w Cascades>,
     pub(super) mode: ResultMode,
     pub(super) plan: &'w Plan,
-    pub(super) scope: Scope,
+    pub(super) attempt: Attempt,
+    /// Why a write on PostgreSQL is not a single statement.
+    pub(super) fallback: Option<Fallback>,
 }
 
 impl<'w> Writer<'w> {
@@ -77,16 +84,30 @@ impl<'w> Writer<'w> {
             && self.conn.backend() != DbBackend::Postgres
     }
 
-    /// Returns `true` if the write's own statement can provide the result that the caller wants.
-    ///
-    /// Returns `false` if the caller wants the written rows and the database has no `RETURNING`.
-    /// The rows then have to be read separately, even if the write produces no events.
-    pub(super) fn can_run_without_capture(&self) -> bool {
-        self.mode != ResultMode::Rows || self.has_returning()
+    /// Describes the write, for the choice of its path.
+    pub(super) fn facts(&self) -> WriteFacts<'w> {
+        let (entity, write) = (self.entity, &self.plan.write);
+        let filter = write.clauses().map(|clauses| &clauses.filter);
+        let is_update = write.operation == Operation::Update;
+        WriteFacts {
+            backend: self.conn.backend(),
+            table: &entity.table,
+            operation: write.operation,
+            clauses: write.clauses(),
+            is_captured: self.plan.is_captured,
+            cascades: self.cascades.is_some(),
+            needs_before_images: is_update && entity.needs_old_rows(),
+            needs_rows: self.mode == ResultMode::Rows,
+            needs_result: self.needs_result(),
+            names_one_key: filter.is_some_and(|filter| filter.names_one_key(entity)),
+            keeps_its_only_key: is_update
+                && filter.is_some_and(|filter| filter.is_only_a_key(entity))
+                && !entity.key().any(|column| write.may_change(column)),
+            fallback: self.fallback.map(Fallback::description),
+        }
     }
 
-    /// Runs a write without capturing it. Requires
-    /// [`can_run_without_capture`](Self::can_run_without_capture).
+    /// Runs a write without capturing it. If the caller wants its rows, that takes `RETURNING`.
     pub(super) async fn run_without_capture(&self) -> Result<Outcome, DbErr> {
         if self.mode != ResultMode::Rows {
             return Ok(Outcome::from_result(
@@ -109,7 +130,7 @@ impl<'w> Writer<'w> {
     }
 
     /// Describes the rows to lock before the statement with `clauses` runs.
-    pub(super) fn target(&self, clauses: &'w Clauses) -> Result<Target<'w>, Error> {
+    pub(super) fn target<'c>(&'c self, clauses: &'c Clauses) -> Result<Target<'c>, Error> {
         let mut target = target_of(self.conn, self.plan, clauses, self.mode)?;
         // Child rows are found by the values that they reference, which need not be in the key.
         target.reader.whole_rows |= self.cascades.is_some();
@@ -120,58 +141,54 @@ impl<'w> Writer<'w> {
     pub(super) async fn find_dependent_rows(
         &self,
         rows: &mut Spool,
-    ) -> Result<DependentRows, DbErr> {
-        match self.cascades {
-            Some(cascades) => {
-                Box::pin(cascades.find_dependent_rows(self.conn, self.entity, rows)).await
-            }
-            None => Ok(DependentRows::default()),
-        }
+    ) -> Result<DependentRows, Failure> {
+        let Some(cascades) = self.cascades else {
+            return Ok(DependentRows::default());
+        };
+        let found = Box::pin(cascades.find_dependent_rows(self.conn, self.entity, rows)).await;
+        found.map_err(|error| self.attempt.cascade_failure(error))
     }
 
-    /// Returns the caller's statement, restricted to the `locked` rows if the [`Scope`] says so.
-    pub(super) fn scoped(&self, clauses: &Clauses, locked: &mut Spool) -> Result<Clauses, Error> {
-        if self.scope == Scope::Original {
-            return Ok(clauses.clone());
-        }
-        let (entity, backend) = (self.entity, self.conn.backend());
-        let columns = entity.key().map(|column| Expr::col(column.name)).collect();
-        let keys = locked.keys(0..locked.len())?.into_iter();
-        let values = keys.map(|key| key_value_expr(entity, &key)).collect();
-        restrict(
+    /// Plans the write of the `locked` rows, and returns it with its statement.
+    pub(super) async fn plan_locked<'l>(
+        &'l self,
+        clauses: &'l Clauses,
+        locked: &mut LockedRows,
+        own_rows: OwnRows,
+    ) -> Result<(LockedWrite<'l>, Clauses), DbErr> {
+        let (entity, rows) = (self.entity, &mut locked.rows);
+        let selection = Selection {
+            facts: self.facts(),
+            write: &self.plan.write,
             clauses,
-            &entity.table,
-            row_list(backend, columns, values),
-            backend,
-        )
+            attempt: self.attempt,
+            key: entity.key().map(|column| column.name.to_owned()).collect(),
+            rows: rows.len() as u64,
+            is_in_key_order: !self.has_returning() && rows.is_in_key_order()?,
+            report: std::mem::take(&mut locked.report),
+            own_rows,
+        };
+        let write = selection.plan(self.conn).await?;
+        let statement = write.statement(&mut || {
+            let keys = rows.keys(0..rows.len())?.into_iter();
+            Ok(keys.map(|key| key_value_expr(entity, &key)).collect())
+        })?;
+        Ok((write, statement))
     }
 
-    /// Runs an UPDATE or DELETE without `RETURNING`.
-    pub(super) async fn execute(&self, statement: Clauses) -> Result<Outcome, DbErr> {
-        let sql = statement.into_sql(None);
-        check_size(self.conn, &self.entity.table, self.scope, &sql).await?;
-        let statement = sql.into_statement(self.conn.backend());
-        Ok(Outcome::from_result(
-            self.conn.execute_raw(statement).await?,
-        ))
-    }
-
-    /// Collects the facts by which the `outcome` of [`execute`](Self::execute) is verified.
-    pub(super) fn counts(
+    /// Runs the `statement` of `write` without `RETURNING`.
+    pub(super) async fn execute(
         &self,
-        clauses: &'w Clauses,
-        locked: &Spool,
-        outcome: &Outcome,
-        cascade: &DependentRows,
-    ) -> Counts<'w> {
-        Counts {
-            backend: self.conn.backend(),
-            table: &self.entity.table,
-            filter: &clauses.filter,
-            locked: locked.len() as u64,
-            affected: outcome.affected,
-            cascades_to_itself: cascade.includes_own_table,
-        }
+        write: &LockedWrite<'_>,
+        statement: Clauses,
+    ) -> Result<Outcome, Failure> {
+        let sql = statement.into_sql(None);
+        write.check_size(self.conn, &sql).await?;
+        let statement = sql.into_statement(self.conn.backend());
+        let result = self.conn.execute_raw(statement).await;
+        Ok(Outcome::from_result(
+            result.map_err(|error| write.failure(error))?,
+        ))
     }
 
     /// Runs an UPDATE or DELETE with `RETURNING`, and decodes its rows with `reader`.

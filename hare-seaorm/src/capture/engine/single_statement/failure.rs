@@ -6,7 +6,7 @@ use sea_orm::DbErr;
 use super::cache::StatementCache;
 use super::event::insert_start;
 use super::key_change;
-use super::request::Attempt;
+use super::request::{Attempt, Fallback};
 use super::table::TableKind;
 use super::target::declared_name;
 use crate::capture::data::any_entity::AnyEntity;
@@ -43,7 +43,7 @@ pub(super) fn fall_back_or_fail(
     if is_rejected_by_rule(&error) {
         cache.set_table_kind(TableKind::HasRules);
         if matches!(conn.kind(), Kind::Pool(_)) {
-            return Ok(Attempt::Fallback);
+            return Ok(Attempt::Fallback(Fallback::Rules));
         }
         // A transaction cannot fall back, because the failed statement has aborted it.
         return Err(DbErr::from(Error::Retryable {

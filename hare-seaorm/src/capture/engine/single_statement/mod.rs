@@ -62,7 +62,7 @@ use crate::transaction::{Written, in_one_statement};
 
 pub(crate) use self::cache::supports_single_statement;
 pub(crate) use self::failure::PORTABLE_HINT;
-pub(super) use self::request::{Attempt, Request};
+pub(super) use self::request::{Attempt, Fallback, Request};
 
 /// Runs a captured write and inserts its events in a single statement.
 ///
@@ -76,11 +76,14 @@ pub(super) async fn run(conn: Conn<'_>, request: &Request<'_>) -> Result<Attempt
     let mode = request.mode;
 
     let Some(cache) = StatementCache::for_entity(conn, entity) else {
-        return Ok(Attempt::Fallback);
+        return Ok(Attempt::Fallback(Fallback::Entity));
     };
     let table_kind = cache.table_kind(conn, entity).await?;
-    if table_kind == TableKind::HasRules || is_cascading_delete(request, cache) {
-        return Ok(Attempt::Fallback);
+    if table_kind == TableKind::HasRules {
+        return Ok(Attempt::Fallback(Fallback::Rules));
+    }
+    if is_cascading_delete(request, cache) {
+        return Ok(Attempt::Fallback(Fallback::Cascade));
     }
 
     let body = &request.write.body;
@@ -89,19 +92,19 @@ pub(super) async fn run(conn: Conn<'_>, request: &Request<'_>) -> Result<Attempt
 
     let shape = StatementShape::new(conn, request, table_kind, text).await;
     let Some(cached) = cache.get_or_build(shape, request) else {
-        return Ok(Attempt::Fallback);
+        return Ok(Attempt::Fallback(Fallback::Statement));
     };
     if cache.has_guard_fired(&cached) {
-        return Ok(Attempt::Fallback);
+        return Ok(Attempt::Fallback(Fallback::Cascade));
     }
     if upsert_may_cascade(conn, entity, &cached.upserted_columns).await? {
         // The multi-statement strategy rejects the upsert, unless it can rule the cascade out.
-        return Ok(Attempt::Fallback);
+        return Ok(Attempt::Fallback(Fallback::Cascade));
     }
 
     let assembled = assemble(conn, entity, &cached, parameters)?;
     if assembled.exceeds_bind_limit() {
-        return Ok(Attempt::Fallback);
+        return Ok(Attempt::Fallback(Fallback::BindLimit));
     }
 
     // Executing consumes the statement, so keep its text. After an error, `fall_back_or_fail` uses
@@ -115,7 +118,7 @@ pub(super) async fn run(conn: Conn<'_>, request: &Request<'_>) -> Result<Attempt
     };
     if guard_fired {
         cache.mark_guard_fired(&cached);
-        return Ok(Attempt::Fallback);
+        return Ok(Attempt::Fallback(Fallback::Cascade));
     }
     match result {
         Ok(outcome) => Ok(Attempt::Written(outcome)),

@@ -18,5 +18,27 @@ pub(crate) enum Attempt {
     /// The write ran, and its events were inserted.
     Written(Outcome),
     /// Nothing was written. The write needs a foreign key lookup or the multi-statement strategy.
-    Fallback,
+    Fallback(Fallback),
+}
+
+/// The reason why a write is not a single statement.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fallback {
+    Entity,
+    Rules,
+    Cascade,
+    Statement,
+    BindLimit,
+}
+
+impl Fallback {
+    pub(crate) fn description(self) -> &'static str {
+        match self {
+            Self::Entity => "the entity's strategy, callbacks or column types need Rust code",
+            Self::Rules => "the table has rules, or is a view",
+            Self::Cascade => "the write may trigger a foreign key action",
+            Self::Statement => "the statement cannot be combined with its events",
+            Self::BindLimit => "the combined statement would exceed the bind limit",
+        }
+    }
 }

@@ -165,7 +165,10 @@ pub(crate) async fn is_unreferenced_on_mysql(
         LIMIT 1";
     let names = [table.schema.clone().into(), table.table.clone().into()];
     let statement = Statement::from_sql_and_values(conn.backend(), sql, names);
-    Ok(conn.query_one_raw(statement).await?.is_none())
+    match conn.query_aside(&statement).await? {
+        Some(rows) => Ok(rows.is_empty()),
+        None => Ok(conn.query_one_raw(statement).await?.is_none()),
+    }
 }
 
 /// Returns a PostgreSQL condition that holds if no foreign key changes other rows when `cause` is

@@ -1,0 +1,52 @@
+//! Lets a locking read on MariaDB or MySQL report on its session and its time, in one more column.
+//! A separate query would cost a round trip, and would have a later time.
+
+use sea_orm::sea_query::{Expr, SelectStatement};
+use sea_orm::{DbBackend, DbErr, QueryResult};
+
+use crate::capture::sql::Clauses;
+use crate::connection::{Conn, MARIADB_FINGERPRINT, SESSION_FINGERPRINT};
+
+const ALIAS: &str = "hare_report";
+
+/// The report of a locking read. It is the default on other databases, and if no row matched.
+#[derive(Debug, Default)]
+pub(crate) struct Report {
+    is_known: bool,
+    pub(crate) is_mariadb: bool,
+    pub(crate) has_safe_updates: bool,
+    /// The values of the statement's [clock expressions](Clauses::clock_expressions).
+    pub(crate) times: Vec<String>,
+}
+
+impl Report {
+    /// Adds the column to `select`, which locks the rows of `clauses`.
+    pub(crate) fn request(select: &mut SelectStatement, clauses: &Clauses, backend: DbBackend) {
+        if backend == DbBackend::MySql {
+            let mut parts = vec![SESSION_FINGERPRINT, "@@sql_safe_updates + 0"];
+            parts.extend(clauses.clock_expressions());
+            let report = format!("CAST(CONCAT_WS(',', {}) AS CHAR)", parts.join(", "));
+            select.expr_as(Expr::cust(report), ALIAS);
+        }
+    }
+
+    /// Reads the report from `row`, unless an earlier row of the same read has provided it.
+    pub(crate) fn read(&mut self, conn: Conn<'_>, row: &QueryResult) -> Result<(), DbErr> {
+        if self.is_known || conn.backend() != DbBackend::MySql {
+            return Ok(());
+        }
+        let text: String = row.try_get("", ALIAS)?;
+        let mut parts = text.split(',');
+        let fingerprint = parts.next().and_then(|part| part.parse().ok());
+        let fingerprint =
+            fingerprint.ok_or_else(|| DbErr::Type(format!("invalid `{ALIAS}`: {text}")))?;
+        conn.record_fingerprint(fingerprint);
+        *self = Self {
+            is_known: true,
+            is_mariadb: fingerprint == MARIADB_FINGERPRINT,
+            has_safe_updates: parts.next() == Some("1"),
+            times: parts.map(str::to_owned).collect(),
+        };
+        Ok(())
+    }
+}

@@ -1,0 +1,153 @@
+//! Restricts an UPDATE or DELETE to the rows that capture has locked, with a list of their keys.
+
+use sea_orm::sea_query::{Expr, ExprTrait};
+use sea_orm::{DbBackend, DbErr, Value};
+
+use super::find::keys::{MAX_POSTGRES_TUPLES, matches_any, scalar_or_tuple};
+use crate::capture::data::table_name::TableName;
+use crate::capture::sql::{Clauses, Volatility};
+use crate::connection::Conn;
+use crate::error::Error;
+use crate::sql::Fragment;
+use crate::store::write::insert::{bind_limit, max_allowed_packet};
+
+/// The length from which MariaDB [turns a list into a join][join], unless it is below an `OR`. A
+/// write would then become a multi-table one, which counts rows and applies its limit differently.
+///
+/// [join]: https://mariadb.com/kb/en/conversion-of-big-in-predicates-into-subqueries/
+const MIN_JOINED_VALUES: usize = 1_000;
+
+/// How a restricted statement finds the locked rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Access {
+    /// As the optimizer chooses. On MySQL that is the original's plan, if the filter stays whole.
+    Unchanged,
+    /// Like `Unchanged`, and the `LIMIT` still applies.
+    UpToLimit,
+    /// The list has one key, which the optimizer sees.
+    OneKey,
+    /// By looking up this many primary keys.
+    PrimaryKey { rows: u64, is_mariadb: bool },
+    /// No row was locked. The statement runs only for its errors and its result.
+    Nothing,
+}
+
+/// Returns the condition `columns IN (rows)`.
+pub(super) fn row_list(backend: DbBackend, columns: Vec<Expr>, mut rows: Vec<Expr>) -> Fragment {
+    let render = |expr| Fragment::of_expr(expr, backend);
+    if backend == DbBackend::Postgres && columns.len() > 1 && rows.len() > MAX_POSTGRES_TUPLES {
+        // `COALESCE` prevents a join, which stale statistics could turn into a nested loop.
+        let mut sql = Fragment::text("COALESCE(").followed_by(render(Expr::tuple(columns)));
+        sql.push(" IN (VALUES ");
+        sql.append(Fragment::joined(", ", rows.into_iter().map(render)));
+        sql.push("))");
+        return sql;
+    }
+    // MariaDB scans the whole table for a list with only one tuple.
+    if let (DbBackend::MySql, [Expr::Tuple(values)]) = (backend, &rows[..]) {
+        let parts = columns.into_iter().zip(values);
+        let parts = parts.map(|(column, value)| render(column.eq(value.clone())));
+        return Fragment::joined(" AND ", parts);
+    }
+    let list = |rows| render(matches_any(backend, &scalar_or_tuple(columns.clone()), rows).into());
+    if backend == DbBackend::MySql && rows.len() * columns.len() >= MIN_JOINED_VALUES {
+        let second_half = rows.split_off(rows.len() / 2);
+        return Fragment::joined(" OR ", [list(rows), list(second_half)]);
+    }
+    list(rows)
+}
+
+/// Returns `restrict(is_locked)`. If that exceeds the bind limit, the keys become literals.
+///
+/// # Errors
+/// Fails if the statement still exceeds the limit.
+pub(super) fn within_bind_limit(
+    table: &TableName,
+    is_locked: Fragment,
+    backend: DbBackend,
+    restrict: impl Fn(Fragment) -> Clauses,
+) -> Result<Clauses, Error> {
+    let fitting = |is_locked| {
+        let restricted = restrict(is_locked);
+        (restricted.parameter_count() <= bind_limit(backend)).then_some(restricted)
+    };
+    fitting(is_locked.clone())
+        .or_else(|| fitting(is_locked.with_simple_values_inline(backend)))
+        .ok_or_else(|| too_many_keys(table))
+}
+
+/// Returns true if `sql` exceeds MySQL's `max_allowed_packet`. The server would close the
+/// connection.
+pub(super) async fn exceeds_packet(conn: Conn<'_>, sql: &Fragment) -> Result<bool, DbErr> {
+    // The text and the values travel in separate packets. These sizes allow for the overhead.
+    let value_bytes = sql.parameters().iter().map(|value| match value {
+        Value::String(Some(text)) => 16 + text.len(),
+        Value::Bytes(Some(bytes)) => 16 + bytes.len(),
+        _ => 32,
+    });
+    let bytes = usize::max(16 + sql.as_str().len(), value_bytes.sum());
+    let max_bytes = max_allowed_packet(conn, bytes).await?;
+    Ok(max_bytes.is_some_and(|max_bytes| bytes >= max_bytes))
+}
+
+pub(super) fn too_many_keys(table: &TableName) -> Error {
+    Error::unsupported(
+        format!("this write of so many rows of `{table}`"),
+        "capture has to list their keys, which do not fit in one statement; write fewer rows at a \
+         time",
+    )
+}
+
+/// Restricts `clauses` to the rows that match `is_locked`.
+pub(super) fn restrict(
+    clauses: &Clauses,
+    mut is_locked: Fragment,
+    access: Access,
+    backend: DbBackend,
+) -> Clauses {
+    let is_mysql = backend == DbBackend::MySql;
+    let mut restricted = clauses.clone();
+    if access == Access::Nothing {
+        // Without that setting, the server reads no row. With it, the filter is judged as usual.
+        let is_safe = Fragment::text("@@sql_safe_updates");
+        restricted.filter.and_first(is_safe);
+        return restricted;
+    }
+    // A second evaluation could reject rows that the first one chose, so few operands stay. MySQL
+    // needs them for its strict mode, and for rows that the SELECT may have read from a snapshot.
+    let is_kept = |operand| match operand {
+        Volatility::RowOnly => true,
+        Volatility::Subquery | Volatility::Unknown => is_mysql,
+        Volatility::Clock | Volatility::Volatile => false,
+    };
+    let filter = &mut restricted.filter;
+    let has_removed = filter.retain(is_kept, backend);
+    match access {
+        Access::PrimaryKey { rows, is_mariadb } => {
+            restricted.force_primary_key(is_locked, rows, is_mariadb);
+            return restricted;
+        }
+        Access::Unchanged => {
+            if filter.may_read_snapshot(backend)
+                && !filter.is_volatile()
+                && let Some(sorts_first) = clauses.sorts_first(is_locked.clone())
+            {
+                filter.and(sorts_first);
+            }
+            if is_mysql && !has_removed && !filter.has_limit() {
+                is_locked = hidden(is_locked);
+            }
+            // If a key is not unique, the limit would hide that from the count.
+            filter.lift_limit();
+        }
+        Access::UpToLimit => is_locked = hidden(is_locked),
+        Access::OneKey | Access::Nothing => filter.lift_limit(),
+    }
+    filter.and(is_locked);
+    restricted
+}
+
+/// Hides a condition from the optimizer, so that the original's plan determines the order of rows.
+fn hidden(condition: Fragment) -> Fragment {
+    Fragment::text("COALESCE").followed_by(condition.parenthesized())
+}

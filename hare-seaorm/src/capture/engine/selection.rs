@@ -1,0 +1,228 @@
+//! Builds the statement that writes the rows of a locking read, for a captured or uncaptured table.
+//!
+//! [`Selection::plan`] gathers the facts that [`Path::choose`] needs, and the resulting
+//! [`LockedWrite`] edits and checks the statement.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use sea_orm::sea_query::Expr;
+use sea_orm::{DbBackend, DbErr};
+
+use super::cascade::OwnRows;
+use super::find::Report;
+use super::path::{Path, ReadFacts, WriteFacts};
+use super::restrict::{
+    Access, exceeds_packet, restrict, row_list, too_many_keys, within_bind_limit,
+};
+use super::retry::Attempt;
+use super::scope::{Counts, Failure, Mismatch, Scope};
+use super::write::Write;
+use crate::capture::data::table_name::TableName;
+use crate::capture::sql::{Clauses, RowFilter, Volatility};
+use crate::connection::{Conn, MysqlIndex, backticked};
+use crate::error::{Error, ErrorClass};
+use crate::sql::Fragment;
+use crate::store::write::insert::bind_limit;
+
+/// The last value of [`ReadFacts::has_primary_key`] for each table. It saves a write of one row the
+/// lookup. If it is outdated, the statement's count still reveals a key that is not unique.
+static HAS_PRIMARY_KEY: Mutex<BTreeMap<TableName, bool>> = Mutex::new(BTreeMap::new());
+
+/// The rows that the locking read of an UPDATE or DELETE has selected.
+pub(super) struct Selection<'a> {
+    pub(super) facts: WriteFacts<'a>,
+    pub(super) write: &'a Write,
+    pub(super) clauses: &'a Clauses,
+    pub(super) attempt: Attempt,
+    /// The columns that identify the rows. It is empty if there are none.
+    pub(super) key: Vec<String>,
+    pub(super) rows: u64,
+    /// Whether the read is known to have returned the rows in the order of `key`.
+    pub(super) is_in_key_order: bool,
+    pub(super) report: Report,
+    pub(super) own_rows: OwnRows,
+}
+
+/// The write of the rows of a [`Selection`].
+pub(super) struct LockedWrite<'a> {
+    selection: Selection<'a>,
+    read: ReadFacts,
+    pub(super) scope: Scope,
+    /// The caller's statement, at the time of the read.
+    pub(super) clauses: Clauses,
+}
+
+impl<'a> Selection<'a> {
+    /// Chooses the scope of the write, and logs its path.
+    pub(super) async fn plan(self, conn: Conn<'_>) -> Result<LockedWrite<'a>, DbErr> {
+        let facts = &self.facts;
+        let is_mysql = facts.backend == DbBackend::MySql;
+        let mut clauses = self.clauses.clone();
+        let mut read = ReadFacts {
+            retry: self.attempt.scope,
+            is_exact: !clauses.filter.may_read_snapshot(facts.backend),
+            is_mariadb: self.report.is_mariadb,
+            has_safe_updates: self.report.has_safe_updates,
+            own_rows: self.own_rows,
+            ..ReadFacts::default()
+        };
+        if is_mysql && !facts.names_one_key {
+            clauses = clauses.at_time(&self.report.times);
+            read.is_exact = reads_only_tables(conn, &clauses.filter).await?;
+            // The restriction can add a limit.
+            let parameters = self.rows as usize * self.key.len() + clauses.parameter_count() + 1;
+            read.exceeds_bind_limit = parameters > bind_limit(facts.backend);
+            self.inspect_indexes(conn, &mut read).await?;
+        }
+        let path = Path::choose(facts, Some(&read));
+        path.log(facts.table, facts.operation, facts.fallback);
+        let scope = match path {
+            Path::Locked(scope, _) => scope,
+            _ => Scope::Original,
+        };
+        Ok(LockedWrite {
+            selection: self,
+            read,
+            scope,
+            clauses,
+        })
+    }
+
+    /// Sets the facts of `read` that depend on the table's indexes.
+    async fn inspect_indexes(&self, conn: Conn<'_>, read: &mut ReadFacts) -> Result<(), DbErr> {
+        let table = self.facts.table;
+        let known = HAS_PRIMARY_KEY.lock().get(table).copied();
+        if let Some(known) = known.filter(|_| self.rows <= 1) {
+            read.has_primary_key = known && !self.key.is_empty();
+            return Ok(());
+        }
+        let indexes = conn
+            .mysql_indexes(table.schema.as_deref(), &table.table)
+            .await?;
+        let is_known_key = |index: &MysqlIndex| {
+            let mut parts = index.parts.iter();
+            index.name == "PRIMARY"
+                && parts.all(|part| self.key.iter().any(|name| part.is_on(name)))
+        };
+        read.has_primary_key = indexes.iter().any(is_known_key);
+        HAS_PRIMARY_KEY
+            .lock()
+            .insert(table.clone(), read.has_primary_key);
+
+        // MySQL checks a unique index after each row, so `SET n = n - 1` can rely on its order.
+        let mut unique_parts =
+            (indexes.iter().filter(|index| index.is_unique)).flat_map(|index| &index.parts);
+        let shifts_unique_values = !self.is_in_key_order
+            && !self.clauses.filter.has_order()
+            && unique_parts.any(|part| self.write.computed_columns().any(|name| part.is_on(name)));
+        read.depends_on_order =
+            self.rows > 1 && (shifts_unique_values || self.clauses.assigns_variable());
+        Ok(())
+    }
+}
+
+/// Returns true if the locking clauses of a SELECT reach everything that `filter` reads. They do
+/// not reach into a stored function, nor into every view.
+async fn reads_only_tables(conn: Conn<'_>, filter: &RowFilter) -> Result<bool, DbErr> {
+    if filter.volatility > Volatility::Subquery {
+        return Ok(false);
+    }
+    for name in filter.other_tables() {
+        let is_table = match &name[..] {
+            [table] => conn.is_base_table(None, table).await?,
+            [schema, table] => conn.is_base_table(Some(schema), table).await?,
+            _ => false,
+        };
+        if !is_table {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+impl LockedWrite<'_> {
+    /// Returns the statement to run. `keys` returns the value of the key in each locked row.
+    ///
+    /// # Errors
+    /// Fails if the statement would exceed the bind limit.
+    pub(super) fn statement(
+        &self,
+        keys: &mut dyn FnMut() -> Result<Vec<Expr>, Error>,
+    ) -> Result<Clauses, Error> {
+        let Selection { facts, key, .. } = &self.selection;
+        let mut clauses = self.clauses.clone();
+        if self.scope == Scope::Original {
+            return Ok(clauses);
+        }
+        let access = self.access();
+        if let (Access::PrimaryKey { .. }, Scope::Tree, [column]) = (access, self.scope, &key[..]) {
+            // The order stays the same, but needs no filesort, which could stop a delete early.
+            clauses.filter.set_order(&backticked(column));
+        } else if matches!(access, Access::PrimaryKey { .. }) {
+            clauses.filter.lift_limit();
+        }
+        let columns = key.iter().cloned().map(Expr::col).collect();
+        let is_locked = row_list(facts.backend, columns, keys()?);
+        within_bind_limit(facts.table, is_locked, facts.backend, |is_locked| {
+            restrict(&clauses, is_locked, access, facts.backend)
+        })
+    }
+
+    fn access(&self) -> Access {
+        let Selection { rows, .. } = self.selection;
+        let by_key = Access::PrimaryKey {
+            rows,
+            is_mariadb: self.read.is_mariadb,
+        };
+        let is_volatile = self.clauses.filter.is_volatile();
+        match self.scope {
+            Scope::Keys if rows == 0 => Access::Nothing,
+            Scope::Keys if rows == 1 => Access::OneKey,
+            Scope::Keys => by_key,
+            // The count of such a delete depends on the order of its rows.
+            Scope::Tree if rows > 1 && self.selection.is_in_key_order => by_key,
+            Scope::Tree => Access::UpToLimit,
+            _ if is_volatile && rows > 1 && self.read.has_primary_key => by_key,
+            _ => Access::Unchanged,
+        }
+    }
+
+    /// Checks that the server accepts `sql`, which is the text of [`statement`](Self::statement).
+    pub(super) async fn check_size(&self, conn: Conn<'_>, sql: &Fragment) -> Result<(), Failure> {
+        if self.scope == Scope::Original || !exceeds_packet(conn, sql).await? {
+            return Ok(());
+        }
+        Err(match self.scope {
+            Scope::Keys | Scope::Tree => Mismatch::retry_with(Scope::Original),
+            _ => too_many_keys(self.selection.facts.table).into(),
+        })
+    }
+
+    /// Handles the `error` of the statement. MySQL checks constraints after each row, so the order
+    /// of the primary key may have caused a violation. The caller's statement then decides.
+    pub(super) fn failure(&self, error: DbErr) -> Failure {
+        let may_be_reordered = matches!(self.scope, Scope::Keys | Scope::Tree)
+            && self.selection.rows > 1
+            && !self.clauses.filter.has_order();
+        if may_be_reordered && ErrorClass::of(&error) == Some(ErrorClass::Integrity) {
+            return Mismatch::retry_with(Scope::Original);
+        }
+        error.into()
+    }
+
+    /// Collects the facts by which a statement that has `affected` so many rows is verified.
+    pub(super) fn counts(&self, affected: u64) -> Counts<'_> {
+        let Selection { facts, attempt, .. } = &self.selection;
+        Counts {
+            backend: facts.backend,
+            table: facts.table,
+            filter: &self.clauses.filter,
+            locked: self.selection.rows,
+            affected,
+            cascades_to_itself: self.selection.own_rows != OwnRows::None,
+            // On a pool, each attempt has a new snapshot.
+            next_read_is_current: self.read.is_exact || attempt.is_on_pool,
+        }
+    }
+}
