@@ -1,5 +1,5 @@
-//! Reads the indexes and the `AUTO_INCREMENT` column of a MariaDB or MySQL table without starting
-//! the transaction's snapshot.
+//! Reads the indexes, the foreign keys and the `AUTO_INCREMENT` column of a MariaDB or MySQL table
+//! without starting the transaction's snapshot.
 //!
 //! MySQL's `information_schema` and `SHOW INDEX` read InnoDB tables
 //! (<https://dev.mysql.com/doc/refman/8.4/en/data-dictionary-information-schema.html>). Under
@@ -15,7 +15,7 @@ use super::catalog::CatalogScope;
 use super::conn::Conn;
 use super::identifier::backticked;
 use crate::error::{is_denied, is_unknown_or_denied, is_unknown_table};
-use crate::sql::{Token, TokenCursor, Tokenizer};
+use crate::sql::{QualifiedName, Token, TokenCursor, Tokenizer};
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct MysqlIndex {
@@ -59,16 +59,16 @@ impl Conn<'_> {
         }
     }
 
-    /// Returns true if `table` is a table. Returns false for a view, for a name that is not in the
-    /// catalog, and if the role may not read the definition.
-    pub(crate) async fn is_base_table(
+    /// Returns the tables whose changes cascade directly to `table`. Returns `None` for a view, for
+    /// a name that is not in the catalog, and if the role may not read the definition.
+    pub(crate) async fn cascading_parents(
         self,
         schema: Option<&str>,
         table: &str,
-    ) -> Result<bool, DbErr> {
+    ) -> Result<Option<Vec<QualifiedName>>, DbErr> {
         match self.show_create_table("", schema, table).await {
-            Ok(definition) => Ok(defines_table(&definition)),
-            Err(error) if is_unknown_or_denied(&error) => Ok(false),
+            Ok(definition) => Ok(parse_cascading_parents(&definition)),
+            Err(error) if is_unknown_or_denied(&error) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -163,6 +163,20 @@ fn parse_auto_increment(definition: &str, column: &str) -> Option<bool> {
         let is_column = item.take_identifier()?.to_lowercase() == column.to_lowercase();
         is_column.then(|| item.skip_past("auto_increment"))
     })
+}
+
+/// Extracts the parents of the foreign keys that have an action from the output of
+/// `SHOW CREATE TABLE`. Returns `None` for a view.
+fn parse_cascading_parents(definition: &str) -> Option<Vec<QualifiedName>> {
+    let tokens: Vec<Token<'_>> = Tokenizer::of_mysql_definition(definition).collect();
+    let items = TokenCursor::new(&tokens, DbBackend::MySql).take_first_list();
+    let parents = items.into_iter().filter_map(|mut item| {
+        item.skip_past("references");
+        let parent = item.take_qualified_name()?;
+        item.take_until_keyword(&["cascade", "set"]);
+        (!item.is_at_end()).then_some(parent)
+    });
+    defines_table(definition).then(|| parents.collect())
 }
 
 /// Extracts the indexes from the output of `SHOW CREATE TABLE`.
@@ -282,6 +296,15 @@ mod tests {
         assert_eq!(found, [Some(true), Some(false), None]);
         let view = "CREATE VIEW `v` AS select (`id`) from `t`";
         assert_eq!(parse_auto_increment(view, "id"), None);
+    }
+
+    #[test]
+    fn only_a_foreign_key_with_an_action_has_a_cascading_parent() {
+        let definition = "CREATE TABLE `t` (`a` set('x') COMMENT 'REFERENCES b', \
+            CONSTRAINT `c` FOREIGN KEY (`a`) REFERENCES `p` (`id`) ON DELETE NO ACTION, \
+            CONSTRAINT `d` FOREIGN KEY (`a`) REFERENCES `s`.`q` (`id`) ON DELETE SET NULL)";
+        assert_eq!(parse_cascading_parents(definition).unwrap(), [["s", "q"]]);
+        assert_eq!(parse_cascading_parents("CREATE VIEW `v` AS select 1"), None);
     }
 
     #[test]

@@ -16,6 +16,7 @@ mod downcast;
 mod erased_output;
 mod exclusive;
 mod extensions;
+mod fingerprint;
 mod identifier;
 mod indexes;
 mod kind;
@@ -50,13 +51,14 @@ pub(crate) use abortable::AbortableTransaction;
 pub(crate) use cancellation::{
     begin_in_current_task, begin_reserved, in_new_transaction, run_to_completion,
 };
-pub(crate) use catalog::{CatalogScope, MARIADB_FINGERPRINT, SESSION_FINGERPRINT};
+pub(crate) use catalog::CatalogScope;
 pub(crate) use conn::{CallbackConn, Conn, unknown_connection};
 pub use downcast::{ConnectionRef, register, register_wrapper};
 pub(crate) use downcast::{DataStatement, downcast_statement};
 pub(crate) use erased_output::{AnyOutput, ErasedFuture, erase_output, restore_output};
 pub(crate) use exclusive::ExclusiveConn;
 pub(crate) use extensions::{Extension, is_citus_view};
+pub(crate) use fingerprint::{MARIADB_FINGERPRINT, SESSION_FINGERPRINT};
 #[cfg(feature = "macros")]
 pub use hare_seaorm_derive::ConnectionWrapper;
 pub(crate) use identifier::backticked;

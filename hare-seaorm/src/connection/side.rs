@@ -23,8 +23,8 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, RuntimeErr, Statem
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use super::catalog::{MARIADB_FINGERPRINT, SESSION_FINGERPRINT};
 use super::conn::Conn;
+use super::fingerprint::{MARIADB_FINGERPRINT, SESSION_FINGERPRINT};
 use super::identifier::backticked;
 use super::per_pool::PerPool;
 use super::recovery::spare_sqlx_pool;
@@ -33,8 +33,13 @@ use crate::logs::{Chain, WarningLimit};
 /// The maximum number of side connections of one pool.
 const MAX_CONNECTIONS: usize = 4;
 
-/// How long a kind of session gets no new side connection after a failure.
-const FAILURE_BACKOFF: Duration = Duration::from_secs(1);
+/// How long a side connection may take to open and answer. The transaction holds its locks meanwhile.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// After a failure, such a session gets no new side connection for this many times as long as the
+/// failure took, and at least for [`MIN_BACKOFF`].
+const BACKOFF_FACTOR: u32 = 12;
+const MIN_BACKOFF: Duration = Duration::from_secs(1);
 
 /// The side connections of one pool.
 struct SidePool {
@@ -44,7 +49,7 @@ struct SidePool {
     is_mariadb: AtomicBool,
     /// Whether a task closes the idle connections when the pool closes.
     has_closer: AtomicBool,
-    /// The fingerprint and the time of the last failure.
+    /// The fingerprint of the last failure, and the end of its backoff.
     failure: Mutex<Option<(i64, Instant)>>,
     warnings: WarningLimit,
 }
@@ -129,16 +134,17 @@ impl Lookup<'_> {
             }
         }
         let failure = *sides.failure.lock();
-        if failure.is_some_and(|(of, at)| of == self.fingerprint && at.elapsed() < FAILURE_BACKOFF)
-        {
+        if failure.is_some_and(|(of, until)| of == self.fingerprint && Instant::now() < until) {
             return Ok(None);
         }
         let settings = match settings {
             Some(settings) => settings,
             None => self.read_settings().await?,
         };
+        let started_at = Instant::now();
         let result = self.run_on(None, Some(&settings)).await;
-        Ok(result.inspect_err(|error| self.record_failure(error)).ok())
+        let record = |error: &DbErr| self.record_failure(error, started_at);
+        Ok(result.inspect_err(record).ok())
     }
 
     /// Takes an idle connection, preferably one that has the transaction's settings.
@@ -195,7 +201,7 @@ impl Lookup<'_> {
             self.sides.idle.lock().push(side);
             Ok(rows)
         };
-        let result = tokio::time::timeout(self.pool.options().get_acquire_timeout(), work).await;
+        let result = tokio::time::timeout(TIMEOUT, work).await;
         let result = result.unwrap_or(Err(sqlx::Error::PoolTimedOut));
         result.map_err(|error| DbErr::Conn(RuntimeErr::SqlxError(error.into())))
     }
@@ -223,9 +229,10 @@ impl Lookup<'_> {
         })
     }
 
-    fn record_failure(&self, error: &DbErr) {
+    fn record_failure(&self, error: &DbErr, started_at: Instant) {
         let now = Instant::now();
-        *self.sides.failure.lock() = Some((self.fingerprint, now));
+        let backoff = MIN_BACKOFF.max((now - started_at) * BACKOFF_FACTOR);
+        *self.sides.failure.lock() = Some((self.fingerprint, now + backoff));
         if self.sides.warnings.allows(now) {
             tracing::warn!(
                 name: "hare.snapshot_started",

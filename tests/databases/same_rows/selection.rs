@@ -1,8 +1,11 @@
 //! On MariaDB and MySQL, the locking read chooses the rows, and the write takes no further locks.
 
-use hare_seaorm_tests::statements::Statements;
+use std::cell::RefCell;
+use std::collections::{HashMap, HashSet};
+
+use hare_seaorm_tests::statements::{Statements, pool_interrupted_by};
 use hare_seaorm_tests::{Backend, TestDb, on_backends};
-use sea_orm::sea_query::Expr;
+use sea_orm::sea_query::{Expr, ExprTrait, Query};
 use sea_orm::{ConnectionTrait, QueryFilter, TransactionTrait};
 
 use super::case::{Api, Case, Scope, for_each_case, for_each_case_of};
@@ -209,7 +212,9 @@ async fn a_limited_delete_does_not_count_the_rows_that_its_cascade_removes(t: Te
                 .await;
             statements.take();
             let delete = case.delete(None).first_by("id", limit);
-            case.run_on(&pool, delete).await.assert(limit.min(4), rest);
+            case.run_on(&pool, delete)
+                .await
+                .assert(Ord::min(limit, 4), rest);
             assert_eq!(count_writes(&statements), 1);
         }
     })
@@ -317,4 +322,109 @@ async fn a_subquery_keeps_its_errors(t: TestDb) {
         }
     })
     .await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn an_assignment_reads_an_earlier_one_as_it_does_without_capture(t: TestDb) {
+    t.execute(&format!(
+        "CREATE TABLE owner (id int PRIMARY KEY, n int); INSERT INTO owner SELECT n, n FROM {}",
+        hare_seaorm_tests::numbers(50)
+    ))
+    .await;
+    // The value depends on the server and on its plan.
+    let plain = RefCell::new(HashMap::new());
+    for_each_case(&t, Schema::Flat, async |case| {
+        for filter in [
+            "parent_id IN (SELECT id FROM owner WHERE n = 1)",
+            "id IN (SELECT id FROM owner WHERE n = 1)",
+            "id IN (SELECT id FROM (SELECT id FROM $table LIMIT 3 FOR UPDATE SKIP LOCKED) j)",
+        ] {
+            case.fill(200).await;
+            case.execute("UPDATE $table SET parent_id = id % 50; ANALYZE TABLE $table, owner")
+                .await;
+            let mut update = Query::update();
+            update
+                .table(case.table.name())
+                .value("n", Expr::cust("n + 1"))
+                .value("note", Expr::cust("n * 10"))
+                .and_where(case.expr(filter));
+            let outcome = case.run(Write::Update(update.into())).await;
+            let changed = outcome.rows.iter().filter(|row| row.n != row.id);
+            outcome.assert_count(changed.count() as u64);
+            let mut plain = plain.borrow_mut();
+            assert!(*plain.entry(filter).or_insert(outcome.rows.clone()) == outcome.rows);
+        }
+    })
+    .await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_filter_can_search_a_full_text_index(t: TestDb) {
+    let case = Case::create(&t, Schema::Flat, Table::Default).await;
+    case.fill(3).await;
+    case.execute(
+        "UPDATE $table SET note = 'apple' WHERE id > 1; ALTER TABLE $table ADD FULLTEXT (note)",
+    )
+    .await;
+    let filter = || Some(case.expr("MATCH(note) AGAINST('apple' IN BOOLEAN MODE)"));
+    let update = case.update("n", "0", filter());
+    case.run(update).await.assert(2, [1, 0, 0]);
+    case.run(case.delete(filter())).await.assert(2, [1]);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_delete_whose_cascade_makes_further_rows_match_is_exact_or_fails(t: TestDb) {
+    let case = Case::create(&t, Schema::Flat, Table::Default).await;
+    t.execute(
+        "CREATE TABLE port (id int PRIMARY KEY, \
+         FOREIGN KEY (id) REFERENCES lot (id) ON DELETE CASCADE); \
+         CREATE TABLE edge (source int, target int, KEY (target), \
+         FOREIGN KEY (source) REFERENCES port (id) ON DELETE CASCADE)",
+    )
+    .await;
+    let mut counts = Vec::new();
+    for api in [Api::Plain, Api::Builder] {
+        case.fill(4).await;
+        t.execute("INSERT INTO port SELECT id FROM lot; INSERT INTO edge VALUES (1, 3), (3, 4)")
+            .await;
+        let filter = case.expr("NOT EXISTS (SELECT 1 FROM edge WHERE target = lot.id)");
+        let delete = case.delete(Some(filter));
+        counts.push(match api {
+            Api::Plain => delete.by_builder(&t.db).await,
+            _ => delete.by_entity(case.table, &t.db).await,
+        });
+    }
+    assert!(counts[1].is_err() || counts[1] == counts[0], "{counts:?}");
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_limited_delete_keeps_its_limit_if_new_rows_precede_its_trees(t: TestDb) {
+    let case = Case::create(&t, Schema::Tree("CASCADE"), Table::Default).await;
+    case.execute("INSERT INTO $table (id, n, parent_id) VALUES (5, 5, NULL), (6, 6, 5)")
+        .await;
+    let insert = "INSERT INTO lot (id, n) VALUES (1, 1), (2, 2), (3, 3), (4, 4)";
+    let pool = pool_interrupted_by(&t, "FOR UPDATE", insert).await;
+    pool.execute_unprepared("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
+        .await
+        .unwrap();
+    let delete = case.delete(None).first_by("id", 2);
+    assert_eq!(delete.by_entity(case.table, &pool).await, Ok(2));
+    assert_eq!(t.count("lot WHERE id > 2").await, 4);
+}
+
+#[on_backends(mariadb)]
+async fn writes_of_similar_sizes_share_a_prepared_statement(t: TestDb) {
+    let case = Case::create(&t, Schema::Flat, Table::Default).await;
+    case.fill(40).await;
+    let mut pool = t.another_pool(1).await;
+    let statements = Statements::watch(&mut pool);
+    for rows in 17..=32 {
+        let update = case.update("n", "n", Some(Expr::col("id").lte(rows)));
+        assert_eq!(update.by_entity(case.table, &pool).await, Ok(rows));
+    }
+    let updates = statements
+        .take()
+        .into_iter()
+        .filter(|sql| sql.starts_with("UPDATE"));
+    assert_eq!(HashSet::<String>::from_iter(updates).len(), 1);
 }

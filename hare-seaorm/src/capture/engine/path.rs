@@ -51,6 +51,7 @@ pub(super) enum Reason {
     NoPrimaryKey,
     TooManyKeys,
     RowOrder,
+    AssignmentOrder,
     OwnEffects,
     Retry,
 }
@@ -63,11 +64,14 @@ impl Reason {
             Self::NoReturning => "the statement cannot return its rows",
             Self::OneKey => "the filter has a primary key",
             Self::VolatileFilter => "the filter may be evaluated only once",
-            Self::InexactRead => "the filter reads a view or calls an unknown function",
+            Self::InexactRead => "the filter has a view, a `WITH` clause or an unknown function",
             Self::SafeUpdates => "`sql_safe_updates` has to see the original filter",
             Self::NoPrimaryKey => "the known key is not the table's primary key",
             Self::TooManyKeys => "the keys do not fit in one statement",
             Self::RowOrder => "the result can depend on the order of the rows",
+            Self::AssignmentOrder => {
+                "an assignment reads an earlier one, and the plan decides its value"
+            }
             Self::OwnEffects => "the write can change which rows it selects",
             Self::Retry => "an earlier attempt was rolled back",
         }
@@ -126,6 +130,11 @@ pub(super) struct ReadFacts {
     pub(super) exceeds_bind_limit: bool,
     /// Whether a write in primary key order could have another result.
     pub(super) depends_on_order: bool,
+    /// Whether an assignment reads an earlier one, in an update that may run as a join. It then
+    /// gets the old or the new value: <https://dev.mysql.com/doc/refman/8.4/en/update.html>.
+    pub(super) depends_on_plan: bool,
+    /// Whether a cascade to a table of a subquery could make further rows match.
+    pub(super) cascades_to_subquery: bool,
     pub(super) own_rows: OwnRows,
 }
 
@@ -166,16 +175,18 @@ impl Path {
             OwnRows::Deleted { .. } => reads_own_table,
             OwnRows::Changed => true,
         };
+        let is_always_safe = filter.has_limit() && filter.condition.is_some();
         let (scope, reason) = match read.own_rows {
+            _ if read.depends_on_plan => (Original, Reason::AssignmentOrder),
             _ if filter.is_volatile() => (Locked, Reason::VolatileFilter),
             _ if has_returning => (Original, why_locked),
             _ if write.names_one_key => (Original, Reason::OneKey),
             _ if !read.is_exact => (Original, Reason::InexactRead),
-            _ if read.has_safe_updates => (Original, Reason::SafeUpdates),
+            _ if read.has_safe_updates && !is_always_safe => (Original, Reason::SafeUpdates),
             _ if !read.has_primary_key => (Original, Reason::NoPrimaryKey),
             _ if read.exceeds_bind_limit => (Original, Reason::TooManyKeys),
             _ if read.depends_on_order => (Original, Reason::RowOrder),
-            _ if has_own_effects => (Original, Reason::OwnEffects),
+            _ if has_own_effects || read.cascades_to_subquery => (Original, Reason::OwnEffects),
             OwnRows::Deleted { locked: 1.. } => (Tree, why_locked),
             _ => (Keys, why_locked),
         };
@@ -191,6 +202,7 @@ impl Path {
             Self::ReadBack => ("read_back", None),
             Self::LockFirst => return,
             Self::Locked(Scope::Original, reason) => ("verified", Some(reason)),
+            Self::Locked(_, Reason::Retry) => ("restricted", Some(Reason::Retry)),
             Self::Locked(_, reason) => ("by_keys", Some(reason)),
         };
         tracing::debug!(
@@ -279,7 +291,7 @@ mod tests {
     fn a_write_on_mysql_lists_its_keys_unless_there_is_a_reason_not_to() {
         const OWN: &str = "a IN (SELECT a FROM (SELECT a FROM t LIMIT 1) d)";
         const OWN_LATER: &str = "b OR a IN (SELECT a FROM (SELECT a FROM t LIMIT 1) d)";
-        let cases: [(&str, Change, Scope, Reason); 16] = [
+        let cases: [(&str, Change, Scope, Reason); 19] = [
             ("a", |_, _| {}, Keys, NoReturning),
             (OWN, |_, _| {}, Keys, NoReturning),
             (OWN_LATER, |_, _| {}, Original, OwnEffects),
@@ -342,6 +354,24 @@ mod tests {
             (
                 OWN,
                 |_, read| read.own_rows = OwnRows::Deleted { locked: 1 },
+                Original,
+                OwnEffects,
+            ),
+            (
+                "a LIMIT 1",
+                |_, read| read.has_safe_updates = true,
+                Keys,
+                NoReturning,
+            ),
+            (
+                "a",
+                |_, read| read.depends_on_plan = true,
+                Original,
+                AssignmentOrder,
+            ),
+            (
+                "a",
+                |_, read| read.cascades_to_subquery = true,
                 Original,
                 OwnEffects,
             ),

@@ -24,12 +24,10 @@ pub(super) enum Access {
     Unchanged,
     /// Like `Unchanged`, and the `LIMIT` still applies.
     UpToLimit,
-    /// The list has one key, which the optimizer sees.
-    OneKey,
+    /// As the optimizer chooses after it has seen the list.
+    Listed,
     /// By looking up this many primary keys.
     PrimaryKey { rows: u64, is_mariadb: bool },
-    /// No row was locked. The statement runs only for its errors and its result.
-    Nothing,
 }
 
 /// Returns the condition `columns IN (rows)`.
@@ -55,6 +53,17 @@ pub(super) fn row_list(backend: DbBackend, columns: Vec<Expr>, mut rows: Vec<Exp
         return Fragment::joined(" OR ", [list(rows), list(second_half)]);
     }
     list(rows)
+}
+
+/// Repeats the last of `keys` until their number is a power of two, or `max_keys`.
+///
+/// Each length makes another prepared statement. The driver caches 100 per connection, and a long
+/// one takes tens of megabytes in the server.
+pub(super) fn pad(keys: &mut Vec<Expr>, max_keys: usize) {
+    if let Some(last) = keys.last().cloned() {
+        let length = keys.len().next_power_of_two().min(max_keys);
+        keys.resize(length.max(keys.len()), last);
+    }
 }
 
 /// Returns `restrict(is_locked)`. If that exceeds the bind limit, the keys become literals.
@@ -107,17 +116,12 @@ pub(super) fn restrict(
 ) -> Clauses {
     let is_mysql = backend == DbBackend::MySql;
     let mut restricted = clauses.clone();
-    if access == Access::Nothing {
-        // Without that setting, the server reads no row. With it, the filter is judged as usual.
-        let is_safe = Fragment::text("@@sql_safe_updates");
-        restricted.filter.and_first(is_safe);
-        return restricted;
-    }
     // A second evaluation could reject rows that the first one chose, so few operands stay. MySQL
     // needs them for its strict mode, and for rows that the SELECT may have read from a snapshot.
     let is_kept = |operand| match operand {
         Volatility::RowOnly => true,
         Volatility::Subquery | Volatility::Unknown => is_mysql,
+        Volatility::Locks => !clauses.filter.is_volatile(),
         Volatility::Clock | Volatility::Volatile => false,
     };
     let filter = &mut restricted.filter;
@@ -141,7 +145,7 @@ pub(super) fn restrict(
             filter.lift_limit();
         }
         Access::UpToLimit => is_locked = hidden(is_locked),
-        Access::OneKey | Access::Nothing => filter.lift_limit(),
+        Access::Listed => filter.lift_limit(),
     }
     filter.and(is_locked);
     restricted

@@ -13,11 +13,12 @@ use super::cascade::OwnRows;
 use super::find::Report;
 use super::path::{Path, ReadFacts, WriteFacts};
 use super::restrict::{
-    Access, exceeds_packet, restrict, row_list, too_many_keys, within_bind_limit,
+    Access, exceeds_packet, pad, restrict, row_list, too_many_keys, within_bind_limit,
 };
 use super::retry::Attempt;
 use super::scope::{Counts, Failure, Mismatch, Scope};
 use super::write::Write;
+use crate::capture::data::operation::Operation;
 use crate::capture::data::table_name::TableName;
 use crate::capture::sql::{Clauses, RowFilter, Volatility};
 use crate::connection::{Conn, MysqlIndex, backticked};
@@ -67,13 +68,19 @@ impl<'a> Selection<'a> {
             own_rows: self.own_rows,
             ..ReadFacts::default()
         };
+        read.depends_on_plan = self.report.joins_subqueries
+            && (Volatility::Subquery..Volatility::Volatile).contains(&clauses.filter.volatility)
+            && clauses.chains_assignments();
         if is_mysql && !facts.names_one_key {
             clauses = clauses.at_time(&self.report.times);
-            read.is_exact = reads_only_tables(conn, &clauses.filter).await?;
-            // The restriction can add a limit.
-            let parameters = self.rows as usize * self.key.len() + clauses.parameter_count() + 1;
-            read.exceeds_bind_limit = parameters > bind_limit(facts.backend);
+            read.exceeds_bind_limit = self.rows as usize > self.max_keys(&clauses);
+            self.inspect_subqueries(conn, &clauses.filter, &mut read)
+                .await?;
             self.inspect_indexes(conn, &mut read).await?;
+        }
+        if read.depends_on_plan {
+            // A repeated statement needs the same plan, so it keeps a `SKIP LOCKED` subquery too.
+            clauses.filter.volatility = clauses.filter.volatility.min(Volatility::Unknown);
         }
         let path = Path::choose(facts, Some(&read));
         path.log(facts.table, facts.operation, facts.fallback);
@@ -87,6 +94,49 @@ impl<'a> Selection<'a> {
             scope,
             clauses,
         })
+    }
+
+    /// Returns how many keys `clauses` can bind. The restriction can also add a limit.
+    fn max_keys(&self, clauses: &Clauses) -> usize {
+        let free = bind_limit(self.facts.backend).saturating_sub(clauses.parameter_count() + 1);
+        free / self.key.len().max(1)
+    }
+
+    /// Sets the facts of `read` that depend on what the subqueries of `filter` read. The locking
+    /// clauses of a SELECT do not reach into a stored function, nor into every view.
+    async fn inspect_subqueries(
+        &self,
+        conn: Conn<'_>,
+        filter: &RowFilter,
+        read: &mut ReadFacts,
+    ) -> Result<(), DbErr> {
+        read.is_exact = filter.volatility <= Volatility::Subquery;
+        let may_cascade = self.facts.operation == Operation::Delete || self.facts.cascades;
+        let needs_ancestors = may_cascade && self.rows > 0 && filter.may_test_absence();
+        let mut tables = filter.other_tables();
+        let mut next = 0;
+        while read.is_exact && next < tables.len() {
+            let (schema, table) = match &tables[next][..] {
+                [schema, table] => (Some(schema.clone()), table.as_str()),
+                name => (None, name.last().map_or("", String::as_str)),
+            };
+            let parents = conn.cascading_parents(schema.as_deref(), table).await?;
+            read.is_exact = parents.is_some();
+            for mut parent in parents.into_iter().flatten().filter(|_| needs_ancestors) {
+                // A definition omits the database of a parent if it is the table's own.
+                if let (Some(schema), 1) = (&schema, parent.len()) {
+                    parent.insert(0, schema.clone());
+                }
+                let is_written = |name: &String| name.eq_ignore_ascii_case(&self.facts.table.table);
+                if parent.last().is_some_and(is_written) {
+                    read.cascades_to_subquery = true;
+                } else if !tables.contains(&parent) {
+                    tables.push(parent);
+                }
+            }
+            next += 1;
+        }
+        Ok(())
     }
 
     /// Sets the facts of `read` that depend on the table's indexes.
@@ -122,25 +172,6 @@ impl<'a> Selection<'a> {
     }
 }
 
-/// Returns true if the locking clauses of a SELECT reach everything that `filter` reads. They do
-/// not reach into a stored function, nor into every view.
-async fn reads_only_tables(conn: Conn<'_>, filter: &RowFilter) -> Result<bool, DbErr> {
-    if filter.volatility > Volatility::Subquery {
-        return Ok(false);
-    }
-    for name in filter.other_tables() {
-        let is_table = match &name[..] {
-            [table] => conn.is_base_table(None, table).await?,
-            [schema, table] => conn.is_base_table(Some(schema), table).await?,
-            _ => false,
-        };
-        if !is_table {
-            return Ok(false);
-        }
-    }
-    Ok(true)
-}
-
 impl LockedWrite<'_> {
     /// Returns the statement to run. `keys` returns the value of the key in each locked row.
     ///
@@ -155,15 +186,25 @@ impl LockedWrite<'_> {
         if self.scope == Scope::Original {
             return Ok(clauses);
         }
-        let access = self.access();
-        if let (Access::PrimaryKey { .. }, Scope::Tree, [column]) = (access, self.scope, &key[..]) {
-            // The order stays the same, but needs no filesort, which could stop a delete early.
-            clauses.filter.set_order(&backticked(column));
-        } else if matches!(access, Access::PrimaryKey { .. }) {
-            clauses.filter.lift_limit();
+        if self.scope == Scope::Keys && self.selection.rows == 0 {
+            // The statement runs only for its errors and its result. Without this setting, it reads
+            // no row. With it, the server judges the filter as usual.
+            clauses
+                .filter
+                .and_first(Fragment::text("@@sql_safe_updates"));
+            return Ok(clauses);
+        }
+        let (access, mut keys) = (self.access(), keys()?);
+        if matches!(access, Access::PrimaryKey { .. }) {
+            pad(&mut keys, self.selection.max_keys(&clauses));
+            match (self.scope, &key[..]) {
+                // The order stays the same, but needs no filesort, which could stop a delete early.
+                (Scope::Tree, [column]) => clauses.filter.set_order(&backticked(column)),
+                _ => clauses.filter.lift_limit(),
+            }
         }
         let columns = key.iter().cloned().map(Expr::col).collect();
-        let is_locked = row_list(facts.backend, columns, keys()?);
+        let is_locked = row_list(facts.backend, columns, keys);
         within_bind_limit(facts.table, is_locked, facts.backend, |is_locked| {
             restrict(&clauses, is_locked, access, facts.backend)
         })
@@ -176,14 +217,14 @@ impl LockedWrite<'_> {
             is_mariadb: self.read.is_mariadb,
         };
         let is_volatile = self.clauses.filter.is_volatile();
+        let can_force = rows > 1 && self.read.has_primary_key && !self.clauses.searches_text();
         match self.scope {
-            Scope::Keys if rows == 0 => Access::Nothing,
-            Scope::Keys if rows == 1 => Access::OneKey,
-            Scope::Keys => by_key,
+            Scope::Keys if can_force => by_key,
+            Scope::Keys => Access::Listed,
             // The count of such a delete depends on the order of its rows.
-            Scope::Tree if rows > 1 && self.selection.is_in_key_order => by_key,
+            Scope::Tree if can_force && self.selection.is_in_key_order => by_key,
             Scope::Tree => Access::UpToLimit,
-            _ if is_volatile && rows > 1 && self.read.has_primary_key => by_key,
+            _ if is_volatile && can_force => by_key,
             _ => Access::Unchanged,
         }
     }

@@ -141,6 +141,36 @@ impl Clauses {
         pairs.any(|(token, next)| token == Token::Symbol(':') && next == Token::Symbol('='))
     }
 
+    /// Returns true if an assignment mentions a column that an earlier one assigns.
+    pub(crate) fn chains_assignments(&self) -> bool {
+        let mut assigned: Vec<String> = Vec::new();
+        for assignment in self.set.clone().split_at_commas() {
+            let name = |token| match token {
+                Token::Word(name) | Token::Quoted(name, _) => Some(name.to_lowercase()),
+                _ => None,
+            };
+            let mut tokens = assignment.tokens();
+            let target = tokens
+                .by_ref()
+                .take_while(|token| *token != Token::Symbol('='));
+            let target = target.last().and_then(name);
+            if tokens.filter_map(name).any(|read| assigned.contains(&read)) {
+                return true;
+            }
+            assigned.extend(target);
+        }
+        false
+    }
+
+    /// Returns true if the statement needs a `FULLTEXT` index, which an index hint would exclude.
+    pub(crate) fn searches_text(&self) -> bool {
+        let clauses = [&self.set, &self.filter.order].into_iter();
+        let mut tokens = clauses
+            .chain(&self.filter.condition)
+            .flat_map(Fragment::tokens);
+        tokens.any(|token| token.is_keyword("against"))
+    }
+
     /// Returns the number of bound values.
     pub(crate) fn parameter_count(&self) -> usize {
         let filter = &self.filter;

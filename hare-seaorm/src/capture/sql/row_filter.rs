@@ -101,7 +101,7 @@ impl RowFilter {
 
     /// Returns true if a second evaluation would select other rows, or repeat a side effect.
     pub(crate) fn is_volatile(&self) -> bool {
-        self.volatility == Volatility::Volatile
+        self.volatility >= Volatility::Locks
     }
 
     /// Returns true if a locking SELECT may take other rows from the transaction's snapshot, judging
@@ -137,6 +137,16 @@ impl RowFilter {
                 || token == Token::Symbol('|')
                 || (token.is_keyword("not") && next == Token::Symbol('('))
         })
+    }
+
+    /// Returns true if a row may start to match when rows of a subquery are deleted or get a NULL.
+    pub(crate) fn may_test_absence(&self) -> bool {
+        const WORDS: [&str; 16] = [
+            "not", "null", "false", "xor", "all", "except", "limit", "count", "min", "max", "sum",
+            "avg", "coalesce", "ifnull", "isnull", "over",
+        ];
+        let mut tokens = self.condition.iter().flat_map(Fragment::tokens);
+        tokens.any(|token| token.is_any_keyword(&WORDS) || token == Token::Symbol('!'))
     }
 
     /// Returns true if the condition matches at most one primary key of `entity`.

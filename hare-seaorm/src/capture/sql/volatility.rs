@@ -71,9 +71,11 @@ pub(crate) enum Volatility {
     Clock,
     /// Other rows, through a `SELECT`.
     Subquery,
-    /// Anything that an unknown function or a `TABLE` query reads.
+    /// Anything that an unknown function, a `TABLE` query or a `WITH` clause reads.
     Unknown,
-    /// Chance, other sessions' locks, or the number of earlier evaluations.
+    /// The locks of other sessions, through `SKIP LOCKED` on MySQL.
+    Locks,
+    /// Chance, or the number of earlier evaluations.
     Volatile,
 }
 
@@ -97,13 +99,14 @@ impl Volatility {
             Token::Symbol(_) | Token::Literal => Self::RowOnly,
             _ if token.is_keyword("tablesample") => Self::Volatile,
             _ if is_call && token.is_any_keyword(VOLATILE_FUNCTIONS) => Self::Volatile,
+            _ if is_mysql && skips_locked => Self::Locks,
             // Unlike `NOW()`, `SYSDATE()` advances during a statement.
-            _ if is_mysql && (skips_locked || (is_call && token.is_keyword("sysdate"))) => {
-                Self::Volatile
-            }
+            _ if is_mysql && is_call && token.is_keyword("sysdate") => Self::Volatile,
             _ if reads_clock(token) => Self::Clock,
             _ if token.is_keyword("select") => Self::Subquery,
-            _ if token.is_keyword("table") => Self::Unknown,
+            _ if token.is_keyword("table") || (is_mysql && token.is_keyword("with")) => {
+                Self::Unknown
+            }
             _ if backend != DbBackend::Sqlite && token.is_any_keyword(DATE_FUNCTIONS) => {
                 Self::RowOnly
             }
@@ -122,7 +125,7 @@ pub(crate) fn reads_clock(token: Token<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::Volatility::{Clock, RowOnly, Subquery, Unknown, Volatile};
+    use super::Volatility::{Clock, Locks, RowOnly, Subquery, Unknown, Volatile};
     use super::*;
     use crate::sql::Fragment;
 
@@ -134,7 +137,7 @@ mod tests {
             ("a < CURRENT_TIMESTAMP AND (b)", Clock),
             ("a < NOW() AND b IN (select 1)", Subquery),
             ("EXISTS (SELECT MAX(a) FROM (SELECT 1) d)", Subquery),
-            ("a IN (SELECT a FROM t FOR UPDATE SKIP LOCKED)", Volatile),
+            ("a IN (SELECT a FROM t FOR UPDATE SKIP LOCKED)", Locks),
             (r#""is_due"(a)"#, Unknown),
             ("a IN (SELECT a FROM t ORDER BY random() LIMIT 1)", Volatile),
             ("(@n := @n + 1) < 3", Volatile),

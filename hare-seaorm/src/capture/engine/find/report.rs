@@ -9,11 +9,15 @@ use crate::connection::{Conn, MARIADB_FINGERPRINT, SESSION_FINGERPRINT};
 
 const ALIAS: &str = "hare_report";
 
+const IS_MARIADB_10: &str = "0 /*M! + 1 */ /*M!110000 - 1 */";
+
 /// The report of a locking read. It is the default on other databases, and if no row matched.
 #[derive(Debug, Default)]
 pub(crate) struct Report {
     is_known: bool,
     pub(crate) is_mariadb: bool,
+    /// Whether the server can run an UPDATE with a subquery as a join. MariaDB 10 cannot.
+    pub(crate) joins_subqueries: bool,
     pub(crate) has_safe_updates: bool,
     /// The values of the statement's [clock expressions](Clauses::clock_expressions).
     pub(crate) times: Vec<String>,
@@ -23,7 +27,7 @@ impl Report {
     /// Adds the column to `select`, which locks the rows of `clauses`.
     pub(crate) fn request(select: &mut SelectStatement, clauses: &Clauses, backend: DbBackend) {
         if backend == DbBackend::MySql {
-            let mut parts = vec![SESSION_FINGERPRINT, "@@sql_safe_updates + 0"];
+            let mut parts = vec![SESSION_FINGERPRINT, IS_MARIADB_10, "@@sql_safe_updates + 0"];
             parts.extend(clauses.clock_expressions());
             let report = format!("CAST(CONCAT_WS(',', {}) AS CHAR)", parts.join(", "));
             select.expr_as(Expr::cust(report), ALIAS);
@@ -44,6 +48,7 @@ impl Report {
         *self = Self {
             is_known: true,
             is_mariadb: fingerprint == MARIADB_FINGERPRINT,
+            joins_subqueries: parts.next() != Some("1"),
             has_safe_updates: parts.next() == Some("1"),
             times: parts.map(str::to_owned).collect(),
         };

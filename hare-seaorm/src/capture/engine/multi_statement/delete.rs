@@ -22,7 +22,7 @@ use crate::capture::engine::find::keys::non_unique_key;
 use crate::capture::engine::find::{LockedRows, Spool, existing_keys};
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::path::Path;
-use crate::capture::engine::scope::{Counts, Failure, Mismatch, Scope};
+use crate::capture::engine::scope::{Counts, Failure, Mismatch, Next, Scope};
 use crate::capture::engine::write::ResultMode;
 use crate::capture::sql::Clauses;
 use crate::error::is_rejected_by_rule;
@@ -100,6 +100,10 @@ async fn lock(
                 if rows - removed < limit && Some(rows) == clauses.filter.limit() =>
             {
                 clauses.to_mut().filter.set_limit(2 * rows);
+            }
+            // Under READ COMMITTED, new rows can displace those that the longer read was for.
+            (OwnRows::None | OwnRows::Deleted { locked: 0 }, Some(limit)) if rows > limit => {
+                return Err(Mismatch::followed_by(Next::StartOver));
             }
             _ => return Ok((locked, cascade)),
         }

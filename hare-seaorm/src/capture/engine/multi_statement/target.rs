@@ -8,7 +8,7 @@ use crate::capture::data::operation::Operation;
 use crate::capture::engine::find::{LockFor, Reader, Target};
 use crate::capture::engine::plan::Plan;
 use crate::capture::engine::write::ResultMode;
-use crate::capture::sql::Clauses;
+use crate::capture::sql::{Clauses, Volatility};
 use crate::connection::Conn;
 use crate::error::Error;
 
@@ -46,6 +46,7 @@ pub(super) fn target_of<'c>(
     let needs_digest = conn.backend() == DbBackend::MySql
         && !is_delete
         && !clauses.filter.is_stable()
+        && clauses.filter.volatility != Volatility::Volatile
         && !clauses.filter.names_one_key(entity);
     Ok(Target {
         reader: Reader {
