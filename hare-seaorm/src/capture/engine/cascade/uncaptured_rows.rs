@@ -60,7 +60,7 @@ impl UncapturedRows {
     ) -> Result<Report, DbErr> {
         let backend = conn.backend();
         let mut select = self.select(clauses.alias.as_deref(), lock_for, backend);
-        Report::request(&mut select, clauses, backend);
+        Report::request(&mut select, clauses, true, backend);
         let mut report = Report::default();
         let condition = clauses.filter.to_condition(backend);
         for condition in shards::split(conn, &self.table, condition).await? {

@@ -74,8 +74,8 @@ impl Target<'_> {
 
     /// Adds the rows that match `condition` to `locked`.
     ///
-    /// If the result cannot be streamed and has more than a chunk of rows, this starts over. It
-    /// then locks the keys, and reads their rows a chunk at a time.
+    /// If the result cannot be streamed and has more than a chunk of rows, this goes on to lock
+    /// all keys, and reads their rows a chunk at a time.
     async fn lock_where(&self, condition: Condition, locked: &mut LockedRows) -> Result<(), DbErr> {
         let Reader { conn, entity, .. } = self.reader;
         let filter = &self.clauses.filter;
@@ -91,12 +91,13 @@ impl Target<'_> {
             report.read(conn, row)?;
             reader.read(row)
         };
+        let is_bulk = !filter.names_one_key(entity);
         let query = |reader: Reader<'_>, limit| {
             let mut select = self.select(reader.whole_rows);
-            Report::request(&mut select, self.clauses, conn.backend());
+            Report::request(&mut select, self.clauses, is_bulk, conn.backend());
             self.locking_query(select, condition.clone(), limit)
         };
-        if conn.can_stream() && !filter.names_one_key(entity) {
+        if conn.can_stream() && is_bulk {
             let mut add = |row| read(self.reader, &row).map(|row| rows.push(row));
             return conn.for_each_row(query(self.reader, None), &mut add).await;
         }
@@ -111,13 +112,27 @@ impl Target<'_> {
             }
             return Ok(());
         }
+        // These rows are locked, so they need no second read if the same keys come first again.
+        let mut first = match filter.is_stable() {
+            true => self.reader.read_all(&results[..chunk_size])?,
+            false => Vec::new(),
+        };
         drop(results);
 
         let reader = self.reader.keys_only();
         let mut keys = Vec::new();
         let mut add = |row| read(reader, &row).map(|row| keys.push(row.key()));
         for_each_locked_row(conn, query(reader, None), &mut add).await?;
-        for keys in keys.chunks(chunk_size) {
+        if !first
+            .iter()
+            .map(RowOrKey::key)
+            .eq(keys.iter().take(first.len()).cloned())
+        {
+            first.clear();
+        }
+        let remaining = &keys[first.len()..];
+        rows.extend(first);
+        for keys in remaining.chunks(chunk_size) {
             let found = self.read_again(self.reader, keys).await?;
             // A restricted statement would silently skip the missing rows.
             if found.len() < keys.len() {

@@ -24,12 +24,22 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Adds the column to `select`, which locks the rows of `clauses`.
-    pub(crate) fn request(select: &mut SelectStatement, clauses: &Clauses, backend: DbBackend) {
+    /// Adds the column to `select`, which locks the rows of `clauses`. `is_bulk` is false if that is
+    /// at most one row.
+    pub(crate) fn request(
+        select: &mut SelectStatement,
+        clauses: &Clauses,
+        is_bulk: bool,
+        backend: DbBackend,
+    ) {
         if backend == DbBackend::MySql {
             let mut parts = vec![SESSION_FINGERPRINT, IS_MARIADB_10, "@@sql_safe_updates + 0"];
             parts.extend(clauses.clock_expressions());
-            let report = format!("CAST(CONCAT_WS(',', {}) AS CHAR)", parts.join(", "));
+            let mut report = format!("CAST(CONCAT_WS(',', {}) AS CHAR)", parts.join(", "));
+            if is_bulk {
+                // MySQL evaluates a derived table once, but a constant for each row.
+                report = format!("(SELECT {ALIAS} FROM (SELECT {report} AS {ALIAS}) AS {ALIAS})");
+            }
             select.expr_as(Expr::cust(report), ALIAS);
         }
     }
