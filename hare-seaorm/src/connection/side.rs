@@ -33,7 +33,7 @@ use crate::logs::{Chain, WarningLimit};
 /// The maximum number of side connections of one pool.
 const MAX_CONNECTIONS: usize = 4;
 
-/// How long a side connection may take to open and answer. The transaction holds its locks meanwhile.
+/// How long a side connection may take to open and answer, while the transaction holds its locks.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// After a failure, such a session gets no new side connection for this many times as long as the

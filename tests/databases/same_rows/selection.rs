@@ -428,3 +428,27 @@ async fn writes_of_similar_sizes_share_a_prepared_statement(t: TestDb) {
         .filter(|sql| sql.starts_with("UPDATE"));
     assert_eq!(HashSet::<String>::from_iter(updates).len(), 1);
 }
+
+// Version 10.11 gives all three rows the same value, with or without capture.
+#[on_backends(mariadb)]
+async fn a_sorted_update_that_reads_its_own_table_keeps_its_plan(t: TestDb) {
+    t.execute(
+        "CREATE TABLE link (id int PRIMARY KEY, lot_id int); \
+         INSERT INTO link VALUES (1, 1), (2, 4), (3, 8)",
+    )
+    .await;
+    let plain = RefCell::new(None);
+    for_each_case(&t, Schema::Flat, async |case| {
+        case.fill(9).await;
+        let mut update = Query::update();
+        update
+            .table(case.table.name())
+            .value("n", case.expr("n + (SELECT MAX(s.n) FROM $table s)"))
+            .and_where(case.expr("EXISTS (SELECT 1 FROM link WHERE lot_id = $table.id)"))
+            .order_by("n", sea_orm::Order::Asc);
+        let outcome = case.run(Write::Update(update.into())).await;
+        let values = Vec::from_iter(outcome.rows.iter().map(|row| row.n));
+        outcome.assert(3, plain.borrow_mut().get_or_insert(values).clone());
+    })
+    .await;
+}

@@ -265,6 +265,7 @@ impl Runner<'_> {
         if captured.reply.is_retryable() {
             tally.aborted += usize::from(!plain.reply.is_retryable());
         } else if !matches!(captured.reply, Reply::Unsupported(_))
+            && !compare::stopped_early(self.t.backend, self.schema, write, &captured, &plain)
             && let Err(failure) = compare::same_outcome(&captured, &plain)
         {
             // The statement starts after the commit if capture waits for its locks first, or if it

@@ -51,7 +51,7 @@ pub(super) enum Reason {
     NoPrimaryKey,
     TooManyKeys,
     RowOrder,
-    AssignmentOrder,
+    Plan,
     OwnEffects,
     Retry,
 }
@@ -69,9 +69,7 @@ impl Reason {
             Self::NoPrimaryKey => "the known key is not the table's primary key",
             Self::TooManyKeys => "the keys do not fit in one statement",
             Self::RowOrder => "the result can depend on the order of the rows",
-            Self::AssignmentOrder => {
-                "an assignment reads an earlier one, and the plan decides its value"
-            }
+            Self::Plan => "the assigned values can depend on the plan",
             Self::OwnEffects => "the write can change which rows it selects",
             Self::Retry => "an earlier attempt was rolled back",
         }
@@ -105,8 +103,8 @@ pub(super) struct WriteFacts<'a> {
 }
 
 impl WriteFacts<'_> {
-    /// Returns true if a SELECT should read the rows of a delete although SQLite has `RETURNING`. An
-    /// `ExecResult` takes two statements either way, and virtual tables lack `RETURNING`.
+    /// Returns true if a SELECT should read the rows of a delete although SQLite has `RETURNING`.
+    /// An `ExecResult` takes two statements either way, and virtual tables lack `RETURNING`.
     pub(super) fn prefers_select(&self) -> bool {
         let is_simple = |clauses: &Clauses| clauses.is_selectable() && clauses.filter.is_stable();
         self.operation == Operation::Delete
@@ -130,8 +128,7 @@ pub(super) struct ReadFacts {
     pub(super) exceeds_bind_limit: bool,
     /// Whether a write in primary key order could have another result.
     pub(super) depends_on_order: bool,
-    /// Whether an assignment reads an earlier one, in an update that may run as a join. It then
-    /// gets the old or the new value: <https://dev.mysql.com/doc/refman/8.4/en/update.html>.
+    /// Whether a write with another plan could assign other values.
     pub(super) depends_on_plan: bool,
     /// Whether a cascade to a table of a subquery could make further rows match.
     pub(super) cascades_to_subquery: bool,
@@ -139,7 +136,7 @@ pub(super) struct ReadFacts {
 }
 
 impl Path {
-    /// Chooses the path of `write`. Returns [`Path::LockFirst`] if that takes the facts of a `read`.
+    /// Chooses the path of `write`. Returns [`Path::LockFirst`] if that needs a `read`.
     pub(super) fn choose(write: &WriteFacts<'_>, read: Option<&ReadFacts>) -> Self {
         use Scope::{Keys, Locked, Original, Tree};
 
@@ -177,7 +174,7 @@ impl Path {
         };
         let is_always_safe = filter.has_limit() && filter.condition.is_some();
         let (scope, reason) = match read.own_rows {
-            _ if read.depends_on_plan => (Original, Reason::AssignmentOrder),
+            _ if read.depends_on_plan => (Original, Reason::Plan),
             _ if filter.is_volatile() => (Locked, Reason::VolatileFilter),
             _ if has_returning => (Original, why_locked),
             _ if write.names_one_key => (Original, Reason::OneKey),
@@ -363,12 +360,7 @@ mod tests {
                 Keys,
                 NoReturning,
             ),
-            (
-                "a",
-                |_, read| read.depends_on_plan = true,
-                Original,
-                AssignmentOrder,
-            ),
+            ("a", |_, read| read.depends_on_plan = true, Original, Plan),
             (
                 "a",
                 |_, read| read.cascades_to_subquery = true,

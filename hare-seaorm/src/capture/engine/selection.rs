@@ -65,12 +65,10 @@ impl<'a> Selection<'a> {
             is_exact: !clauses.filter.may_read_snapshot(facts.backend),
             is_mariadb: self.report.is_mariadb,
             has_safe_updates: self.report.has_safe_updates,
+            depends_on_plan: self.depends_on_plan(),
             own_rows: self.own_rows,
             ..ReadFacts::default()
         };
-        read.depends_on_plan = self.report.joins_subqueries
-            && (Volatility::Subquery..Volatility::Volatile).contains(&clauses.filter.volatility)
-            && clauses.chains_assignments();
         if is_mysql && !facts.names_one_key {
             clauses = clauses.at_time(&self.report.times);
             read.exceeds_bind_limit = self.rows as usize > self.max_keys(&clauses);
@@ -94,6 +92,19 @@ impl<'a> Selection<'a> {
             scope,
             clauses,
         })
+    }
+
+    /// Returns true if this is an update that may run as a join, whose plan decides its values.
+    fn depends_on_plan(&self) -> bool {
+        let (clauses, report) = (self.clauses, &self.report);
+        let volatility = clauses.filter.volatility;
+        // In a join, an assignment can get the old value of a column that an earlier one sets:
+        // <https://dev.mysql.com/doc/refman/8.4/en/update.html>.
+        let is_chained = || volatility >= Volatility::Subquery && clauses.chains_assignments();
+        // In some plans, MariaDB 10.11 computes all rows of a sorted join from the last one.
+        let may_mix_rows = || report.is_mariadb && clauses.sorts_and_reads_itself();
+        volatility != Volatility::Volatile
+            && ((report.joins_subqueries && is_chained()) || (self.rows > 1 && may_mix_rows()))
     }
 
     /// Returns how many keys `clauses` can bind. The restriction can also add a limit.

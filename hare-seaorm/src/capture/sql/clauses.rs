@@ -5,6 +5,7 @@ use sea_orm::DbBackend;
 use sea_orm::sea_query::{Expr, ReturningClause};
 
 use super::row_filter::RowFilter;
+use super::subqueries::subquery_tables;
 use crate::connection::backticked;
 use crate::sql::{Fragment, Token, TokenCursor, Tokenizer, starts_with_keyword};
 
@@ -108,12 +109,12 @@ impl Clauses {
     }
 
     /// Restricts a MariaDB or MySQL statement to `keys`, a condition that lists the primary keys of
-    /// `rows` rows, and makes it look them up. It could otherwise scan the table and lock every row.
+    /// `rows` rows, and makes it look them up. A scan of the table would lock every row.
     pub(crate) fn force_primary_key(&mut self, keys: Fragment, rows: u64, is_mariadb: bool) {
         let is_delete = self.set.is_empty();
         if !is_mariadb {
             // Beyond its memory limit, the range optimizer falls back to a scan:
-            // <https://dev.mysql.com/doc/refman/8.4/en/range-optimization.html#range-optimization-memory-use>.
+            // <https://dev.mysql.com/doc/refman/8.4/en/range-optimization.html>.
             let name = self.alias.as_ref().or(self.filter.table.last());
             let name = backticked(name.map_or("", |name| name.as_str())).replace("*/", "");
             let hints = format!(
@@ -123,7 +124,7 @@ impl Clauses {
             let target = std::mem::take(&mut self.target);
             self.target = target.with_insertions(vec![("UPDATE".len(), &hints)]);
         } else if is_delete {
-            // A DELETE takes the hint from 11.8.1 on (<https://jira.mariadb.org/browse/MDEV-30469>).
+            // A DELETE takes the hint from 11.8.1 on: <https://jira.mariadb.org/browse/MDEV-30469>.
             // MariaDB 10 prefers any index to a scan if the limit is below the size of the table.
             self.target.push(" /*M!110801 FORCE INDEX (PRIMARY) */");
             self.filter.hide_condition();
@@ -160,6 +161,19 @@ impl Clauses {
             assigned.extend(target);
         }
         false
+    }
+
+    /// Returns true if this is a sorted UPDATE with a subquery on its own table.
+    pub(crate) fn sorts_and_reads_itself(&self) -> bool {
+        let RowFilter {
+            condition,
+            order,
+            table,
+            ..
+        } = &self.filter;
+        let clauses = [&self.set, order].into_iter().chain(condition);
+        let mut tables = clauses.flat_map(subquery_tables);
+        !self.set.is_empty() && !order.is_empty() && tables.any(|name| name.last() == table.last())
     }
 
     /// Returns true if the statement needs a `FULLTEXT` index, which an index hint would exclude.

@@ -104,8 +104,8 @@ impl RowFilter {
         self.volatility >= Volatility::Locks
     }
 
-    /// Returns true if a locking SELECT may take other rows from the transaction's snapshot, judging
-    /// by the text alone.
+    /// Returns true if a locking SELECT may take other rows from the transaction's snapshot,
+    /// judging by the text alone.
     pub(crate) fn may_read_snapshot(&self, backend: DbBackend) -> bool {
         backend == DbBackend::MySql && self.volatility >= Volatility::Subquery
     }

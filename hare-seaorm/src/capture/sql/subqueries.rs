@@ -180,8 +180,12 @@ mod tests {
                 "(SELECT (SELECT a L) FROM t FOR UPDATE SKIP LOCKED)",
             ),
             (
-                "(SELECT a FROM w LIMIT 1) + (SELECT a FROM w) + (SELECT a FROM w, t LIMIT 1)",
-                "(SELECT a FROM w LIMIT 1 FOR UPDATE) + (SELECT a FROM w L) + (SELECT a FROM w, t LIMIT 1 L)",
+                "(SELECT a FROM w LIMIT 1) + (SELECT a FROM w)",
+                "(SELECT a FROM w LIMIT 1 FOR UPDATE) + (SELECT a FROM w L)",
+            ),
+            (
+                "(SELECT a FROM w, t LIMIT 1)",
+                "(SELECT a FROM w, t LIMIT 1 L)",
             ),
         ] {
             let written = ["w".to_owned()];

@@ -24,8 +24,8 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Adds the column to `select`, which locks the rows of `clauses`. `is_bulk` is false if that is
-    /// at most one row.
+    /// Adds the column to `select`, which locks the rows of `clauses`. `is_bulk` is false if that
+    /// is at most one row.
     pub(crate) fn request(
         select: &mut SelectStatement,
         clauses: &Clauses,
