@@ -39,10 +39,10 @@ pub fn may_refuse(backend: Backend, schema: Schema, write: &Write, what: &str) -
         _ => String::new(),
     };
     // Custom SQL can be in lower case.
-    let reads_own_table = backend == Backend::MySql
-        && sql
-            .split_once(" WHERE ")
-            .is_some_and(|(_, filter)| filter.to_lowercase().contains(&format!("from `{table}`")));
+    let derived = format!("from `{table}` order by");
+    let reads_own_table = sql
+        .split_once(" WHERE ")
+        .is_some_and(|(_, filter)| filter.to_lowercase().contains(&derived));
     let accepted = [
         ("WITH", has_join_or_with && reads_rows_first),
         (
@@ -53,7 +53,7 @@ pub fn may_refuse(backend: Backend, schema: Schema, write: &Write, what: &str) -
             "an expression",
             clauses.key == KeyChange::Expression && reads_rows_first,
         ),
-        // InnoDB cascades row by row, and MySQL can fill a derived table in mid-statement.
+        // InnoDB cascades row by row, and a derived table can be filled in mid-statement.
         (
             "changes which rows it selects",
             is_mysql && ((schema == Schema::Trees && !is_update) || reads_own_table),

@@ -51,6 +51,8 @@ pub fn program(t: &TestDb, schema: Schema, seed: u64) -> Program {
         clauses: Clauses::default(),
         last_key: 20,
         offset: 100,
+        is_sorted_update: false,
+        has_read_cte: false,
         has_two_sessions: seed % 2 == 1,
     };
     Program {
@@ -78,6 +80,9 @@ struct Generator<'t> {
     last_key: i32,
     /// Exceeds every key and label, so adding it causes no conflict in any order of rows.
     offset: i32,
+    is_sorted_update: bool,
+    /// Whether the current statement reads its common table expression.
+    has_read_cte: bool,
     has_two_sessions: bool,
 }
 
@@ -204,6 +209,7 @@ impl Generator<'_> {
         self.table = self.pick(&tables);
         self.qualifier = self.table;
         self.clauses = Clauses::default();
+        (self.is_sorted_update, self.has_read_cte) = (false, false);
         self.offset *= 2;
         let kind = self.random.random_range(0..12);
         let method = match self.random.random_range(0..10) {
@@ -235,6 +241,7 @@ impl Generator<'_> {
         if is_bulk && self.chance(0.08) {
             self.join(&mut update, method);
         } else if is_bulk && let Some((order, limit)) = self.order(false) {
+            self.is_sorted_update = true;
             update.order_by_columns(order);
             if let Some(limit) = limit {
                 update.limit(limit);
@@ -552,16 +559,20 @@ impl Generator<'_> {
 
     /// Returns the table of a subquery, under the alias `s`.
     fn source(&mut self) -> TableRef {
-        if self.clauses.has_with && self.chance(0.7) {
+        // MySQL can get other rows from a CTE with several references each time that it runs.
+        let may_read_cte = !(self.has_read_cte && self.t.backend == Backend::MySql);
+        if self.clauses.has_with && self.chance(0.7) && may_read_cte {
+            self.has_read_cte = true;
             return "chosen".into_table_ref().alias("s");
         }
         let any = self.pick(&self.tables.clone());
         let table = self.pick(&[self.table, LINK, any]);
         // MySQL reads the written table only through a derived table. InnoDB's cascades change
-        // other tables while the statement reads them.
+        // other tables while the statement reads them. In some plans, MariaDB 10.11 mixes up the
+        // rows of a sorted update that reads its table directly.
         let needs_copy = match self.t.backend {
             Backend::MySql => table != LINK,
-            Backend::MariaDb => table != LINK && table != self.table,
+            Backend::MariaDb => table != LINK && (table != self.table || self.is_sorted_update),
             Backend::Postgres | Backend::Sqlite => false,
         };
         match needs_copy || self.chance(0.2) {

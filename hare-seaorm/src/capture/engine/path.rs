@@ -121,7 +121,6 @@ pub(super) struct ReadFacts {
     pub(super) retry: Option<Scope>,
     /// Whether the read has seen the same versions of other rows as a write would.
     pub(super) is_exact: bool,
-    pub(super) is_mariadb: bool,
     pub(super) has_safe_updates: bool,
     /// Whether the keys of the rows include the table's primary key.
     pub(super) has_primary_key: bool,
@@ -165,10 +164,10 @@ impl Path {
         if let Some(scope) = read.retry {
             return Self::Locked(scope, Reason::Retry);
         }
-        // InnoDB cascades row by row, and MySQL fills a derived table when it is first needed.
+        // InnoDB cascades row by row, and a derived table is filled when it is first needed.
         let reads_own_table = filter.reads_table(&write.table.table);
         let has_own_effects = match read.own_rows {
-            OwnRows::None => reads_own_table && !read.is_mariadb && filter.may_skip_subqueries(),
+            OwnRows::None => reads_own_table && filter.may_skip_subqueries(),
             OwnRows::Deleted { .. } => reads_own_table,
             OwnRows::Changed => true,
         };
@@ -288,16 +287,10 @@ mod tests {
     fn a_write_on_mysql_lists_its_keys_unless_there_is_a_reason_not_to() {
         const OWN: &str = "a IN (SELECT a FROM (SELECT a FROM t LIMIT 1) d)";
         const OWN_LATER: &str = "b OR a IN (SELECT a FROM (SELECT a FROM t LIMIT 1) d)";
-        let cases: [(&str, Change, Scope, Reason); 19] = [
+        let cases: [(&str, Change, Scope, Reason); 18] = [
             ("a", |_, _| {}, Keys, NoReturning),
             (OWN, |_, _| {}, Keys, NoReturning),
             (OWN_LATER, |_, _| {}, Original, OwnEffects),
-            (
-                OWN_LATER,
-                |_, read| read.is_mariadb = true,
-                Keys,
-                NoReturning,
-            ),
             (
                 "RAND()",
                 |_, read| read.is_exact = false,

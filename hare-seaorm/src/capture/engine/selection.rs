@@ -63,7 +63,6 @@ impl<'a> Selection<'a> {
         let mut read = ReadFacts {
             retry: self.attempt.scope,
             is_exact: !clauses.filter.may_read_snapshot(facts.backend),
-            is_mariadb: self.report.is_mariadb,
             has_safe_updates: self.report.has_safe_updates,
             depends_on_plan: self.depends_on_plan(),
             own_rows: self.own_rows,
@@ -225,7 +224,7 @@ impl LockedWrite<'_> {
         let Selection { rows, .. } = self.selection;
         let by_key = Access::PrimaryKey {
             rows,
-            is_mariadb: self.read.is_mariadb,
+            is_mariadb: self.selection.report.is_mariadb,
         };
         let is_volatile = self.clauses.filter.is_volatile();
         let can_force = rows > 1 && self.read.has_primary_key && !self.clauses.searches_text();
