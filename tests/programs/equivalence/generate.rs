@@ -476,11 +476,16 @@ impl Generator<'_> {
         // A trailing comment would also hide the rest of the plain statement.
         let is_last = method == Method::Many && !self.clauses.has_join && !self.clauses.has_order;
         let (first, second) = (self.predicate(), self.predicate());
+        // A sort evaluates the filter before any row is written. An index in that order does not,
+        // so a derived table that only some rows need would depend on the plan.
+        let derived = format!("from `{}` order by", self.table);
+        let is_derived = |expr: &Expr| self.text(expr.clone()).to_lowercase().contains(&derived);
+        let may_skip = !(self.clauses.has_order && (is_derived(&first) || is_derived(&second)));
         Some(match self.random.random_range(0..14) {
             0 => return None,
             1 | 2 => all.add(first).add(second),
-            3 => Condition::any().add(first).add(second),
-            4 => all.add(Expr::cust(format!(
+            3 if may_skip => Condition::any().add(first).add(second),
+            4 if may_skip => all.add(Expr::cust(format!(
                 "{} OR {}",
                 self.text(first),
                 self.text(second)

@@ -165,10 +165,9 @@ impl Path {
             return Self::Locked(scope, Reason::Retry);
         }
         // InnoDB cascades row by row, and a derived table is filled when it is first needed.
-        let reads_own_table = filter.reads_table(&write.table.table);
         let has_own_effects = match read.own_rows {
-            OwnRows::None => reads_own_table && filter.may_skip_subqueries(),
-            OwnRows::Deleted { .. } => reads_own_table,
+            OwnRows::None => filter.may_read_late(&write.table.table),
+            OwnRows::Deleted { .. } => filter.reads_table(&write.table.table),
             OwnRows::Changed => true,
         };
         let is_always_safe = filter.has_limit() && filter.condition.is_some();

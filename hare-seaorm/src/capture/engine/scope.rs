@@ -107,6 +107,7 @@ pub(super) struct Counts<'a> {
     pub(super) backend: DbBackend,
     pub(super) table: &'a TableName,
     pub(super) filter: &'a RowFilter,
+    pub(super) is_delete: bool,
     pub(super) locked: u64,
     pub(super) affected: u64,
     /// Whether the statement's cascade reaches rows of `table`.
@@ -137,6 +138,11 @@ impl Counts<'_> {
                     true => Scope::LockedAfterSurplus(locked),
                     false => Scope::Original,
                 }
+            }
+            // A derived table that was filled in mid-statement has spared a locked row. The same
+            // count would not show that a restricted statement deletes the same rows.
+            Scope::Original if has_missed_rows && self.is_delete && self.may_read_itself_late() => {
+                Scope::Original
             }
             Scope::Original if is_independent && !self.filter.may_read_snapshot(self.backend) => {
                 Scope::Locked
@@ -173,6 +179,10 @@ impl Counts<'_> {
     fn affects_own_selection(&self) -> bool {
         self.backend == DbBackend::MySql
             && (self.cascades_to_itself || self.filter.reads_table(&self.table.table))
+    }
+
+    fn may_read_itself_late(&self) -> bool {
+        self.backend == DbBackend::MySql && self.filter.may_read_late(&self.table.table)
     }
 
     fn wrote_only_locked_rows(&self, has_missed_rows: bool) -> bool {
@@ -225,6 +235,7 @@ mod tests {
                 table: "t".to_owned(),
             },
             filter: &Clauses::parse(sql, backend).filter,
+            is_delete: true,
             locked: 5,
             affected,
             cascades_to_itself: given.contains(&Given::OwnCascade),
@@ -266,6 +277,8 @@ mod tests {
             (Original, OTHER, 6, &[], Retry(LockedAfterSurplus(5))),
             (Original, OTHER, 6, &[OldSnapshot], Retry(Original)),
             (Original, OWN, 6, &[], Retry(Original)),
+            (Original, OWN, 5, &[MissedRows], Retry(LockedWithCount(5))),
+            (Original, "b OR a IN (SELECT a FROM t)", 5, &[MissedRows], Retry(Original)),
             (Locked, "a", 4, &[MissedRows], Accept),
             (Locked, "a", 6, &[], Refuse),
             (LockedWithCount(4), OTHER, 4, &[MissedRows], Accept),

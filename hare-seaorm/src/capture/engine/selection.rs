@@ -269,6 +269,7 @@ impl LockedWrite<'_> {
             backend: facts.backend,
             table: facts.table,
             filter: &self.clauses.filter,
+            is_delete: facts.operation == Operation::Delete,
             locked: self.selection.rows,
             affected,
             cascades_to_itself: self.selection.own_rows != OwnRows::None,

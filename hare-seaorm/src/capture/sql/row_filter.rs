@@ -128,15 +128,16 @@ impl RowFilter {
         tables.filter(|name| *name != self.table).unique().collect()
     }
 
-    /// Returns true if a row may match before each subquery of the condition has run.
-    pub(crate) fn may_skip_subqueries(&self) -> bool {
+    /// Returns true if a row may match before a subquery on the table `name` has run.
+    pub(crate) fn may_read_late(&self, name: &str) -> bool {
         const CHOICES: [&str; 7] = ["or", "xor", "case", "if", "ifnull", "coalesce", "union"];
         let tokens = self.condition.iter().flat_map(Fragment::tokens);
-        tokens.tuple_windows().any(|(token, next)| {
-            token.is_any_keyword(&CHOICES)
-                || token == Token::Symbol('|')
-                || (token.is_keyword("not") && next == Token::Symbol('('))
-        })
+        self.reads_table(name)
+            && tokens.tuple_windows().any(|(token, next)| {
+                token.is_any_keyword(&CHOICES)
+                    || token == Token::Symbol('|')
+                    || (token.is_keyword("not") && next == Token::Symbol('('))
+            })
     }
 
     /// Returns true if a row may start to match when rows of a subquery are deleted or get a NULL.
