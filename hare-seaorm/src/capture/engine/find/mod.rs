@@ -12,9 +12,9 @@
 //! - [`mysql`] keeps InnoDB from locking more rows than were requested.
 //! - [`shards`] splits a locking read for Citus, and makes shard moves wait for it.
 //!
-//! Invariant: only rows that the caller's statement would lock are locked. If there are more than a
-//! chunk of them, only their keys stay in memory. Tested in `tests/it/capture/bulk/concurrency.rs`
-//! and `memory.rs`.
+//! Invariant: only rows that a SELECT with the caller's filter scans are locked. If more than a
+//! chunk of them match, only their keys stay in memory. Tested in
+//! `tests/it/capture/bulk/concurrency.rs` and `memory.rs`.
 //!
 //! The extra reads use the caller's condition or a key. An upsert does not lock its rows in advance
 //! (`capture/engine/multi_statement/upsert/`). The locks can still differ from those of an
