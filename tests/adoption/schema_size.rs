@@ -92,6 +92,8 @@ async fn the_number_of_statements_does_not_grow_with_the_schema(t: Club) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     add_tables(&t, 0..65).await;
+    t.execute("INSERT INTO club_member (id, team_id, score) VALUES (2, 1, 0)")
+        .await;
     member::Entity::delete_by_id(2).exec(&db).await.unwrap();
     statements.take_all();
     member::Entity::delete_by_id(1).exec(&db).await.unwrap();

@@ -1,5 +1,5 @@
 //! Queries the database catalog, and retries if MariaDB omits a table from the result. On MySQL, a
-//! [`crate::Transaction`] uses a side connection (`side.rs`).
+//! write in a [`crate::Transaction`] uses a side connection (`side.rs`).
 //!
 //! Once a MariaDB transaction has used a table, it no longer waits for another table that is locked
 //! by DDL such as `ALTER` or `RENAME`. Instead, `information_schema` omits the locked table with
@@ -36,6 +36,18 @@ pub(crate) enum CatalogScope {
 }
 
 impl Conn<'_> {
+    /// Like [`query_catalog`](Self::query_catalog), for a write that must not start the snapshot.
+    pub(crate) async fn query_catalog_for_write(
+        self,
+        query: Statement,
+        scope: CatalogScope,
+    ) -> Result<Vec<QueryResult>, DbErr> {
+        match self.query_aside(&query).await? {
+            Some(rows) => Ok(rows),
+            None => self.query_catalog(query, scope).await,
+        }
+    }
+
     /// Runs a catalog query on a side connection. Returns `None` if this connection has to run it.
     #[cfg_attr(
         not(feature = "sqlx-mysql"),
@@ -89,9 +101,6 @@ impl Conn<'_> {
             || self.is_mock()
         {
             return self.query_all_raw(query).await;
-        }
-        if let Some(rows) = self.query_aside(&query).await? {
-            return Ok(rows);
         }
         if scope == CatalogScope::OneTable {
             let rows = self.query_all_raw(query.clone()).await?;

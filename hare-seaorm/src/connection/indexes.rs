@@ -126,7 +126,7 @@ impl Conn<'_> {
         let statement = Statement::from_sql_and_values(DbBackend::MySql, sql, names);
         let mut indexes: Vec<MysqlIndex> = Vec::new();
         for row in self
-            .query_catalog(statement, CatalogScope::OneTable)
+            .query_catalog_for_write(statement, CatalogScope::OneTable)
             .await?
         {
             let (name, non_unique, column, prefix) =

@@ -1,4 +1,4 @@
-//! Runs the catalog queries of a [`crate::Transaction`] on MySQL on a *side connection*.
+//! Runs the catalog queries of a write in a [`crate::Transaction`] on a *side connection*.
 //!
 //! MySQL keeps its catalog [in InnoDB tables][catalog], so a catalog query starts the snapshot of
 //! its transaction. The application's later reads would miss what others commit while it waits for

@@ -76,10 +76,10 @@ async fn a_chunked_update_emits_one_event_per_row(t: Shop) {
         // The update is one statement. The events of the full chunk take two INSERTs, and the
         // others one. SQLite reads the before images with one statement. MariaDB and MySQL read
         // `max_allowed_packet`, the keys, and each image once per chunk. If they need before
-        // images, they first try to read them together with the keys.
+        // images, they read those of the first chunk before the keys.
         let expected = match (t.backend, module) {
             (Backend::Postgres, _) => 1,
-            (Backend::MariaDb | Backend::MySql, "both") => 11,
+            (Backend::MariaDb | Backend::MySql, "both") => 10,
             (Backend::MariaDb | Backend::MySql, "after") => 8,
             (Backend::MariaDb | Backend::MySql, _) => 6,
             (Backend::Sqlite, "both") => 5,

@@ -38,7 +38,10 @@ pub(crate) async fn columns_changed_by_upsert(
         return Ok(changed);
     }
     let query = exact_columns_query(backend, table);
-    for row in conn.query_catalog(query, CatalogScope::OneTable).await? {
+    for row in conn
+        .query_catalog_for_write(query, CatalogScope::OneTable)
+        .await?
+    {
         let exact: String = row.try_get_by_index(0)?;
         let is_integer = backend == DbBackend::MySql && row.try_get_by_index(1)?;
         let is_kept = |column: &String| {

@@ -186,7 +186,10 @@ async fn read_mysql(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
     );
     let query = Statement::from_sql_and_values(conn.backend(), sql, values());
     let mut actions_by_id: HashMap<String, Actions> = HashMap::new();
-    for row in &conn.query_catalog(query, CatalogScope::ManyTables).await? {
+    for row in &conn
+        .query_catalog_for_write(query, CatalogScope::ManyTables)
+        .await?
+    {
         actions_by_id.insert(row.try_get_by_index(0)?, Actions::decode(row, 1)?);
     }
 
@@ -208,7 +211,10 @@ async fn read_mysql(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
     );
     let query = Statement::from_sql_and_values(conn.backend(), sql, values());
     let mut columns = Vec::new();
-    for row in &conn.query_catalog(query, CatalogScope::ManyTables).await? {
+    for row in &conn
+        .query_catalog_for_write(query, CatalogScope::ManyTables)
+        .await?
+    {
         // Mark the actions as hidden if the first query did not return this key. MariaDB shows a
         // key's columns to a role with any privilege on the table. It shows the actions only to a
         // role with a database-level privilege other than `SELECT`.
