@@ -166,6 +166,8 @@ async fn a_cancelled_write_on_a_pool_is_atomic_and_leaves_the_connection_clean(t
                 _ = completed_statements.wait_for(|count| count - start >= statements) => false,
                 result = write.run(&one, 1) => { result.unwrap(); true }
             };
+            // The write runs in its own task, and can end before this one notices the count.
+            let completed = completed && *completed_statements.borrow() - start < statements;
             // This is the pool's only connection, so a transaction left open on it would swallow
             // this write.
             plain_row("after").insert(&one).await.unwrap();
