@@ -43,6 +43,10 @@ pub fn may_refuse(backend: Backend, schema: Schema, write: &Write, what: &str) -
     let reads_own_table = sql
         .split_once(" WHERE ")
         .is_some_and(|(_, filter)| filter.to_lowercase().contains(&derived));
+    // The cascade of a delete can change a derived table that is filled late.
+    let reads_children = schema == Schema::Cascades
+        && !is_update
+        && (CAPTURED.iter()).any(|child| sql.to_lowercase().contains(&format!("from `{child}`")));
     let accepted = [
         ("WITH", has_join_or_with && reads_rows_first),
         (
@@ -56,7 +60,8 @@ pub fn may_refuse(backend: Backend, schema: Schema, write: &Write, what: &str) -
         // InnoDB cascades row by row, and a derived table can be filled in mid-statement.
         (
             "changes which rows it selects",
-            is_mysql && ((schema == Schema::Trees && !is_update) || reads_own_table),
+            is_mysql
+                && ((schema == Schema::Trees && !is_update) || reads_own_table || reads_children),
         ),
         (
             "from a SELECT",

@@ -112,6 +112,8 @@ pub(super) struct Counts<'a> {
     pub(super) affected: u64,
     /// Whether the statement's cascade reaches rows of `table`.
     pub(super) cascades_to_itself: bool,
+    /// Whether it can reach a table of a subquery, and so make further rows match.
+    pub(super) cascades_to_subquery: bool,
     /// Whether the next SELECT will see every commit that this statement has seen.
     pub(super) next_read_is_current: bool,
 }
@@ -178,7 +180,9 @@ impl Counts<'_> {
 
     fn affects_own_selection(&self) -> bool {
         self.backend == DbBackend::MySql
-            && (self.cascades_to_itself || self.filter.reads_table(&self.table.table))
+            && (self.cascades_to_itself
+                || self.cascades_to_subquery
+                || self.filter.reads_table(&self.table.table))
     }
 
     fn may_read_itself_late(&self) -> bool {
@@ -239,6 +243,7 @@ mod tests {
             locked: 5,
             affected,
             cascades_to_itself: given.contains(&Given::OwnCascade),
+            cascades_to_subquery: false,
             next_read_is_current: !given.contains(&Given::OldSnapshot),
         };
         match counts.verify(scope, given.contains(&Given::MissedRows)) {

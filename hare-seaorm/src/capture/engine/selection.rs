@@ -273,6 +273,7 @@ impl LockedWrite<'_> {
             locked: self.selection.rows,
             affected,
             cascades_to_itself: self.selection.own_rows != OwnRows::None,
+            cascades_to_subquery: self.read.cascades_to_subquery,
             // On a pool, each attempt has a new snapshot.
             next_read_is_current: self.read.is_exact || attempt.is_on_pool,
         }
