@@ -177,8 +177,8 @@ impl<'w> Walk<'w> {
         };
     }
 
-    /// Returns the index that MySQL has to be told to use for `children`. For a list of values, it
-    /// could otherwise scan the table and lock every row, which the cascade itself does not.
+    /// Returns the index to force for the read of `children` on MySQL. For a list of values, that
+    /// read could otherwise scan the table and lock every row, which the cascade itself does not.
     async fn index_of(&mut self, children: &Children<'w>) -> Result<Option<String>, DbErr> {
         let key = children.key;
         if self.conn.backend() != DbBackend::MySql || children.parents == 1 {
