@@ -31,6 +31,9 @@ entities! {
     lower, "cafe_lower", ordering_key = "cafe.bill-{bill_id}";
     other, "cafe_other", ordering_key = "cafe.Table:{bill_id}";
     movable, "cafe_movable", ordering_key = "cafe.Bill:{bill_id}", ordering_key_may_change;
+    menu, "cafe_menu", ordering_key = "cafe.Tables";
+    waiter, "cafe_waiter", ordering_key = "cafe.Waiter:{bill_id}:{pk}";
+    tip, "cafe_tip", ordering_key = "cafe.Waiters:{bill_id}";
 }
 
 /// Creates the table of the entity `name`, and returns the warnings that contain `text`.
@@ -53,6 +56,14 @@ async fn warnings(t: &TestDb, name: &str, on_delete: &str, text: &str) -> Vec<St
 async fn a_key_that_nearly_matches_a_label_is_reported(t: TestDb) {
     for (name, count) in [("Exact", 0), ("Plural", 1), ("Lower", 1), ("Other", 0)] {
         let found = warnings(&t, name, "CASCADE", "starts with `cafe.Bill:`").await;
+        assert_eq!(found.len(), count, "{name}: {found:?}");
+    }
+}
+
+#[on_backends(sqlite)]
+async fn only_an_entity_with_a_key_per_row_counts_as_a_parent(t: TestDb) {
+    for (name, count) in [("Other", 0), ("Tip", 1)] {
+        let found = warnings(&t, name, "CASCADE", "correct `ordering_key`").await;
         assert_eq!(found.len(), count, "{name}: {found:?}");
     }
 }

@@ -213,6 +213,14 @@ impl AnyEntity {
             .filter(move |_| self.has_fixed_columns())
     }
 
+    /// Returns true if a row's ordering key may be that of another row, such as its parent.
+    pub(crate) fn may_share_key(&self) -> bool {
+        let named_keys = self.ordering_columns().filter(|it| it.is_key).count();
+        let names_own_key = named_keys == self.key().len()
+            || (self.ordering_key.as_deref()).is_none_or(|key| key.contains(&Piece::PrimaryKey));
+        self.ordering_key_with.is_some() || !names_own_key
+    }
+
     /// Returns true if the ordering key template has a column outside the primary key.
     pub(crate) fn template_needs_row(&self) -> bool {
         self.ordering_columns().any(|column| !column.is_key)

@@ -9,7 +9,6 @@ use itertools::Itertools;
 use sea_orm::DbErr;
 
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Piece;
 use crate::capture::schema::catalog::all_foreign_keys;
 use crate::connection::Conn;
 
@@ -25,7 +24,7 @@ pub(super) async fn parents_first(
     let backend = conn.backend();
     let keys = all_foreign_keys(conn).await?;
     let mut sorted = Vec::new();
-    let groups: (Vec<_>, Vec<_>) = entities.into_iter().partition(|it| !may_share_key(it));
+    let groups: (Vec<_>, Vec<_>) = entities.into_iter().partition(|it| !it.may_share_key());
     for mut rest in <[_; 2]>::from(groups) {
         // A one-to-one child owns its key too, but names it by a column.
         rest.sort_by_key(|entity| !entity.ordering_indexes.is_empty());
@@ -49,12 +48,4 @@ pub(super) async fn parents_first(
         }
     }
     Ok(sorted)
-}
-
-/// Returns true if the entity's ordering key may be that of another row.
-fn may_share_key(entity: &AnyEntity) -> bool {
-    let names_own_key = entity.ordering_columns().filter(|it| it.is_key).count()
-        == entity.key().len()
-        || (entity.ordering_key.as_deref()).is_none_or(|key| key.contains(&Piece::PrimaryKey));
-    entity.ordering_key_with.is_some() || !names_own_key
 }

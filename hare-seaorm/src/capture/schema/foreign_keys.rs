@@ -186,7 +186,7 @@ pub(crate) struct ForeignKey {
     pub(crate) on_update: Action,
     /// The `columns` that `ON DELETE SET NULL (column, ...)` does not list, and so does not change
     /// (<https://www.postgresql.org/docs/current/ddl-constraints.html#DDL-CONSTRAINTS-FK>).
-    pub(crate) kept_on_delete: Vec<String>,
+    pub(super) kept_on_delete: Vec<String>,
     /// Whether the key's database has Citus.
     pub(crate) has_citus: bool,
 }

@@ -5,7 +5,7 @@
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::same_name;
 use crate::capture::event::routing::piece_text;
-use crate::capture::schema::foreign_keys::{Action, ForeignKeys};
+use crate::capture::schema::foreign_keys::{ForeignKeys, ParentChange};
 use crate::capture::schema::registry;
 use crate::check::causes::Case;
 use crate::check::checker::Checker;
@@ -24,14 +24,8 @@ impl Checker<'_> {
         else {
             return;
         };
-        let has_own_key = |other: &&AnyEntity| {
-            let columns = other.ordering_columns();
-            other.ordering_indexes.is_empty()
-                || columns.filter(|it| it.is_key).count() == other.key().len()
-        };
         let parents = registry::all()
-            .filter(|other| other.table != entity.table)
-            .filter(has_own_key)
+            .filter(|other| other.table != entity.table && !other.may_share_key())
             .filter_map(|other| Some((key_prefix(other)?, &other.label)));
         let parents = Vec::from_iter(parents);
         if own == format!("{}:", entity.label) || parents.iter().any(|(prefix, _)| *prefix == own) {
@@ -57,16 +51,11 @@ impl Checker<'_> {
     /// Warns if deleting a parent would change a column that no update may change.
     fn check_parent_deletes(&mut self, entity: &AnyEntity, keys: &ForeignKeys) {
         let backend = keys.backend;
-        for key in &keys.all {
-            if !key.child.is(&entity.table, backend)
-                || !matches!(key.on_delete, Action::SetNull | Action::SetDefault)
-            {
-                continue;
-            }
+        for key in (keys.all.iter()).filter(|key| key.child.is(&entity.table, backend)) {
+            let effect = ParentChange::Delete.effect_on_children(key, backend);
             let is_changed = |name| {
-                let mut changed =
-                    (key.columns.iter()).filter(|it| !key.kept_on_delete.contains(it));
-                changed.any(|column| same_name(column, name, backend))
+                let mut assigned = effect.iter().flat_map(ParentChange::assigned);
+                assigned.any(|(column, _)| same_name(column, name, backend))
             };
             for column in entity.fixed_columns().filter(|it| is_changed(it.name)) {
                 let message = format!(
