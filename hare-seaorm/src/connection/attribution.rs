@@ -1,5 +1,6 @@
 //! Attributes each running statement to the library or to the application, so that the detector of
-//! uncaptured writes (`capture/bypass/`) can ignore the library's statements.
+//! uncaptured writes (`capture/bypass/`) can ignore the library's statements. The [`Purpose`] also
+//! lets a transaction's session track their effects without recognising their SQL.
 //!
 //! SeaORM reports a statement when it finishes, on the thread that polls it. The attribution is
 //! therefore a thread-local that is set only while the statement's future is being polled or
@@ -15,10 +16,24 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::thread::ThreadId;
 
+/// What a statement is for, according to the code that runs it. All purposes but the first are
+/// attributed to the library.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Application,
+    /// The library's own work. An insert replaces the session's last id with one of the library.
+    Library,
+    /// A write of the application's rows, or its sink or `extend` function. An insert sets the id
+    /// that the application expects.
+    CapturedWrite,
+    /// A statement that keeps the [locked facts](super::LockedFacts) true, whatever its SQL is.
+    KeepsFacts,
+}
+
 /// Describes who runs the statements of the future that a thread is polling.
 #[derive(Debug, Clone, Copy)]
 struct Attribution {
-    is_library: bool,
+    purpose: Purpose,
     /// In a task that the library spawned, the origin of the code that spawned it. `None` in any
     /// other task.
     inherited_origin: Option<Origin>,
@@ -26,7 +41,7 @@ struct Attribution {
 
 thread_local! {
     static CURRENT: Cell<Attribution> = const {
-        Cell::new(Attribution { is_library: false, inherited_origin: None })
+        Cell::new(Attribution { purpose: Purpose::Application, inherited_origin: None })
     };
 }
 
@@ -48,37 +63,41 @@ impl Origin {
     }
 }
 
+/// Returns the purpose of the statement that this thread is polling.
+pub(super) fn purpose() -> Purpose {
+    CURRENT.get().purpose
+}
+
 /// Returns true if the statement that this thread is polling is attributed to the library.
 pub(crate) fn is_library() -> bool {
-    CURRENT.get().is_library
+    purpose() != Purpose::Application
 }
 
 /// Runs `work` and attributes its statements to the library.
-pub(crate) async fn as_library<F: Future>(work: F) -> F::Output {
-    let attribution = Attribution {
-        is_library: true,
-        inherited_origin: None,
-    };
-    Attributed::new(work, attribution).await
+pub(crate) fn as_library<F: Future>(work: F) -> impl Future<Output = F::Output> {
+    Attributed::new(work, Purpose::Library, None)
+}
+
+/// Like [`as_library`], for a [`Purpose::CapturedWrite`]. Its events need [`as_library`] again.
+pub(crate) fn as_captured_write<F: Future>(work: F) -> impl Future<Output = F::Output> {
+    Attributed::new(work, Purpose::CapturedWrite, None)
+}
+
+/// Like [`as_library`], for statements that change no schema, release no lock and do not end the
+/// transaction. An ordinary read or write does not need this.
+pub(crate) fn keeping_facts<F: Future>(work: F) -> impl Future<Output = F::Output> {
+    Attributed::new(work, Purpose::KeepsFacts, None)
 }
 
 /// Runs `work` and attributes its statements to the application, even inside [`as_library`]. Use it
 /// when a captured write calls application code.
-pub(crate) async fn as_application<F: Future>(work: F) -> F::Output {
-    let attribution = Attribution {
-        is_library: false,
-        inherited_origin: None,
-    };
-    Attributed::new(work, attribution).await
+pub(crate) fn as_application<F: Future>(work: F) -> impl Future<Output = F::Output> {
+    Attributed::new(work, Purpose::Application, None)
 }
 
 /// Wraps `work` so that it keeps the caller's attribution and [`Origin`] in another task.
 pub(super) fn inherit<F: Future>(work: F) -> impl Future<Output = F::Output> {
-    let attribution = Attribution {
-        is_library: is_library(),
-        inherited_origin: Some(Origin::current()),
-    };
-    Attributed::new(work, attribution)
+    Attributed::new(work, purpose(), Some(Origin::current()))
 }
 
 /// A future that sets the thread's attribution while it is polled and while it is dropped. The drop
@@ -90,16 +109,19 @@ struct Attributed<F> {
 }
 
 impl<F> Attributed<F> {
-    fn new(work: F, attribution: Attribution) -> Self {
+    fn new(work: F, purpose: Purpose, inherited_origin: Option<Origin>) -> Self {
         Self {
             work: Some(Box::pin(work)),
-            attribution,
+            attribution: Attribution {
+                purpose,
+                inherited_origin,
+            },
         }
     }
 
     /// Sets the thread's attribution until the returned guard is dropped. Only a future from
     /// [`inherit`] replaces the thread's `inherited_origin`. Any other future changes just
-    /// `is_library`.
+    /// the purpose.
     fn enter(&self) -> RestoreGuard {
         let inherited_origin = self
             .attribution

@@ -8,6 +8,7 @@ use futures_util::future::BoxFuture;
 use sea_orm::{ConnectionTrait, DbErr};
 
 use super::savepoint::Savepoint;
+use crate::connection::attribution::keeping_facts;
 use crate::connection::{Conn, ExclusiveConn, Kind, attribution, in_new_transaction};
 use crate::error::Error;
 use crate::wakeup::SignalBatch;
@@ -104,10 +105,11 @@ where
         }
         let exclusive = ExclusiveConn::acquire(conn).await?;
         let conn = exclusive.conn();
-        let savepoint = Savepoint::open(&exclusive).await?;
+        let savepoint = keeping_facts(Savepoint::open(&exclusive)).await?;
         let result = async { Ok(work(conn).await?.finish(conn).await?) }.await;
         match result {
-            Ok(value) => savepoint.release().await.map(|()| Ok(value)),
+            // A failed release rolls back only on PostgreSQL, which keeps no facts.
+            Ok(value) => (keeping_facts(savepoint.release()).await).map(|()| Ok(value)),
             Err(Abort::Error(cause)) => Err(savepoint.roll_back(cause).await),
             Err(Abort::Undo(reason)) => savepoint.discard().await.map(|()| Err(reason)),
         }

@@ -486,6 +486,21 @@ async fn no_call_leaves_an_id_of_the_library(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
+async fn an_insert_of_the_application_keeps_its_id_whatever_the_table_is_called(t: TestDb) {
+    for table in ["hare_seat", "seat_sink", "seat_plain"] {
+        create(&t, table).await;
+    }
+    let txn = hare_seaorm::begin(&t.db).await.unwrap();
+    let insert = "INSERT INTO hare_seat (id, code) VALUES (7, 3)";
+    txn.execute_unprepared(insert).await.unwrap();
+    assert_eq!(read(&t, &txn, "changes()").await, Some(1));
+    assert_eq!(read(&t, &txn, last_id(&t)).await, Some(7));
+    // The library runs this insert, but writes no event after it.
+    row!(seat_sink, code: 3).insert(&txn).await.unwrap();
+    assert_eq!(read(&t, &txn, last_id(&t)).await, Some(101));
+}
+
+#[on_backends(sqlite)]
 async fn only_a_sink_reads_its_own_row_count(t: TestDb) {
     for table in ["seat_sink", "seat_plain"] {
         create(&t, table).await;

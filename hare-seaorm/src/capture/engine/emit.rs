@@ -28,7 +28,7 @@ use crate::capture::data::typed_entity::AnyChange;
 use crate::capture::event::draft::Draft;
 use crate::capture::event::key_change::{reject_key_change, warn_if_key_changed};
 use crate::capture::event::unchanged::Recording;
-use crate::connection::{CallbackConn, Conn, Kind, RollbackReason};
+use crate::connection::{CallbackConn, Conn, Kind, RollbackReason, attribution};
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::{Headers, check_key, reject_nul_in};
@@ -294,7 +294,7 @@ async fn insert_events(
     events: &[NewEvent],
 ) -> Result<(), DbErr> {
     for group in events.chunk_by(NewEvent::can_share_statement) {
-        store::write::insert::insert(conn, &outbox.table_ref, group)
+        attribution::as_library(store::write::insert::insert(conn, &outbox.table_ref, group))
             .await
             .map_err(|source| Error::writing_to(&outbox.table.table, WRITING_EVENT, source))?;
     }
@@ -330,12 +330,11 @@ async fn with_rollback_check<T>(
     }
     // The name must be unique, because MySQL drops a savepoint when a new one reuses its name. No
     // other code uses this prefix, and the depth distinguishes nested writes.
-    let savepoint = format!("hare_callback_{}", conn.depth());
-    conn.execute_unprepared(&format!("SAVEPOINT {savepoint}"))
-        .await?;
+    let open = format!("SAVEPOINT hare_callback_{}", conn.depth());
+    attribution::keeping_facts(conn.execute_unprepared(&open)).await?;
     let value = callback.await?;
-    let release = format!("RELEASE SAVEPOINT {savepoint}");
-    match conn.execute_unprepared(&release).await {
+    let release = format!("RELEASE {open}");
+    match attribution::keeping_facts(conn.execute_unprepared(&release)).await {
         Ok(_) => Ok(value),
         Err(error) if conn.backend() == DbBackend::MySql => {
             Err(RollbackReason::RolledBackByDatabase

@@ -27,7 +27,7 @@ use crate::capture::data::key::Key;
 use crate::capture::data::row_change::{RowChange, Snapshot};
 use crate::capture::event::envelope::SNAPSHOT;
 use crate::capture::event::routing::topic_of;
-use crate::connection::Conn;
+use crate::connection::{Conn, attribution};
 use crate::transaction::{Written, atomic};
 
 /// The rows that a backfill covers, and the options of their events.
@@ -100,7 +100,8 @@ async fn emit_batch(
     let emitted = retry_deadlocks(conn, &[spec.entity], || {
         let (spec, keys) = (Arc::clone(spec), Arc::clone(&keys));
         atomic(conn, move |conn| {
-            Box::pin(async move { lock_and_emit(conn, &spec, &keys, on_locked).await })
+            let emit = async move { lock_and_emit(conn, &spec, &keys, on_locked).await };
+            Box::pin(attribution::as_captured_write(emit))
         })
     })
     .await?;

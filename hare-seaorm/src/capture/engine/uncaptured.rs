@@ -25,7 +25,7 @@ use crate::capture::schema::catalog::columns_changed_by_upsert;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::{Cascades, cascades_of_uncaptured};
 use crate::capture::sql::Clauses;
-use crate::connection::Conn;
+use crate::connection::{Conn, attribution};
 use crate::error::Error;
 use crate::sql::Fragment;
 use crate::transaction::{Written, atomic_or_undo};
@@ -176,7 +176,8 @@ pub(crate) async fn run(
         retry_deadlocks(conn, entities, move || {
             let request = Arc::clone(request);
             atomic_or_undo(conn, move |conn| {
-                Box::pin(run_attempt(conn, request, attempt))
+                let write = run_attempt(conn, request, attempt);
+                Box::pin(attribution::as_captured_write(write))
             })
         })
     })

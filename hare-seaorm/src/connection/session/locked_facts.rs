@@ -3,7 +3,8 @@
 //!
 //! The transaction's own statements can still change the schema, resolve a name to another table,
 //! or release locks, as [a rollback to a savepoint] can. Every statement therefore discards all
-//! facts, unless it is an ordinary read or write.
+//! facts, unless it is an ordinary read or write, or the library runs it in
+//! [`keeping_facts`](crate::connection::attribution::keeping_facts).
 //!
 //! PostgreSQL keeps no facts. Any function can run DDL there, and another session can create a
 //! table that comes earlier in the search path.
@@ -18,6 +19,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use crate::connection::attribution::{Purpose, purpose};
 use crate::sql::starts_with_keyword;
 
 /// The savepoint of a write in a [`crate::Transaction`] on SQLite. The next write releases it in
@@ -100,32 +102,22 @@ impl CurrentFacts {
     /// Discards the facts unless `sql`, which is about to run, keeps them true.
     pub(super) fn reset_unless_kept_by(&self, sql: &str) {
         // A semicolon in a literal or a comment can only cause a needless reset.
-        if !sql.split(';').all(|part| keeps_facts(part.trim())) {
+        if purpose() != Purpose::KeepsFacts && !sql.split(';').map(str::trim).all(is_ordinary) {
             self.reset();
         }
     }
 }
 
-fn keeps_facts(statement: &str) -> bool {
+fn is_ordinary(statement: &str) -> bool {
     const ORDINARY: [&str; 6] = ["select", "insert", "update", "delete", "with", "show"];
-    // The other statements of a successful captured write.
-    const LIBRARY: [&str; 6] = [
-        "SET @hare_",
-        "PRAGMA temp.application_id",
-        "SAVEPOINT hare_write",
-        "RELEASE SAVEPOINT hare_write",
-        "SAVEPOINT hare_callback_",
-        "RELEASE SAVEPOINT hare_callback_",
-    ];
-    let is_ordinary = |keyword| starts_with_keyword(statement, keyword);
-    statement.is_empty()
-        || LIBRARY.iter().any(|start| statement.starts_with(start))
-        || ORDINARY.into_iter().any(is_ordinary)
+    let starts_with = |keyword| starts_with_keyword(statement, keyword);
+    statement.is_empty() || ORDINARY.into_iter().any(starts_with)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::connection::attribution::keeping_facts;
 
     #[test]
     fn only_ordinary_reads_and_writes_keep_the_facts() {
@@ -133,6 +125,7 @@ mod tests {
             ("SELECT COUNT(*) FROM `t` WHERE `a` IN (?);", true),
             ("SELECT 1; UPDATE t SET a = 1", true),
             ("SAVEPOINT a", false),
+            ("SET @hare_a = 1, autocommit = 1", false),
             ("SELECT 1; ALTER TABLE t DROP a", false),
             ("ROLLBACK TO SAVEPOINT a", false),
             ("/* SELECT */ COMMIT", false),
@@ -142,6 +135,13 @@ mod tests {
             facts.reset_unless_kept_by(sql);
             assert_eq!(facts.get().contains(Fact::IsOpen), keeps, "{sql}");
         }
+    }
+
+    #[tokio::test]
+    async fn the_library_can_declare_that_a_statement_keeps_the_facts() {
+        let facts = CurrentFacts::default();
+        keeping_facts(async { facts.reset_unless_kept_by("SAVEPOINT a") }).await;
+        assert!(facts.get().contains(Fact::IsOpen));
     }
 
     #[test]

@@ -46,7 +46,7 @@ use super::retry::{Attempt, retry_deadlocks, retry_mismatches};
 use super::scope::Failure;
 use super::single_statement::Fallback;
 use super::write::ResultMode;
-use crate::connection::Conn;
+use crate::connection::{Conn, attribution};
 use crate::transaction::{Written, atomic_or_undo};
 
 /// Runs a write in several statements, inside a transaction or savepoint.
@@ -62,7 +62,8 @@ pub(super) async fn run(
         retry_deadlocks(conn, entities, move || {
             let plan = Arc::clone(plan);
             atomic_or_undo(conn, move |conn| {
-                Box::pin(run_attempt(conn, plan, mode, attempt, fallback))
+                let write = run_attempt(conn, plan, mode, attempt, fallback);
+                Box::pin(attribution::as_captured_write(write))
             })
         })
     };

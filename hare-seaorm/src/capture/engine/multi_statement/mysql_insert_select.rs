@@ -16,7 +16,7 @@ use crate::capture::data::key::Key;
 use crate::capture::engine::find::DIGEST_ALIAS;
 use crate::capture::engine::find::mysql::query_locked_rows;
 use crate::capture::sql::{InsertParts, with_locking_subqueries};
-use crate::connection::{Conn, backticked};
+use crate::connection::{Conn, attribution, backticked};
 use crate::error::Error;
 use crate::sql::Fragment;
 
@@ -58,7 +58,7 @@ impl SelectedKeys {
 
         let mut set = Fragment::text("SET @hare_checksum = (").followed_by(with.clone());
         set.push(&format!(" SELECT BIT_XOR({digest}) FROM `hare_rows`)"));
-        query_locked_rows(conn, set.into_statement(backend)).await?;
+        attribution::keeping_facts(query_locked_rows(conn, set.into_statement(backend))).await?;
 
         let key = entity
             .key()

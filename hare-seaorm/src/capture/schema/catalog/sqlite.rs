@@ -26,7 +26,7 @@ use super::read::read_sqlite;
 use crate::capture::data::table_name::TableName;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys};
 use crate::capture::sql::quoted;
-use crate::connection::{Conn, Kind, run_to_completion};
+use crate::connection::{Conn, Kind, attribution, run_to_completion};
 use crate::error::is_sqlite_read_only;
 use crate::logs::Chain;
 
@@ -158,7 +158,8 @@ impl ConnectionState {
         let sql = lock.map_or_else(|| sql.to_owned(), |lock| format!("{lock}; {sql}"));
         let name = table.map(|table| table.table.clone());
         let query = Statement::from_sql_and_values(SQLITE, sql, [name.into()]);
-        let [state, stamp] = &conn.query_all_raw(query).await?[..] else {
+        let [state, stamp] = &attribution::keeping_facts(conn.query_all_raw(query)).await?[..]
+        else {
             return Err(missing_row());
         };
         let wanted = (stamp.try_get_by_index(0)?, state.try_get_by_index(1)?);
@@ -191,7 +192,7 @@ fn find(is_wanted: impl Fn(&&Entry) -> bool) -> Option<Entry> {
 async fn load_and_stamp(conn: Conn<'_>) -> Result<Arc<Schema>, DbErr> {
     let Entry { stamp, schema, .. } = load(conn, "main").await?;
     let sql = format!("PRAGMA temp.application_id = {stamp}");
-    match conn.execute_unprepared(&sql).await {
+    match attribution::keeping_facts(conn.execute_unprepared(&sql)).await {
         Err(error) if is_sqlite_read_only(&error) => tracing::debug!(
             name: "hare.foreign_key_cache_disabled",
             error = %Chain(&error),

@@ -20,7 +20,8 @@ const LOCKED_SEQUENCES: &str = "\
         ON d.classid = CAST('pg_catalog.pg_class' AS regclass) AND d.objid = s.oid \
     WHERE l.pid = pg_backend_pid() AND l.mode = 'RowExclusiveLock'";
 
-/// Any table with these columns counts as an outbox, which covers custom ones.
+/// Any table with these columns counts as an outbox, which covers custom ones. The writer cannot
+/// name the table instead, because it may be a capture trigger that another process has installed.
 const OF_AN_OUTBOX: &str = "(SELECT count(*) = 3 FROM pg_catalog.pg_attribute a \
     WHERE a.attrelid = d.refobjid \
     AND a.attname IN ('dead_lettered_at', 'lease_token', 'ordering_key'))";

@@ -17,7 +17,7 @@ use sea_orm::DbBackend;
 pub(crate) use self::sql::LastResultUse;
 use self::sql::{InsertTarget, WRITES, is_one, writes_on_sqlite};
 use super::request::Response;
-use crate::connection::attribution;
+use crate::connection::attribution::{self, Purpose};
 
 /// What is known about the last id and row count of a session.
 #[derive(Debug, Default)]
@@ -138,17 +138,13 @@ impl<'a> Effect<'a> {
                     is_update = is_one(sql, &["update"]);
                 }
             }
-            _ => {
-                let writes = writes_on_sqlite(sql);
-                if writes.library_table {
-                    state.count = Count::Library;
-                    state.library_insert = Some(LibraryInsert::default());
-                } else if writes.any && is_library {
-                    state.count = Count::RunningCall;
-                } else if writes.any {
-                    state.count = Count::Application;
-                }
+            _ if attribution::purpose() == Purpose::Library && writes_on_sqlite(sql, &["into"]) => {
+                state.count = Count::Library;
+                state.library_insert = Some(LibraryInsert::default());
             }
+            _ if !writes_on_sqlite(sql, &["insert", "into", "update", "delete"]) => {}
+            _ if is_library => state.count = Count::RunningCall,
+            _ => state.count = Count::Application,
         }
         let follows_library = !is_library && state.library_insert.is_some();
         Self {

@@ -137,30 +137,13 @@ impl InsertTarget {
     }
 }
 
-/// What some SQL writes on SQLite.
-#[derive(Default)]
-pub(super) struct SqliteWrites {
-    pub(super) any: bool,
-    /// Whether it inserts into a table of the library.
-    pub(super) library_table: bool,
-}
-
-pub(super) fn writes_on_sqlite(sql: &str) -> SqliteWrites {
-    let mut writes = SqliteWrites::default();
-    if is_one(sql, &["select", "savepoint", "release", "rollback"]) {
-        return writes;
-    }
-    // Enough for `INSERT OR IGNORE INTO main.t`. A bulk write can have many more.
-    let max_tokens = if is_one(sql, &WRITES) { 7 } else { usize::MAX };
-    let tokens = Vec::from_iter(Tokenizer::new(sql, DbBackend::Sqlite).take(max_tokens));
-    let is_write = |token: &Token<'_>| token.is_any_keyword(&WRITES) || token.is_keyword("into");
-    writes.any = tokens.iter().any(is_write);
-    let mut cursor = TokenCursor::new(&tokens, DbBackend::Sqlite);
-    while cursor.skip_past("into") {
-        let table = cursor.take_qualified_name().and_then(|mut name| name.pop());
-        writes.library_table |= table.is_some_and(|table| table.starts_with("hare_"));
-    }
-    writes
+/// Returns true if `sql` has a write on SQLite that one of `keywords` introduces.
+pub(super) fn writes_on_sqlite(sql: &str, keywords: &[&str]) -> bool {
+    // Enough for `INSERT OR IGNORE INTO`. A bulk write can have many more.
+    let max_tokens = if is_one(sql, &WRITES) { 4 } else { usize::MAX };
+    let mut tokens = Tokenizer::new(sql, DbBackend::Sqlite).take(max_tokens);
+    !is_one(sql, &["select", "savepoint", "release", "rollback"])
+        && tokens.any(|token| token.is_any_keyword(keywords))
 }
 
 /// Returns true if `sql` is certainly one statement, and starts with one of `keywords`.

@@ -19,7 +19,7 @@ use crate::capture::data::column::Column;
 use crate::capture::engine::multi_statement::errors::unsupported_statement;
 use crate::capture::engine::multi_statement::statement_time::StatementTime;
 use crate::capture::sql::InsertParts;
-use crate::connection::{Conn, backticked};
+use crate::connection::{Conn, attribution, backticked};
 use crate::error::{Error, is_too_large};
 use crate::json::mysql_json_object;
 use crate::sql::Fragment;
@@ -63,8 +63,8 @@ pub(super) async fn execute_recording_conflicts(
             "an upsert with clauses other than its rows and assignments",
         )
     })?;
-    conn.execute_unprepared("SET @hare_rows = x'', @hare_last = x''")
-        .await?;
+    let clear = conn.execute_unprepared("SET @hare_rows = x'', @hare_last = x''");
+    attribution::keeping_facts(clear).await?;
     let mut statement = sql.into_statement(DbBackend::MySql);
     if let Some(hint) = merge_hint(entity) {
         statement.sql.insert_str("INSERT ".len(), &hint);
