@@ -13,7 +13,7 @@ use hare_seaorm_tests::{Backend, TestDb, admin, numbers, on_backends, within};
 use sea_orm::{ConnectionTrait, DatabaseConnection, Statement, TransactionTrait};
 use sea_orm_migration::SchemaManager;
 
-use super::bench::{SECOND, at, is_for, relay, relay_with_clock, row, sequences};
+use super::bench::{SECOND, Seen, at, is_for, relay, relay_with_clock, row, sequences};
 
 /// The limit on the reads of the cheapest poll of 100 events.
 const MAX_BEST_READS: i64 = 3_000;
@@ -388,6 +388,30 @@ async fn a_relay_recovers_if_the_lane_index_is_renamed_hidden_or_dropped(t: Test
     relay.stop().await;
     let written = sequences_of_key(&t, "key", 15).await;
     assert_eq!(sequences(&receiver.take()), written);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn the_first_statement_has_its_index_hint_and_none_has_a_placeholder(t: TestDb) {
+    let mut db = t.another_pool(1).await;
+    let mut seen = Seen::watch(&mut db);
+    for (change, hint) in [
+        ("COMMENT 'unchanged'", "e FORCE INDEX (`hare_outbox_lane`)"),
+        ("DROP INDEX hare_outbox_lane", "e IGNORE INDEX (PRIMARY)"),
+    ] {
+        t.execute(&format!("ALTER TABLE hare_outbox {change}"))
+            .await;
+        let dead = format!("'key', {}", at(&t, 0.0));
+        write(&t, 1, "ordering_key, dead_lettered_at", &dead).await;
+        write(&t, 1, "ordering_key", "'key'").await;
+        let relay = relay(&db, MemoryDelivery::new());
+        let all = DeadLetterFilter::all();
+        relay.dead_letters().remove(&all).await.unwrap();
+        assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
+        let statements = seen.drain();
+        let first = statements.iter().find(|sql| sql.contains("o.place = 1"));
+        assert!(first.unwrap().contains(hint), "{first:?}");
+        assert!(!statements.concat().contains("/* lane */"));
+    }
 }
 
 #[on_backends(mariadb, mysql)]

@@ -185,7 +185,7 @@ impl<'r> FloorTracker<'r> {
             if is_outbox_slow || used.contains(&id) || store.floors().get(id).is_some() {
                 let queue = store.for_subscription(stored.reference());
                 if probe(&queue, round_trip).await? {
-                    queue.add_floor().await?;
+                    queue.add_floor();
                 } else {
                     store.floors().remove(id);
                 }
@@ -194,7 +194,7 @@ impl<'r> FloorTracker<'r> {
         let mut interval = MAX_PROBE_INTERVAL;
         // The floor of the outbox limits those of the subscriptions.
         if is_outbox_slow || !store.floors().subscriptions().is_empty() {
-            store.add_floor().await?;
+            store.add_floor();
             self.probe_time = started_at.elapsed();
             interval = (PROBE_COST_FACTOR * self.probe_time).clamp(MIN_PROBE_INTERVAL, interval);
         } else {

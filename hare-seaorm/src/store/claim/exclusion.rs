@@ -185,7 +185,6 @@ impl Store {
         heads: &[i64],
         checkpoints: &Mutex<Checkpoints>,
     ) -> Result<Option<HashMap<i64, KeyConflict>>, Error> {
-        self.find_indexes().await?;
         let mut conflicts = HashMap::new();
         let mut unchecked = Vec::new();
         let Some(first) = self.other_events(token, heads, Extent::First).await? else {

@@ -47,13 +47,10 @@ impl Store {
     }
 
     /// Gives the queue a floor that skips nothing yet, unless it has one.
-    pub(crate) async fn add_floor(&self) -> Result<(), Error> {
-        if self.floors().get(self.queue_id()).is_some() {
-            return Ok(());
+    pub(crate) fn add_floor(&self) {
+        if self.floors().get(self.queue_id()).is_none() {
+            self.floors().insert(self.queue_id(), Floor::new(0));
         }
-        self.find_indexes().await?;
-        self.floors().insert(self.queue_id(), Floor::new(0));
-        Ok(())
     }
 
     /// Raises the queue's floor, if it has one, to `limit` at most. All rows below `limit` must

@@ -20,8 +20,8 @@ use super::claimed::Claimed;
 use super::parts::Parts;
 use super::request::ClaimRequest;
 use crate::connection::Conn;
-use crate::store::queue::indexes::find_indexes;
 use crate::store::queue::waiting::DueRange;
+use crate::store::run::indexes::find_indexes;
 use crate::store::run::{all, model, sequence, with_label};
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{
@@ -41,7 +41,7 @@ pub(super) async fn claim(
     names: &TableNames,
     request: &ClaimRequest,
 ) -> Result<Claimed, DbErr> {
-    find_indexes(db, names).await?;
+    let names = &find_indexes(db, names).await?;
     let mut parts = Parts::new(names, request);
     if names.backend == DbBackend::MySql && (request.scan.from > 0 || searches_in_pages(&parts)) {
         parts.hint = names.force_pending_index();

@@ -15,7 +15,7 @@ use sea_orm::{
 };
 
 use super::feed::tail::{NumberedEvent, read_numbered_event};
-use super::run::{Store, or_default, with_label};
+use super::run::{Store, or_default};
 use super::sql::table::TableNames;
 use super::sql::topics::and_topics;
 use super::sql::{Fragment, inline_number, number, pad, sql, statement};
@@ -268,7 +268,7 @@ impl Store {
         if self.backend() != DbBackend::MySql {
             return self.rows(during, statement).await;
         }
-        let statement = with_label(during, statement);
+        let statement = self.prepare(during, statement).await?;
         if visibility == Visibility::Committed {
             return self
                 .in_transaction(during, move |txn| txn.query_all_raw(statement))

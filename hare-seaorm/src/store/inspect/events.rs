@@ -190,7 +190,6 @@ impl Store {
         &self,
         id: Uuid,
     ) -> Result<Option<M>, Error> {
-        self.find_indexes().await?;
         let statement = head_statement(&self.names, id);
         self.optional("reading the first event of a key", statement, model)
             .await

@@ -161,9 +161,6 @@ impl Store {
         scope: SearchScope,
         limit: usize,
     ) -> Result<Vec<SearchHit>, Error> {
-        if matches!(scope, SearchScope::Undelivered { .. }) {
-            self.find_indexes().await?;
-        }
         let statement = hits_statement(&self.names, filter, scope, limit);
         self.all("searching events", statement, |row| {
             let leased_by: Option<String> = row.try_get("", "leased_by")?;
@@ -185,9 +182,6 @@ impl Store {
         scope: SearchScope,
         limit: usize,
     ) -> Result<Vec<QueuedEvent>, Error> {
-        if matches!(scope, SearchScope::Undelivered { .. }) {
-            self.find_indexes().await?;
-        }
         let statement = ids_statement(&self.names, filter, scope, limit);
         self.all("searching events", statement, |row| {
             Ok(QueuedEvent {

@@ -35,7 +35,6 @@ const HOUR: Duration = Duration::from_secs(60 * 60);
 impl Store {
     /// Counts the pending events. The count stops at [`MAX_COUNTED_EVENTS`] plus one.
     pub(crate) async fn count_pending(&self) -> Result<u64, Error> {
-        self.find_indexes().await?;
         let statement = pending_statement(&self.names);
         self.one("counting the backlog", statement, |row| {
             count(row, "pending")
@@ -46,7 +45,6 @@ impl Store {
     /// Counts the pending events by the minute of `created_at`. The count stops at
     /// [`MAX_COUNTED_EVENTS`] plus one.
     pub(crate) async fn count_pending_by_minute(&self) -> Result<CountsByMinute, Error> {
-        self.find_indexes().await?;
         let statement = pending_by_minute_statement(&self.names);
         self.all(DURING_LAST_HOUR, statement, read_minute).await
     }
@@ -61,7 +59,6 @@ impl Store {
 
     /// Counts the undelivered events of each topic, within a [bounded sample](undelivered_sample).
     pub(crate) async fn count_undelivered(&self) -> Result<Vec<UndeliveredCounts>, Error> {
-        self.find_indexes().await?;
         let statement = undelivered_statement(&self.names);
         self.all("counting the backlog", statement, |row| {
             Ok(UndeliveredCounts {
@@ -80,7 +77,6 @@ impl Store {
     /// Returns the `limit` most frequent values of `last_error`, within a [bounded
     /// sample](undelivered_sample) of the undelivered events.
     pub(crate) async fn top_errors(&self, limit: usize) -> Result<Vec<ErrorGroup>, Error> {
-        self.find_indexes().await?;
         let statement = errors_statement(&self.names, limit);
         self.all("counting errors", statement, |row| {
             Ok(ErrorGroup {
@@ -115,7 +111,6 @@ impl Store {
         &self,
         final_state: FinalState,
     ) -> Result<Vec<FinishedCount>, Error> {
-        self.find_indexes().await?;
         let statement = finished_statement(&self.names, final_state);
         self.all(DURING_LAST_HOUR, statement, |row| {
             Ok(FinishedCount {

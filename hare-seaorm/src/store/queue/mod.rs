@@ -4,7 +4,6 @@ pub(crate) mod attempts;
 pub(crate) mod backlog;
 pub(crate) mod due;
 pub(crate) mod failure_events;
-pub(super) mod indexes;
 mod previous;
 pub(crate) mod publish;
 pub(crate) mod rate_limit;

@@ -253,7 +253,6 @@ impl Store {
         window: ParkingWindow,
         tolerated: usize,
     ) -> Result<Option<DueRange>, Error> {
-        self.find_indexes().await?;
         // Check `Scheduled` first, because its blocked events slow down every claim. Claims always
         // scan that range from its start, but can resume `Immediate` at a later sequence.
         for range in [DueRange::Scheduled, DueRange::Immediate] {
@@ -282,7 +281,6 @@ impl Store {
         if keys.len() > MAX_KEYS_WITHOUT_PROBE && !store.exists(DURING_UNPARKING, probe()).await? {
             return Ok(false);
         }
-        self.find_indexes().await?;
         let mut has_unparked = false;
         for chunk in keys.chunks(MAX_CHUNK_ROWS) {
             let statement = parked_heads_statement(&self.names_with_floor(), chunk);
@@ -312,7 +310,6 @@ impl Store {
     /// Scans the next [`PAGE_SIZE`] parked events with a sequence above `after`, and unparks those
     /// that are no longer blocked.
     pub(crate) async fn unpark_page(&self, after: i64) -> Result<ParkedPage, Error> {
-        self.find_indexes().await?;
         let statement = parked_page_statement(&self.names_with_floor(), after, PAGE_SIZE);
         let events = self
             .all(DURING_UNPARKING, statement, model::<QueuedEvent>)

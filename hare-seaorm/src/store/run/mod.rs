@@ -1,7 +1,7 @@
 //! [`Store`] runs the statements of relays and operators: on a pooled connection, to completion,
 //! and in READ COMMITTED. [`deadline`] bounds how long a relay waits for a statement, and [`pool`]
 //! reserves a SQLite pool for each write. [`transaction`] has the settings of its transactions, and
-//! [`primary`] keeps its queries away from replicas.
+//! [`primary`] keeps its queries away from replicas. [`indexes`] completes their index hints.
 //!
 //! At a stricter isolation level PostgreSQL tracks what a relay reads from the outbox, and aborts
 //! writers that insert conflicting events with a serialisation failure
@@ -30,6 +30,7 @@
 pub(super) mod caller;
 pub(crate) mod deadline;
 pub(super) mod idle;
+pub(super) mod indexes;
 pub(super) mod pool;
 pub(crate) mod primary;
 mod transaction;
@@ -272,7 +273,7 @@ impl Store {
         statement: Statement,
     ) -> Result<u64, Error> {
         let pool = self.pool();
-        let statement = with_label(during, statement);
+        let statement = self.prepare(during, statement).await?;
         let limits = self.limits(during);
         let result = self.run(during, async move {
             let defaults = session_defaults(&pool.db).await;
@@ -329,7 +330,7 @@ impl Store {
         during: &'static str,
         statement: Statement,
     ) -> Result<Vec<QueryResult>, Error> {
-        let statement = with_label(during, statement);
+        let statement = self.prepare(during, statement).await?;
         if self.requires_primary {
             return self.rows_from_primary(during, statement).boxed().await;
         }

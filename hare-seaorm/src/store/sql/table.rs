@@ -40,6 +40,11 @@ pub(in crate::store) const SUBSCRIPTION_TABLE: &str = "hare_subscription";
 pub(in crate::store) const DELIVERY_TABLE: &str = "hare_delivery";
 pub(in crate::store) const SCHEDULE_TABLE: &str = "hare_schedule";
 
+// Stand-ins for the hints of unknown indexes, which `store::run::indexes` replaces. They are valid
+// SQL, so a statement that bypasses it is only slower.
+pub(in crate::store) const PENDING_PLACEHOLDER: &str = " IGNORE INDEX (PRIMARY) /* pending */";
+pub(in crate::store) const LANE_PLACEHOLDER: &str = " IGNORE INDEX (PRIMARY) /* lane */";
+
 /// The columns of an outbox that `hare_delivery` has too.
 const DELIVERY_COLUMNS: [&str; 16] = [
     "sequence",
@@ -83,6 +88,8 @@ pub(crate) struct TableNames {
     pub(in crate::store) floor: Option<Floor>,
     /// The outbox table's indexes on MariaDB and MySQL. Clones share them.
     pub(in crate::store) indexes: Arc<Mutex<IndexNames>>,
+    /// Whether the hint for an unknown index is a placeholder.
+    uses_placeholders: bool,
     /// The unquoted schema, or `None` if the table name is unqualified.
     pub(in crate::store) schema: Option<String>,
     /// The unquoted table name, without the schema.
@@ -92,7 +99,7 @@ pub(crate) struct TableNames {
     columns: fn(DbBackend, Aliases<'_>, &[&str]) -> String,
 }
 
-/// The names that the `indexes` module has found. A statement does not force an unknown index.
+/// The names that `store::run::indexes` has found. A statement does not force an unknown index.
 #[derive(Debug, Default)]
 pub(in crate::store) struct IndexNames {
     pub(in crate::store) pending: Option<String>,
@@ -124,6 +131,7 @@ impl TableNames {
             spans_subscriptions: false,
             floor: None,
             indexes: Arc::default(),
+            uses_placeholders: true,
             columns: select_list::<E>,
         }
     }
@@ -145,6 +153,12 @@ impl TableNames {
             floor: Some(floor),
             ..self.clone()
         }
+    }
+
+    /// Returns the names for use after a lookup, when an unknown index is a missing one.
+    pub(in crate::store) fn without_placeholders(mut self) -> Self {
+        self.uses_placeholders = false;
+        self
     }
 
     /// Returns the names for queries that read the queues of all subscriptions.
@@ -252,7 +266,7 @@ impl TableNames {
             }
             // For reading the rows of `{table}` in one state. `{no_primary}` still allows a table
             // scan, which the planner chooses if it underestimates the table, or counts index
-            // entries that InnoDB has yet to purge. Call `find_indexes` first. Tested in
+            // entries that InnoDB has yet to purge. Tested in
             // `tests/it/subscriptions/dashboard_cost.rs`.
             ("by_state", DbBackend::MySql) => self.force_pending_index(),
             // The same hint for `{delivery_table}`.
@@ -286,24 +300,21 @@ impl TableNames {
     /// Returns the hint for the index of pending events. Without it, MariaDB scans that index from
     /// the first pending event, even if the search starts at a later sequence.
     pub(in crate::store) fn force_pending_index(&self) -> Fragment {
-        self.force(if self.has_delivery_rows() {
-            Some(format!("{DELIVERY_TABLE}_pending"))
-        } else {
-            self.indexes.lock().pending.clone()
-        })
+        let index = self.indexes.lock().pending.clone();
+        self.force("hare_delivery_pending", index, PENDING_PLACEHOLDER)
     }
 
     /// Returns the hint for the *lane index*, which orders events by key and sequence.
-    fn force_lane_index(&self) -> Fragment {
-        self.force(match self.subscription {
-            Some(_) => Some(format!("{DELIVERY_TABLE}_lane")),
-            None => self.indexes.lock().lane.clone(),
-        })
+    pub(in crate::store) fn force_lane_index(&self) -> Fragment {
+        let index = self.indexes.lock().lane.clone();
+        self.force("hare_delivery_lane", index, LANE_PLACEHOLDER)
     }
 
-    fn force(&self, index: Option<String>) -> Fragment {
-        match index {
-            Some(index) => sql!(" FORCE INDEX ({index})", index = self.column(&index)),
+    fn force(&self, of_delivery: &str, of_outbox: Option<String>, placeholder: &str) -> Fragment {
+        let of_delivery = self.has_delivery_rows().then_some(of_delivery);
+        match of_delivery.or(of_outbox.as_deref()) {
+            Some(index) => sql!(" FORCE INDEX ({index})", index = self.column(index)),
+            None if self.uses_placeholders => Fragment::text(placeholder),
             None => Fragment::text(" IGNORE INDEX (PRIMARY)"),
         }
     }
@@ -451,11 +462,7 @@ impl TableNames {
         sql!(
             "{others},\
              \n  CASE WHEN {size} <= {max} THEN {payload} END AS payload, {size} AS hare_payload_bytes",
-            others = Fragment::text((self.columns)(
-                self.backend,
-                self.aliases(Some("o")),
-                &["payload"]
-            )),
+            others = self.columns_except_payload(),
             payload = self.payload(),
             size = self.payload_bytes(),
             max = number(max_bytes),

@@ -45,11 +45,11 @@ use super::selection::{FrontEvent, Selection, locks, select};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
-use crate::store::queue::indexes::find_indexes;
 use crate::store::queue::settle::unpublished;
 use crate::store::queue::waiting::{DueRange, head_of_key};
 use crate::store::row_security::{Command, Table, require_rows, subscriptions_are_protected};
 use crate::store::run::idle::with_idle_timeout;
+use crate::store::run::indexes::find_indexes;
 use crate::store::run::{Store, all, with_label};
 use crate::store::sql::conventions::dispatched;
 use crate::store::sql::floor::{Floor, QueueId};
@@ -327,7 +327,7 @@ async fn read_front(
     let Some(start) = from.or(names.floor.as_ref().map(|floor| floor.from)) else {
         return Ok((query(front_statement(names, None)).await?, Vec::new()));
     };
-    find_indexes(db, names).await?;
+    let names = &find_indexes(db, names).await?;
     let front = query(front_statement(names, from)).await?;
     let mut sequences = Vec::new();
     for row in &front {

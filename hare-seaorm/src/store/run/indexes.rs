@@ -5,45 +5,66 @@
 //! exist: <https://mariadb.com/kb/en/force-index/>. An outbox may have been renamed or created by
 //! hand, so its indexes are identified by their columns.
 //!
+//! A statement that is built before an index is known has a placeholder for the hint, which
+//! [`Store::prepare`] replaces. While an index is missing, each such statement repeats the lookup,
+//! so that a restored index is found.
+//!
 //! Invariant: a relay keeps delivering if an index of the outbox is renamed, hidden or dropped.
 //! Tested in `tests/it/relay/cost.rs` and `tests/it/subscriptions/old_snapshots.rs`.
 
 use std::collections::BTreeMap;
 
+use futures_util::future::BoxFuture;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
+use super::{Store, with_label};
 use crate::error::Error;
-use crate::store::run::Store;
 use crate::store::sql::layout::{LANE_COLUMNS, PENDING_COLUMNS};
 use crate::store::sql::statement;
-use crate::store::sql::table::{IndexNames, TableNames};
+use crate::store::sql::table::{IndexNames, LANE_PLACEHOLDER, PENDING_PLACEHOLDER, TableNames};
 
 impl Store {
-    /// Like [`find_indexes`], on the pool.
-    pub(in crate::store) async fn find_indexes(&self) -> Result<(), Error> {
+    /// Completes the index hints of `statement`, and [labels](with_label) it.
+    pub(in crate::store) async fn prepare(
+        &self,
+        during: &'static str,
+        mut statement: Statement,
+    ) -> Result<Statement, Error> {
+        let sql = &mut statement.sql;
+        let is_mysql = self.backend() == DbBackend::MySql;
+        if is_mysql && (sql.contains(PENDING_PLACEHOLDER) || sql.contains(LANE_PLACEHOLDER)) {
+            let names = self.find_indexes().await?;
+            *sql = sql.replace(PENDING_PLACEHOLDER, names.force_pending_index().as_str());
+            *sql = sql.replace(LANE_PLACEHOLDER, names.force_lane_index().as_str());
+        }
+        Ok(with_label(during, statement))
+    }
+
+    /// Like [`find_indexes`], on the pool. It is boxed because it calls the runner recursively.
+    fn find_indexes(&self) -> BoxFuture<'_, Result<TableNames, Error>> {
         // `SHOW INDEX` can succeed behind a table lock. Under the caller's operation name, that
         // success would clear the server-side timeout of an operation that keeps timing out.
         const DURING: &str = "looking up indexes";
-        if !needs_lookup(&self.names) {
-            return Ok(());
-        }
-        let rows = self.rows(DURING, lookup_statement(&self.names)).await?;
-        remember(&self.names, &rows).map_err(|error| Error::database(DURING, error))
+        Box::pin(async move {
+            let rows = self.rows(DURING, lookup_statement(&self.names)).await?;
+            remember(&self.names, &rows).map_err(|error| Error::database(DURING, error))?;
+            Ok(self.for_outbox().names.without_placeholders())
+        })
     }
 }
 
-/// Looks up the outbox's indexes, unless they are known. Call it before building a statement that
-/// looks up many keys or starts at a later sequence.
+/// Looks up the outbox's indexes unless they are known, and returns names with complete hints.
 ///
-/// While an index is missing, every call repeats the lookup, so that a restored index is found.
+/// It serves statements that are built inside a transaction. [`Store::prepare`] would need a second
+/// connection there.
 pub(in crate::store) async fn find_indexes(
     db: &impl ConnectionTrait,
     names: &TableNames,
-) -> Result<(), DbErr> {
-    if !needs_lookup(names) {
-        return Ok(());
+) -> Result<TableNames, DbErr> {
+    if needs_lookup(names) {
+        remember(names, &db.query_all_raw(lookup_statement(names)).await?)?;
     }
-    remember(names, &db.query_all_raw(lookup_statement(names)).await?)
+    Ok(names.clone().without_placeholders())
 }
 
 fn needs_lookup(names: &TableNames) -> bool {
@@ -54,7 +75,7 @@ fn needs_lookup(names: &TableNames) -> bool {
 }
 
 fn lookup_statement(names: &TableNames) -> Statement {
-    statement!(names, "SHOW INDEX FROM {table}")
+    statement!(names, "SHOW INDEX FROM {outbox_table}")
 }
 
 /// Stores the index names from the `rows` of [`lookup_statement`] in `names`.
