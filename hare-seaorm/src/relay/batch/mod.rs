@@ -7,6 +7,7 @@ pub(super) mod lane;
 pub(super) mod lease;
 pub(super) mod marks;
 pub(super) mod outcomes;
+pub(super) mod pacer;
 pub(super) mod skipped;
 pub(super) mod splitter;
 pub(super) mod suspects;

@@ -1,34 +1,21 @@
-//! Sizes and paces the calls of a batch handler after failures. No I/O.
+//! Sizes the calls of a batch handler after failures. No I/O.
 //!
 //! | A call | Effect |
 //! |---|---|
 //! | fails with several events | The size is halved |
 //! | times out with several events | The size restarts at 1, and grows to at most half of it |
 //! | succeeds after another success | The size doubles |
-//! | fails with one event, as [`MAX_FAILURES`] new events have in a row | The handler is paused |
 //!
-//! One failing event therefore costs about 3 × log2(n) calls, and a handler that fails for every
-//! event gets one call per [`PAUSE`]. Tested in `tests/it/subscriptions/handlers/`.
+//! One failing event therefore costs about 3 × log2(n) calls. Tested in
+//! `tests/it/subscriptions/handlers/`.
 
 use std::collections::HashSet;
-use std::time::Duration;
 
-use tokio::time::Instant;
-
+use super::key_locks::LockedLane;
 use super::outcomes::loggable_text;
-use crate::backoff::Backoff;
 use crate::delivery::{DeliveryError, Receipt};
 use crate::outbox::OutboxEvent;
 use crate::store::Store;
-
-/// The number of events that must fail their first attempts in a row, before the handler is blamed.
-const MAX_FAILURES: u32 = 10;
-
-/// The wait after each failed call of such a handler.
-const PAUSE: Duration = Duration::from_secs(1);
-
-/// The delay of the other events in that call's batch, if claims must reach the events behind them.
-const DEFERRAL: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
 
 /// The number of successful calls near a [`Ceiling`] after which it doubles.
 const CEILING_CALLS: u32 = 100;
@@ -37,16 +24,11 @@ const CEILING_CALLS: u32 = 100;
 /// them.
 const MAX_TIMED_OUT_EVENTS: usize = 20_000;
 
-/// Statistics from the recent calls of a batch handler, used to size and pace the next one.
+/// Statistics from the recent calls of a batch handler, used to size the next one.
 #[derive(Debug, Default)]
 pub(in crate::relay) struct Splitter {
     split: Option<Split>,
     ceiling: Option<Ceiling>,
-    /// The events that have failed their first attempts since the last successful call.
-    failures: u32,
-    /// The batches that have been deferred in a row.
-    deferrals: u32,
-    paused_until: Option<Instant>,
     /// The sequences of the events whose last calls have timed out.
     timed_out: HashSet<i64>,
 }
@@ -76,16 +58,6 @@ impl Splitter {
         split.into_iter().chain(ceiling).min().unwrap_or(usize::MAX)
     }
 
-    /// Returns the time before which the handler gets no further batch.
-    pub(in crate::relay) fn paused_until(&self) -> Option<Instant> {
-        self.paused_until
-    }
-
-    /// Returns whether the next failure is blamed on the handler.
-    pub(in crate::relay) fn suspects_handler(&self) -> bool {
-        self.failures + 1 >= MAX_FAILURES
-    }
-
     /// Makes the next call small, unless a split is in progress. A batch has `events` events.
     pub(in crate::relay) fn start_small(&mut self, events: usize) {
         self.split.get_or_insert(Split {
@@ -101,9 +73,13 @@ impl Splitter {
         self.split.take_if(|_| self.ceiling.is_none());
     }
 
-    /// Returns whether the last call with this event has timed out.
-    pub(in crate::relay) fn has_timed_out(&self, sequence: i64) -> bool {
-        self.timed_out.contains(&sequence)
+    /// Removes and returns the lanes whose heads have timed out in their last calls.
+    pub(in crate::relay) fn take_timed_out<M: OutboxEvent>(
+        &self,
+        lanes: &mut Vec<LockedLane<M>>,
+    ) -> Vec<LockedLane<M>> {
+        let has_timed_out = |head: &M| self.timed_out.contains(&head.sequence());
+        Vec::from_iter(lanes.extract_if(.., |lane| lane.events.front().is_some_and(has_timed_out)))
     }
 
     /// Records the results of a call. Returns `true` if they do not show which event has failed.
@@ -157,7 +133,6 @@ impl Splitter {
     }
 
     fn record_success(&mut self, events: usize) {
-        (self.failures, self.deferrals) = (0, 0);
         self.split.take_if(|split| {
             if std::mem::replace(&mut split.has_succeeded, true) {
                 split.size *= 2;
@@ -197,41 +172,5 @@ impl Splitter {
             Some(error) if error.is_not_started() => {}
             _ => drop(self.timed_out.remove(&event.sequence())),
         }
-    }
-
-    /// Records the `error` of a call that had only `event`. Returns whether the handler is blamed,
-    /// so that the batch must end.
-    pub(in crate::relay) fn record_failure(
-        &mut self,
-        event: &impl OutboxEvent,
-        error: &DeliveryError,
-    ) -> bool {
-        // These errors blame the event, or already slow the calls down.
-        if error.is_permanent()
-            || error.is_timeout()
-            || error.is_unavailable()
-            || error.is_throttled()
-            || error.is_not_started()
-        {
-            return false;
-        }
-        // The retries of a few poison events must not pause a handler that works.
-        self.failures = MAX_FAILURES.min(self.failures + u32::from(event.attempts() == 0));
-        self.failures == MAX_FAILURES
-    }
-
-    pub(in crate::relay) fn pause(&mut self, now: Instant) {
-        self.paused_until = Some(now + PAUSE);
-    }
-
-    /// Returns the delay for the rest of a batch that the handler's failure has ended. It is `None`
-    /// unless the batch `may_hide_events`.
-    pub(in crate::relay) fn deferral(&mut self, may_hide_events: bool) -> Option<Duration> {
-        self.deferrals = if may_hide_events {
-            self.deferrals.saturating_add(1)
-        } else {
-            0
-        };
-        may_hide_events.then(|| DEFERRAL.delay(self.deferrals))
     }
 }

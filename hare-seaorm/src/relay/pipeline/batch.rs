@@ -26,6 +26,7 @@ use crate::delivery::{DeliveryError, REQUESTED_FAILURES, Sender, panic_text};
 use crate::error::Error;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::batch::causes::{Causes, remove_too_deep};
+use crate::relay::batch::key_locks::LockedLane;
 use crate::relay::batch::lane::{Lane, arrange, fail_at};
 use crate::relay::batch::lease::Leases;
 use crate::relay::batch::marks::{set_previous_headers, warn_if_not_indexed, warn_if_not_retained};
@@ -366,10 +367,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
                 sender
                     .send_as_calls(lanes, held_work, claims_continue)
                     .await
-            } else if self.queue.options.has_batch_handler {
-                sender.send_to_batch_handler(lanes).await
             } else {
-                sender.send_in_rounds(lanes).await
+                self.send_sequentially(&mut sender, lanes).await
             };
             let limit = &self.queue.state.loop_warnings;
             sender.control.causes.warn_of_loop(store, limit);
@@ -379,6 +378,31 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             sent
         };
         checked.and(join(sending, releasing).await.0)
+    }
+
+    /// Sends the lanes with one call at a time, and releases the events that are left. Lanes whose
+    /// calls of a batch handler have timed out follow as individual calls.
+    async fn send_sequentially(
+        &self,
+        sender: &mut BatchSender<'_, E>,
+        mut lanes: Vec<LockedLane<E::Model>>,
+    ) -> Result<(), Error> {
+        let mut timed_out = Vec::new();
+        let sent = if self.queue.options.has_batch_handler {
+            timed_out = self.state.splitter.lock().take_timed_out(&mut lanes);
+            sender.send_to_batch_handler(&mut lanes).await
+        } else {
+            sender.send_in_rounds(&mut lanes).await
+        };
+        for lane in lanes {
+            sender.outcomes.release(lane.events);
+        }
+        if timed_out.is_empty() {
+            return sent;
+        }
+        sender.settle_early();
+        let _after_timeout = self.slots.after_timeout.subscribe();
+        sent.and(sender.send_as_calls(timed_out, None, false).await)
     }
 
     /// Takes the possible poison events out of the lanes, unless the batch may deliver them.

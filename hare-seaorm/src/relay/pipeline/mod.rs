@@ -271,7 +271,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
         if self.queue.options.has_batch_handler {
             // Each batch makes one call at a time. One that was claimed ahead would be smaller.
             let max_calls = self.state.receiver.concurrency.unwrap_or(1);
-            let retrying = self.slots.batches_after_timeout();
+            let retrying = self.slots.after_timeout.receiver_count();
             if load.batches >= max_calls + retrying {
                 return None;
             }
@@ -302,7 +302,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
         let open_until = self.state.breaker.lock().receiver_open_until();
         rate_limited_until
             .max(open_until)
-            .max(self.state.splitter.lock().paused_until())
+            .max(self.state.pacer.lock().paused_until)
             .filter(|until| self.now() < *until)
     }
 

@@ -6,6 +6,8 @@
 use std::collections::{HashMap, HashSet};
 use std::iter::zip;
 
+use itertools::izip;
+
 use super::sender::{BatchSender, SendResult, call};
 use crate::delivery::{BatchPermit, DeliveryError, SendControl};
 use crate::error::Error;
@@ -14,25 +16,17 @@ use crate::relay::batch::key_locks::LockedLane;
 use crate::relay::limits::breaker::Destination;
 
 impl<E: OutboxEntity> BatchSender<'_, E> {
-    /// Sends the lanes, and gives every event an outcome.
+    /// Sends the lanes. The events that get no outcome stay in them.
     ///
     /// # Errors
-    /// Fails if the rate limit cannot be read. The remaining events are released.
+    /// Fails if the rate limit cannot be read.
     ///
     /// # Cancel safety
     /// If cancelled, events may have been delivered without an outcome. They are delivered again.
     pub(super) async fn send_in_rounds(
         &mut self,
-        mut lanes: Vec<LockedLane<E::Model>>,
+        lanes: &mut [LockedLane<E::Model>],
     ) -> Result<(), Error> {
-        let result = self.send_rounds(&mut lanes).await;
-        for lane in lanes {
-            self.outcomes.release(lane.events);
-        }
-        result
-    }
-
-    async fn send_rounds(&mut self, lanes: &mut [LockedLane<E::Model>]) -> Result<(), Error> {
         let keeps_key_order = self.pipeline.queue.delivery.keeps_key_order();
         let lane_depth = if keeps_key_order { usize::MAX } else { 1 };
         self.deliver_skipped(lanes);
@@ -101,10 +95,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         lane_indexes: Vec<usize>,
         permit: Option<BatchPermit>,
     ) {
-        let events: Vec<E::Model> = lane_indexes
-            .iter()
-            .filter_map(|&index| lanes[index].events.pop_front())
-            .collect();
+        let events = take_events(lanes, &lane_indexes);
         let limits = self.limits().with_permit(permit);
         let delivery = &*self.pipeline.queue.delivery;
         let results = call(delivery, self.control.sender, &events, limits).await;
@@ -113,25 +104,34 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         let has_retracted = self.control.retract_masked_outages(has_outage);
         let results = self.blame_busy_events(&events, results);
 
-        let mut ended_lanes = HashSet::new();
-        let mut refused_in_error = Vec::new();
-        for ((index, event), result) in zip(lane_indexes, events).zip(results) {
-            let is_blocked = ended_lanes.contains(&index);
-            if has_retracted && result.as_ref().is_err_and(DeliveryError::is_not_started) {
-                refused_in_error.push((index, event));
-                continue;
-            }
-            if result.is_err() {
-                ended_lanes.insert(index);
-            }
-            self.record_result(event, result, is_blocked);
-        }
-        for (index, event) in refused_in_error.into_iter().rev() {
+        let (refused_in_error, results): (Vec<_>, Vec<_>) = izip!(lane_indexes, events, results)
+            .partition(|(_, _, result)| {
+                has_retracted && result.as_ref().is_err_and(DeliveryError::is_not_started)
+            });
+        for (index, event, _) in refused_in_error.into_iter().rev() {
             self.control.forget_refusal(event.sequence());
             lanes[index].events.push_front(event);
         }
-        for index in ended_lanes {
-            self.outcomes.release(lanes[index].events.drain(..));
+        self.record_call(lanes, results, Self::record_result);
+    }
+
+    /// Passes the results of a call, which come with their lane indexes, to `record`. It has the
+    /// arguments of [`record_result`](Self::record_result). A lane ends at its first event that is
+    /// not delivered, and its rest is released.
+    pub(super) fn record_call(
+        &mut self,
+        lanes: &mut [LockedLane<E::Model>],
+        results: impl IntoIterator<Item = (usize, E::Model, SendResult)>,
+        mut record: impl FnMut(&mut Self, E::Model, SendResult, bool),
+    ) {
+        let mut ended_lanes = HashSet::new();
+        for (index, event, result) in results {
+            let is_blocked = ended_lanes.contains(&index);
+            if result.is_err() {
+                ended_lanes.insert(index);
+                self.outcomes.release(lanes[index].events.drain(..));
+            }
+            record(self, event, result, is_blocked);
         }
     }
 
@@ -154,4 +154,10 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         };
         zip(events, results).map(blame).collect()
     }
+}
+
+/// Removes the next event from each listed lane.
+pub(super) fn take_events<M>(lanes: &mut [LockedLane<M>], lane_indexes: &[usize]) -> Vec<M> {
+    let take = |&index: &usize| lanes[index].events.pop_front();
+    lane_indexes.iter().filter_map(take).collect()
 }

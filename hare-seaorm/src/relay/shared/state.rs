@@ -18,6 +18,7 @@ use crate::logs::{KeyedWarningLatch, WarningLatch, WarningLimit};
 use crate::outbox::topics::TopicFilter;
 use crate::relay::batch::key_locks::KeyLocks;
 use crate::relay::batch::lease::SpareConnection;
+use crate::relay::batch::pacer::Pacer;
 use crate::relay::batch::splitter::Splitter;
 use crate::relay::batch::suspects::{SendLock, Suspects};
 use crate::relay::limits::breaker::{CircuitBreaker, OutageMasking};
@@ -211,6 +212,8 @@ pub(in crate::relay) struct PipelineState {
     pub(in crate::relay) checkpoints: Mutex<Checkpoints>,
     /// Only for a batch handler.
     pub(in crate::relay) splitter: Mutex<Splitter>,
+    /// Only for a batch handler.
+    pub(in crate::relay) pacer: Mutex<Pacer>,
     pub(in crate::relay) status: Mutex<PipelineStatus>,
     pub(in crate::relay) outage_masking: OutageMasking,
     /// The number of events that the delivery skipped in the latest batch.
@@ -226,6 +229,7 @@ impl PipelineState {
             suspects: Suspects::default(),
             checkpoints: Mutex::default(),
             splitter: Mutex::default(),
+            pacer: Mutex::default(),
             status: Mutex::default(),
             outage_masking: OutageMasking::default(),
             last_skipped: AtomicUsize::default(),

@@ -120,6 +120,24 @@ async fn repeated_events_count_against_the_rate_limit(t: TestDb) {
     assert_eq!(t.count(DELIVERED).await, 99);
 }
 
+#[on_backends(sqlite)]
+async fn a_call_takes_no_tokens_for_the_events_that_it_leaves_out(t: TestDb) {
+    // After nine failures, the next call tests the handler with only one event of its batch.
+    write_messages(&t, ["error"; 9].map(message)).await;
+    let (search, calls) = search();
+    let search = search.rate_limit(1, HOUR).burst(100);
+    let relay = relay(&t, search).retry_base(HOUR);
+    flush(&relay).await;
+    write_messages(&t, ["error"; 20].map(message)).await;
+    flush(&relay).await;
+
+    // The rest of the burst is still available.
+    t.execute("DELETE FROM hare_delivery").await;
+    write_bulk(&t, 100, 100).await;
+    flush(&relay).await;
+    assert_eq!(sizes(&calls).iter().sum::<usize>(), 100);
+}
+
 /// Reports each call with the event `hang`, and then waits for a permit.
 async fn hang(
     (hung, permits): (mpsc::UnboundedSender<usize>, Arc<Semaphore>),

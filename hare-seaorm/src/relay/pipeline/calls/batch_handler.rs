@@ -15,6 +15,7 @@ use std::iter::zip;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
+use itertools::izip;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedSemaphorePermit, oneshot};
 use tokio::time::Instant;
 use tracing::Instrument;
@@ -27,6 +28,7 @@ use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::batch::key_locks::LockedLane;
 use crate::relay::batch::outcomes::loggable_text;
 use crate::relay::pipeline::Driver;
+use crate::relay::pipeline::rounds::take_events;
 use crate::relay::pipeline::sender::{BatchSender, SendResult, call};
 
 /// The `last_error` of an event that is released after its call was split.
@@ -40,52 +42,29 @@ type CallGuards = (Vec<OwnedSemaphorePermit>, Option<OwnedRwLockReadGuard<()>>);
 type BusyEvent<M> = Option<(M, DeliveryError)>;
 
 impl<E: OutboxEntity> BatchSender<'_, E> {
-    /// Sends the lanes, and gives every event an outcome.
+    /// Sends the lanes in as few calls as possible. The events that get no outcome stay in them.
     ///
     /// # Errors
-    /// Fails if the rate limit cannot be read. The remaining events are released.
+    /// Fails if the rate limit cannot be read.
     ///
     /// # Cancel safety
     /// If cancelled, the calls in flight are cancelled too. Their events are delivered again.
     pub(in crate::relay::pipeline) async fn send_to_batch_handler(
         &mut self,
-        lanes: Vec<LockedLane<E::Model>>,
+        lanes: &mut [LockedLane<E::Model>],
     ) -> Result<(), Error> {
-        let pipeline = self.pipeline;
-        let (timed_out, others): (Vec<_>, Vec<_>) = {
-            let splitter = pipeline.state.splitter.lock();
-            let has_timed_out = |head: &E::Model| splitter.has_timed_out(head.sequence());
-            let lanes = lanes.into_iter();
-            lanes.partition(|lane| lane.events.front().is_some_and(has_timed_out))
-        };
-        let sent = self.send_together(others).await;
-        if timed_out.is_empty() {
-            return sent;
-        }
-        self.settle_early();
-        let _after_timeout = pipeline.slots.after_timeout.subscribe();
-        sent.and(self.send_as_calls(timed_out, None, false).await)
-    }
-
-    /// Sends the lanes in as few calls as possible.
-    async fn send_together(&mut self, mut lanes: Vec<LockedLane<E::Model>>) -> Result<(), Error> {
+        let state = &self.pipeline.state;
         // Another relay may have spent all tokens on a call that failed. If each relay began with
         // such a call, none could ever split it.
         let head = lanes.first().and_then(|lane| lane.events.front());
         let has_error =
             head.is_some_and(|event| event.attempts() == 0 && event.last_error().is_some());
-        if has_error && self.pipeline.state.receiver.rate_limit.is_some() {
-            self.pipeline
-                .state
-                .splitter
-                .lock()
-                .start_small(unsent_events(&lanes));
+        if has_error && state.receiver.rate_limit.is_some() {
+            state.splitter.lock().start_small(unsent_events(lanes));
         }
         let mut busy = None;
         let mut split_heads = HashSet::new();
-        let result = self
-            .make_calls(&mut lanes, &mut busy, &mut split_heads)
-            .await;
+        let result = self.make_calls(lanes, &mut busy, &mut split_heads).await;
         if let Some((event, error)) = busy {
             self.record_result(event, Err(error), false);
         }
@@ -97,9 +76,6 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         let error_of = |sequence: i64| (sequence, SPLIT.to_owned());
         let errors = split_heads.into_iter().map(error_of);
         self.outcomes.errors.extend(errors);
-        for lane in lanes {
-            self.outcomes.release(lane.events);
-        }
         result
     }
 
@@ -113,9 +89,8 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         let pipeline = self.pipeline;
         let interrupt_at = Instant::now() + pipeline.queue.options.delivery_timeout;
         let is_full = unsent_events(lanes) >= pipeline.limits.batch_size;
-        let mut tokens = 0;
         loop {
-            let (indexes, events, _guards) = self.next_call(lanes, &mut tokens).await?;
+            let (indexes, events, _guards) = self.next_call(lanes).await?;
             if events.is_empty() {
                 return Ok(());
             }
@@ -125,8 +100,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             {
                 self.record_named(lanes, indexes, events, results, split_heads);
                 if Instant::now() >= interrupt_at {
-                    self.outcomes.interrupted += unsent_events(lanes);
-                    return Ok(());
+                    break;
                 }
                 continue;
             }
@@ -149,22 +123,31 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
                     split_heads.extend(lanes[index].events.front().map(OutboxEvent::sequence));
                 }
                 if is_timeout {
-                    self.outcomes.interrupted += unsent_events(lanes);
-                    return Ok(());
+                    break;
                 }
                 continue;
+            }
+            drop(splitter);
+            if !has_failure {
+                pipeline.state.pacer.lock().record_success();
             }
             let lone_failure = zip(&events, &results)
                 .filter(|_| self.sends(&events) == 1)
                 .find_map(|(event, result)| Some((event, result.as_ref().err()?)));
             let handler_error = lone_failure
-                .filter(|(event, error)| splitter.record_failure(*event, error))
+                .filter(|(event, error)| pipeline.state.pacer.lock().record_failure(*event, error))
                 .map(|(_, error)| loggable_text(error));
-            drop(splitter);
             if let Some((event, error)) = busy.take() {
                 self.record_result(event, Err(error.resolve_busy(!has_failure)), false);
             }
-            *busy = self.record_call(lanes, indexes, events, results);
+            let record = |sender: &mut Self, event, result: SendResult, is_blocked| match result {
+                // A call of several events would have been split.
+                Err(error) if error.is_busy() && !error.stops_sends() => {
+                    *busy = Some((event, error));
+                }
+                result => sender.record_result(event, result, is_blocked),
+            };
+            self.record_call(lanes, izip!(indexes, events, results), record);
             if let Some(error) = handler_error {
                 self.back_off(lanes, is_full, &error);
                 return Ok(());
@@ -174,10 +157,11 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             }
             // If every call is slow to fail, the failures would otherwise stay unrecorded for long.
             if has_failure && Instant::now() >= interrupt_at {
-                self.outcomes.interrupted += unsent_events(lanes);
-                return Ok(());
+                break;
             }
         }
+        self.outcomes.interrupted += unsent_events(lanes);
+        Ok(())
     }
 
     /// Gives an outcome to the events that the error of a call names, and puts the others back.
@@ -222,11 +206,11 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
     /// reach the events behind them. A poll cannot pause, and always defers them.
     fn back_off(&mut self, lanes: &mut [LockedLane<E::Model>], is_full: bool, error: &str) {
         let is_running = self.pipeline.driver == Driver::Run;
-        let mut splitter = self.pipeline.state.splitter.lock();
+        let mut pacer = self.pipeline.state.pacer.lock();
         if is_running {
-            splitter.pause(self.pipeline.now());
+            pacer.pause(self.pipeline.now());
         }
-        let Some(delay) = splitter.deferral(is_full || !is_running) else {
+        let Some(delay) = pacer.deferral(is_full || !is_running) else {
             return;
         };
         let reason = format!("the handler keeps failing: {error}");
@@ -235,17 +219,15 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         }
     }
 
-    /// Waits until a call may start, and removes its events from the lanes. `tokens` is the number
-    /// of sends that the rate limit has already allowed.
+    /// Waits until a call may start, and removes its events from the lanes. It takes rate limit
+    /// tokens only for this call.
     async fn next_call(
         &mut self,
         lanes: &mut [LockedLane<E::Model>],
-        tokens: &mut usize,
     ) -> Result<(Vec<usize>, Vec<E::Model>, CallGuards), Error> {
         let pipeline = self.pipeline;
         self.deliver_skipped(lanes);
-        let unsent: usize = lanes.iter().map(|lane| self.sends(&lane.events)).sum();
-        if unsent == 0 {
+        if unsent_events(lanes) == 0 {
             return Ok(Default::default());
         }
         let mut guards = CallGuards::default();
@@ -257,34 +239,34 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             guards.1 = Some(Arc::clone(lock).read_owned().await);
         }
         let size = pipeline.state.splitter.lock().size();
-        if *tokens == 0 && !self.sendable_events(lanes, usize::MAX).is_empty() {
-            *tokens = pipeline.wait_for_clearance(unsent.min(size)).await?.sends;
+        let (mut indexes, sends) = self.choose_call(lanes, size);
+        if sends > 0 {
+            let tokens = pipeline.wait_for_clearance(sends).await?.sends;
+            // A lease may have been lost, or a circuit opened, during the wait.
+            (indexes, _) = self.choose_call(lanes, tokens);
         }
-        // A lease may have been lost, or a circuit opened, during the waits.
-        let sendable = self.sendable_events(lanes, usize::MAX);
-        let (indexes, events) = self.take_call(lanes, sendable, size.min(*tokens));
-        *tokens -= self.sends(&events);
+        let events = take_events(lanes, &indexes);
         Ok((indexes, events, guards))
     }
 
     /// Counts the events that the handler does not skip.
-    fn sends<'e>(&self, events: impl IntoIterator<Item = &'e E::Model>) -> usize {
+    fn sends(&self, events: &[E::Model]) -> usize {
         let is_sent = |event: &&E::Model| !self.control.skipped.contains(event.sequence());
-        events.into_iter().filter(is_sent).count()
+        events.iter().filter(is_sent).count()
     }
 
-    /// Removes the events of one call from the lanes, and returns them with their lane indexes. It
-    /// stops after `size` events that the handler does not skip. It takes an event that has failed
-    /// before only if no other can be sent, and then alone.
+    /// Returns the lane index of each event of the next call, and how many of these events the
+    /// handler does not skip, which is at most `size`. It chooses an event that has failed before
+    /// only if no other can be sent, and then alone.
     ///
     /// With a `max_depth`, these all have the same depth. The handler's writes are one deeper than
     /// the deepest, so mixed calls could take a short chain beyond the limit.
-    fn take_call(
-        &self,
+    fn choose_call(
+        &mut self,
         lanes: &mut [LockedLane<E::Model>],
-        mut sendable: Vec<usize>,
-        mut size: usize,
-    ) -> (Vec<usize>, Vec<E::Model>) {
+        size: usize,
+    ) -> (Vec<usize>, usize) {
+        let mut sendable = self.sendable_events(lanes, usize::MAX);
         let is_retry = |index: &usize| {
             let head = lanes[*index].events.front();
             head.is_some_and(|event| event.attempts() > 0)
@@ -294,28 +276,30 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         } else {
             sendable.retain(|index| !is_retry(index));
             // The oldest events may be a run of poison events, so test the handler with the newest.
-            if self.pipeline.state.splitter.lock().suspects_handler() {
+            if self.pipeline.state.pacer.lock().suspects_handler() {
                 sendable = Vec::from_iter(sendable.pop());
             }
         }
         let limits_depth = self.pipeline.queue.options.max_depth.is_some();
         let mut first_depth = None;
-        let mut taken = Vec::new();
+        let (mut chosen, mut sends) = (Vec::new(), 0);
+        let mut positions = vec![0; lanes.len()];
         for index in sendable {
-            let lane = &mut lanes[index].events;
-            let Some(event) = lane.front().filter(|_| size > 0) else {
+            if sends == size {
                 break;
-            };
+            }
+            let event = &lanes[index].events[positions[index]];
             if !self.control.skipped.contains(event.sequence()) {
                 let own_depth = limits_depth.then(|| depth(event.headers()));
                 if *first_depth.get_or_insert(own_depth) != own_depth {
                     continue;
                 }
-                size -= 1;
+                sends += 1;
             }
-            taken.extend(lane.pop_front().map(|event| (index, event)));
+            positions[index] += 1;
+            chosen.push(index);
         }
-        taken.into_iter().unzip()
+        (chosen, sends)
     }
 
     /// Calls the delivery in a worker, so that a handler that blocks delays no other subscription.
@@ -340,34 +324,6 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             reason: "the runtime has cancelled the handler's task".to_owned(),
             source: None,
         })
-    }
-
-    /// Gives the events of a call their outcomes, except for one that may have caused a `busy`
-    /// error. A lane ends at its first event that is not delivered.
-    fn record_call(
-        &mut self,
-        lanes: &mut [LockedLane<E::Model>],
-        indexes: Vec<usize>,
-        events: Vec<E::Model>,
-        results: Vec<SendResult>,
-    ) -> BusyEvent<E::Model> {
-        let mut busy = None;
-        let mut ended_lanes = HashSet::new();
-        for ((index, event), result) in zip(indexes, events).zip(results) {
-            let is_blocked = ended_lanes.contains(&index);
-            if result.is_err() {
-                ended_lanes.insert(index);
-                self.outcomes.release(lanes[index].events.drain(..));
-            }
-            match result {
-                // A call of several events would have been split.
-                Err(error) if error.is_busy() && !error.stops_sends() => {
-                    busy = Some((event, error));
-                }
-                result => self.record_result(event, result, is_blocked),
-            }
-        }
-        busy
     }
 }
 

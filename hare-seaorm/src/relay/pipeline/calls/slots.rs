@@ -26,8 +26,8 @@ pub(in crate::relay::pipeline) struct CallSlots {
     /// Has a subscriber for each batch that has free slots, and waits for tokens, pool permits or
     /// the send lock.
     pub(super) admitting: watch::Sender<()>,
-    /// Has a subscriber for each batch of a batch handler that makes individual calls.
-    pub(super) after_timeout: watch::Sender<()>,
+    /// Has a subscriber for each batch that only sends events whose last calls have timed out.
+    pub(in crate::relay::pipeline) after_timeout: watch::Sender<()>,
     pub(super) blocking: Arc<Blocking>,
     state: Mutex<State>,
 }
@@ -87,11 +87,6 @@ impl CallSlots {
     pub(in crate::relay::pipeline) fn draining_calls(&self) -> usize {
         let lanes = self.state.lock().held.lanes;
         if lanes <= self.used_slots() { lanes } else { 0 }
-    }
-
-    /// Returns the number of batches that only send events whose last calls have timed out.
-    pub(in crate::relay::pipeline) fn batches_after_timeout(&self) -> usize {
-        self.after_timeout.receiver_count()
     }
 
     fn used_slots(&self) -> usize {
