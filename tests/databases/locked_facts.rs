@@ -129,7 +129,7 @@ async fn no_savepoint_is_open_during_a_raw_write(t: TestDb) {
     create_tables(&t).await;
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     set(&txn, 1).await;
-    let script = "UPDATE seat SET n = 1; RELEASE hare_write_last";
+    let script = "UPDATE seat SET n = 1; RELEASE hare_write_odd";
     let error = txn.execute_unprepared(script).await.unwrap_err();
     assert!(error.to_string().contains("no such savepoint"), "{error}");
 }

@@ -18,6 +18,7 @@ mod collations;
 mod column_types;
 mod contract;
 mod declarations;
+mod deferred_savepoints;
 mod engines;
 mod entities;
 mod fixture;

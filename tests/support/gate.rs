@@ -66,13 +66,10 @@ impl Gate {
     pub fn count_writes(&self, db: &mut DatabaseConnection) {
         let writes = Arc::clone(&self.writes);
         db.set_metric_callback(move |info| {
-            let verb = info
-                .statement
-                .sql
-                .split_whitespace()
-                .next()
-                .unwrap_or_default();
-            if ["INSERT", "UPDATE", "DELETE"].contains(&verb) {
+            // On SQLite, a savepoint and a read can precede the write in the same call.
+            let parts = info.statement.sql.split(';');
+            let mut verbs = parts.filter_map(|part| part.split_whitespace().next());
+            if verbs.any(|verb| ["INSERT", "UPDATE", "DELETE"].contains(&verb)) {
                 writes.fetch_add(1, Ordering::SeqCst);
             }
         });

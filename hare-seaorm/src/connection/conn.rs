@@ -333,6 +333,12 @@ impl<'a> Conn<'a> {
         {
             use futures_util::StreamExt;
 
+            // A stream would bypass the session's deferred savepoint too.
+            if matches!(self.kind, Kind::CapturingTransaction(session)
+                if session.deferred_savepoint.lock().is_some())
+            {
+                self.execute_unprepared("SELECT 1").await?;
+            }
             // SQLite's worker thread waits while its buffer is full. Taking one row at a time
             // would wake it for each row.
             const MAX_BATCH_ROWS: usize = 64;

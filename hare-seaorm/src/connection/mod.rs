@@ -75,7 +75,7 @@ pub(crate) use server::postgres_pool;
 pub(crate) use server::{
     MIN_VERSION_FOR_RETURNING_OLD, PRIMARY_HINT, SessionDefaults, session_defaults,
 };
-pub(crate) use session::{Fact, LINGERING_SAVEPOINT, LastResultUse, LockedFacts};
+pub(crate) use session::{Fact, LINGERING_SAVEPOINTS, LastResultUse, LockedFacts};
 pub(crate) use transaction::{Transaction, begin};
 pub(crate) use transaction_state::RollbackReason;
 pub use wrapper::ConnectionWrapper;

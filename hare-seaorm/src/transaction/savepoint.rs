@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use crate::connection::{
-    Conn, ExclusiveConn, Fact, Kind, LINGERING_SAVEPOINT, LockedFacts, RollbackReason,
+    Conn, ExclusiveConn, Fact, Kind, LINGERING_SAVEPOINTS, LockedFacts, RollbackReason,
 };
 use crate::error::{Error, ErrorClass, is_aborted};
 use crate::logs::Chain;
@@ -57,21 +57,18 @@ pub(crate) struct Savepoint<'a> {
 }
 
 impl<'a> Savepoint<'a> {
-    /// Opens a savepoint for a write that has exclusive use of the transaction.
+    /// Opens a savepoint for a write that has exclusive use of the transaction. On SQLite, it may
+    /// be deferred until the write's first statement.
     pub(crate) async fn open(exclusive: &'a ExclusiveConn<'_>) -> Result<Self, DbErr> {
         let conn = exclusive.conn();
         let may_linger = conn.backend() == DbBackend::Sqlite && conn.depth() == 0;
-        let facts = conn.locked_facts().filter(|_| may_linger);
-        let Some(facts) = facts.filter(|facts| facts.contains(Fact::IsOpen)) else {
-            return Self::open_named(conn, name_at_depth(WRITE_SAVEPOINT, conn)).await;
-        };
-        let name = Cow::Borrowed(LINGERING_SAVEPOINT);
-        if !facts.remove(Fact::HasUnreleasedSavepoint) {
-            return Self::open_named(conn, name).await;
+        if let Kind::CapturingTransaction(session) = conn.kind()
+            && may_linger
+            && let Some(name) = session.defer_savepoint()
+        {
+            return Ok(Self::armed(conn, Cow::Borrowed(name)));
         }
-        let sql = format!("RELEASE SAVEPOINT {name}; SAVEPOINT {name}");
-        conn.execute_unprepared(&sql).await?;
-        Ok(Self::armed(conn, name))
+        Self::open_named(conn, name_at_depth(WRITE_SAVEPOINT, conn)).await
     }
 
     /// Opens a savepoint around application code, such as an inbox handler.
@@ -149,7 +146,7 @@ impl<'a> Savepoint<'a> {
             return Ok(());
         }
         let facts = self.conn.locked_facts();
-        if facts.as_deref().is_some_and(|facts| self.leave_open(facts)) {
+        if self.cancel_if_deferred() || facts.as_deref().is_some_and(|it| self.leave_open(it)) {
             self.is_armed = false;
             return Ok(());
         }
@@ -168,6 +165,16 @@ impl<'a> Savepoint<'a> {
         result.inspect_err(|_| self.set_rollback_only(RollbackReason::SavepointFailed))
     }
 
+    fn lingering_name(&self) -> Option<&'static str> {
+        (LINGERING_SAVEPOINTS.into_iter()).find(|name| *name == self.name)
+    }
+
+    /// Cancels the savepoint and returns true if it is still deferred, so no statement has run.
+    fn cancel_if_deferred(&self) -> bool {
+        matches!(self.conn.kind(), Kind::CapturingTransaction(session)
+            if self.lingering_name().is_some() && session.take_deferred_savepoint().is_some())
+    }
+
     /// Returns true if the savepoint of a successful write needs no round trip for its release.
     ///
     /// That requires a transaction that is known to be open. In any other, a failed release reveals
@@ -176,8 +183,8 @@ impl<'a> Savepoint<'a> {
         if !facts.contains(Fact::IsOpen) {
             return false;
         }
-        if self.name == LINGERING_SAVEPOINT {
-            facts.insert(Fact::HasUnreleasedSavepoint);
+        if let Some(name) = self.lingering_name() {
+            facts.insert(Fact::HasLingeringSavepoint(name));
             return true;
         }
         // MySQL replaces a savepoint with the next one of its name:
@@ -238,6 +245,9 @@ impl<'a> Savepoint<'a> {
     }
 
     async fn roll_back_and_release(&self) -> Result<(), DbErr> {
+        if self.cancel_if_deferred() {
+            return Ok(());
+        }
         self.execute("ROLLBACK TO").await?;
         self.execute("RELEASE").await
     }

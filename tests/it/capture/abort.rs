@@ -143,8 +143,8 @@ where
         awaits += 1;
         assert!(awaits < 500, "{write:?} never completes");
     }
-    // A savepoint, at least one write and the event. Only SQLite needs no further await.
-    let minimum = if t.backend == Backend::Sqlite { 3 } else { 4 };
+    // SQLite needs only the write, which can include its savepoint, and the event.
+    let minimum = if t.backend == Backend::Sqlite { 2 } else { 4 };
     assert!(
         awaits >= minimum,
         "{write:?} was dropped at only {awaits} points"

@@ -41,7 +41,7 @@ impl<'a> SessionGuard<'a> {
     }
 
     /// Runs a statement of the application or the library.
-    pub(super) fn run(&self, request: Request) -> BoxFuture<'_, Result<Response, DbErr>> {
+    pub(super) fn run(&self, mut request: Request) -> BoxFuture<'_, Result<Response, DbErr>> {
         Box::pin(async move {
             let session = self.session;
             if session.pool.is_mock {
@@ -51,10 +51,14 @@ impl<'a> SessionGuard<'a> {
             let sql = request.sql();
             let uses = LastResultUse::of(sql, backend);
             self.check_last_result(uses).await?;
+            let savepoint_sql = session.take_savepoint_sql();
             if backend != DbBackend::Postgres {
                 session.facts.reset_unless_kept_by(sql);
             }
             let effect = Effect::begin(&session.last_result, sql, uses, backend);
+            if let Some(sql) = savepoint_sql {
+                request.sql_mut().insert_str(0, &sql);
+            }
             let response = self.send(request).await?;
             effect.finish(&response);
             Ok(response)

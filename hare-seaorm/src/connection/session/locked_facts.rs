@@ -22,20 +22,13 @@ use parking_lot::Mutex;
 use crate::connection::attribution::{Purpose, purpose};
 use crate::sql::starts_with_keyword;
 
-/// The savepoint of a write in a [`crate::Transaction`] on SQLite. The next write releases it in
-/// the same call that opens its own, which saves a switch to SQLite's thread. Any other statement
-/// that may write releases it first.
-///
-/// If a nested transaction discards the facts first, the savepoint stays open until the end.
-pub(crate) const LINGERING_SAVEPOINT: &str = "hare_write_last";
-
 /// A fact about the transaction, or about the table of the entity with this type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fact {
     /// No statement has ended the transaction, as DDL does on MySQL.
     IsOpen,
-    /// The newest savepoint is the [`LINGERING_SAVEPOINT`] of a finished write.
-    HasUnreleasedSavepoint,
+    /// The newest savepoint has this name, and belongs to a finished write on SQLite.
+    HasLingeringSavepoint(&'static str),
     /// The session has this [fingerprint](crate::connection::SESSION_FINGERPRINT) on MySQL.
     HasFingerprint(i64),
     /// The transaction holds the table's metadata lock on MySQL.

@@ -12,6 +12,7 @@
 //! meantime. If the suspended write then fails after other writes have run, rolling it back would
 //! undo them too. The transaction becomes rollback-only instead.
 
+mod deferred_savepoint;
 mod guard;
 mod last_result;
 mod locked_facts;
@@ -29,10 +30,11 @@ use sea_orm::{
 use tokio::sync::OwnedMutexGuard;
 use uuid::Uuid;
 
+pub(crate) use self::deferred_savepoint::LINGERING_SAVEPOINTS;
 use self::last_result::LastResult;
 pub(crate) use self::last_result::LastResultUse;
 use self::locked_facts::CurrentFacts;
-pub(crate) use self::locked_facts::{Fact, LINGERING_SAVEPOINT, LockedFacts};
+pub(crate) use self::locked_facts::{Fact, LockedFacts};
 use self::request::{Request, Response, impl_connection_trait};
 use super::attribution;
 use super::cancellation::run_to_completion;
@@ -63,6 +65,8 @@ pub(crate) struct Session {
     facts: Arc<CurrentFacts>,
     /// Shared with nested transactions.
     pub(super) last_result: Arc<LastResult>,
+    /// See [`defer_savepoint`](Self::defer_savepoint).
+    pub(super) deferred_savepoint: parking_lot::Mutex<Option<&'static str>>,
     /// The number of enclosing transactions.
     depth: usize,
     /// See [`Conn::transaction_id`](super::Conn::transaction_id). Shared with nested transactions.
@@ -127,6 +131,7 @@ impl Session {
             last_result: parent
                 .map(|parent| Arc::clone(&parent.last_result))
                 .unwrap_or_default(),
+            deferred_savepoint: Default::default(),
             depth: parent.map_or(0, |parent| parent.depth + 1),
             transaction_id: parent.map_or_else(new_id, |parent| parent.transaction_id),
         });
@@ -348,12 +353,7 @@ impl Session {
             if let Some(write) = self.state.suspended_write.lock().as_mut() {
                 write.write_statements += 1;
             }
-            // An open savepoint makes SQLite journal every changed page twice.
-            let facts = self.locked_facts();
-            if facts.is_some_and(|facts| facts.remove(Fact::HasUnreleasedSavepoint)) {
-                let release = format!("RELEASE SAVEPOINT {LINGERING_SAVEPOINT}");
-                guard.execute_directly(release).await?;
-            }
+            guard.release_lingering_savepoint().await?;
         }
         let outcome = guard.run(request).await;
         if outcome.is_err() {

@@ -29,6 +29,15 @@ impl Request {
         }
     }
 
+    pub(super) fn sql_mut(&mut self) -> &mut String {
+        match self {
+            Self::Execute(statement) | Self::QueryOne(statement) | Self::QueryAll(statement) => {
+                &mut statement.sql
+            }
+            Self::ExecuteUnprepared(sql) => sql,
+        }
+    }
+
     pub(super) async fn send(self, transaction: &DatabaseTransaction) -> Result<Response, DbErr> {
         let mut response = Response::default();
         match self {

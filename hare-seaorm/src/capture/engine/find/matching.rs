@@ -72,6 +72,29 @@ impl Target<'_> {
         Ok(locked)
     }
 
+    /// Runs the statement `write` on SQLite, in the same call as the read of the selected rows.
+    /// Returns those rows, and the results of `write`.
+    ///
+    /// `write` must have no numbered placeholder, which would refer to a value of the read.
+    pub(crate) async fn read_before(
+        &self,
+        write: Fragment,
+    ) -> Result<(Spool, Vec<QueryResult>), DbErr> {
+        const IS_OLD: &str = "hare_is_old";
+        let Reader { conn, entity, .. } = self.reader;
+        acquire_sqlite_write_lock(conn, entity).await?;
+        let mut select = self.select(self.reader.whole_rows);
+        select
+            .expr_as(Expr::cust("1"), IS_OLD)
+            .cond_where(self.clauses.filter.to_condition(DbBackend::Sqlite));
+        let sql = Fragment::joined("\n; ", [Fragment::of(&select, DbBackend::Sqlite), write]);
+        let mut old = (conn.query_all_raw(sql.into_statement(DbBackend::Sqlite))).await?;
+        let new = old.split_off(old.partition_point(|row| row.try_get::<i32>("", IS_OLD).is_ok()));
+        let mut rows = Spool::default();
+        rows.extend(self.reader.read_all(&old)?);
+        Ok((rows, new))
+    }
+
     /// Adds the rows that match `condition` to `locked`.
     ///
     /// If the result cannot be streamed and has more than a chunk of rows, this goes on to lock

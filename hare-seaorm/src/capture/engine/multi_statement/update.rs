@@ -12,7 +12,7 @@ use std::collections::HashSet;
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
 
-use sea_orm::{DbErr, Value};
+use sea_orm::{DbBackend, DbErr, Value};
 
 use super::mysql_update::read_if_changed;
 use super::writer::Writer;
@@ -27,11 +27,12 @@ use crate::capture::engine::find::{
     LockedRows, Reader, Spool, Target, existing_keys, read_by_keys,
 };
 use crate::capture::engine::outcome::Outcome;
-use crate::capture::engine::path::Path;
+use crate::capture::engine::path::{Path, Reason};
 use crate::capture::engine::scope::{Counts, Failure, Mismatch, Next, Scope};
 use crate::capture::engine::write::ResultMode;
 use crate::capture::sql::Clauses;
 use crate::error::Error;
+use crate::sql::Fragment;
 use crate::transaction::Written;
 
 /// Runs an update and emits its events. `locked` holds the rows to update, if the caller has
@@ -142,6 +143,9 @@ impl<'s> Update<'s> {
         } = *self;
         self.reject_computed_key()?;
         let target = writer.target(clauses)?;
+        if let Some(statement) = self.statement_that_follows_read() {
+            return self.run_with_read(&target, statement).await;
+        }
         let mut locked = match locked {
             Some(locked) => locked,
             None => target.lock().await?,
@@ -179,6 +183,44 @@ impl<'s> Update<'s> {
         }
         if writer.has_returning() && writer.cascades.is_some() {
             images.after = self.reload_after_cascade(images.after).await?;
+        }
+        Ok((images, outcome))
+    }
+
+    /// Returns the statement of an update by key on SQLite, if it does not depend on the read of
+    /// the old row. Both then share a call to sqlx's thread.
+    fn statement_that_follows_read(&self) -> Option<Fragment> {
+        let writer = self.writer;
+        let is_independent = writer.conn.backend() == DbBackend::Sqlite
+            && writer.cascades.is_none()
+            && writer.attempt.scope.is_none()
+            && writer.facts().keeps_its_only_key
+            && !self.clauses.filter.is_volatile();
+        // A numbered placeholder would refer to a value of the read.
+        is_independent
+            .then(|| self.clauses.clone().into_sql(Some(writer.returning())))
+            .filter(|statement| !statement.as_str().contains(['?', '$']))
+    }
+
+    /// Reads the old row and runs `statement`, in one call.
+    async fn run_with_read(
+        &self,
+        target: &Target<'_>,
+        statement: Fragment,
+    ) -> Result<(Images, Outcome), Failure> {
+        let writer = self.writer;
+        let path = Path::Locked(Scope::Original, Reason::BeforeImages);
+        path.log(&writer.entity.table, Operation::Update, None);
+        let (before, returned) = target.read_before(statement).await?;
+        let mut images = Images {
+            before,
+            ..Images::default()
+        };
+        images.after.extend(writer.reader().read_all(&returned)?);
+        let mut outcome = Outcome::from_rows(returned, writer.mode);
+        outcome.result = writer.last_exec_result().await?;
+        if images.after.len() > 0 {
+            self.pair(&mut images, Scope::Original).await?;
         }
         Ok((images, outcome))
     }

@@ -234,7 +234,7 @@ impl<'w> Writer<'w> {
     ///
     /// [changes]: https://www.sqlite.org/c3ref/changes.html
     /// [readonly]: https://www.sqlite.org/c3ref/stmt_readonly.html
-    async fn last_exec_result(&self) -> Result<Option<ExecResult>, DbErr> {
+    pub(super) async fn last_exec_result(&self) -> Result<Option<ExecResult>, DbErr> {
         if !self.needs_result() {
             return Ok(None);
         }
