@@ -45,8 +45,8 @@ impl LastResultUse {
         let mut uses = Self::default();
         let (id, count) = (id_function(backend), count_function(backend));
         let has_variable = backend == DbBackend::MySql && sql.contains("@@");
-        let mut names = count.into_iter().chain([id]);
-        if !has_variable && !names.any(|name| contains_ignoring_case(sql, name)) {
+        let names = [Some(id), count, has_variable.then_some("identity")];
+        if !contains_any(sql, names.into_iter().flatten()) {
             return uses;
         }
         let tokens: Vec<Token<'_>> = Tokenizer::new(sql, backend).collect();
@@ -109,8 +109,7 @@ pub(super) struct InsertTarget {
 impl InsertTarget {
     /// Returns `None` unless `sql` is one insert that cannot update a row instead.
     pub(super) fn of(sql: &str, backend: DbBackend) -> Option<Self> {
-        let may_update = |word| contains_ignoring_case(sql, word);
-        if !is_one(sql, &["insert"]) || ["conflict", "duplicate"].into_iter().any(may_update) {
+        if !is_one(sql, &["insert"]) || contains_any(sql, ["conflict", "duplicate"]) {
             return None;
         }
         let is_head = |token: &Token<'_>| !token.is_any_keyword(&["values", "value", "select"]);
@@ -152,11 +151,11 @@ pub(super) fn is_one(sql: &str, keywords: &[&str]) -> bool {
     keywords.iter().any(starts_with) && !sql.trim_end().trim_end_matches(';').contains(';')
 }
 
-/// Returns true if `text` contains `word`. This is much cheaper than tokenizing `text`.
-fn contains_ignoring_case(text: &str, word: &str) -> bool {
-    let word = word.as_bytes();
-    (text.as_bytes().windows(word.len()))
-        .any(|part| part[0].eq_ignore_ascii_case(&word[0]) && part.eq_ignore_ascii_case(word))
+/// Returns true if `text` contains one of `words` in any case. This is much cheaper than tokenizing
+/// `text`.
+fn contains_any<'w>(text: &str, words: impl IntoIterator<Item = &'w str>) -> bool {
+    let text = text.to_ascii_lowercase();
+    (words.into_iter()).any(|word| text.contains(&word.to_ascii_lowercase()))
 }
 
 #[cfg(test)]
