@@ -138,7 +138,8 @@ pub enum Error {
         sequence: i64,
         /// The id of the event.
         event_id: Uuid,
-        /// The error of the last delivery attempt.
+        /// The error of the last delivery attempt. If its causes quote the credentials or query of
+        /// a URL, they are replaced with one message that omits those.
         #[source]
         source: Cause,
     },

@@ -256,6 +256,21 @@ async fn an_undeliverable_event_ends_the_replay_and_is_named_in_the_error(t: Tes
     assert_eq!(sequences(&receiver.take()), [a2, b2]);
 }
 
+#[on_backends(sqlite)]
+async fn the_error_of_a_replay_omits_the_secrets_of_a_url(t: TestDb) {
+    write_keys(&t, ["a"]).await;
+    deliver(&t).await;
+    let receiver = MemoryDelivery::new();
+    receiver.fail_when(|_: &Model| {
+        let cause = std::io::Error::other("no answer from http://127.0.0.1/charge?token=s3cret");
+        Some(DeliveryError::failed(cause).permanent())
+    });
+    let error = replay_relay(&t, &receiver).replay().await.unwrap_err();
+    let text = format!("{error:?}");
+    assert!(text.contains("/charge?…"), "{text}");
+    assert!(!text.contains("s3cret"), "{text}");
+}
+
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_replay_delivers_the_events_before_an_undeliverable_one(t: TestDb) {
     let [a1, a2, b1, a3] = write_keys(&t, ["a", "a", "b", "a"]).await;

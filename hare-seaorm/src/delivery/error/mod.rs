@@ -502,6 +502,15 @@ impl DeliveryError {
         }
     }
 
+    /// Replaces the source with its [`text`](Self::text), if that omits a secret.
+    pub(crate) fn without_url_secrets(mut self) -> Self {
+        let text = wrapped::with_causes(&*self.source);
+        if urls::without_secrets(&text) != text {
+            self.source = self.text().into();
+        }
+        self
+    }
+
     /// Returns [`text`](Self::text), followed by the receiver's response if one was attached with
     /// [`answer`](Self::answer).
     ///

@@ -454,7 +454,7 @@ impl Store {
             pool.reserve.before_reading(&pool.db).await?;
             let result = work.await;
             if result.as_ref().is_err_and(is_unknown_index) {
-                // The index was renamed, hidden or dropped, so the next claim must look it up.
+                // The index was renamed, hidden or dropped, so it must be looked up again.
                 *indexes.lock() = IndexNames::default();
             }
             result
