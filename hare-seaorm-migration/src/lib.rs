@@ -55,6 +55,10 @@
 //!
 //! Every migration is idempotent in both directions. If a process dies during one, run the
 //! `Migrator` again.
+#![expect(
+    elided_lifetimes_in_paths,
+    reason = "`MigrationTrait` elides the lifetime of `SchemaManager`"
+)]
 
 mod citus;
 mod ddl;

@@ -8,10 +8,6 @@ use crate::outbox_table::OutboxTable;
 #[derive(DeriveMigrationName)]
 pub(crate) struct Migration;
 
-#[expect(
-    elided_lifetimes_in_paths,
-    reason = "the trait's signature elides the lifetime of `SchemaManager`"
-)]
 #[async_trait::async_trait]
 impl MigrationTrait for Migration {
     async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {

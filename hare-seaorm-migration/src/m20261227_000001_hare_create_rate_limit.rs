@@ -10,10 +10,6 @@ pub(crate) struct Migration;
 
 const TABLE: &str = "hare_rate_limit";
 
-#[expect(
-    elided_lifetimes_in_paths,
-    reason = "the trait's signature elides the lifetime of `SchemaManager`"
-)]
 #[async_trait::async_trait]
 impl MigrationTrait for Migration {
     async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {

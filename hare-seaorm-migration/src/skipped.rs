@@ -14,10 +14,6 @@ impl<M: MigrationTrait> MigrationName for Skipped<M> {
     }
 }
 
-#[expect(
-    elided_lifetimes_in_paths,
-    reason = "the trait's signature elides the lifetime of `SchemaManager`"
-)]
 #[async_trait::async_trait]
 impl<M: MigrationTrait> MigrationTrait for Skipped<M> {
     async fn up(&self, _: &SchemaManager) -> Result<(), DbErr> {

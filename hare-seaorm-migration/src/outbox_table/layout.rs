@@ -37,6 +37,28 @@ pub(super) const STANDARD_COLUMNS: [&str; 19] = [
     "dead_lettered_at",
 ];
 
+/// Adds the columns in which a relay records its progress. An outbox and `hare_delivery` both have
+/// them, so that the same statements serve either queue.
+pub(super) fn add_delivery_state(table: &mut TableCreateStatement, dialect: &Dialect) {
+    table
+        .col(ColumnDef::new("attempts").integer().not_null().default(0))
+        .col(ColumnDef::new("max_attempts").integer())
+        .col(ColumnDef::new("last_error").text())
+        .col(dialect.timestamp_column("next_attempt_at"))
+        .col(dialect.timestamp_column("lease_until"))
+        .col(ColumnDef::new("leased_by").string_len(255))
+        .col(ColumnDef::new("lease_token").uuid())
+        .col(ColumnDef::new("claims").integer().not_null().default(0))
+        .col(
+            ColumnDef::new("releases_key")
+                .boolean()
+                .not_null()
+                .default(false),
+        )
+        .col(dialect.timestamp_column("published_at"))
+        .col(dialect.timestamp_column("dead_lettered_at"));
+}
+
 impl OutboxTable {
     /// Returns the `CREATE TABLE` statement with the standard and extra columns. The caller adds
     /// the table name and the indexes.
@@ -62,23 +84,8 @@ impl OutboxTable {
                     .not_null()
                     .default(Expr::cust(format!("({})", dialect.now_sql))),
             )
-            .col(ColumnDef::new("attempts").integer().not_null().default(0))
-            .col(ColumnDef::new("max_attempts").integer())
-            .col(ColumnDef::new("last_error").text())
-            .col(dialect.timestamp_column("next_attempt_at"))
-            .col(dialect.timestamp_column("lease_until"))
-            .col(ColumnDef::new("leased_by").string_len(255))
-            .col(ColumnDef::new("lease_token").uuid())
-            .col(ColumnDef::new("claims").integer().not_null().default(0))
-            .col(
-                ColumnDef::new("releases_key")
-                    .boolean()
-                    .not_null()
-                    .default(false),
-            )
-            .col(dialect.timestamp_column("published_at"))
-            .col(dialect.timestamp_column("dead_lettered_at"))
             .take();
+        add_delivery_state(&mut table, dialect);
         for column in &self.columns {
             // Compare text columns in the unique index byte for byte. With MySQL's default
             // collation, the tenants `acme` and `Acme` would share their idempotency keys.

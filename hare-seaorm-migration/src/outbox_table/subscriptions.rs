@@ -11,6 +11,7 @@ use sea_orm_migration::prelude::*;
 use sea_orm_migration::sea_orm::DbBackend;
 
 use super::OutboxTable;
+use super::layout::add_delivery_state;
 use crate::ddl::TableDdl;
 use crate::dialect::Dialect;
 
@@ -150,32 +151,18 @@ fn subscription_table(dialect: &Dialect) -> TableCreateStatement {
 }
 
 fn delivery_table(dialect: &Dialect) -> TableCreateStatement {
-    Table::create()
+    let mut table = Table::create()
         .col(ColumnDef::new("sequence").big_integer().not_null())
         .col(ColumnDef::new("subscription_id").big_integer().not_null())
         .col(ColumnDef::new("id").uuid().not_null())
         .col(dialect.key_column("topic").not_null())
         .col(dialect.key_column("ordering_key"))
         .col(dialect.timestamp_column("created_at").not_null())
-        .col(ColumnDef::new("attempts").integer().not_null().default(0))
-        .col(ColumnDef::new("max_attempts").integer())
-        .col(ColumnDef::new("last_error").text())
-        .col(dialect.timestamp_column("next_attempt_at"))
-        .col(dialect.timestamp_column("lease_until"))
-        .col(ColumnDef::new("leased_by").string_len(255))
-        .col(ColumnDef::new("lease_token").uuid())
-        .col(ColumnDef::new("claims").integer().not_null().default(0))
-        .col(
-            ColumnDef::new("releases_key")
-                .boolean()
-                .not_null()
-                .default(false),
-        )
-        .col(dialect.timestamp_column("published_at"))
-        .col(dialect.timestamp_column("dead_lettered_at"))
         // The sequence comes first, so that a cleanup finds all rows of an event.
         .primary_key(Index::create().col("sequence").col("subscription_id"))
-        .take()
+        .take();
+    add_delivery_state(&mut table, dialect);
+    table
 }
 
 /// Returns the indexes through which an outbox is claimed, each with the subscription in front.
