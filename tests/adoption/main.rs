@@ -8,9 +8,6 @@
 
 mod detector;
 mod fixture;
-#[path = "../it/relay/logs.rs"]
-#[expect(dead_code, reason = "shared with tests that read more fields")]
-mod logs;
 mod programs;
 mod schema_size;
 mod sqlite_schema;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use hare_seaorm::relay::Retention;
 use hare_seaorm::{CallableDelivery, MemoryDelivery, OutboxRelay, Start, Subscription, outbox};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend, within};
 use sea_orm::sqlx::sqlite::{SqliteAutoVacuum, SqliteJournalMode};
 use sea_orm::{
     ConnectionTrait, Database, DatabaseConnection, DbErr, EntityTrait, TransactionTrait,
@@ -13,7 +13,6 @@ use sea_orm::{
 use sea_orm_migration::MigratorTrait;
 
 use crate::fixture::{Club, TEAM_TABLE, new_team, team};
-use crate::logs;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 

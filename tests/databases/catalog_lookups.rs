@@ -4,11 +4,10 @@
 use futures_util::future::join_all;
 use hare_seaorm::{Connection, Transaction, is_retryable};
 use hare_seaorm_tests::statements::pool_interrupted_by;
-use hare_seaorm_tests::{TestDb, on_backends};
+use hare_seaorm_tests::{TestDb, logs, on_backends};
 use sea_orm::{ConnectionTrait, DbBackend, Statement, TransactionTrait};
 
 use crate::entities::entity;
-use crate::logs;
 
 entity!(cart, "cart", [], {
     #[sea_orm(primary_key, auto_increment = false)]

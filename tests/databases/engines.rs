@@ -2,10 +2,8 @@
 
 use hare_seaorm::capture::check_only;
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
-use hare_seaorm_tests::{Backend, Private, Server, TestDb, on_backends};
+use hare_seaorm_tests::{Backend, Private, Server, TestDb, logs, on_backends};
 use sea_orm::DatabaseConnection;
-
-use crate::logs;
 
 async fn assert_reported(db: &DatabaseConnection, text: &str) {
     let report = check_only(db, |_| false).await.unwrap();

@@ -7,10 +7,6 @@
     reason = "a test may panic, and print measurements"
 )]
 
-#[path = "../it/relay/logs.rs"]
-#[expect(dead_code, reason = "shared with tests that read more fields")]
-mod logs;
-
 mod binary_log;
 mod captured_columns;
 mod catalog_lookups;

@@ -13,11 +13,9 @@ use hare_seaorm::{
 use hare_seaorm_tests::replica::start_primary;
 use hare_seaorm_tests::server::send;
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{Backend, Replica, Server, TestDb, free_port, own_process, within};
+use hare_seaorm_tests::{Backend, Replica, Server, TestDb, free_port, logs, own_process, within};
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr, TransactionTrait};
 use tempfile::TempDir;
-
-use crate::logs;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

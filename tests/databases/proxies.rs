@@ -10,10 +10,8 @@ use hare_seaorm::{
 use hare_seaorm_tests::database::on_server;
 use hare_seaorm_tests::replica::{make_read_only, start_primary};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Backend, Private, Replica, TestDb, on_backends, within};
+use hare_seaorm_tests::{Backend, Private, Replica, TestDb, logs, on_backends, within};
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr};
-
-use crate::logs;
 
 async fn write(t: &TestDb) {
     let message = OutboxMessage::new("booked", &1).unwrap().ordering_key("a");

@@ -9,15 +9,13 @@ use hare_seaorm::__private::set_chunk_rows;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{Report, check_only};
 use hare_seaorm::{Connection, Error, MemoryDelivery, OutboxMessage, OutboxRelay, history, outbox};
-use hare_seaorm_tests::own_process;
+use hare_seaorm_tests::{logs, own_process};
 use sea_orm::sea_query::Expr;
 use sea_orm::sqlx::sqlite::SqliteJournalMode;
 use sea_orm::{
     ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbErr, EntityTrait, Set,
 };
 use tempfile::TempDir;
-
-use crate::logs;
 
 crate::entities::entity!(essay, "essay", [payload = "before_and_after"], {
     #[sea_orm(primary_key)]

@@ -2,10 +2,6 @@
 //! installs neither. `scripts/soak citus` and `scripts/soak timescaledb` run them.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may panic")]
 
-#[path = "../it/relay/logs.rs"]
-#[expect(dead_code, reason = "shared with tests that read more fields")]
-mod logs;
-
 mod citus;
 mod entities;
 mod timescaledb;

@@ -3,12 +3,11 @@
 use chrono::{DateTime, Utc};
 use hare_seaorm::capture::{Operation, UndoWrite};
 use hare_seaorm::history::{self, Change};
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend};
 use sea_orm::sea_query::{Expr, ExprTrait};
 use sea_orm::{ColumnTrait, DbErr, EntityTrait, QueryFilter};
 
 use crate::entities::{refused_undo, warnings};
-use crate::logs;
 
 macro_rules! entity {
     ($name:ident, $table:literal, $function:path) => {

@@ -206,7 +206,7 @@ pub(crate) async fn edit_envelopes(t: &TestDb, table: &str, mut edit: impl FnMut
 
 /// Returns the number of logged warnings that mention both `subject` and `text`.
 pub(crate) fn warnings(subject: impl ToString, text: &str) -> usize {
-    let lines = crate::logs::about(&subject).into_iter();
+    let lines = hare_seaorm_tests::logs::about(&subject).into_iter();
     lines
         .filter(|line| line.level == tracing::Level::WARN && line.text.contains(text))
         .count()

@@ -3,13 +3,12 @@
 use hare_seaorm::history::{self, Change, EraseOptions};
 use hare_seaorm::{Error, outbox};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
-use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{EntityTrait, Set, TransactionTrait};
 
 use crate::entities::*;
 use crate::library::{Library, add_shelf, in_request, keyed, renumber, shelf};
-use crate::logs;
 
 /// An entity whose primary key is personal data.
 mod member {

@@ -7,12 +7,11 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::history::{self, Change};
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
-use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
+use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, within};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, IsolationLevel, TransactionTrait};
 use tokio::sync::oneshot;
 
 use crate::entities::{add_item, item, item_history};
-use crate::logs;
 
 /// A part of an erasure's query for subscriptions that copy the retained events. It follows the
 /// check of the outbox.

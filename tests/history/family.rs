@@ -7,14 +7,13 @@ use hare_seaorm::history::{self, Change, Family, PageOptions};
 use hare_seaorm::{Error, OutboxMessage, capture, outbox};
 use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::role::Role;
-use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, on_every_backend};
 use sea_orm::prelude::Uuid;
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, ConnectionTrait, DbErr, EntityTrait, QueryFilter, Set, Statement};
 use sea_orm_migration::SchemaManager;
 
 use crate::entities::{assert_unsupported, replace_in_payloads, warnings};
-use crate::logs;
 
 macro_rules! entity {
     ($name:ident, $table:tt, [$($options:tt)*], {$($fields:tt)*}, {$($relations:tt)*}) => {

@@ -3,12 +3,11 @@
 use hare_seaorm::capture::{CaptureProfile, Payload};
 use hare_seaorm::history::{self, Change};
 use hare_seaorm::{EntityChange, outbox};
-use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, on_every_backend};
 use sea_orm::sea_query::{Expr, ExprTrait, OnConflict};
 use sea_orm::{EntityTrait, NotSet, Set};
 
 use crate::entities::{edit_envelopes, refused_undo, replace_in_payloads, warnings};
-use crate::logs;
 
 const VIEWS: i32 = 100;
 

@@ -15,9 +15,6 @@ mod horizon;
 mod ignored;
 mod key_cascades;
 mod library;
-#[expect(dead_code, reason = "shared with the tests of the relay")]
-#[path = "../it/relay/logs.rs"]
-mod logs;
 mod marks;
 mod paging;
 mod random;

@@ -1,14 +1,13 @@
 //! Undo on tables that have the application's own triggers, or more columns than their entity.
 
 use hare_seaorm::history::{self, Change};
-use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, on_every_backend};
 use sea_orm::TransactionTrait;
 use sea_orm::sea_query::Expr;
 
 use crate::entities::{
     Items, add_item, count_events, item, item_history, move_item, refused_undo, warnings,
 };
-use crate::logs;
 
 /// Returns the timings at which a trigger can change its own row.
 fn timings(t: &TestDb) -> &'static [&'static str] {

@@ -4,7 +4,7 @@ use hare_seaorm::Error;
 use hare_seaorm::history::{self, Change};
 use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
-use hare_seaorm_tests::{Migrator, Private, Server, TestDb, on_backends, within};
+use hare_seaorm_tests::{Migrator, Private, Server, TestDb, logs, on_backends, within};
 use sea_orm::{
     ConnectOptions, ConnectionTrait, Database, DatabaseConnection, EntityTrait, Set,
     TransactionTrait,
@@ -13,7 +13,6 @@ use sea_orm_migration::{MigratorTrait, SchemaManager};
 
 use crate::entities::*;
 use crate::library::in_request;
-use crate::logs;
 
 const CREATE_ITEM: &str =
     "CREATE TABLE cases_item (id INT PRIMARY KEY, pos INT NOT NULL, note TEXT)";

@@ -4,13 +4,12 @@ use std::time::Duration;
 
 use hare_seaorm::{MemoryDelivery, OutboxRelay, enable_transaction_ids, history};
 use hare_seaorm_tests::shop::{customer, line, order};
-use hare_seaorm_tests::{Shop, on_backends, on_every_backend};
+use hare_seaorm_tests::{Shop, logs, on_backends, on_every_backend};
 use sea_orm::prelude::Decimal;
 use sea_orm::{DatabaseConnection, EntityTrait, Set};
 
 use crate::entities::warnings;
 use crate::library::{Library, add_book, add_shelf, book, loan, rows, shelf};
-use crate::logs;
 
 /// Inserts an order and its two lines in one transaction.
 async fn place_order(db: &DatabaseConnection, customer_id: i32) -> order::Model {

@@ -2,13 +2,12 @@
 
 use hare_seaorm::history::{self, Change};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, logs, on_every_backend};
 use sea_orm::sea_query::{ColumnDef, Expr, OnConflict};
 use sea_orm::{EntityTrait, NotSet, QueryOrder, Set};
 use sea_orm_migration::SchemaManager;
 
 use crate::entities::warnings;
-use crate::logs;
 
 mod tenant_outbox {
     #[hare_seaorm::outbox_event(table_name = "unchanged_outbox")]

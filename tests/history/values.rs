@@ -384,7 +384,7 @@ async fn undo_restores_rows_deleted_before_and_after_a_column_was_added(t: Sampl
     remove_field(&t, "hare_history", "body").await;
     let new = with_body(2, "kept").insert(&t.db).await.unwrap();
     delete_all(&t, "one").await;
-    crate::logs::listen();
+    hare_seaorm_tests::logs::listen();
     undo_request(&t.db, "one").await;
     assert_eq!(samples(&t).await, [old, new]);
     let changes = changes_of(&t.db, "one").await;

@@ -4,13 +4,12 @@
 //! causes the same warning.
 
 use hare_seaorm::history::{self, PageOptions};
-use hare_seaorm_tests::{Backend, TestDb, on_backends};
+use hare_seaorm_tests::{Backend, TestDb, logs, on_backends};
 use sea_orm::Set;
 use sea_orm::sea_query::Expr;
 
 use crate::entities::{replace_in_payloads, warnings};
 use crate::library::{Library, bale, cloud};
-use crate::logs;
 
 fn new_loan(id: i32) -> cloud::ActiveModel {
     cloud::ActiveModel {

@@ -7,10 +7,9 @@ use hare_seaorm::capture::Report;
 use hare_seaorm::outbox::{self, Status};
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{Error, OutboxMessage};
+use hare_seaorm_tests::bench::{SECOND, at, foreign_token, set, write, write_keys};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::TransactionTrait;
-
-use crate::relay::bench::{SECOND, at, foreign_token, set, write, write_keys};
 
 fn sequences(events: &[ListedEvent]) -> Vec<i64> {
     events.iter().map(|event| event.sequence).collect()

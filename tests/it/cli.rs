@@ -1,86 +1,17 @@
 //! The `hare-outbox` program, run as a child process from a terminal or a script.
 
-use std::process::{Output, Stdio};
+use std::process::Stdio;
 
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{ListenNotifyWakeup, MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::bench::{MINUTE, at, sequences, set, write, write_keys};
+use hare_seaorm_tests::cli::{
+    objects, program, redis_url, run, run_at_a_terminal, start_at_a_terminal,
+};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name, within};
 use serde_json::{Value as Json, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::process::Command;
-
-use crate::relay::bench::{MINUTE, at, sequences, set, write, write_keys};
-
-fn program(url: &str, arguments: &[&str]) -> Command {
-    // A plain `cargo test` builds the program without transports. A test's thread has its name.
-    let test = std::thread::current();
-    assert!(
-        !(arguments.contains(&"--to") && test.name().unwrap_or_default().ends_with("::sqlite")),
-        "a replay needs a transport: use the backend `sqlite_with_services` for this test"
-    );
-    let mut program = Command::new(env!("CARGO_BIN_EXE_outbox-program"));
-    program
-        .args(arguments)
-        .env("DATABASE_URL", url)
-        .stdin(Stdio::null())
-        .kill_on_drop(true);
-    program
-}
-
-/// Runs the program, and returns its exit code, standard output and standard error.
-pub(crate) async fn run(url: &str, arguments: &[&str]) -> (i32, String, String) {
-    let Output {
-        status,
-        stdout,
-        stderr,
-    } = within(program(url, arguments).output()).await.unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    (status.code().unwrap(), text(stdout), text(stderr))
-}
-
-/// Starts the program with a pseudo-terminal as its input and output.
-fn start_at_a_terminal(url: &str, arguments: &[&str]) -> tokio::process::Child {
-    let command = format!(
-        "{} {}",
-        env!("CARGO_BIN_EXE_outbox-program"),
-        arguments.join(" ")
-    );
-    Command::new("script")
-        .args(["--quiet", "--return", "--command", &command, "/dev/null"])
-        .env("DATABASE_URL", url)
-        .env("TERM", "xterm")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .kill_on_drop(true)
-        .spawn()
-        .expect("`script` from util-linux is needed to create a pseudo-terminal")
-}
-
-/// Runs the program in a pseudo-terminal with `typed` as its input. Returns the exit code and the
-/// terminal's output.
-pub(crate) async fn run_at_a_terminal(url: &str, arguments: &[&str], typed: &str) -> (i32, String) {
-    let mut terminal = start_at_a_terminal(url, arguments);
-    // Keep the input open until the program exits, or the terminal would hang up.
-    let mut keyboard = terminal.stdin.take().unwrap();
-    keyboard.write_all(typed.as_bytes()).await.unwrap();
-    let finished = within(terminal.wait_with_output()).await.unwrap();
-    drop(keyboard);
-    (
-        finished.status.code().unwrap(),
-        String::from_utf8(finished.stdout).unwrap(),
-    )
-}
-
-/// Runs the program with `--json`, and parses each line of its output.
-pub(crate) async fn objects(url: &str, arguments: &[&str]) -> Vec<Json> {
-    let (code, output, errors) = run(url, &[arguments, &["--json"]].concat()).await;
-    assert_eq!(code, 0, "{output}{errors}");
-    output
-        .lines()
-        .map(|line| serde_json::from_str(line).unwrap())
-        .collect()
-}
 
 /// Returns the exit code of a run whose standard output is a pipe that has no reader.
 async fn run_with_closed_output(url: &str, arguments: &[&str]) -> i32 {
@@ -89,10 +20,6 @@ async fn run_with_closed_output(url: &str, arguments: &[&str]) -> i32 {
     let mut program = program(url, arguments);
     program.stdout(writer).stderr(Stdio::null());
     within(program.status()).await.unwrap().code().unwrap()
-}
-
-pub(crate) fn redis_url() -> String {
-    std::env::var("HARE_TEST_REDIS_URL").unwrap_or_else(|_| "redis://127.0.0.1:6379/0".to_owned())
 }
 
 async fn dead(t: &TestDb, topic: &str) -> i64 {

@@ -1,10 +1,8 @@
 //! The dashboard's warnings about missing access control. Its other tests are in `tests/dashboard`.
 
 use hare_seaorm::dashboard::Dashboard;
-use hare_seaorm_tests::{TestDb, on_backends, unique_name};
+use hare_seaorm_tests::{TestDb, logs, on_backends, unique_name};
 use tokio::net::TcpListener;
-
-use crate::relay::logs;
 
 #[on_backends(sqlite)]
 async fn a_dashboard_that_accepts_all_hosts_warns(t: TestDb) {

@@ -3,11 +3,9 @@
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription};
 use hare_seaorm_migration::install;
-use hare_seaorm_tests::{Empty, TestDb, on_backends, unique_name};
+use hare_seaorm_tests::bench::{relay, write};
+use hare_seaorm_tests::{Empty, TestDb, logs, on_backends, unique_name};
 use sea_orm::{ConnectOptions, Database, DatabaseConnection};
-
-use crate::relay::bench::{relay, write};
-use crate::relay::logs;
 
 /// Installs the tables in a new schema that precedes `public`. Returns its name and its pool.
 async fn install_in_front(t: &TestDb) -> (String, DatabaseConnection) {

@@ -2,13 +2,13 @@
 
 use futures_util::future::join_all;
 use hare_seaorm_migration::{OutboxTable, install, recommended_migrations};
+use hare_seaorm_tests::cli::{objects, run};
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::{
     Backend, Empty, Migrator, OutboxOnly, TestDb, on_backends, on_every_backend, within,
 };
 use sea_orm_migration::{MigratorTrait, SchemaManager};
 
-use crate::cli::{objects, run};
 use crate::migration_rerun::schema;
 
 /// Returns the schema without the tables that record migrations.

@@ -1,4 +1,4 @@
-//! The integration tests, in one binary that mirrors `hare-seaorm/src`.
+//! The integration tests of the areas that have no binary of their own.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -7,7 +7,6 @@
 )]
 
 mod admin;
-mod capture;
 mod cli;
 mod connection;
 mod dashboard_warnings;
@@ -23,11 +22,9 @@ mod missing_tables;
 mod outbox;
 mod outbox_only;
 mod previous_index;
-mod relay;
 mod rolled_back;
 mod schema_sync;
 mod sequence;
-mod subscriptions;
 mod transaction;
 mod wakeup;
 mod wakeup_postgres;

@@ -6,12 +6,11 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::inbox::Inbox;
 use hare_seaorm::{Error, MemoryDelivery, Subscription, history};
 use hare_seaorm_migration::{rate_limit_migrations, subscription_migrations};
+use hare_seaorm_tests::bench::{SECOND, relay};
+use hare_seaorm_tests::subscriptions::empty_relay;
 use hare_seaorm_tests::{Empty, OutboxOnly, on_backends};
 use sea_orm::DbErr;
 use sea_orm_migration::SchemaManager;
-
-use crate::relay::bench::{SECOND, relay};
-use crate::subscriptions::fixtures::empty_relay;
 
 const EVENT: &str = "0190163d-8694-739b-aea5-966c26f8ad91";
 

@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use hare_seaorm::MemoryDelivery;
+use hare_seaorm_tests::bench::{MINUTE, at, relay, sequences, write_keys};
+use hare_seaorm_tests::cli::{objects, run};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::shop::widget;
 use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, on_every_backend};
 use sea_orm::Set;
-
-use crate::cli::{objects, run};
-use crate::relay::bench::{MINUTE, at, relay, sequences, write_keys};
 
 async fn backdate_published_events(t: &TestDb) {
     let an_hour_ago = at(t, -3600.0);

@@ -3,15 +3,13 @@
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription};
 use hare_seaorm_migration::{OutboxTable, all_migrations};
+use hare_seaorm_tests::bench::{relay, write_keys};
+use hare_seaorm_tests::cost::read_so_far;
 use hare_seaorm_tests::role::Role;
-use hare_seaorm_tests::{Empty, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::subscriptions::empty_relay;
+use hare_seaorm_tests::{Empty, TestDb, logs, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, DatabaseConnection};
 use sea_orm_migration::{MigrationTrait, MigratorTrait, SchemaManager};
-
-use crate::relay::bench::{relay, write_keys};
-use crate::relay::cost::read_so_far;
-use crate::relay::logs;
-use crate::subscriptions::fixtures::empty_relay;
 
 struct AllMigrations;
 

@@ -5,11 +5,9 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{Report, check_only};
 use hare_seaorm::{OutboxMessage, outbox};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, Shop, TestDb, logs, on_backends, on_every_backend};
 use sea_orm::{DbErr, Schema};
 use sea_orm_migration::SchemaManager;
-
-use crate::relay::logs;
 
 /// Returns the report of `hare-outbox check`, after comparing it with that of the startup check.
 async fn check(t: &TestDb) -> Report {

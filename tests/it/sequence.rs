@@ -4,12 +4,10 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{Report, check_only};
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, unique_name, within};
+use hare_seaorm_tests::bench::{set, write};
+use hare_seaorm_tests::{Backend, Shop, TestDb, logs, on_backends, unique_name, within};
 use sea_orm::{ConnectionTrait, DatabaseConnection, TransactionTrait};
 use sea_orm_migration::SchemaManager;
-
-use crate::relay::bench::{set, write};
-use crate::relay::logs;
 
 async fn check(db: &DatabaseConnection, table: &str) -> Report {
     OutboxAdmin::new(db.clone())

@@ -4,37 +4,13 @@ use std::sync::Arc;
 
 use hare_seaorm::outbox::{enqueue, set_wakeup};
 use hare_seaorm::{OutboxMessage, Transaction, signal_after_commit};
+use hare_seaorm_tests::child::{in_another_process, parent_database};
 use hare_seaorm_tests::wakeup::RecordingWakeup;
 use hare_seaorm_tests::{TestDb, on_backends};
-use sea_orm::{ConnectionTrait, Database, DatabaseConnection, StreamTrait, TransactionTrait};
+use sea_orm::{ConnectionTrait, StreamTrait, TransactionTrait};
 use serde_json::json;
-use tokio::process::Command;
 
 const NO_SIGNALS: Vec<Vec<String>> = Vec::new();
-const URL: &str = "HARE_TEST_DATABASE_URL";
-
-/// Runs an ignored test in a child process, because the built-in outbox keeps one wakeup for the
-/// lifetime of a process.
-pub(crate) async fn in_another_process(t: &TestDb, test: &str) {
-    let process = Command::new(std::env::current_exe().unwrap())
-        .args([test, "--exact", "--ignored", "--nocapture"])
-        .env(URL, &t.url)
-        .output()
-        .await
-        .unwrap();
-    let output = String::from_utf8_lossy(&process.stdout);
-    let errors = String::from_utf8_lossy(&process.stderr);
-    assert!(
-        process.status.success() && output.contains("1 passed"),
-        "{output}{errors}"
-    );
-}
-
-/// Connects to the database of the test that started this process, if there is one.
-pub(crate) async fn parent_database() -> Option<DatabaseConnection> {
-    let url = std::env::var(URL).ok()?;
-    Some(Database::connect(url).await.unwrap())
-}
 
 #[tokio::test]
 #[ignore = "run by the test below, in a child process"]

@@ -4,18 +4,16 @@ use std::sync::Arc;
 
 use hare_seaorm::outbox::enqueue;
 use hare_seaorm::{ConfigError, Error, InProcessWakeup, MemoryDelivery, OutboxMessage};
+use hare_seaorm_tests::bench::relay;
 use hare_seaorm_tests::shop::outbox::{Notifying, RecordedSignals};
 use hare_seaorm_tests::shop::widget::{after, notified, recorded, refused};
 use hare_seaorm_tests::wakeup::RecordingWakeup;
-use hare_seaorm_tests::{Shop, TestDb, on_backends, within};
+use hare_seaorm_tests::{Shop, TestDb, logs, on_backends, within};
 use sea_orm::prelude::Uuid;
 use sea_orm::{
     ActiveModelTrait, DbErr, EntityTrait, IntoActiveModel, ModelTrait, Set, TransactionTrait,
     Unchanged,
 };
-
-use crate::relay::bench::relay;
-use crate::relay::logs;
 
 const NO_SIGNALS: Vec<Vec<String>> = Vec::new();
 

@@ -12,6 +12,7 @@ use hare_seaorm::{
     ConfigError, Error, ListenNotifyWakeup, MemoryDelivery, OutboxMessage, OutboxRelay,
     RelayHandle, signal_after_commit,
 };
+use hare_seaorm_tests::child::{in_another_process, parent_database};
 use hare_seaorm_tests::shop::outbox::Notifying;
 use hare_seaorm_tests::shop::widget::notified;
 use hare_seaorm_tests::statements::Statements;
@@ -19,8 +20,6 @@ use hare_seaorm_tests::wakeup::RecordingWakeup;
 use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, within};
 use sea_orm::sqlx::postgres::PgListener;
 use sea_orm::{DatabaseConnection, DbErr, Set, TransactionTrait};
-
-use crate::transaction::{in_another_process, parent_database};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 

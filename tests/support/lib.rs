@@ -3,18 +3,25 @@
     missing_docs,
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "test fixtures may panic"
+    clippy::print_stdout,
+    reason = "test fixtures may panic and print"
 )]
 
 pub mod admin;
+pub mod bench;
 pub mod browser;
+pub mod child;
 pub mod chromium;
 pub mod citus;
+pub mod cli;
+pub mod consumers;
+pub mod cost;
 pub mod database;
 pub mod events;
 mod formatting;
 pub mod freeze;
 pub mod gate;
+pub mod logs;
 pub mod port;
 pub mod process;
 pub mod proxy;
@@ -22,11 +29,14 @@ pub mod replica;
 mod reuse;
 pub mod role;
 pub mod rollback;
+pub mod rules;
 pub mod server;
 pub mod service;
 pub mod shop;
 pub mod silence;
 pub mod statements;
+pub mod subscriptions;
+pub mod telemetry;
 mod template;
 pub mod transaction_ids;
 pub mod waiting;

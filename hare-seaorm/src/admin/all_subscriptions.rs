@@ -1,6 +1,6 @@
 //! Applies an operation to an outbox table and all its subscriptions.
 //!
-//! Tested in `tests/it/subscriptions/all_subscriptions.rs`.
+//! Tested in `tests/subscriptions/all_subscriptions.rs`.
 
 use std::collections::BTreeMap;
 

@@ -2,7 +2,7 @@
 //!
 //! The first case of a cause is described in full, and the others are listed after it.
 //!
-//! Invariant: merging never omits a case. Tested below, and in `tests/it/capture/check.rs`.
+//! Invariant: merging never omits a case. Tested below, and in `tests/capture/check.rs`.
 
 use std::fmt;
 

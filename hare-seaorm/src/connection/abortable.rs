@@ -5,7 +5,7 @@
 //!
 //! Invariant: the caller's [`PoolPermit`] is held until the transaction has ended, or for
 //! [`MAX_WAIT`] if the server does not respond. Tested in
-//! `tests/it/subscriptions/handlers/once_pool.rs`.
+//! `tests/subscriptions/handlers/once_pool.rs`.
 
 use std::future::poll_fn;
 use std::task::Poll;

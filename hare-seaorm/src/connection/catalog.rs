@@ -7,7 +7,7 @@
 //! server's `sql/sql_show.cc`).
 //!
 //! Invariant: such an incomplete result is never used. Tested in
-//! `tests/it/capture/schema_changes.rs` and `tests/history/tenants.rs`.
+//! `tests/capture/schema_changes.rs` and `tests/history/tenants.rs`.
 
 use std::time::Duration;
 

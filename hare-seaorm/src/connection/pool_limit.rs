@@ -3,7 +3,7 @@
 //! Invariant: a handler holds no more connections than its concurrency, and the handlers with the
 //! default concurrency together hold no more than half of the pool, or one connection. That covers
 //! all relays and replays of the process, and cancelled calls. Tested in
-//! `tests/it/subscriptions/handlers/once_pool.rs`.
+//! `tests/subscriptions/handlers/once_pool.rs`.
 //!
 //! A cancelled call's session is interrupted if its statement is still running (`abortable.rs`).
 

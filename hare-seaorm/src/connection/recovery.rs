@@ -4,7 +4,7 @@
 //! long as it responds to a ping. Nothing here closes a SQLite connection: it has no network link
 //! to lose, and it may be all that keeps an in-memory database alive.
 //!
-//! Tested in `tests/it/relay/deadlines.rs` and `tests/it/relay/failover.rs`.
+//! Tested in `tests/relay/deadlines.rs` and `tests/relay/failover.rs`.
 
 use std::pin::Pin;
 use std::sync::LazyLock;

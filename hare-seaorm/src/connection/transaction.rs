@@ -7,7 +7,7 @@
 //!
 //! Invariant: a rollback-only transaction never commits. If a captured write is cancelled between
 //! its row and its event, the transaction or nested transaction in which it ran becomes
-//! rollback-only. Enforced in [`Transaction::commit`], and tested in `tests/it/capture/abort.rs`.
+//! rollback-only. Enforced in [`Transaction::commit`], and tested in `tests/capture/abort.rs`.
 //!
 //! Invariant: `Transaction` shadows every inherent method of SeaORM's transaction. A missing method
 //! would still compile through `Deref`, and run without capture. Tested in

@@ -1,7 +1,7 @@
 //! The id by which a broker recognises a retried message.
 //!
 //! Invariant: two sends have the same id only if one is a retry of the other. Otherwise a broker
-//! would acknowledge the second and drop it. Tested in `tests/it/subscriptions/deduplication.rs`
+//! would acknowledge the second and drop it. Tested in `tests/subscriptions/deduplication.rs`
 //! and `tests/transports/deduplication.rs`.
 
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! The allow-list behind every `forward_headers` option.
 //!
 //! Invariant: a header that the list excludes never reaches the receiver. If it cannot be removed,
-//! the event fails. Tested in `tests/it/relay/headers.rs` and, for each transport, with
+//! the event fails. Tested in `tests/relay/headers.rs` and, for each transport, with
 //! `tests/transports/headers.rs`.
 //!
 //! A `Receiver` cannot remove the ordering key from an event, because its delivery orders by it.

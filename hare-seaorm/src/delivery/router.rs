@@ -2,7 +2,7 @@
 //!
 //! Invariant: deliveries are isolated from each other. If one panics, hangs or returns the wrong
 //! number of results, only its events fail. Enforced by `guard::deliver_batch`, and tested in
-//! `tests/it/relay/router.rs`.
+//! `tests/relay/router.rs`.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};

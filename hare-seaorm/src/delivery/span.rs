@@ -8,7 +8,7 @@
 //! Integers are recorded as `i64`, the only integer type that OpenTelemetry has.
 //!
 //! Invariant: a span contains no payload and no error message. Tested in
-//! `tests/it/relay/telemetry.rs`.
+//! `tests/relay/telemetry.rs`.
 
 use itertools::Itertools;
 use tracing::field::Empty;

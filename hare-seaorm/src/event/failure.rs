@@ -5,7 +5,7 @@
 //!
 //! Invariant: a failure event only refers to its dead letter. It has none of that event's payload,
 //! headers, ordering key or error, so an erasure needs to find it only to overwrite a custom
-//! column. Tested in `tests/it/subscriptions/failures.rs`.
+//! column. Tested in `tests/subscriptions/failures.rs`.
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;

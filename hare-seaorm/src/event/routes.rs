@@ -8,7 +8,7 @@
 //! evaluate the same rules in the same order. A rule is left out only if the literal prefixes of
 //! the rules prove that it cannot change the result, and `store/sql/routes.rs` compares those
 //! prefixes byte for byte. The invariant therefore holds even if a database evaluates a wildcard
-//! differently from [`Glob::matches`]. Tested below and in `tests/it/relay/route_sql.rs`.
+//! differently from [`Glob::matches`]. Tested below and in `tests/relay/route_sql.rs`.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! The conditions that select the changes for a handler.
 //!
 //! Invariant: a change is skipped or matched only if the event proves it. Otherwise the attempt
-//! fails. Tested in `tests/it/subscriptions/handlers/conditions.rs`.
+//! fails. Tested in `tests/subscriptions/handlers/conditions.rs`.
 //!
 //! A value that is only [near](Similarity::Near) does not match. It causes a warning instead of a
 //! failure, because the row may really have another value.

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a dead letter is not discarded while another subscription's handler awaits it. The
 //! discarding handler runs last, so no state has to record that it has succeeded. Tested in
-//! `tests/it/subscriptions/discarding.rs`.
+//! `tests/subscriptions/discarding.rs`.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicI64, Ordering};

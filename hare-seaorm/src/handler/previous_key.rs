@@ -2,7 +2,7 @@
 //!
 //! Invariant: only the row before the update decides whether the key has changed. `changed` cannot:
 //! an update can set a key to its own value, and a trigger or a generated column can change a key
-//! that the update did not set. Tested in `tests/it/subscriptions/handlers/previous_key.rs`.
+//! that the update did not set. Tested in `tests/subscriptions/handlers/previous_key.rs`.
 
 use super::decode::{EventOf, Image, PrimaryKeyOf, decode_key};
 use crate::capture::{CapturedEntity, Column, Operation};

@@ -2,7 +2,7 @@
 //!
 //! Invariant: each id is stored under every name that the subscription has had. Processes that know
 //! it by different names therefore conflict on at least one row. Tested in
-//! `tests/it/subscriptions/handlers/once.rs`.
+//! `tests/subscriptions/handlers/once.rs`.
 
 use std::sync::Arc;
 use std::time::Duration;

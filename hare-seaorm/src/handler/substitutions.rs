@@ -6,7 +6,7 @@
 //!
 //! Invariant: the warning depends on the events' sequences, and not on the order of the calls, so a
 //! retry or a replay of an older event causes none. Tested in
-//! `tests/it/subscriptions/handlers/rolling_deploys.rs`.
+//! `tests/subscriptions/handlers/rolling_deploys.rs`.
 
 use parking_lot::Mutex;
 

@@ -1,7 +1,7 @@
 //! Makes several statements atomic, on a pool or inside any transaction.
 //!
 //! Invariant: a row and its event are committed together or not at all. Enforced in [`atomic`], and
-//! tested in `tests/it/capture/atomicity.rs` and `abort.rs`.
+//! tested in `tests/capture/atomicity.rs` and `abort.rs`.
 
 mod savepoint;
 mod scope;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use hare_seaorm::inbox::Inbox;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{LiveFeed, MemoryDelivery, OutboxRelay, Subscription, history};
-use hare_seaorm_tests::on_backends;
 use hare_seaorm_tests::waiting::eventually;
+use hare_seaorm_tests::{logs, on_backends};
 use sea_orm::prelude::Uuid;
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
@@ -14,7 +14,6 @@ use super::{
     Payroll, admin, assert_hidden, check, direct, flush, granted_role, pay, payslip, protect,
     subscriber, write,
 };
-use crate::logs;
 
 #[on_backends(postgres)]
 async fn operators_and_feeds_do_not_see_an_empty_outbox(t: Payroll) {

@@ -7,14 +7,13 @@ use hare_seaorm::relay::Retention;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_backends, within};
+use hare_seaorm_tests::{TestDb, logs, on_backends, within};
 use sea_orm::DatabaseConnection;
 
 use super::{
     Payroll, TABLES, admin, assert_hidden, check, direct, flush, granted_role, pay, protect,
     statement_in, subscriber, write,
 };
-use crate::logs;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

@@ -7,14 +7,13 @@ use std::fmt::Write as _;
 
 use hare_seaorm::Connection;
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Backend, TestDb, on_backends};
+use hare_seaorm_tests::{Backend, TestDb, logs, on_backends};
 use sea_orm::ConnectionTrait;
 use sea_orm::sea_query::{Expr, ExprTrait, Query};
 
 use super::case::Case;
 use super::tables::{Schema, Table};
 use super::write::Write;
-use crate::logs;
 
 /// Collects the text of one snapshot.
 struct Recorder<'t> {

@@ -2,14 +2,14 @@
 
 use hare_seaorm::capture::triggers;
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
-use hare_seaorm_tests::Migrator;
 use hare_seaorm_tests::citus::{connect, enable_two_phase_commit};
+use hare_seaorm_tests::{Migrator, logs};
 use sea_orm::{ColumnTrait, DatabaseConnection, QueryFilter};
 use sea_orm_migration::{MigratorTrait, SchemaManager};
 
 use super::Citus;
 use crate::entities::{COLUMNS, row, set_text, upsert, visit};
-use crate::{assert_mirrored, assert_refused, check, logs};
+use crate::{assert_mirrored, assert_refused, check};
 
 /// Waits until a starting relay has logged `text` as `hare.database_unsafe`.
 async fn assert_relay_warns(db: &DatabaseConnection, text: &str) {

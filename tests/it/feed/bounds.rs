@@ -9,11 +9,11 @@ use hare_seaorm::LiveFeed;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::feed::{Listener, MissedReason};
 use hare_seaorm::json::JsonText;
+use hare_seaorm_tests::bench::{MINUTE, set, write};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, Statement, TransactionTrait};
 
 use super::{expect, listen, next_event, next_notice, on_demand, write_uncommitted};
-use crate::relay::bench::{MINUTE, set, write};
 
 const MIB: usize = 1024 * 1024;
 

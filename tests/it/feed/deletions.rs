@@ -7,14 +7,13 @@ use hare_seaorm::feed::{Listener, MissedReason};
 use hare_seaorm::relay::Retention;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{LiveFeed, MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::bench::{at, set, write};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend, within};
 use sea_orm::ConnectionTrait;
 
 use super::{expect, insert, listen, next_notice, on_demand, polling, resume, write_uncommitted};
-use crate::relay::bench::{at, set, write};
-use crate::relay::logs;
 
 const HOUR: f64 = 3600.0;
 

@@ -15,6 +15,7 @@ use futures_util::StreamExt;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::feed::{FeedEvent, FeedItem, Listener, MissedReason};
 use hare_seaorm::{Error, InProcessWakeup, LiveFeed, OutboxMessage, outbox};
+use hare_seaorm_tests::bench::{MINUTE, at, set, write};
 use hare_seaorm_tests::shop::outbox::billing;
 use hare_seaorm_tests::shop::{customer, widget};
 use hare_seaorm_tests::statements::Statements;
@@ -23,8 +24,6 @@ use hare_seaorm_tests::wakeup::RecordingWakeup;
 use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, within};
 use sea_orm::prelude::Uuid;
 use sea_orm::{ConnectionTrait, DatabaseTransaction, Set, TransactionTrait};
-
-use crate::relay::bench::{MINUTE, at, set, write};
 
 /// Returns a feed that polls often and has room for all events of a test.
 fn polling(t: &TestDb) -> LiveFeed {

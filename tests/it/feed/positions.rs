@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use hare_seaorm::LiveFeed;
 use hare_seaorm::feed::MissedReason;
+use hare_seaorm_tests::bench::MINUTE;
 use hare_seaorm_tests::{TestDb, on_backends};
 
 use super::{expect, insert, listen, next_notice, polling, resume};
-use crate::relay::bench::MINUTE;
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_position_beyond_the_newest_event_causes_a_notice(t: TestDb) {

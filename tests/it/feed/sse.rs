@@ -9,10 +9,10 @@ use axum::response::sse::Event;
 use futures_util::StreamExt;
 use hare_seaorm::LiveFeed;
 use hare_seaorm::feed::{FeedEvent, SseAction};
+use hare_seaorm_tests::bench::write;
 use hare_seaorm_tests::{TestDb, on_backends, within};
 
 use super::{expect, polling, resume};
-use crate::relay::bench::write;
 
 /// The fields of a message, by name.
 type Message = HashMap<String, String>;

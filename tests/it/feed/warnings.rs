@@ -7,18 +7,17 @@ use hare_seaorm::admin::{OutboxAdmin, Tail};
 use hare_seaorm::capture::backfill;
 use hare_seaorm::relay::Retention;
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::bench::{at, set, write};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::shop::customer;
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{Shop, TestDb, on_backends, unique_name};
+use hare_seaorm_tests::{Shop, TestDb, logs, on_backends, unique_name};
 use sea_orm::{ConnectionTrait, Set, TransactionTrait};
 use tracing::instrument::WithSubscriber;
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 
 use super::{insert, listen, on_demand, with_many_gaps};
-use crate::relay::bench::{at, set, write};
-use crate::relay::logs;
 
 const INCOMPLETE: [&str; 1] = ["hare.tail_incomplete"];
 
@@ -178,7 +177,7 @@ async fn the_cli_warns_of_a_cleanup_without_the_table_of_horizons(t: TestDb) {
     let published = format!("published_at = {}", at(&t, -7200.0));
     set(&t, write(&t, "a", None).await, &published).await;
     let arguments = ["cleanup", "--published", "1h", "--yes"];
-    let (code, _, errors) = crate::cli::run(&t.url, &arguments).await;
+    let (code, _, errors) = hare_seaorm_tests::cli::run(&t.url, &arguments).await;
     assert_eq!((code, t.count("hare_outbox").await), (0, 0), "{errors}");
     assert!(errors.contains("`hare_horizon` is missing"), "{errors}");
 }

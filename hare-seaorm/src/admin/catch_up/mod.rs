@@ -3,7 +3,7 @@
 //! Invariant: the events that a catch-up has queued for a key end with the key's latest event, or
 //! the catch-up reports them as outdated. This also holds after an interruption, because the newest
 //! events are queued first. Relays deliver nothing of the subscription meanwhile. Tested in
-//! `tests/it/subscriptions/catch_up.rs`.
+//! `tests/subscriptions/catch_up.rs`.
 
 mod scan;
 

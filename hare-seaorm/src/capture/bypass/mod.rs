@@ -2,7 +2,7 @@
 //!
 //! Invariant: a statement that belongs to a captured write or runs inside `without_capture` is
 //! never reported. Every other statement that writes to a captured table is reported, provided that
-//! SeaORM passes it to the metric callback. Tested in `tests/it/capture/bypass.rs`.
+//! SeaORM passes it to the metric callback. Tested in `tests/capture/bypass.rs`.
 //!
 //! A statement belongs to a captured write in two cases:
 //!

@@ -10,7 +10,7 @@
 //! - PostgreSQL returns a `char(n)` with its padding, but compares it without.
 //!
 //! Invariant: a key that was read from a row finds that row again. Tested in
-//! `tests/it/capture/stored_keys.rs`.
+//! `tests/capture/stored_keys.rs`.
 
 use std::ops::Deref;
 

@@ -2,7 +2,7 @@
 //!
 //! Invariant: an event with a tenant's topic contains only rows of that tenant. Different tenants
 //! have different topics, and an update is refused unless its old and new rows have the same
-//! tenant. Tested in `tests/it/capture/tenants.rs`.
+//! tenant. Tested in `tests/capture/tenants.rs`.
 
 use sea_orm::{IdenStatic, ModelTrait, Value};
 

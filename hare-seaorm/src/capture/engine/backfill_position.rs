@@ -3,7 +3,7 @@
 //! Invariant: a key is only used in the sort order in which it was read. Older versions page in
 //! field order, and read `current` and `Progress::last` in that order. A key in index order is
 //! therefore stored in a separate field, which they ignore and drop. Tested in
-//! `tests/it/capture/bulk/key_order.rs`.
+//! `tests/capture/bulk/key_order.rs`.
 
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};

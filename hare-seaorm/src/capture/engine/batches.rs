@@ -5,7 +5,7 @@
 //! lock, so a row that grows in the meantime can take its batch over the budget.
 //!
 //! Invariant: every key is in exactly one batch, and the keys stay in order. Tested in
-//! `tests/it/capture/bulk/backfill_budget.rs`.
+//! `tests/capture/bulk/backfill_budget.rs`.
 
 use std::collections::HashMap;
 

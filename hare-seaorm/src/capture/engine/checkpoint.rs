@@ -2,7 +2,7 @@
 //!
 //! Invariant: a failover that loses one of these transactions fails the next one, or the end of the
 //! start. Each transaction saves a distinct position, and only in place of the previous one. Tested
-//! in `tests/it/subscriptions/backfill.rs`.
+//! in `tests/subscriptions/backfill.rs`.
 
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use sea_orm::sea_query::SelectStatement;

@@ -10,7 +10,7 @@
 //!
 //! Invariant: a callback runs on the write's connection and before the write ends, so an error from
 //! the callback rolls the write back. This holds because [`write_events`] is called inside the
-//! write's transaction or savepoint. Tested in `tests/it/capture/extension.rs`.
+//! write's transaction or savepoint. Tested in `tests/capture/extension.rs`.
 
 use std::collections::BTreeMap;
 use std::mem::take;

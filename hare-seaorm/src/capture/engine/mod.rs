@@ -51,7 +51,7 @@
 //!
 //! Invariant: the engine writes a row and its event atomically, in one statement or in one call of
 //! [`atomic`](crate::transaction::atomic). Either both take effect or neither does.
-//! Upheld in `transaction/scope.rs`. Tested in `tests/it/capture/atomicity.rs` and `abort.rs`.
+//! Upheld in `transaction/scope.rs`. Tested in `tests/capture/atomicity.rs` and `abort.rs`.
 //!
 //! On Citus, atomicity also needs the trigger in `hare-seaorm-migration/src/citus.sql`. Tested in
 //! `tests/extensions/citus/commits.rs`.

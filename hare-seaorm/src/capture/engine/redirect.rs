@@ -2,7 +2,7 @@
 //! entity with one table per year.
 //!
 //! Capture emits only the entity's events for such a write, and follows only the foreign keys of
-//! the entity's table. Tested in `tests/it/capture/cascade.rs` and `bulk/insert.rs`.
+//! the entity's table. Tested in `tests/capture/cascade.rs` and `bulk/insert.rs`.
 
 use futures_util::FutureExt;
 use sea_orm::sea_query::Query;

@@ -7,7 +7,7 @@
 //!
 //! Invariant: a backfill never waits for an entity's row while it holds the lock of another, so it
 //! cannot deadlock with a write. A batch skips rows that other transactions have locked, which are
-//! then emitted one at a time. Tested in `tests/it/capture/bulk/backfill.rs`.
+//! then emitted one at a time. Tested in `tests/capture/bulk/backfill.rs`.
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //! change captured rows without emitting their events.
 //!
 //! Invariant: on a connection that captures the statements run on it, no `WITH` clause writes a
-//! captured row. Tested in `tests/it/capture/with.rs`.
+//! captured row. Tested in `tests/capture/with.rs`.
 
 use sea_orm::sea_query::TableName as QueryTableName;
 use sea_orm::sea_query::audit::{AccessType, AuditTrait, QueryAccessAudit};

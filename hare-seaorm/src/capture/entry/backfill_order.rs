@@ -3,7 +3,7 @@
 //! A consumer that needs the parent would fail a child that came first. If both share an ordering
 //! key, that child would block its parent permanently.
 //!
-//! Tested in `tests/it/subscriptions/parent_backfill.rs`.
+//! Tested in `tests/subscriptions/parent_backfill.rs`.
 
 use itertools::Itertools;
 use sea_orm::DbErr;

@@ -3,7 +3,7 @@
 //!
 //! Invariant: a saved position never makes the backfill skip a row, even in a process with other
 //! entities. It names each finished entity, and a key counts only for the entity that it was read
-//! from. Tested in `tests/it/subscriptions/backfill.rs`.
+//! from. Tested in `tests/subscriptions/backfill.rs`.
 
 use std::cmp::Reverse;
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 //! Invariant: no update changes the text of a [fixed column](AnyEntity::fixed_columns). The old and
 //! new values are always compared, because a trigger or a generated column can change a value that
 //! the statement does not assign. `engine/single_statement/key_change.rs` does the same in SQL.
-//! Tested in `tests/it/capture/parent_keys.rs` and `tests/triggers/parent_keys.rs`.
+//! Tested in `tests/capture/parent_keys.rs` and `tests/triggers/parent_keys.rs`.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 

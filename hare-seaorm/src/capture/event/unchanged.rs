@@ -7,7 +7,7 @@
 //! stored text, whatever the type of its field.
 //!
 //! Invariant: the single-statement strategy skips the same updates, in
-//! `engine/single_statement/unchanged.rs`. Tested in `tests/it/capture/unchanged.rs` and
+//! `engine/single_statement/unchanged.rs`. Tested in `tests/capture/unchanged.rs` and
 //! `tests/programs/strategies/`.
 
 use sea_orm::Value;

@@ -5,7 +5,7 @@
 //!
 //! Invariant: in a transaction, the foreign keys of a captured table are read under a lock that
 //! blocks new foreign keys until the transaction ends. Tested in
-//! `tests/it/capture/schema_changes.rs` and `schema_lookups.rs`.
+//! `tests/capture/schema_changes.rs` and `schema_lookups.rs`.
 //!
 //! In two cases, the lookup runs on a pool and therefore without that lock:
 //!

@@ -1,6 +1,6 @@
 //! Reports the foreign keys of MariaDB and MySQL whose cascades capture cannot follow.
 //!
-//! Tested in `tests/it/capture/blind_spots.rs`.
+//! Tested in `tests/capture/blind_spots.rs`.
 
 use std::iter::zip;
 

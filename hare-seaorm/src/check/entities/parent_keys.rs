@@ -1,6 +1,6 @@
 //! Checks the ordering keys that rows share with their parents.
 //!
-//! Tested in `tests/it/capture/parent_key_checks.rs`.
+//! Tested in `tests/capture/parent_key_checks.rs`.
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::same_name;

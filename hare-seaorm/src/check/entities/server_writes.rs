@@ -1,7 +1,7 @@
 //! Warns about the triggers, rules, constraints and views through which the database changes
 //! captured rows without an event.
 //!
-//! Tested in `tests/it/capture/blind_spots.rs`.
+//! Tested in `tests/capture/blind_spots.rs`.
 
 use itertools::Itertools;
 use sea_orm::{DbBackend, DbErr};

@@ -10,7 +10,7 @@
 //! forwards `Debug`, which reaches the sources of the error inside. It also forwards `{:#}`, with
 //! which an `anyhow::Error` prints its causes.
 //!
-//! Tested in `tests/it/subscriptions/handlers/wrapped_errors.rs`.
+//! Tested in `tests/subscriptions/handlers/wrapped_errors.rs`.
 
 use std::cell::Cell;
 use std::error::Error as StdError;

@@ -5,7 +5,7 @@
 //!
 //! Invariant: [`TopicFilter::includes`] selects exactly the same topics as the SQL built by
 //! [`crate::store::sql::topics`]. The topics that wake a relay are therefore those that it claims,
-//! counts and cleans up. Tested in `tests/it/relay/topics.rs`.
+//! counts and cleans up. Tested in `tests/relay/topics.rs`.
 
 pub(crate) mod rules;
 pub(crate) mod set;

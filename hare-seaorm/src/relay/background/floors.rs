@@ -12,7 +12,7 @@
 //! A restore, a switch back, an InnoDB insert that waits for a lock, or another relay that releases
 //! formerly parked events can still put events below a floor. All floors are therefore dropped if a
 //! recently published event changes, the subscriptions change, a query fails, or a probe finds a
-//! hidden event. Tested in `tests/it/subscriptions/old_snapshots.rs`.
+//! hidden event. Tested in `tests/subscriptions/old_snapshots.rs`.
 
 use std::convert::Infallible;
 use std::sync::Arc;

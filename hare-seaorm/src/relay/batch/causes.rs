@@ -1,7 +1,7 @@
 //! Gives the handler of each event its cause, and detects loops by the depth of events.
 //!
 //! Invariant: a cause comes from the stored event, so an allow-list cannot hide a loop. Tested in
-//! `tests/it/subscriptions/causes.rs`.
+//! `tests/subscriptions/causes.rs`.
 
 use std::collections::HashMap;
 use std::sync::Arc;

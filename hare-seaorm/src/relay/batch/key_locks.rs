@@ -4,7 +4,7 @@
 //! earlier event of a key can commit late. The relay then claims the key again.
 //!
 //! Invariant: a lane is sent only under the lock of its key. Tested in
-//! `tests/it/relay/lost_leases.rs`.
+//! `tests/relay/lost_leases.rs`.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

@@ -2,7 +2,7 @@
 //!
 //! Invariant: once a lease is known or presumed to be lost, its claim starts no further send. A
 //! send that is already in flight may finish. The leases are checked before each delivery round and
-//! before each individual send. Tested in `tests/it/relay/lease.rs`.
+//! before each individual send. Tested in `tests/relay/lease.rs`.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;

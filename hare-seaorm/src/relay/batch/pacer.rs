@@ -1,7 +1,7 @@
 //! Slows down a batch handler that fails for every event. No I/O.
 //!
 //! Once [`MAX_FAILURES`] new events have failed in a row, each in a call of its own, the handler
-//! gets one call per [`PAUSE`]. Tested in `tests/it/subscriptions/handlers/failing_batches.rs`.
+//! gets one call per [`PAUSE`]. Tested in `tests/subscriptions/handlers/failing_batches.rs`.
 
 use std::time::Duration;
 

@@ -4,7 +4,7 @@
 //! takes no rate limit token, and is no evidence that an unavailable receiver has recovered.
 //!
 //! Invariant: a skipped event is recorded only after the earlier events of its lane were delivered.
-//! Tested in `tests/it/subscriptions/skipped.rs`.
+//! Tested in `tests/subscriptions/skipped.rs`.
 
 use std::collections::HashSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -7,7 +7,7 @@
 //! | succeeds after another success | The size doubles |
 //!
 //! One failing event therefore costs about 3 × log2(n) calls. Tested in
-//! `tests/it/subscriptions/handlers/`.
+//! `tests/subscriptions/handlers/`.
 
 use std::collections::HashSet;
 

@@ -7,7 +7,7 @@
 //! Invariant: an event never becomes a dead letter because of another event in its batch. Claims
 //! count beyond [`ISOLATED_AT_CLAIM`] only while the event is isolated, and a process delivers one
 //! suspect at a time. During a suspect's last delivery, the relay's other pipelines send nothing
-//! either. Tested in `tests/it/relay/suspects.rs`.
+//! either. Tested in `tests/relay/suspects.rs`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

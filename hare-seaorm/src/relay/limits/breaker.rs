@@ -9,7 +9,7 @@
 //!
 //! Invariant: while a circuit is open, only its probe is sent, and only the probe closes it. A
 //! response to an earlier send therefore cannot cut a `Retry-After` delay short. Tested in
-//! `tests/it/relay/unavailable.rs` and `tests/it/relay/pipelines.rs`.
+//! `tests/relay/unavailable.rs` and `tests/relay/pipelines.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -8,7 +8,7 @@
 //! slots is free.
 //!
 //! Invariant: a pipeline waits for the memory of another only with an oversized event. Tested in
-//! `tests/it/relay/memory.rs` and `tests/it/subscriptions/fairness.rs`.
+//! `tests/relay/memory.rs` and `tests/subscriptions/fairness.rs`.
 
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};

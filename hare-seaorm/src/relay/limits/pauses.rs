@@ -3,7 +3,7 @@
 //! Invariant: one second after a topic is paused, no relay claims an event of it. Events that were
 //! claimed earlier are still delivered, and their leases show that. A relay that found no
 //! `hare_operation` table at its last check needs five seconds, once. Tested in
-//! `tests/it/relay/pauses.rs`.
+//! `tests/relay/pauses.rs`.
 //!
 //! A caller that also waits for those leases to end has exclusive use of the topic, as a replay
 //! does.

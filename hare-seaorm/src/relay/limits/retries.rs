@@ -4,7 +4,7 @@
 //! lookups, so the cost does not grow with the number of subscriptions.
 //!
 //! Invariant: a retry applies only to a backoff that began with an earlier send. A failed probe
-//! therefore uses the retry up. Tested in `tests/it/relay/probes.rs`.
+//! therefore uses the retry up. Tested in `tests/relay/probes.rs`.
 
 use std::sync::Arc;
 use std::time::Duration;

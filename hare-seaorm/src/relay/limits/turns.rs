@@ -5,7 +5,7 @@
 //! to look for events. A batch needs none, because the claims already limit the rate of batches.
 //!
 //! Each [`QueueClass`] has its own turns, so the subscriptions of customers do not delay those that
-//! the application declares. Tested in `tests/it/subscriptions/fairness.rs`.
+//! the application declares. Tested in `tests/subscriptions/fairness.rs`.
 
 use sea_orm::DbBackend;
 use tokio::sync::{Mutex, MutexGuard, Semaphore, SemaphorePermit};

@@ -1,7 +1,7 @@
 //! Takes a claimed batch through decoding, delivery and settling.
 //!
 //! Invariant: a panic in user code ends its batch, and not the relay. Tested in
-//! `tests/it/relay/panics.rs`.
+//! `tests/relay/panics.rs`.
 
 use std::collections::{BTreeSet, HashMap};
 use std::panic::{AssertUnwindSafe, catch_unwind};

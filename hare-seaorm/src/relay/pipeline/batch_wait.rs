@@ -5,7 +5,7 @@
 //! written or became due, by the database's clock. A restart or another relay does not extend it.
 //!
 //! Invariant: only events that a claim could take fill a batch or end the wait. Tested in
-//! `tests/it/subscriptions/handlers/batches.rs`.
+//! `tests/subscriptions/handlers/batches.rs`.
 
 use std::time::Duration;
 

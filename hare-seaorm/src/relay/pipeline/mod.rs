@@ -2,7 +2,7 @@
 //!
 //! Invariant: a slow receiver delays only its own events, the later events of their keys, and
 //! [oversized](super::limits::memory) events of subscriptions. A batch holds no turn, and each
-//! pipeline has a guaranteed share of the memory. Tested in `tests/it/relay/pipelines.rs`.
+//! pipeline has a guaranteed share of the memory. Tested in `tests/relay/pipelines.rs`.
 //!
 //! A pipeline runs one claim at a time, while its earlier batches are delivered and settled. A
 //! batch is sent in `rounds`, or as individual `calls` whose outcomes are settled as they arrive.

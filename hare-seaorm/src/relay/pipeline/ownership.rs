@@ -1,7 +1,7 @@
 //! Keeps a direct relay from delivering the events of an outbox that has subscriptions.
 //!
 //! Invariant: the check is never older than the claim, so it cannot miss a subscription that is
-//! older than a claimed event. Tested in `tests/it/subscriptions/direct_relays.rs`.
+//! older than a claimed event. Tested in `tests/subscriptions/direct_relays.rs`.
 
 use sea_orm::DbBackend;
 

@@ -8,7 +8,7 @@
 //!
 //! Invariant: a sent event counts as a lost lease if its record fails, matches no row or is not
 //! tried. Another relay may have overtaken the send. Both are tested in
-//! `tests/it/relay/lost_leases.rs`, and modelled in `tests/model/leases.pml`.
+//! `tests/relay/lost_leases.rs`, and modelled in `tests/model/leases.pml`.
 
 use std::collections::{BTreeSet, HashSet};
 use std::mem::take;

@@ -5,7 +5,7 @@
 //! the queue has events after all, and when the next one is due.
 //!
 //! Invariant: the end of a batch is always followed by a claim or by that query. Tested in
-//! `tests/it/relay/steady.rs`.
+//! `tests/relay/steady.rs`.
 
 use std::future::poll_fn;
 use std::ops::ControlFlow::{self, Break, Continue};

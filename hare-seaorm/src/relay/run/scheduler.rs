@@ -4,7 +4,7 @@
 //! first dispatches the new events.
 //!
 //! Invariant: a pipeline without events causes no query. A poll finds the queues that have work
-//! with one statement, and wakes only those. Tested in `tests/it/subscriptions/`.
+//! with one statement, and wakes only those. Tested in `tests/subscriptions/`.
 
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 //! others [stay parked](https://github.com/tokio-rs/tokio/issues/4730), and no lease is renewed. A
 //! task that is spawned from outside wakes one of them, which then takes over the polling.
 //!
-//! Tested in `tests/it/relay/blocked_threads.rs`.
+//! Tested in `tests/relay/blocked_threads.rs`.
 
 use std::sync::OnceLock;
 use std::sync::mpsc::{self, RecvTimeoutError};

@@ -5,7 +5,7 @@
 //!
 //! Invariant: every metric goes to both `metrics` 0.24 and 0.25, through `record!` and `describe!`.
 //! Each version has its own global recorder, and an exporter installs itself in only one of them.
-//! Tested in `tests/it/relay/telemetry.rs`.
+//! Tested in `tests/relay/telemetry.rs`.
 
 #[cfg(feature = "metrics")]
 use std::sync::Arc;

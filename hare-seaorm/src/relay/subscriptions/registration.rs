@@ -3,7 +3,7 @@
 //!
 //! Invariant: a running relay undoes no change by an operator. Each such change leaves a record, so
 //! a subscription or topic that is missing without a newer record has been lost. Tested in
-//! `tests/it/subscriptions/restores.rs`.
+//! `tests/subscriptions/restores.rs`.
 
 use std::collections::btree_map::Entry;
 use std::time::Duration;

@@ -3,7 +3,7 @@
 //! Invariant: a subscription that starts with the retained events misses none, and gets each key in
 //! order. An event that committed before the copy began is copied. Any other event committed after
 //! the subscription, so it is dispatched to it. No relay claims the subscription's events until the
-//! copy has ended. Tested in `tests/it/subscriptions/` and `tests/faults/`.
+//! copy has ended. Tested in `tests/subscriptions/` and `tests/faults/`.
 
 use std::panic::{AssertUnwindSafe, resume_unwind};
 

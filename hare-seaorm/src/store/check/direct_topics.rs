@@ -3,7 +3,7 @@
 //! Dispatching stops all direct relays, and discards the events that no subscription matches.
 //! Direct relays register nowhere, so the evidence is an event that one has published, failed or
 //! leased since the last dispatched event. The [horizon](crate::store::history::horizon) adds the
-//! topics whose events have been deleted. Tested in `tests/it/subscriptions/switching.rs`.
+//! topics whose events have been deleted. Tested in `tests/subscriptions/switching.rs`.
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Finds out which topics and ordering keys an outbox has, for checks and notices. Takes no locks.
 //!
 //! Invariant: a missing privilege is an error, but does not abort the caller's transaction. Tested
-//! in `tests/it/subscriptions/topic_mistakes.rs`.
+//! in `tests/subscriptions/topic_mistakes.rs`.
 
 use std::collections::BTreeMap;
 

@@ -6,7 +6,7 @@
 //!
 //! Invariant: while leases are valid, at most one claim of a key passes the check. Each claim is
 //! checked after its commit, so the later check sees the other claim. Tested in
-//! `tests/it/relay/late_commits.rs`, and modelled in `tests/model/late_commits.pml`.
+//! `tests/relay/late_commits.rs`, and modelled in `tests/model/late_commits.pml`.
 //!
 //! A replica that lacks the claim may also lack the other one. Each query therefore reports whether
 //! it sees the claim, and is otherwise repeated on the [primary](crate::store::run::primary).

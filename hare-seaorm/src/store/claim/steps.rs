@@ -124,7 +124,7 @@ async fn first_heads(db: &Conn<'_>, parts: &Parts<'_>) -> Result<Vec<Head>, DbEr
 /// The search in [`lock_heads`] probes the lane index for every blocked event that it passes. On
 /// MySQL, a probe costs ten times as much as reading the event, and is
 /// [repeated for each row](https://dev.mysql.com/doc/refman/8.4/en/explain-output.html#explain_select_type)
-/// even if the key is the same. Tested in `tests/it/relay/cost.rs`.
+/// even if the key is the same. Tested in `tests/relay/cost.rs`.
 fn searches_in_pages(parts: &Parts<'_>) -> bool {
     let scan = &parts.request.scan;
     parts.names.backend == DbBackend::MySql && scan.is_obstructed && scan.window.is_none()

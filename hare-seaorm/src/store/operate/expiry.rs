@@ -4,7 +4,7 @@
 //! subscription never ends on an old state. A batch is one transaction. It locks its events before
 //! it checks for a subscription that copies them, and such a copy locks an event before it decides
 //! to take it. If an event is locked, the later events of its key stay. Tested in
-//! `tests/it/subscriptions/expiry.rs`.
+//! `tests/subscriptions/expiry.rs`.
 
 use std::collections::HashSet;
 

@@ -22,7 +22,7 @@
 //! [`conventions::operation`](crate::store::sql::conventions::operation) defines that row, and the
 //! names of subscriptions.
 //!
-//! Tested in `tests/it/relay/restored_pauses.rs`.
+//! Tested in `tests/relay/restored_pauses.rs`.
 
 use std::time::Duration;
 

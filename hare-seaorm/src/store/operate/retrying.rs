@@ -9,7 +9,7 @@
 //! The dead letter keeps holding its ordering key, so no event becomes claimable. Nothing needs to
 //! be unparked, and no [floor](crate::store::sql::floor) needs to be lowered.
 //!
-//! Tested in `tests/it/relay/retrying.rs`.
+//! Tested in `tests/relay/retrying.rs`.
 
 use std::slice;
 

@@ -4,7 +4,7 @@
 //! works without the table.
 //!
 //! Invariant: an error can quote personal data, so an event's attempts are deleted with it, and any
-//! attempt after 30 days. Tested in `tests/it/relay/attempts.rs`.
+//! attempt after 30 days. Tested in `tests/relay/attempts.rs`.
 
 use std::time::Duration;
 

@@ -5,7 +5,7 @@
 //!
 //! The *oldest* pending event is the one that has been due for the [longest time](earliest_due). A
 //! scheduled or retried event can have a lower sequence, although it became due later. Tested in
-//! `tests/it/subscriptions/reminder_lag.rs`.
+//! `tests/subscriptions/reminder_lag.rs`.
 
 use std::collections::HashMap;
 use std::time::Duration;

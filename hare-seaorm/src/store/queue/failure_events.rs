@@ -2,7 +2,7 @@
 //!
 //! Invariant: a failure event commits if and only if its dead letter does, unless the outbox
 //! rejects it. Each update matches only a row that is not a dead letter yet, so repeating it adds
-//! no event. Tested in `tests/it/subscriptions/{failures,failure_columns}.rs` and `tests/faults/`.
+//! no event. Tested in `tests/subscriptions/{failures,failure_columns}.rs` and `tests/faults/`.
 
 use sea_orm::{ConnectionTrait, DbBackend, Statement};
 use uuid::Uuid;

@@ -1,7 +1,7 @@
 //! Finds the event that precedes a claimed event with the same topic and ordering key.
 //!
 //! Invariant: with the `previous` index, a lookup reads only a few index entries, however many
-//! events the key has. Tested in `tests/it/relay/cost.rs`.
+//! events the key has. Tested in `tests/relay/cost.rs`.
 
 use std::collections::HashMap;
 

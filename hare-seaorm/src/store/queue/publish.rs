@@ -3,7 +3,7 @@
 //! Invariant: a sequence alone never identifies a delivered event. After a failover or a restore
 //! the sequence may belong to a new event, which would be marked as published without having been
 //! sent. A row must also carry the lease token of the claim that took the event, or the id of the
-//! event. Tested in `tests/it/relay/failover.rs`.
+//! event. Tested in `tests/relay/failover.rs`.
 //!
 //! Every other write that uses a sequence from an earlier statement must match the token or the id
 //! too, or be harmless for any row that matches its condition, as parking is. For the same reason,
@@ -16,11 +16,11 @@
 //!
 //! Invariant: a delivery is never recorded before an earlier one of the same ordering key, or after
 //! the lease on either was lost. Another claim may have repeated an earlier event, and the last
-//! delivery of a key must be its latest event. Tested in `tests/it/relay/lost_leases.rs`.
+//! delivery of a key must be its latest event. Tested in `tests/relay/lost_leases.rs`.
 //!
 //! Invariant: the deliveries of a lane are recorded in one commit, or only that of its head is. A
 //! crash or a failover could otherwise undo an earlier record and keep a later one. Tested in
-//! `tests/it/relay/lanes.rs`.
+//! `tests/relay/lanes.rs`.
 //!
 //! On PostgreSQL, the statements do not wait for the WAL flush. A server crash can then undo the
 //! last of them, whose events are delivered again in order.

@@ -11,7 +11,7 @@
 //!
 //! Invariant: in any span of time, relays with the same limit together take at most the burst plus
 //! one token per interval. The `UPDATE` that takes tokens checks that they still exist, so no lock
-//! is held between statements. Tested in `tests/it/relay/rate_limits.rs`.
+//! is held between statements. Tested in `tests/relay/rate_limits.rs`.
 
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a relay waits for a statement no longer than its timeout. Once a stopping relay has
 //! finished its sends, it waits no longer than [`STOP_GRACE`]. Tested in
-//! `tests/it/relay/deadlines.rs`.
+//! `tests/relay/deadlines.rs`.
 //!
 //! The connection of a cancelled statement is closed instead of returned to the pool
 //! (`connection/recovery.rs`).

@@ -10,7 +10,7 @@
 //! so that a restored index is found.
 //!
 //! Invariant: a relay keeps delivering if an index of the outbox is renamed, hidden or dropped.
-//! Tested in `tests/it/relay/cost.rs` and `tests/it/subscriptions/old_snapshots.rs`.
+//! Tested in `tests/relay/cost.rs` and `tests/subscriptions/old_snapshots.rs`.
 
 use std::collections::BTreeMap;
 

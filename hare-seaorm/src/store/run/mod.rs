@@ -22,10 +22,10 @@
 //! statistics inflate the estimated cost. If a server has JIT, transactions turn it off locally,
 //! and a query gets a transaction unless it is [bounded](Store::bounded). Writes outside a
 //! transaction find their rows by key, or at the start of an index. Tested in
-//! `tests/it/subscriptions/jit.rs`.
+//! `tests/subscriptions/jit.rs`.
 //!
 //! Invariant: dropping a relay does not cancel a running statement. Only a [`Deadline`] cancels
-//! one, and the statement's connection is then closed. Tested in `tests/it/relay/cancel.rs`.
+//! one, and the statement's connection is then closed. Tested in `tests/relay/cancel.rs`.
 
 pub(super) mod caller;
 pub(crate) mod deadline;

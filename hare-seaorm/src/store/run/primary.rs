@@ -2,7 +2,7 @@
 //!
 //! After a switchover, a pool can have connections to both servers. The old one rejects writes, but
 //! answers queries from its last state. A copy of events would take such an empty page for its end.
-//! Tested in `tests/it/subscriptions/start.rs`, and with real servers in `tests/faults/`.
+//! Tested in `tests/subscriptions/start.rs`, and with real servers in `tests/faults/`.
 //!
 //! # Proxies that split reads from writes
 //!

@@ -5,7 +5,7 @@
 //! `hare_delivery` are deleted.
 //!
 //! Invariant: no leased row is deleted, and no lock is waited for. Tested in
-//! `tests/it/subscriptions/scheduling/debounce.rs`.
+//! `tests/subscriptions/scheduling/debounce.rs`.
 
 use std::borrow::Cow;
 

@@ -1,7 +1,7 @@
 //! The state of a schedule key, and how cancellations and replacements change it. No I/O.
 //!
 //! Invariant: the result is `Cancelled` only if no event of the key is pending. Tested against a
-//! model in `tests/it/subscriptions/life_cycle/`.
+//! model in `tests/subscriptions/life_cycle/`.
 
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;

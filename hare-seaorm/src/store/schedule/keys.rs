@@ -5,7 +5,7 @@
 //!
 //! Without statistics, PostgreSQL may answer an equality on the primary key from the index on
 //! `(outbox, sequence)`, and read every key. Writers therefore find keys only through `ON CONFLICT`
-//! or [`row_of`]. Tested in `tests/it/subscriptions/scheduling/cost.rs`.
+//! or [`row_of`]. Tested in `tests/subscriptions/scheduling/cost.rs`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -21,7 +21,7 @@
 //! | `pruning` | Removes the keys whose events a cleanup has deleted |
 //!
 //! `docs/internals/scheduling.md` explains the locks. Tested in
-//! `tests/it/subscriptions/scheduling/`.
+//! `tests/subscriptions/scheduling/`.
 
 mod cancel;
 mod delete;

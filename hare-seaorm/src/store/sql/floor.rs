@@ -7,7 +7,7 @@
 //!
 //! Invariant: a wrong floor delays events, but never reorders a key. Claims and dispatches check
 //! each key in the lane index, to which no floor applies. Tested in
-//! `tests/it/subscriptions/old_snapshots.rs`.
+//! `tests/subscriptions/old_snapshots.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,6 @@
 //! The indexes that the statements on an outbox table rely on, for `capture::check` to verify.
 //!
-//! The migration crate creates them. `tests/it/capture/check.rs` tests that the two agree.
+//! The migration crate creates them. `tests/capture/check.rs` tests that the two agree.
 
 use sea_orm::DbBackend;
 

@@ -282,7 +282,7 @@ pub(super) fn in_batch(backend: DbBackend, column: &str, sequences: &[i64]) -> F
 ///
 /// The condition is always true, and never generates its series. A custom plan knows the length of
 /// the series and is charged 12,500 for it, an eighth of the default `jit_above_cost`. The cached
-/// plan assumes 1,000 rows. Tested in `tests/it/subscriptions/plans.rs`.
+/// plan assumes 1,000 rows. Tested in `tests/subscriptions/plans.rs`.
 pub(super) fn and_with_cached_plan(backend: DbBackend) -> Fragment {
     if backend != DbBackend::Postgres {
         return Fragment::default();
@@ -339,7 +339,7 @@ pub(crate) fn unindexed(backend: DbBackend, condition: &Fragment) -> Fragment {
 ///
 /// A plan that is cached while the table is new would otherwise scan it until the next `ANALYZE`.
 /// The condition is always true and its subquery normally never runs, but the planner charges a
-/// scan for it on every row. Tested in `tests/it/subscriptions/cost.rs`.
+/// scan for it on every row. Tested in `tests/subscriptions/cost.rs`.
 pub(super) fn and_without_scan(backend: DbBackend, column: &str) -> Fragment {
     if backend != DbBackend::Postgres {
         return Fragment::default();

@@ -5,7 +5,7 @@
 //! as a regular expression, or with `GLOB` on SQLite.
 //!
 //! Invariant: the condition selects the same topics as [`RouteFilter::includes`]. Tested in
-//! `tests/it/relay/route_sql.rs`. There are two exceptions: SQLite's `GLOB` ends a topic at a NUL
+//! `tests/relay/route_sql.rs`. There are two exceptions: SQLite's `GLOB` ends a topic at a NUL
 //! character and reads U+FFFE and U+FFFF as U+FFFD, and a PostgreSQL database that is not in UTF-8
 //! applies `?` and sets to the characters of its own encoding. Such an event may be claimed by
 //! another receiver's pipeline. The router still sends it to the right delivery.

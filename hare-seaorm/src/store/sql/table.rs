@@ -267,7 +267,7 @@ impl TableNames {
             // For reading the rows of `{table}` in one state. `{no_primary}` still allows a table
             // scan, which the planner chooses if it underestimates the table, or counts index
             // entries that InnoDB has yet to purge. Tested in
-            // `tests/it/subscriptions/dashboard_cost.rs`.
+            // `tests/subscriptions/dashboard_cost.rs`.
             ("by_state", DbBackend::MySql) => self.force_pending_index(),
             // The same hint for `{delivery_table}`.
             ("delivery_by_state", DbBackend::MySql) => {
@@ -284,11 +284,11 @@ impl TableNames {
             // queue from the lane index and sort it. The joined `generate_series` returns one row,
             // so the result is unchanged. PostgreSQL estimates it at 1,000 rows (`ROWS` in
             // <https://www.postgresql.org/docs/current/sql-createfunction.html>), which makes the
-            // sort look expensive. Tested in `tests/it/relay/cost.rs`.
+            // sort look expensive. Tested in `tests/relay/cost.rs`.
             //
             // The lane index needs the same hint. With a few entries in many pages it looks
             // expensive, and PostgreSQL would sort a key's history from the index of previous
-            // events. Tested in `tests/it/subscriptions/plans.rs`.
+            // events. Tested in `tests/subscriptions/plans.rs`.
             ("in_queue_order" | "in_lane", DbBackend::Postgres) => {
                 Fragment::text(" CROSS JOIN generate_series(1, (SELECT 1)) AS once")
             }

@@ -13,7 +13,7 @@
 //! For that invariant, a direct relay also checks for subscriptions after each claim
 //! (`relay/pipeline/ownership.rs`), and a cleanup keeps the events that one still needs
 //! (`retention.rs`). It holds across a rename, a switch back and a restore, which
-//! `tests/it/subscriptions/life_cycle/` checks against a model. A new subscription also gets the
+//! `tests/subscriptions/life_cycle/` checks against a model. A new subscription also gets the
 //! dispatched events that are not due yet (`scheduled.rs`).
 //!
 //! Invariant: an event's rows never become visible before those of an earlier event of its key. A
@@ -26,7 +26,7 @@
 //! blocks the relay's thread. That is safe, because rows are added before their events are
 //! published, and adding a row again has no effect.
 //!
-//! Tested in `tests/it/subscriptions/` and `tests/faults/`.
+//! Tested in `tests/subscriptions/` and `tests/faults/`.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;

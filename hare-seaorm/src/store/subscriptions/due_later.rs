@@ -4,7 +4,7 @@
 //! Invariant: after a refresh, the list has every committed event that is due after its bound. An
 //! event that one refresh cannot see is dispatched after that refresh began, so the next finds it
 //! by its `published_at`, or among the undispatched events. The list may also have other sequences,
-//! so its user checks each event again. Tested in `tests/it/subscriptions/transactions.rs`.
+//! so its user checks each event again. Tested in `tests/subscriptions/transactions.rs`.
 
 use std::collections::{BTreeSet, HashMap};
 

@@ -6,7 +6,7 @@
 //! Invariant: an open transaction delays only other changes of the same subscription. Relays skip
 //! its row. It finds a row without a lock, and then locks that by its id, because InnoDB would also
 //! [lock the gap](https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html) next to a name.
-//! Tested in `tests/it/subscriptions/transactions.rs`.
+//! Tested in `tests/subscriptions/transactions.rs`.
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, Statement};

@@ -5,7 +5,7 @@
 //! events to dispatch.
 //!
 //! Invariant: an id is never assigned twice, even after a restore has reset the table's counter.
-//! Tested in `tests/it/subscriptions/restores.rs`.
+//! Tested in `tests/subscriptions/restores.rs`.
 
 use std::collections::HashMap;
 

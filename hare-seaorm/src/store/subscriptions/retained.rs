@@ -3,7 +3,7 @@
 //! Invariant: the saved position never passes a page whose rows were not stored, even if a failover
 //! loses commits. The position changes together with the rows, and only from its previous value.
 //! The start ends only at the position where the copy ended. Tested in
-//! `tests/it/subscriptions/start.rs`.
+//! `tests/subscriptions/start.rs`.
 //!
 //! Invariant: no erased event is copied, even if it is erased after its page was read. Tested in
 //! `tests/history/erasure_races.rs`.

@@ -2,13 +2,13 @@
 //!
 //! Invariant: an event stays in the outbox while it is pending or a dead letter in any
 //! subscription, and while a new subscription is still to copy events. A scheduled event also stays
-//! until it is due, for later subscriptions. Tested in `tests/it/subscriptions/`.
+//! until it is due, for later subscriptions. Tested in `tests/subscriptions/`.
 //!
 //! An event that is kept beyond its retention is marked as *expired*, by `releases_key`, together
 //! with the deletion of the other events of its key (`store/operate/expiry.rs`). Replays and new
 //! subscriptions treat it as deleted, because it would leave their consumer with an outdated state.
 //! New subscriptions still get an event that is not due yet. Tested in
-//! `tests/it/subscriptions/replays.rs`.
+//! `tests/subscriptions/replays.rs`.
 
 use sea_orm::{DbBackend, Statement};
 use uuid::Uuid;

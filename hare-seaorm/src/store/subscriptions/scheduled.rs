@@ -9,7 +9,7 @@
 //! page saves its position with a compare-and-set, and the end compares it too. Of two processes
 //! that run the same copy, one therefore fails, and continues from the other's position.
 //!
-//! Tested in `tests/it/subscriptions/earlier_reminders.rs`.
+//! Tested in `tests/subscriptions/earlier_reminders.rs`.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;

@@ -3,7 +3,7 @@
 //!
 //! Invariant: an undelivered event is at all times in its subscription's queue, or unpublished in
 //! the outbox. Direct relays resume only after the last step, so they find each key complete.
-//! Tested in `tests/it/subscriptions/switching_back.rs`.
+//! Tested in `tests/subscriptions/switching_back.rs`.
 
 use std::sync::Arc;
 use std::time::Duration;

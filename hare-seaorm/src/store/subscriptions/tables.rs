@@ -2,7 +2,7 @@
 //!
 //! The catalog of MariaDB and MySQL [omits] a table on which the role has no privilege, and the
 //! server denies access to such a name whether or not the table exists. A dispatched event is then
-//! the only evidence of subscriptions. Tested in `tests/it/subscriptions/privileges.rs`.
+//! the only evidence of subscriptions. Tested in `tests/subscriptions/privileges.rs`.
 //!
 //! [omits]: https://dev.mysql.com/doc/refman/8.4/en/information-schema-introduction.html
 

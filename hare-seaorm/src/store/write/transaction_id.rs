@@ -4,7 +4,7 @@
 //! library. On the other databases, the [`Conn`] carries an id that the library has generated.
 //!
 //! Invariant: two transactions never have the same id. Tested in
-//! `tests/it/capture/transaction_ids.rs`.
+//! `tests/capture/transaction_ids.rs`.
 //!
 //! If the library cannot identify a transaction, its events have no id. `event/headers.rs` discards
 //! an id that was copied from another event.

@@ -34,7 +34,7 @@
 //! that a row is collected only once per operation.
 //!
 //! Invariant: every captured row that a foreign key deletes or changes emits an event, and no other
-//! row that the walk reaches does. Tested in `tests/it/capture/cascade.rs`.
+//! row that the walk reaches does. Tested in `tests/capture/cascade.rs`.
 //!
 //! [`Cascades`]: crate::capture::schema::lookup::Cascades
 

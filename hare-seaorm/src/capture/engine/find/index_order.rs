@@ -3,7 +3,7 @@
 //! The *field order* of a key is that of the entity, which every `Key` and event uses. The *index
 //! order* can differ, because `sea-orm-cli` lists the fields in the order of the table's columns.
 //!
-//! Tested in `tests/it/capture/bulk/key_order.rs`.
+//! Tested in `tests/capture/bulk/key_order.rs`.
 
 use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Value};

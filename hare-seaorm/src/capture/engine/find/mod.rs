@@ -14,7 +14,7 @@
 //!
 //! Invariant: only rows that a SELECT with the caller's filter scans are locked. If more than a
 //! chunk of them match, only their keys stay in memory. Tested in
-//! `tests/it/capture/bulk/concurrency.rs` and `memory.rs`.
+//! `tests/capture/bulk/concurrency.rs` and `memory.rs`.
 //!
 //! The extra reads use the caller's condition or a key. An upsert does not lock its rows in advance
 //! (`capture/engine/multi_statement/upsert/`). The locks can still differ from those of an

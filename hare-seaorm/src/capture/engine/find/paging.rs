@@ -10,7 +10,7 @@
 //! scans the table, so callers switch with [`Pager::in_index_order`].
 //!
 //! Invariant: the rows after a cursor are exactly those that sort after it. Tested in
-//! `tests/it/capture/bulk/paging.rs`.
+//! `tests/capture/bulk/paging.rs`.
 
 use std::collections::{HashMap, HashSet};
 

@@ -5,7 +5,7 @@
 //!
 //! Invariant: only rows that no longer exist get a delete event. If the database deletes fewer rows
 //! than were locked, a trigger may have skipped some, so the locked rows are looked up again.
-//! Tested in `tests/it/capture/kept.rs`.
+//! Tested in `tests/capture/kept.rs`.
 
 use std::borrow::Cow;
 use std::collections::HashSet;

@@ -4,7 +4,7 @@
 //! step of an attempt that looks up foreign keys or indexes. Later steps read its result. A retry
 //! resolves again, because the rollback has released the locks.
 //!
-//! Tested in `tests/it/capture/schema_lookups.rs`, `tests/it/capture/schema_changes.rs` and
+//! Tested in `tests/capture/schema_lookups.rs`, `tests/capture/schema_changes.rs` and
 //! `tests/databases/isolation.rs`.
 
 use std::borrow::Cow;

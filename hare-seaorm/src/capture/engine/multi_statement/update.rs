@@ -6,7 +6,7 @@
 //! Invariant: exactly the rows that were written get an update event, including rows that were set
 //! to their current values, unless the entity sets `skip_unchanged`. A row that a trigger skipped
 //! gets none: PostgreSQL and SQLite return only the rows that they wrote, and a MySQL trigger
-//! cannot skip a row. Tested in `tests/it/capture/kept.rs`.
+//! cannot skip a row. Tested in `tests/capture/kept.rs`.
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher, RandomState};

@@ -5,7 +5,7 @@
 //! keys are not cached. SQLite has a [cache of its own](sqlite).
 //!
 //! Invariant: cached keys are never older than the last change to a foreign key. Upheld by
-//! [`current_version`]; tested in `tests/it/capture/cascade.rs` and `schema_changes.rs` beside it.
+//! [`current_version`]; tested in `tests/capture/cascade.rs` and `schema_changes.rs` beside it.
 
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};

@@ -8,7 +8,7 @@
 //! The next one sends those events as individual calls, while the pipeline claims further batches.
 //!
 //! Invariant: an event fails only if its call has no other event, or if the error names it. Tested
-//! in `tests/it/subscriptions/handlers/`.
+//! in `tests/subscriptions/handlers/`.
 
 use std::collections::{BTreeMap, HashSet};
 use std::iter::zip;

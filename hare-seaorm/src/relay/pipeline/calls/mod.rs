@@ -7,7 +7,7 @@
 //!
 //! Invariant: neither the outcome of a call nor the next event of its key waits for the calls of
 //! other keys, unless those occupy every slot or decide on a `busy` error. Tested in
-//! `tests/it/relay/handlers.rs`.
+//! `tests/relay/handlers.rs`.
 
 mod batch_handler;
 mod blocking;

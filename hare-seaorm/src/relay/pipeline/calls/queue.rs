@@ -4,7 +4,7 @@
 //! even if it blocks its thread beyond its timeout or after the relay was dropped.
 //!
 //! Invariant: a lane keeps its deliveries until it ends, so that they are recorded together. Tested
-//! in `tests/it/relay/lanes.rs`.
+//! in `tests/relay/lanes.rs`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -8,7 +8,7 @@
 //! erased events instead would miss those that earlier releases erased.
 //!
 //! Invariant: every erased event is recognised, and no event that this release wrote is mistaken
-//! for one. Tested in `tests/it/relay/replay.rs` and `tests/it/subscriptions/replays.rs`.
+//! for one. Tested in `tests/relay/replay.rs` and `tests/subscriptions/replays.rs`.
 
 use std::collections::BTreeMap;
 

@@ -1,0 +1,76 @@
+//! The `testing` module on an outbox with subscriptions.
+
+use std::panic::AssertUnwindSafe;
+
+use futures_util::FutureExt;
+use hare_seaorm::admin::OutboxAdmin;
+use hare_seaorm::testing::{self, TestClock};
+use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
+use hare_seaorm_tests::bench::{MINUTE, write};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+
+/// Returns the topics of the delivered events, the pending events and the dead letters.
+async fn topics(t: &TestDb, name: &str) -> [String; 3] {
+    let events = testing::subscription(&t.db, name).await;
+    [events.delivered, events.pending, events.dead_lettered].map(|list| list.topics().join(" "))
+}
+
+#[on_every_backend]
+async fn each_subscription_has_its_own_events_from_before_the_dispatch(t: TestDb) {
+    let mailer: MemoryDelivery = MemoryDelivery::new();
+    let clock = TestClock::new();
+    mailer.fail_next(2);
+    let relay = OutboxRelay::with_subscriptions(t.db.clone())
+        .without_wakeup()
+        .clock(clock.clone())
+        .subscribe(Subscription::new("search", MemoryDelivery::new()))
+        .subscribe(
+            Subscription::new("mail", mailer)
+                .topics(["mail.*"])
+                .max_delivery_attempts(2),
+        );
+    relay.register_subscriptions().await.unwrap();
+    write(&t, "mail.sent", None).await;
+    write(&t, "order.paid", None).await;
+    assert_eq!(topics(&t, "mail").await, ["", "mail.sent", ""]);
+    assert_eq!(topics(&t, "search").await, ["", "mail.sent order.paid", ""]);
+
+    relay.poll_once().await.unwrap();
+    assert_eq!(topics(&t, "search").await, ["mail.sent order.paid", "", ""]);
+    let mail = testing::subscription(&t.db, "mail").await;
+    let failed = mail.pending.assert_one("*", "body");
+    assert_eq!((failed.attempts, failed.published_at), (1, None));
+
+    clock.advance(MINUTE);
+    relay.poll_once().await.unwrap();
+    assert_eq!(topics(&t, "mail").await, ["", "", "mail.sent"]);
+    assert_eq!(
+        testing::written(&t.db).await.topics(),
+        ["mail.sent", "order.paid"]
+    );
+
+    OutboxAdmin::new(t.db.clone())
+        .create_subscription("late")
+        .await
+        .unwrap();
+    assert_eq!(topics(&t, "late").await, ["", "", ""]);
+}
+
+#[on_backends(sqlite)]
+async fn a_subscription_whose_events_are_unknown_panics(t: TestDb) {
+    let admin = OutboxAdmin::new(t.db.clone());
+    admin
+        .create_subscription("audit")
+        .start_at(Start::Retained)
+        .await
+        .unwrap();
+    for (name, expected) in [("adit", "does not exist"), ("audit", "call `poll_once`")] {
+        let read = AssertUnwindSafe(testing::subscription(&t.db, name));
+        let panic = read.catch_unwind().await.unwrap_err();
+        let message = panic.downcast::<String>().unwrap();
+        assert!(
+            message.contains(name) && message.contains(expected),
+            "{message}"
+        );
+    }
+}

@@ -1,0 +1,222 @@
+//! Misspelled topics, and topics that reach no subscription.
+
+use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription, capture};
+use hare_seaorm_tests::bench::{relay, write};
+use hare_seaorm_tests::cli::{objects, run};
+use hare_seaorm_tests::role::Role;
+use hare_seaorm_tests::subscriptions::{admin, flush, relay_of, taken};
+use hare_seaorm_tests::{TestDb, logs, on_backends};
+use sea_orm::{ConnectionTrait, TransactionTrait};
+use serde_json::json;
+use tracing::Level;
+
+use super::backfill::Notebook;
+
+const SUGGESTION: &str = "`notebook.note.created`; did you mean `notebook.note.inserted`?";
+
+async fn check(db: &impl ConnectionTrait) -> capture::Report {
+    capture::check_only(db, |label| label == "notebook.Note")
+        .await
+        .unwrap()
+}
+
+/// Returns how often a new relay and the startup check each make a suggestion.
+async fn suggestions(t: &TestDb) -> (usize, usize) {
+    let (relay, _) = relay_of(
+        t,
+        "mail",
+        &["notebook.note.created", "notebook.note.shared"],
+    );
+    flush(&relay).await;
+    flush(&relay).await;
+    let lines = logs::take_own("hare.topic_mismatch");
+    assert!(
+        lines.iter().all(|line| line.text.contains(SUGGESTION)),
+        "{lines:?}"
+    );
+    (
+        lines.len(),
+        check(&t.db)
+            .await
+            .warnings()
+            .concat()
+            .matches(SUGGESTION)
+            .count(),
+    )
+}
+
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn a_misspelled_topic_gets_a_suggestion_unless_events_have_it(t: Notebook) {
+    logs::listen();
+    assert_eq!(suggestions(&t).await, (1, 1));
+    write(&t, "notebook.note.created", None).await;
+    assert_eq!(suggestions(&t).await, (0, 0));
+}
+
+#[on_backends(sqlite)]
+async fn a_direct_relay_gets_the_suggestion_too(t: Notebook) {
+    logs::listen();
+    let relay = relay(&t.db, MemoryDelivery::new()).topics(["notebook.notes.*"]);
+    let running = relay.start().unwrap();
+    logs::named("hare.topic_mismatch", &"did you mean `notebook.note.*`?").await;
+    running.stop().await;
+}
+
+/// An entity with tenant topics. The test below needs only its registration.
+mod bill {
+    use hare_seaorm::capture::CapturedChange;
+    use hare_seaorm::{ChangeCapture, Error};
+    use sea_orm::entity::prelude::*;
+
+    #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "saas_bill")]
+    #[hare(capture(app = "saas", payload = "before_and_after", topic_with = topic))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub id: i32,
+        pub tenant: Option<String>,
+    }
+
+    #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+    pub enum Relation {}
+
+    fn topic(change: &CapturedChange<Entity>) -> Result<String, Error> {
+        change.tenant_topic(Column::Tenant)
+    }
+}
+
+#[on_backends(sqlite)]
+async fn a_topic_without_its_tenant_is_reported_once_events_have_one(t: TestDb) {
+    const FIX: &str = "use `saas.bill.*` for all tenants";
+    let warnings = async |relay: &OutboxRelay| {
+        flush(relay).await;
+        let lines = logs::take_own("hare.topic_mismatch");
+        assert!(
+            lines.iter().all(|line| line.text.contains(FIX)),
+            "{lines:?}"
+        );
+        lines.len()
+    };
+    let new_relay = || {
+        let tenant = Subscription::new("tenant-7", MemoryDelivery::new());
+        let (relay, _) = relay_of(&t, "search", &["saas.bill.updated"]);
+        relay.subscribe(tenant.topics(["saas.bill.7.inserted"]))
+    };
+    logs::listen();
+    let relay = new_relay();
+    assert_eq!(warnings(&relay).await, 0);
+    for expected in [1, 0] {
+        write(&t, "saas.bill.7.inserted", None).await;
+        assert_eq!(warnings(&relay).await, expected);
+    }
+    assert_eq!(warnings(&new_relay()).await, 1);
+    let report = admin(&t).check().await.unwrap();
+    assert!(report.warnings().concat().contains(FIX), "{report}");
+
+    // The entity's function evidently returns topics without a tenant too.
+    write(&t, "saas.bill.inserted", None).await;
+    assert_eq!(warnings(&new_relay()).await, 0);
+}
+
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn topics_without_a_subscription_are_information(t: TestDb) {
+    logs::listen();
+    let (relay, _) = relay_of(&t, "mail", &["mail.welcom", "mail.bill"]);
+    for topic in ["mail.welcome", "mail.bill", "mail.welcome"] {
+        write(&t, topic, None).await;
+        flush(&relay).await;
+    }
+    let lines = logs::take_own("hare.topic_unsubscribed");
+    let logged = Vec::from_iter(
+        lines
+            .iter()
+            .map(|line| (line.level, &*line.fields["topic"])),
+    );
+    assert_eq!(logged, [(Level::INFO, "mail.welcome")]);
+
+    let (code, output, _) = run(&t.url, &["status"]).await;
+    assert!(
+        code == 0 && output.contains("no subscription: mail.welcome (2)"),
+        "{output}"
+    );
+    let status = objects(&t.url, &["status"]).await;
+    assert_eq!(status[0]["unsubscribed_topics"], json!({"mail.welcome": 2}));
+    let report = admin(&t).check().await.unwrap();
+    assert!(
+        report
+            .warnings()
+            .concat()
+            .contains("did you mean `mail.welcome`?"),
+        "{report}"
+    );
+    report.into_result().unwrap();
+}
+
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn the_command_catches_up_on_a_corrected_topic(t: TestDb) {
+    let missed = write(&t, "order.inserted", Some("1")).await;
+    let outdated = write(&t, "order.inserted", Some("2")).await;
+    let later = write(&t, "order.updated", Some("2")).await;
+    flush(&relay_of(&t, "mail", &["order.created", "order.updated"]).0).await;
+    let (relay, mail) = relay_of(&t, "mail", &["order.inserted", "order.updated"]);
+    logs::listen();
+    flush(&relay).await;
+    assert_eq!(
+        logs::take_own("hare.topics_added_late")[0].fields["topics"],
+        "`order.inserted`"
+    );
+
+    let command = [
+        "subscriptions",
+        "catch-up",
+        "mail",
+        "--topic",
+        "order.inserted",
+    ];
+    let (code, output, errors) = run(&t.url, &command).await;
+    assert!(
+        code == 0 && output.contains("Queued 1 missed event"),
+        "{output}{errors}"
+    );
+    assert!(
+        errors.contains("1 outdated event") && errors.contains("--include-outdated"),
+        "{errors}"
+    );
+    flush(&relay).await;
+    assert_eq!(taken(&mail), [missed]);
+
+    let command = [
+        &command[..],
+        &["--include-outdated", "--since", "2020-01-31"],
+    ]
+    .concat();
+    let counts = json!({"name": "mail", "queued": 1, "outdated": 1, "repeated": 1, "erased": 0});
+    assert_eq!(objects(&t.url, &command).await, [counts]);
+    flush(&relay).await;
+    assert_eq!(taken(&mail), [outdated, later]);
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn the_check_needs_no_access_to_subscriptions(t: Notebook) {
+    admin(&t).create_subscription("mail").await.unwrap();
+    let role = Role::new(&t).await;
+    role.grant_only(&[
+        "INSERT ON hare_outbox",
+        "INSERT ON hare_history",
+        "INSERT ON hare_subscription",
+        "SELECT ON notebook_note",
+    ])
+    .await;
+    let transaction = role.db.begin().await.unwrap();
+    let report = check(&transaction).await;
+    assert!(
+        report
+            .notes()
+            .concat()
+            .contains("not checked for misspelled topics"),
+        "{report}"
+    );
+    transaction.execute_unprepared("SELECT 1").await.unwrap();
+    transaction.commit().await.unwrap();
+    role.drop().await;
+}
