@@ -36,9 +36,10 @@ use crate::outbox::OutboxEvent;
 /// - A field that the model does not have is ignored.
 /// - An `Option` field that the event lacks is `None`, and is listed in
 ///   [`missing_fields`](Self::missing_fields).
-/// - Any other missing field, an [erased](crate::history::erase_column) one, or a value that does
-///   not fit its field, is an error. To read such an event, set a
-///   [`default_value`](crate::Subscription::default_value) or
+/// - Any other missing field is an error, unless it has a
+///   [`default_value`](crate::Subscription::default_value).
+/// - A required field that was [erased](crate::history::erase_column) is an error, and so is a
+///   value that does not fit its field. To read such an event,
 ///   [`upcast`](crate::Subscription::upcast) it.
 #[doc(alias = "typed change", alias = "typed event")]
 pub struct EntityChange<E: CapturedEntity> {

@@ -16,8 +16,8 @@ use crate::times::{parse_age, parse_since, parse_until};
 const EXIT_STATUS: &str = "\
 Exit status:
   0  Success
-  1  A check failed, an event or pause was not found, an event was in flight,
-     or you declined a prompt
+  1  A check failed, an event or pause was not found, an event was in flight
+     or could not be cancelled or resent, or you declined a prompt
   2  Invalid arguments or any other error";
 
 const REPLAY_EXAMPLES: &str = "\

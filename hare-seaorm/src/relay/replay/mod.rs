@@ -212,7 +212,8 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
     ///
     /// With this option, the replay can also fail with:
     ///
-    /// - [`Error::Config`] if the table `hare_operation` is missing.
+    /// - [`Error::Config`] if the table `hare_operation` is missing, or if the outbox has
+    ///   subscriptions and the replay is not for one of them.
     /// - [`Error::Retryable`] if the database was unreachable for so long (a minute) that the hold
     ///   may have expired. Relays may then have delivered new events during the replay.
     pub fn hold_new_events(mut self) -> Self {

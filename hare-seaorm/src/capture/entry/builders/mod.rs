@@ -39,7 +39,7 @@
 //! | Redirected upsert, with `before_and_after` | A table that Citus manages |
 //! | Write redirected to a table that is captured, or cascades to captured rows | All databases |
 //! | Primary key set by an expression | MySQL, MariaDB |
-//! | Primary key set by an expression, with `before_and_after` | SQLite |
+//! | Primary key set by an expression, with `before_and_after` | SQLite, PostgreSQL (see below) |
 //! | Primary key set by an expression, if foreign keys cascade the change | All databases |
 //! | Write whose own effects change what its filter or `LIMIT` selects | MySQL, MariaDB |
 //! | Update or delete with an alias, `ORDER BY` or `LIMIT` | A table that Citus distributes |
@@ -61,9 +61,9 @@
 //!   and UUIDs, but not in a collation that ignores case or trailing spaces, or for PostgreSQL's
 //!   `numeric`.
 //!
-//! PostgreSQL supports an update with a join under `before_and_after`, except with the
-//! multi-statement [strategy](crate::capture::Strategy). It may also reject one that assigns
-//! nothing but `DEFAULT`.
+//! With `before_and_after`, PostgreSQL rejects a join or a computed primary key only with the
+//! multi-statement [strategy](crate::capture::Strategy). It may also reject an update with a join
+//! that assigns nothing but `DEFAULT`.
 //!
 //! A [`Connection`](crate::Connection) or [`Transaction`](crate::Transaction) also rejects a
 //! sea-query statement that:
