@@ -262,7 +262,10 @@ async fn the_error_of_a_replay_omits_the_secrets_of_a_url(t: TestDb) {
     let receiver = MemoryDelivery::new();
     receiver.fail_when(|_: &Model| {
         let cause = std::io::Error::other("no answer from http://127.0.0.1/charge?token=s3cret");
-        Some(DeliveryError::failed(cause).permanent())
+        let error = DeliveryError::failed(cause)
+            .answer("no route for /charge?token=s3cret")
+            .report(serde_json::json!({ "body": "s3cret" }));
+        Some(error.permanent())
     });
     let error = replay_relay(&t, &receiver).replay().await.unwrap_err();
     let text = format!("{error:?}");

@@ -73,14 +73,13 @@ impl fmt::Display for DeliveryError {
 impl fmt::Debug for DeliveryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         wrapped::report_formatted(self);
+        // `answer` and `report` are omitted, because they can quote the payload or a secret.
         f.debug_struct("DeliveryError")
             .field("source", &self.source)
             .field("kind", &self.kind)
             .field("is_permanent", &self.is_permanent)
             .field("is_untried", &self.is_untried)
             .field("retry_after", &self.retry_after)
-            .field("answer", &self.answer)
-            .field("report", &self.report)
             .finish_non_exhaustive()
     }
 }

@@ -259,7 +259,7 @@ impl TableNames {
             // For rows selected by sequence. On a small table MySQL would otherwise scan all rows,
             // and wait for any that is locked.
             ("by_primary", DbBackend::MySql) => Fragment::text(" FORCE INDEX (PRIMARY)"),
-            // For a lookup of one key's events. Tested in `tests/it/{relay,subscriptions}/cost.rs`.
+            // For a lookup of one key's events. Tested in `tests/{relay,subscriptions}/cost.rs`.
             ("in_lane", DbBackend::MySql) => self.force_lane_index(),
             ("in_queue_order", DbBackend::MySql) if self.floor.is_some() => {
                 self.force_pending_index()
