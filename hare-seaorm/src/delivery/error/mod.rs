@@ -73,13 +73,14 @@ impl fmt::Display for DeliveryError {
 impl fmt::Debug for DeliveryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         wrapped::report_formatted(self);
-        // `answer` and `report` are omitted, because they can quote the payload or a secret.
         f.debug_struct("DeliveryError")
             .field("source", &self.source)
             .field("kind", &self.kind)
             .field("is_permanent", &self.is_permanent)
             .field("is_untried", &self.is_untried)
             .field("retry_after", &self.retry_after)
+            .field("answer", &self.answer)
+            .field("report", &self.report)
             .finish_non_exhaustive()
     }
 }
@@ -501,8 +502,10 @@ impl DeliveryError {
         }
     }
 
-    /// Replaces the source with its [`text`](Self::text), if that omits a secret.
-    pub(crate) fn without_url_secrets(mut self) -> Self {
+    /// Removes the receiver's response, which can quote the payload. Replaces the source with its
+    /// [`text`](Self::text), if that omits a secret.
+    pub(crate) fn redacted(mut self) -> Self {
+        (self.answer, self.report) = (None, None);
         let text = wrapped::with_causes(&*self.source);
         if urls::without_secrets(&text) != text {
             self.source = self.text().into();

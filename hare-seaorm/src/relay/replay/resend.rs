@@ -274,8 +274,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
                 backoff
             } else {
                 self.remaining.retain(|event| event.sequence() < sequence);
-                let error = error.without_url_secrets();
-                self.error = Some(Error::undelivered(sequence, event_id, error));
+                self.error = Some(Error::undelivered(sequence, event_id, error.redacted()));
                 break;
             };
             if longest
