@@ -17,7 +17,7 @@ fn interval_after(events: usize) -> Duration {
     Duration::from_millis(match events {
         0..15 => 0,
         15..50 => 18,
-        50..200 => 24,
+        50..200 => 20,
         _ => 40,
     })
 }
@@ -76,7 +76,7 @@ mod tests {
     fn only_a_high_rate_is_paced() {
         let pace = Pace::default();
         let mut now = Instant::now();
-        for (per_second, interval_ms) in [(100, 0), (200, 18), (1_000, 24), (3_000, 40), (100, 0)] {
+        for (per_second, interval_ms) in [(100, 0), (200, 18), (1_000, 20), (3_000, 40), (100, 0)] {
             now = trickle(&pace, now, Duration::from_secs(1) / per_second);
             let interval = pace.next_round_at(now) - now;
             assert_eq!(interval.as_millis(), interval_ms, "{per_second} per second");
