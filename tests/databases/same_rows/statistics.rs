@@ -84,24 +84,26 @@ async fn measure(case: Case<'_>, write: Write, count: usize) -> (u64, String) {
 }
 
 /// Fills `tables` with `rows` rows each, whose `parent_id` is their id, while the planner expects
-/// one. The last row survives the vacuum, so that the table keeps its pages.
+/// one.
+///
+/// A vacuum of a nearly empty table leaves such statistics. They are set directly, because any
+/// concurrent snapshot would change the result of a vacuum.
 async fn fill_with_stale_statistics(case: Case<'_>, tables: &[&str], rows: usize) {
-    let insert = |table: &str, last: usize| {
-        format!("INSERT INTO {table} (id, parent_id) SELECT g, g FROM generate_series(1, {last}) g")
-    };
-    // The replica role skips foreign key checks, which would take most of the test's time.
-    let unchecked = "SET LOCAL session_replication_role = replica";
     case.execute("TRUNCATE $table CASCADE").await;
     for table in tables {
+        // The replica role skips foreign key checks, which would take most of the test's time.
         case.execute(&format!(
-            "{unchecked}; ALTER TABLE {table} SET (autovacuum_enabled = off); {}; \
-             DELETE FROM {table} WHERE id < {rows}",
-            insert(table, rows)
+            "SET LOCAL session_replication_role = replica; \
+             ALTER TABLE {table} SET (autovacuum_enabled = off); \
+             INSERT INTO {table} (id, parent_id) VALUES ({rows}, {rows}); \
+             ANALYZE {table}; \
+             INSERT INTO {table} (id, parent_id) \
+             SELECT g, g FROM generate_series(1, {rows} - 1) g; \
+             UPDATE pg_class SET reltuples = 1, \
+             relpages = pg_relation_size(oid) / current_setting('block_size')::int \
+             WHERE oid = '{table}'::regclass"
         ))
         .await;
-        case.execute(&format!("VACUUM ANALYZE {table}")).await;
-        case.execute(&format!("{unchecked}; {}", insert(table, rows - 1)))
-            .await;
     }
 }
 
