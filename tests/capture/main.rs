@@ -57,6 +57,7 @@ mod extension;
 mod generic;
 mod hooks;
 mod kept;
+mod key_round_trips;
 mod keys;
 mod nested;
 mod one_statement;

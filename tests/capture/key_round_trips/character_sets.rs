@@ -1,0 +1,147 @@
+//! Text keys in another character set than the connection's.
+
+use hare_seaorm::capture::backfill;
+use hare_seaorm::{Connection, Error};
+use hare_seaorm_tests::{TestDb, on_backends};
+use sea_orm::sea_query::{Expr, OnConflict, Query};
+use sea_orm::{ColumnTrait, ConnectionTrait, QueryFilter, Set};
+
+use super::{changes, claim, each, entity, labels};
+
+entity!(chore, "chore", "before_and_after", (tenant: i32, code: String));
+entity!(glyph, "glyph", "before_and_after", (code: String));
+entity!(stroke, "stroke", "before_and_after", (id: i32), code: String);
+
+#[on_backends(mariadb, mysql)]
+async fn a_claim_writes_every_row_whose_composite_key_has_utf16_text(t: TestDb) {
+    t.execute(
+        "CREATE TABLE chore (tenant int, code char(5) CHARACTER SET utf16, \
+         label int NOT NULL UNIQUE, n int NOT NULL, PRIMARY KEY (tenant, code)); \
+         INSERT INTO chore VALUES (1, 'a', 1, 1), (1, 'bb', 2, 1), (2, 'ccc', 3, 1), (2, 'd', 4, 0)",
+    )
+    .await;
+    let update = chore::Entity::update_many()
+        .col_expr(chore::Column::N, Expr::val(2))
+        .filter(claim(&t, "chore", "n = 1"));
+    assert_eq!(update.exec(&t.db).await.unwrap().rows_affected, 3);
+    assert_eq!(labels(&t, "chore WHERE n = 2").await, [1, 2, 3]);
+    assert_eq!(changes(&t).await, each("update chore", 1..=3));
+
+    let delete = chore::Entity::delete_many().filter(claim(&t, "chore", "n = 2"));
+    assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 3);
+    assert_eq!(labels(&t, "chore").await, [4]);
+    assert_eq!(changes(&t).await, each("delete chore", 1..=3));
+}
+
+/// Creates two rows in `parent`, with one stroke each. Both keys decode to `≒`, which the server
+/// encodes as the key of row 2.
+async fn create_twins(t: &TestDb, parent: &str) {
+    let code = "code varchar(5) CHARACTER SET cp932 NOT NULL";
+    t.execute(&format!(
+        "CREATE TABLE {parent} ({code} PRIMARY KEY, label int NOT NULL UNIQUE, n int NOT NULL); \
+         CREATE TABLE stroke (id int PRIMARY KEY, label int NOT NULL, n int NOT NULL, {code}, \
+         FOREIGN KEY (code) REFERENCES {parent} (code) ON DELETE CASCADE); \
+         INSERT INTO {parent} VALUES (x'8790', 1, 1), (x'81E0', 2, 2); \
+         INSERT INTO stroke SELECT label, label, n, code FROM {parent}"
+    ))
+    .await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_claim_deletes_its_own_row_of_two_whose_keys_decode_alike(t: TestDb) {
+    create_twins(&t, "glyph").await;
+    t.execute("DROP TABLE stroke").await;
+    let delete = glyph::Entity::delete_many().filter(claim(&t, "glyph", "n = 1"));
+    assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 1);
+    assert_eq!(labels(&t, "glyph").await, [2]);
+    assert_eq!(changes(&t).await, ["delete glyph 1"]);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_claim_updates_its_own_row_of_two_whose_keys_decode_alike(t: TestDb) {
+    create_twins(&t, "glyph").await;
+    let update = glyph::Entity::update_many()
+        .col_expr(glyph::Column::N, Expr::val(9))
+        .filter(claim(&t, "glyph", "n = 1"));
+    assert_eq!(update.exec(&t.db).await.unwrap().rows_affected, 1);
+    assert_eq!(labels(&t, "glyph WHERE n = 9").await, [1]);
+    assert_eq!(changes(&t).await, ["update glyph 1"]);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_cascade_emits_the_child_of_its_own_parent_of_two_whose_keys_decode_alike(t: TestDb) {
+    create_twins(&t, "glyph").await;
+    let delete = glyph::Entity::delete_many().filter(glyph::Column::Label.eq(1));
+    assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 1);
+    assert_eq!(labels(&t, "glyph").await, [2]);
+    assert_eq!(labels(&t, "stroke").await, [2]);
+    assert_eq!(changes(&t).await, ["delete glyph 1", "delete stroke 1"]);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_cascade_emits_the_child_of_its_own_uncaptured_parent(t: TestDb) {
+    create_twins(&t, "symbol").await;
+    let delete = Query::delete()
+        .from_table("symbol")
+        .and_where(Expr::cust("label = 1"))
+        .take();
+    let deleted = Connection::new(t.db.clone()).execute(&delete).await;
+    assert_eq!(deleted.unwrap().rows_affected(), 1);
+    assert_eq!(labels(&t, "symbol").await, [2]);
+    assert_eq!(labels(&t, "stroke").await, [2]);
+    assert_eq!(changes(&t).await, ["delete stroke 1"]);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn an_upsert_emits_the_row_that_it_conflicts_with_of_two_whose_keys_decode_alike(t: TestDb) {
+    create_twins(&t, "glyph").await;
+    let row = glyph::ActiveModel {
+        code: Set("new".to_owned()),
+        label: Set(1),
+        n: Set(9),
+    };
+    let on_conflict = OnConflict::column(glyph::Column::Label)
+        .update_column(glyph::Column::N)
+        .to_owned();
+    let upsert = glyph::Entity::insert(row).on_conflict(on_conflict);
+    upsert.exec_without_returning(&t.db).await.unwrap();
+    assert_eq!(labels(&t, "glyph WHERE n = 9").await, [1]);
+    let event = t.event().await;
+    let image = |n: i32| serde_json::json!({"code": "≒", "label": 1, "n": n});
+    assert_eq!(
+        (&event.payload["before"], &event.payload["after"]),
+        (&image(1), &image(9))
+    );
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_backfill_emits_each_of_two_rows_whose_keys_decode_alike_once(t: TestDb) {
+    create_twins(&t, "glyph").await;
+    // One key lies between the two, and one after them.
+    t.execute("INSERT INTO glyph VALUES (x'82A0', 3, 0), (x'889F', 4, 0)")
+        .await;
+    let emitted = backfill::<glyph::Entity>(&t.db)
+        .batch_size(1)
+        .on_progress(|so_far| assert!(so_far.rows() <= 4, "the backfill repeats rows"));
+    assert_eq!(emitted.await.unwrap(), 4);
+    assert_eq!(changes(&t).await, each("snapshot glyph", 1..=4));
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_write_of_two_rows_whose_keys_decode_alike_is_exact_or_refused(t: TestDb) {
+    create_twins(&t, "glyph").await;
+    let delete = glyph::Entity::delete_many().filter(claim(&t, "glyph", "n > 0"));
+    match delete.exec(&t.db).await {
+        Ok(deleted) => {
+            assert_eq!((deleted.rows_affected, t.count("glyph").await), (2, 0));
+            let expected = [each("delete glyph", 1..=2), each("delete stroke", 1..=2)];
+            assert_eq!(changes(&t).await, expected.concat());
+        }
+        Err(error) => {
+            let is_refusal = matches!(Error::find(&error), Some(Error::Unsupported { .. }));
+            assert!(is_refusal, "{error}");
+            assert_eq!(labels(&t, "glyph").await, [1, 2]);
+            assert_eq!(changes(&t).await, [""; 0]);
+        }
+    }
+}
