@@ -17,7 +17,8 @@ async fn a_claim_writes_every_row_whose_composite_key_has_utf16_text(t: TestDb) 
     t.execute(
         "CREATE TABLE chore (tenant int, code char(5) CHARACTER SET utf16, \
          label int NOT NULL UNIQUE, n int NOT NULL, PRIMARY KEY (tenant, code)); \
-         INSERT INTO chore VALUES (1, 'a', 1, 1), (1, 'bb', 2, 1), (2, 'ccc', 3, 1), (2, 'd', 4, 0)",
+         INSERT INTO chore VALUES \
+         (1, 'a', 1, 1), (1, 'bb', 2, 1), (2, 'ccc', 3, 1), (2, 'd', 4, 0)",
     )
     .await;
     let update = chore::Entity::update_many()

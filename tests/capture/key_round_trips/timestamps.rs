@@ -65,10 +65,7 @@ async fn a_cascade_through_timestamp_keys_emits_a_delete_for_each_child(t: TestD
     create_rows(&t).await;
     let deleted = reading::Entity::delete_many().exec(&t.db).await.unwrap();
     assert_eq!((deleted.rows_affected, t.count("footnote").await), (3, 0));
-    let expected = [
-        each("delete reading", 1..=3),
-        each("delete footnote", 1..=3),
-    ];
+    let expected = ["delete footnote", "delete reading"].map(|change| each(change, 1..=3));
     assert_eq!(changes(&t).await, expected.concat());
 }
 
