@@ -21,7 +21,7 @@ entity!(cart_item, "cart_item", [], {
 });
 
 /// Creates the carts 1 to 20, with one item each.
-async fn create_carts(t: &TestDb) {
+pub(crate) async fn create_carts(t: &TestDb) {
     t.execute(&format!(
         "CREATE TABLE cart (id int PRIMARY KEY); \
          CREATE TABLE cart_item (id int PRIMARY KEY, cart_id int, \
@@ -32,13 +32,13 @@ async fn create_carts(t: &TestDb) {
     .await;
 }
 
-async fn number(db: &impl ConnectionTrait, sql: &str) -> i64 {
+pub(crate) async fn number(db: &impl ConnectionTrait, sql: &str) -> i64 {
     let row = db.query_one_raw(Statement::from_string(DbBackend::MySql, sql));
     row.await.unwrap().unwrap().try_get_by_index(0).unwrap()
 }
 
 /// Begins a transaction that runs `setup`, and then deletes a cart.
-async fn delete_cart(db: &Connection, setup: &str, id: i32) -> Transaction {
+pub(crate) async fn delete_cart(db: &Connection, setup: &str, id: i32) -> Transaction {
     let txn = db.begin().await.unwrap();
     if !setup.is_empty() {
         txn.execute_unprepared(setup).await.unwrap();

@@ -36,6 +36,7 @@ mod same_results;
 mod same_rows;
 mod select_as;
 mod server_settings;
+mod side_connections;
 mod tables;
 #[cfg(unix)]
 mod temporary_files;

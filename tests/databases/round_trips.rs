@@ -1,6 +1,7 @@
 //! The number of round trips of each single-row write in a `Transaction`.
 
 use hare_seaorm::Connection;
+use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, on_backends};
 use sea_orm::TransactionTrait;
 use sea_orm::sea_query::OnConflict;
@@ -41,6 +42,16 @@ async fn a_write_of_one_row_has_a_fixed_number_of_round_trips(t: TestDb) {
         if t.backend != Backend::MariaDb {
             new.delete(&txn).await.unwrap();
             count("delete");
+        }
+        if t.backend == Backend::MySql {
+            // sqlx pings the side connection in the background, so that may end after the delete.
+            let (_, count) = counts.last_mut().unwrap();
+            eventually(async || {
+                *count += gate.take_round_trips();
+                *count > 5
+            })
+            .await;
+            *count -= 1;
         }
         txn.commit().await.unwrap();
     }

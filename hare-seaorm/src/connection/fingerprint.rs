@@ -1,9 +1,13 @@
-//! Identifies the catalog that a session on MySQL sees.
+//! Identifies the catalog that a session on MySQL sees, and makes another session see it.
 
+#[cfg(feature = "sqlx-mysql")]
+use sea_orm::sqlx::{self, AssertSqlSafe, Connection, Executor, MySqlConnection, Row};
 #[cfg(feature = "sqlx-mysql")]
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
 use super::conn::Conn;
+#[cfg(feature = "sqlx-mysql")]
+use super::identifier::backticked;
 use super::session::Fact;
 
 /// An integer expression that hashes everything that MySQL's catalog queries depend on: the server,
@@ -36,4 +40,43 @@ impl Conn<'_> {
         self.record_fingerprint(fingerprint);
         Ok(fingerprint)
     }
+
+    /// Returns the statements that give another session the fingerprint of this one.
+    #[cfg(feature = "sqlx-mysql")]
+    pub(super) async fn session_settings(self) -> Result<String, DbErr> {
+        let sql = "SELECT CAST(DATABASE() AS CHAR), CAST(CURRENT_ROLE() AS CHAR), \
+                   CAST(@@foreign_key_checks AS SIGNED)";
+        let query = Statement::from_string(DbBackend::MySql, sql);
+        let missing = || DbErr::RecordNotFound("the settings of the session".to_owned());
+        let row = self.query_one_raw(query).await?.ok_or_else(missing)?;
+        let (database, roles, checks): (Option<String>, String, i64) =
+            row.try_get_many_by_index()?;
+        // The server has quoted the roles.
+        let mut settings = format!("SET foreign_key_checks = {checks}; SET ROLE {roles}");
+        if let Some(database) = database {
+            settings.push_str(&format!("; USE {}", backticked(&database)));
+        }
+        Ok(settings)
+    }
+}
+
+/// Applies the [`settings`](Conn::session_settings) to `side`, unless it has their `fingerprint`.
+#[cfg(feature = "sqlx-mysql")]
+pub(super) async fn adopt_fingerprint(
+    side: &mut MySqlConnection,
+    fingerprint: i64,
+    settings: &str,
+) -> sqlx::Result<()> {
+    // Without autocommit, the connection would keep its own first snapshot.
+    for statements in ["SET autocommit = 1", settings] {
+        let sql = format!("{statements}; SELECT {SESSION_FINGERPRINT}");
+        let rows = side.fetch_all(AssertSqlSafe(sql)).await?;
+        if rows.last().map(|row| row.try_get(0)).transpose()? == Some(fingerprint) {
+            return Ok(());
+        }
+        // A prepared statement keeps the database that was current when it was prepared.
+        side.clear_cached_statements().await?;
+    }
+    let reason = "the side connection has reached another server or account";
+    Err(sqlx::Error::Protocol(reason.to_owned()))
 }

@@ -140,7 +140,7 @@ pub(crate) fn spare_pool(db: &DatabaseConnection) -> Option<DatabaseConnection> 
 /// Returns a lazily connecting pool of one connection with the options of `pool`, or `None` if
 /// `pool` is closed.
 #[cfg(any(feature = "sqlx-mysql", feature = "sqlx-postgres"))]
-pub(super) fn spare_sqlx_pool<DB: sqlx::Database>(pool: &sqlx::Pool<DB>) -> Option<sqlx::Pool<DB>> {
+fn spare_sqlx_pool<DB: sqlx::Database>(pool: &sqlx::Pool<DB>) -> Option<sqlx::Pool<DB>> {
     // Clone the pool's options to keep its `after_connect` hook. SeaORM sets the `search_path` in
     // that hook, so the new pool resolves table names as `pool` does.
     let options = pool.options().clone().min_connections(0).max_connections(1);

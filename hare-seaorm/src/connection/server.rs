@@ -10,7 +10,7 @@ use sea_orm::DatabaseConnection;
 use sea_orm::sqlx::PgPool;
 
 #[cfg(feature = "sqlx-postgres")]
-use super::per_pool::PerPool;
+use super::per_pool::PerConnectOptions;
 #[cfg(feature = "sqlx-postgres")]
 use crate::logs::Chain;
 
@@ -25,14 +25,14 @@ pub(crate) const PRIMARY_HINT: &str = "/*NO LOAD BALANCE*/ ";
 /// Stands for a version that is not known. It is lower than every real version.
 pub(super) const UNKNOWN_VERSION: u32 = 0;
 
-/// Caches one value per pool.
+/// Caches one value per pool, until new connect options may lead to another server.
 #[cfg(feature = "sqlx-postgres")]
-struct PerPoolCache<T>(PerPool<OnceLock<T>>);
+struct PerPoolCache<T>(PerConnectOptions<OnceLock<T>>);
 
 #[cfg(feature = "sqlx-postgres")]
 impl<T: Copy> PerPoolCache<T> {
     const fn new() -> Self {
-        Self(PerPool::new())
+        Self(PerConnectOptions::new())
     }
 
     /// Returns the value cached for `pool`, or awaits `load` and caches its value.

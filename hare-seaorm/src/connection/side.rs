@@ -4,82 +4,84 @@
 //! its transaction. The application's later reads would miss what others commit while it waits for
 //! a lock, and the lock would protect nothing.
 //!
-//! Side connections are outside the pool, because transactions that fill the pool would wait for
-//! each other. They are kept for the next query, and closed with the pool.
+//! Side connections have a second sqlx pool, because transactions that fill the application's pool
+//! would wait for each other. It inherits that pool's options, and closes with it.
 //!
 //! Invariant: a side connection sees the same catalog as the transaction, because both have the
-//! same [fingerprint](SESSION_FINGERPRINT). If there is no such connection, the transaction
-//! runs the query itself. Tested in `tests/databases/catalog_lookups.rs`.
+//! same [fingerprint](super::fingerprint). If there is no such connection, the transaction runs
+//! the query itself. Tested in `tests/databases/catalog_lookups.rs` and `side_connections.rs`.
 //!
 //! [catalog]: https://dev.mysql.com/doc/refman/8.4/en/data-dictionary-transactional-storage.html
 
-use std::sync::Arc;
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use sea_orm::sqlx::{self, AssertSqlSafe, Connection, Executor, MySqlConnection, MySqlPool, Row};
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, RuntimeErr, Statement, Value};
-use tokio::sync::Semaphore;
-use tokio::time::Instant;
+use sea_orm::sqlx::pool::PoolConnection;
+use sea_orm::sqlx::{self, AssertSqlSafe, MySql, MySqlConnection, MySqlPool};
+use sea_orm::{DbErr, QueryResult, Statement, Value};
+use tokio::sync::RwLock;
+use tokio::time::{Instant, timeout};
 
 use super::conn::Conn;
-use super::fingerprint::{MARIADB_FINGERPRINT, SESSION_FINGERPRINT};
-use super::identifier::backticked;
-use super::per_pool::PerPool;
-use super::recovery::spare_sqlx_pool;
+use super::fingerprint::{MARIADB_FINGERPRINT, adopt_fingerprint};
+use super::per_pool::{PerConnectOptions, PerPool};
 use crate::logs::{Chain, WarningLimit};
 
 /// The maximum number of side connections of one pool.
-const MAX_CONNECTIONS: usize = 4;
+const MAX_CONNECTIONS: u32 = 4;
 
-/// How long a side connection may take to open and answer, while the transaction holds its locks.
+/// How long a side connection may take to open or to answer, while the transaction holds its locks.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// After a failure, such a session gets no new side connection for this many times as long as the
-/// failure took, and at least for [`MIN_BACKOFF`].
+/// The backoff after a failure is this many times as long as the failure took, and at least
+/// [`MIN_BACKOFF`].
 const BACKOFF_FACTOR: u32 = 12;
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
 
 /// The side connections of one pool.
 struct SidePool {
-    idle: Mutex<Vec<SideConnection>>,
-    permits: Semaphore,
-    /// Whether the server is MariaDB, whose catalog queries start no snapshot.
-    is_mariadb: AtomicBool,
-    /// Whether a task closes the idle connections when the pool closes.
-    has_closer: AtomicBool,
-    /// The fingerprint of the last failure, and the end of its backoff.
-    failure: Mutex<Option<(i64, Instant)>>,
+    pool: MySqlPool,
+    /// Each fingerprint that a connection in the pool has had, and the statements that produce it.
+    settings: Mutex<HashMap<i64, Arc<str>>>,
     warnings: WarningLimit,
 }
 
-struct SideConnection {
-    connection: MySqlConnection,
-    fingerprint: Option<i64>,
-    idle_since: Instant,
+/// The state that ends when the application's pool gets new connect options.
+#[derive(Default)]
+struct Target {
+    /// Whether the server is MariaDB, whose catalog queries start no snapshot.
+    is_mariadb: AtomicBool,
+    /// A login has the write lock, so that only one can be rejected. A connection that is returning
+    /// to the pool has a read lock, so that the next query waits for it instead of logging in.
+    failed_login: Arc<RwLock<Option<Failure>>>,
+    /// The last failure after a login, by fingerprint.
+    failed_queries: Mutex<HashMap<i64, Failure>>,
 }
 
-impl Default for SidePool {
-    fn default() -> Self {
+#[derive(Clone)]
+struct Failure {
+    error: Arc<sqlx::Error>,
+    backoff_until: Instant,
+}
+
+impl Failure {
+    fn new(error: sqlx::Error, started_at: Instant) -> Self {
+        let backoff = MIN_BACKOFF.max(started_at.elapsed() * BACKOFF_FACTOR);
         Self {
-            idle: Mutex::default(),
-            permits: Semaphore::new(MAX_CONNECTIONS),
-            is_mariadb: AtomicBool::new(false),
-            has_closer: AtomicBool::new(false),
-            failure: Mutex::default(),
-            warnings: WarningLimit::new(),
+            error: Arc::new(error),
+            backoff_until: Instant::now() + backoff,
         }
     }
-}
 
-/// A catalog query of the transaction `conn`, which began on `pool`.
-struct Lookup<'a> {
-    conn: Conn<'a>,
-    pool: &'a MySqlPool,
-    sides: Arc<SidePool>,
-    fingerprint: i64,
-    query: &'a Statement,
+    /// Rejected credentials (SQLSTATE 28000) get no retry, because that could lock the account
+    /// (<https://dev.mysql.com/doc/refman/8.4/en/password-management.html#failed-login-tracking>).
+    fn forbids_retry(&self) -> bool {
+        let state = (self.error.as_database_error()).and_then(|error| error.code());
+        state.as_deref() == Some("28000") || Instant::now() < self.backoff_until
+    }
 }
 
 /// Runs `query` for the transaction `conn`, which began on `pool`. Returns `None` if the
@@ -92,180 +94,168 @@ pub(super) async fn query(
     pool: &MySqlPool,
     query: &Statement,
 ) -> Result<Option<Vec<QueryResult>>, DbErr> {
-    static SIDE_POOLS: PerPool<SidePool> = PerPool::new();
-    let sides = SIDE_POOLS.get(pool);
-    if sides.is_mariadb.load(Ordering::Relaxed) {
+    static TARGETS: PerConnectOptions<Target> = PerConnectOptions::new();
+    static SIDE_POOLS: PerPool<OnceLock<SidePool>> = PerPool::new();
+    let target = &TARGETS.get(pool);
+    if target.is_mariadb.load(Ordering::Relaxed) {
         return Ok(None);
     }
     let fingerprint = conn.session_fingerprint().await?;
     if fingerprint == MARIADB_FINGERPRINT {
-        sides.is_mariadb.store(true, Ordering::Relaxed);
+        target.is_mariadb.store(true, Ordering::Relaxed);
         return Ok(None);
     }
+    let sides = SIDE_POOLS.get(pool);
+    let sides = sides.get_or_init(|| SidePool::new(pool));
+    let known = sides.settings.lock().get(&fingerprint).cloned();
+    let settings = match known {
+        Some(settings) => settings,
+        None => conn.session_settings().await?.into(),
+    };
     let lookup = Lookup {
-        conn,
         pool,
         sides,
+        target,
         fingerprint,
+        settings,
         query,
     };
-    lookup.run().await
+    let result = lookup.run().await;
+    if let Err(failure) = &result
+        && sides.warnings.allows(Instant::now())
+    {
+        tracing::warn!(
+            name: "hare.snapshot_started",
+            error = %Chain(&*failure.error),
+            "a transaction reads MySQL's catalog itself, which starts its snapshot, so its later \
+             reads can miss newer commits; allow {MAX_CONNECTIONS} connections to the same server \
+             beyond the pool's, keep its connect options valid, or use READ COMMITTED"
+        );
+    }
+    Ok(result.ok())
+}
+
+impl SidePool {
+    fn new(of: &MySqlPool) -> Self {
+        let pool = (of.options().clone())
+            .min_connections(0)
+            .max_connections(MAX_CONNECTIONS)
+            .acquire_timeout(TIMEOUT.min(of.options().get_acquire_timeout()))
+            // The application's hook could change the fingerprint.
+            .after_release(|_, _| Box::pin(async { Ok(true) }))
+            .connect_lazy_with((*of.connect_options()).clone());
+        let (closed, sides) = (of.close_event(), pool.clone());
+        tokio::spawn(async move {
+            closed.await;
+            sides.close().await;
+        });
+        Self {
+            pool,
+            settings: Mutex::default(),
+            warnings: WarningLimit::new(),
+        }
+    }
+}
+
+/// A catalog query of a transaction that began on `pool`.
+struct Lookup<'a> {
+    pool: &'a MySqlPool,
+    sides: &'a SidePool,
+    target: &'a Target,
+    fingerprint: i64,
+    settings: Arc<str>,
+    query: &'a Statement,
 }
 
 impl Lookup<'_> {
-    async fn run(&self) -> Result<Option<Vec<QueryResult>>, DbErr> {
-        let sides = &self.sides;
-        let _permit = sides.permits.acquire().await;
-        let idle = self.take_idle();
-        let is_ready =
-            (idle.as_ref()).is_some_and(|side| side.fingerprint == Some(self.fingerprint));
-        let mut settings = None;
-        if let Some(side) = idle {
-            if !is_ready {
-                settings = Some(self.read_settings().await?);
-            }
-            match self.run_on(Some(side), settings.as_deref()).await {
-                Ok(rows) => return Ok(Some(rows)),
-                Err(error) => tracing::debug!(
-                    name: "hare.side_connection_lost",
-                    error = %Chain(&error),
-                    "a side connection for catalog queries has failed, and is replaced"
-                ),
-            }
+    async fn run(&self) -> Result<Vec<QueryResult>, Failure> {
+        let failed = &self.target.failed_queries;
+        if let Some(failure) = failed.lock().get(&self.fingerprint)
+            && failure.forbids_retry()
+        {
+            return Err(failure.clone());
         }
-        let failure = *sides.failure.lock();
-        if failure.is_some_and(|(of, until)| of == self.fingerprint && Instant::now() < until) {
-            return Ok(None);
+        let mut is_retry = false;
+        loop {
+            let (side, was_idle) = self.acquire().await?;
+            let started_at = Instant::now();
+            let result = timeout(TIMEOUT, self.run_on(side, was_idle)).await;
+            let error = match result.unwrap_or(Err(sqlx::Error::PoolTimedOut)) {
+                Ok(rows) => return Ok(rows),
+                Err(error) => error,
+            };
+            if is_retry || !was_idle {
+                let failure = Failure::new(error, started_at);
+                failed.lock().insert(self.fingerprint, failure.clone());
+                return Err(failure);
+            }
+            tracing::debug!(
+                name: "hare.side_connection_lost",
+                error = %Chain(&error),
+                "a side connection for catalog queries has failed, and is replaced"
+            );
+            // A failover or a firewall affects the other idle connections too.
+            while let Some(other) = self.sides.pool.try_acquire() {
+                drop(other.detach());
+            }
+            is_retry = true;
         }
-        let settings = match settings {
-            Some(settings) => settings,
-            None => self.read_settings().await?,
-        };
+    }
+
+    /// Returns a side connection, and true if it has certainly run a query before.
+    async fn acquire(&self) -> Result<(PoolConnection<MySql>, bool), Failure> {
+        let sides = &self.sides.pool;
+        if let Some(side) = sides.try_acquire() {
+            return Ok((side, true));
+        }
+        let mut failed = self.target.failed_login.write().await;
+        if let Some(side) = sides.try_acquire() {
+            return Ok((side, true));
+        }
         let started_at = Instant::now();
-        let result = self.run_on(None, Some(&settings)).await;
-        let record = |error: &DbErr| self.record_failure(error, started_at);
-        Ok(result.inspect_err(record).ok())
-    }
-
-    /// Takes an idle connection, preferably one that has the transaction's settings.
-    fn take_idle(&self) -> Option<SideConnection> {
-        let timeout = self.pool.options().get_idle_timeout();
-        let mut idle = self.sides.idle.lock();
-        // A firewall may silently have dropped such a connection.
-        idle.retain(|side| timeout.is_none_or(|timeout| side.idle_since.elapsed() < timeout));
-        let is_ready = |side: &SideConnection| side.fingerprint == Some(self.fingerprint);
-        let position = idle.iter().rposition(is_ready).unwrap_or(0);
-        (!idle.is_empty()).then(|| idle.remove(position))
-    }
-
-    /// Returns the statements that give another session the settings of the transaction.
-    async fn read_settings(&self) -> Result<String, DbErr> {
-        let sql = "SELECT CAST(DATABASE() AS CHAR), CAST(CURRENT_ROLE() AS CHAR), \
-                   CAST(@@foreign_key_checks AS SIGNED)";
-        let query = Statement::from_string(DbBackend::MySql, sql);
-        let missing = || DbErr::RecordNotFound("the settings of the session".to_owned());
-        let row = self.conn.query_one_raw(query).await?.ok_or_else(missing)?;
-        let (database, roles, checks): (Option<String>, String, i64) =
-            row.try_get_many_by_index()?;
-        // Without autocommit, the side connection would keep its own first snapshot. The server has
-        // quoted the roles.
-        let mut settings =
-            format!("SET autocommit = 1, foreign_key_checks = {checks}; SET ROLE {roles}");
-        if let Some(database) = database {
-            settings.push_str(&format!("; USE {}", backticked(&database)));
+        if let Some(failure) = failed.as_ref().filter(|failure| failure.forbids_retry()) {
+            return Err(failure.clone());
         }
-        Ok(settings)
+        sides.set_connect_options((*self.pool.connect_options()).clone());
+        let side = self.pool.close_event().do_until(sides.acquire()).await;
+        let record = |error| failed.insert(Failure::new(error, started_at)).clone();
+        Ok((side.and_then(|side| side).map_err(record)?, false))
     }
 
-    /// Applies any `settings` to `side` or to a new connection, and runs the query there. The
-    /// connection is kept only if that succeeds.
+    /// Runs the query on `side`, which returns to the pool only if that succeeds.
     async fn run_on(
         &self,
-        side: Option<SideConnection>,
-        settings: Option<&str>,
-    ) -> Result<Vec<QueryResult>, DbErr> {
-        let work = async {
-            let mut side = match side {
-                Some(side) => side,
-                None => self.connect().await?,
-            };
-            if let Some(settings) = settings {
-                side.configure(settings).await?;
-            }
-            if side.fingerprint != Some(self.fingerprint) {
-                let reason = "the side connection has reached another server or account";
-                return Err(sqlx::Error::Protocol(reason.to_owned()));
-            }
-            let rows = side.fetch_all(self.query).await?;
-            side.idle_since = Instant::now();
-            self.sides.idle.lock().push(side);
-            Ok(rows)
-        };
-        let result = tokio::time::timeout(TIMEOUT, work).await;
-        let result = result.unwrap_or(Err(sqlx::Error::PoolTimedOut));
-        result.map_err(|error| DbErr::Conn(RuntimeErr::SqlxError(error.into())))
-    }
-
-    async fn connect(&self) -> sqlx::Result<SideConnection> {
-        // The spare pool runs the application's `after_connect` hook. Its connection is detached,
-        // because a pool would ping it after each query, and could replace it unnoticed.
-        let spare = spare_sqlx_pool(self.pool).ok_or(sqlx::Error::PoolClosed)?;
-        let connection = spare.acquire().await?.detach();
-        if !self.sides.has_closer.swap(true, Ordering::Relaxed) {
-            let (closed, sides) = (self.pool.close_event(), Arc::clone(&self.sides));
-            tokio::spawn(async move {
-                closed.await;
-                let idle = std::mem::take(&mut *sides.idle.lock());
-                for side in idle {
-                    // The socket is closed even if the server does not answer.
-                    drop(side.connection.close().await);
-                }
-            });
+        mut side: PoolConnection<MySql>,
+        was_idle: bool,
+    ) -> sqlx::Result<Vec<QueryResult>> {
+        // sqlx keeps no data per connection, but most pools only ever see one fingerprint.
+        let is_ready = was_idle && self.sides.settings.lock().keys().eq([&self.fingerprint]);
+        side.close_on_drop();
+        if !is_ready {
+            adopt_fingerprint(&mut side, self.fingerprint, &self.settings).await?;
         }
-        Ok(SideConnection {
-            connection,
-            fingerprint: None,
-            idle_since: Instant::now(),
-        })
-    }
-
-    fn record_failure(&self, error: &DbErr, started_at: Instant) {
-        let now = Instant::now();
-        let backoff = MIN_BACKOFF.max((now - started_at) * BACKOFF_FACTOR);
-        *self.sides.failure.lock() = Some((self.fingerprint, now + backoff));
-        if self.sides.warnings.allows(now) {
-            tracing::warn!(
-                name: "hare.snapshot_started",
-                error = %Chain(error),
-                "a transaction reads MySQL's catalog itself, which starts its snapshot, so its \
-                 later reads can miss newer commits; allow {MAX_CONNECTIONS} connections to the \
-                 same server beyond the pool's, or use READ COMMITTED"
-            );
-        }
+        let rows = fetch_all(&mut side, self.query).await?;
+        (self.sides.settings.lock()).insert(self.fingerprint, Arc::clone(&self.settings));
+        // sqlx pings the connection first. The transaction does not wait for that.
+        let returned = timeout(TIMEOUT, side.return_to_pool());
+        let returning = Arc::clone(&self.target.failed_login).try_read_owned();
+        tokio::spawn(async move { drop((returned.await, returning)) });
+        Ok(rows)
     }
 }
 
-impl SideConnection {
-    async fn configure(&mut self, settings: &str) -> sqlx::Result<()> {
-        // A prepared statement keeps the database that was current when it was prepared.
-        self.connection.clear_cached_statements().await?;
-        let sql = format!("{settings}; SELECT {SESSION_FINGERPRINT}");
-        let rows = self.connection.fetch_all(AssertSqlSafe(sql)).await?;
-        self.fingerprint = rows.last().map(|row| row.try_get(0)).transpose()?;
-        Ok(())
+async fn fetch_all(
+    side: &mut MySqlConnection,
+    statement: &Statement,
+) -> sqlx::Result<Vec<QueryResult>> {
+    let mut query = sqlx::query(AssertSqlSafe(statement.sql.as_str()));
+    for value in statement.values.iter().flat_map(|values| &values.0) {
+        let Value::String(text) = value else {
+            let reason = "a catalog query binds only text";
+            return Err(sqlx::Error::Encode(reason.into()));
+        };
+        query = query.bind(text.as_deref());
     }
-
-    async fn fetch_all(&mut self, statement: &Statement) -> sqlx::Result<Vec<QueryResult>> {
-        let mut query = sqlx::query(AssertSqlSafe(statement.sql.as_str()));
-        for value in statement.values.iter().flat_map(|values| &values.0) {
-            let Value::String(text) = value else {
-                return Err(sqlx::Error::Encode(
-                    "a catalog query binds only text".into(),
-                ));
-            };
-            query = query.bind(text.as_deref());
-        }
-        let rows = self.connection.fetch_all(query).await?;
-        Ok(rows.into_iter().map(QueryResult::from).collect())
-    }
+    let rows = query.fetch_all(side).await?;
+    Ok(rows.into_iter().map(QueryResult::from).collect())
 }

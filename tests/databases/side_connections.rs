@@ -1,0 +1,259 @@
+//! Side connections follow their pool: its connect options, its timeouts and its end.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use hare_seaorm::{Connection, MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::waiting::eventually;
+use hare_seaorm_tests::{TestDb, logs, on_backends, unique_name};
+use sea_orm::sqlx::mysql::{MySqlConnectOptions, MySqlPoolOptions};
+use sea_orm::sqlx::{Connection as _, Executor, MySqlPool};
+use sea_orm::{ConnectionTrait, TransactionTrait};
+
+use crate::catalog_lookups::{cart, create_carts, delete_cart, number};
+
+/// An application that has its own account, and deletes carts.
+struct App<'t> {
+    t: &'t TestDb,
+    user: String,
+    pool: MySqlPool,
+}
+
+fn pool_of(connections: u32) -> MySqlPoolOptions {
+    MySqlPoolOptions::new()
+        .min_connections(connections)
+        .max_connections(connections)
+}
+
+fn database(t: &TestDb) -> &str {
+    t.url.rsplit('/').next().unwrap()
+}
+
+impl<'t> App<'t> {
+    /// Creates an account that has these `limits`, and connects. It has no password, because sqlx
+    /// needs TLS or RSA to send one.
+    async fn start(t: &'t TestDb, limits: &str, pool: MySqlPoolOptions) -> Self {
+        create_carts(t).await;
+        let user = unique_name();
+        t.execute(&format!(
+            "CREATE TABLE tick (id serial); CREATE USER {user} {limits}; \
+             GRANT ALL ON {}.* TO {user}",
+            database(t)
+        ))
+        .await;
+        let options: MySqlConnectOptions = t.url.parse().unwrap();
+        let pool = pool.connect_with(options.username(&user)).await.unwrap();
+        Self { t, user, pool }
+    }
+
+    async fn alter_user(&self, change: &str) {
+        let sql = format!("ALTER USER {} {change}", self.user);
+        self.t.execute(&sql).await;
+    }
+
+    fn set_connect_options(&self, user: &str) {
+        let options = (*self.pool.connect_options()).clone();
+        self.pool.set_connect_options(options.username(user));
+    }
+
+    /// Deletes a cart, and rolls back. Returns true if the delete has started no snapshot.
+    async fn deletes_aside(&self, id: i32) -> bool {
+        let txn = delete_cart(&Connection::new(self.pool.clone().into()), "", id).await;
+        let tick = self.t.db.execute_unprepared("INSERT INTO tick VALUES ()");
+        let tick = tick.await.unwrap().last_insert_id();
+        let seen = number(
+            &txn,
+            &format!("SELECT COUNT(*) FROM tick WHERE id = {tick}"),
+        )
+        .await;
+        txn.rollback().await.unwrap();
+        seen == 1
+    }
+
+    async fn sessions(&self) -> i64 {
+        let sql = "SELECT COUNT(*) FROM performance_schema.processlist WHERE user";
+        number(&self.t.db, &format!("{sql} = '{}'", self.user)).await
+    }
+
+    async fn stop(self) {
+        self.pool.close().await;
+        eventually(async || self.sessions().await == 0).await;
+        self.t.execute(&format!("DROP USER {}", self.user)).await;
+    }
+}
+
+#[on_backends(mysql)]
+async fn new_connect_options_leak_no_side_connection(t: TestDb) {
+    let app = App::start(&t, "WITH MAX_USER_CONNECTIONS 8", pool_of(2)).await;
+    for round in 0..10 {
+        app.set_connect_options(&app.user);
+        assert!(app.deletes_aside(1).await, "round {round}");
+    }
+    assert!(app.sessions().await <= 2 + 4);
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn concurrent_deletes_with_different_settings_share_four_side_connections(t: TestDb) {
+    logs::listen();
+    let app = App::start(&t, "WITH MAX_USER_CONNECTIONS 14", pool_of(10)).await;
+    let db = Connection::new(app.pool.clone().into());
+    let delete = async |id| {
+        let setup = format!("SET foreign_key_checks = {}", id % 2);
+        delete_cart(&db, &setup, id).await.commit().await.unwrap();
+    };
+    join_all((1..=20).map(delete)).await;
+    assert_eq!(t.count("hare_outbox").await, 20 + 10);
+    assert!(logs::take_own("hare.snapshot_started").is_empty());
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn a_rejected_login_is_repeated_only_with_new_connect_options(t: TestDb) {
+    logs::listen();
+    let limits = "FAILED_LOGIN_ATTEMPTS 2 PASSWORD_LOCK_TIME 1";
+    let app = App::start(&t, limits, pool_of(3)).await;
+    app.alter_user("IDENTIFIED BY 'changed'").await;
+    // The deletes outlast the backoff that follows a temporary refusal.
+    let started_at = Instant::now();
+    while started_at.elapsed() < Duration::from_millis(1500) {
+        let deletes = [1, 8, 15].map(|id| app.deletes_aside(id));
+        assert_eq!(join_all(deletes).await, [false; 3]);
+    }
+    logs::named("hare.snapshot_started", &app.user).await;
+    app.alter_user("IDENTIFIED BY ''").await;
+    app.set_connect_options(&app.user);
+    assert!(app.deletes_aside(1).await, "the account is locked");
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn a_side_connection_logs_in_with_the_newest_credentials(t: TestDb) {
+    let app = App::start(&t, "", pool_of(1)).await;
+    app.set_connect_options(&unique_name());
+    assert!(!app.deletes_aside(1).await);
+    app.set_connect_options(&app.user);
+    assert!(app.deletes_aside(1).await);
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn an_open_side_connection_outlives_its_password(t: TestDb) {
+    let app = App::start(&t, "", pool_of(1)).await;
+    assert!(app.deletes_aside(1).await);
+    app.alter_user("IDENTIFIED BY 'changed'").await;
+    for id in 1..=5 {
+        assert!(app.deletes_aside(id).await);
+    }
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn side_connections_recover_from_a_connection_limit(t: TestDb) {
+    let app = App::start(&t, "WITH MAX_USER_CONNECTIONS 1", pool_of(1)).await;
+    assert!(!app.deletes_aside(1).await);
+    app.alter_user("WITH MAX_USER_CONNECTIONS 2").await;
+    eventually(async || app.deletes_aside(1).await).await;
+    app.stop().await;
+}
+
+async fn assert_side_connection_expires(t: &TestDb, pool: MySqlPoolOptions) {
+    let app = App::start(t, "", pool.min_connections(0)).await;
+    assert!(app.deletes_aside(1).await);
+    eventually(async || app.sessions().await == 0).await;
+    assert!(app.deletes_aside(1).await);
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn an_unused_side_connection_closes_after_the_idle_timeout(t: TestDb) {
+    assert_side_connection_expires(&t, pool_of(1).idle_timeout(Duration::from_millis(100))).await;
+}
+
+#[on_backends(mysql)]
+async fn an_unused_side_connection_closes_after_the_max_lifetime(t: TestDb) {
+    assert_side_connection_expires(&t, pool_of(1).max_lifetime(Duration::from_millis(100))).await;
+}
+
+#[on_backends(mysql)]
+async fn side_connections_close_when_the_pool_is_dropped(t: TestDb) {
+    let mut app = App::start(&t, "", pool_of(1)).await;
+    assert!(app.deletes_aside(1).await);
+    app.pool = MySqlPool::connect_lazy(&t.url).unwrap();
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn the_pools_release_hook_does_not_reset_a_side_connection(t: TestDb) {
+    let pool = pool_of(1).after_release(|connection, _| {
+        Box::pin(async move {
+            connection
+                .execute("USE information_schema")
+                .await
+                .map(|_| true)
+        })
+    });
+    let app = App::start(&t, "", pool).await;
+    let db = Connection::new(app.pool.clone().into());
+    for id in 1..=3 {
+        let txn = delete_cart(&db, &format!("USE {}", database(&t)), id).await;
+        txn.commit().await.unwrap();
+    }
+    assert_eq!(t.count("hare_outbox").await, 6);
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn a_hanging_login_delays_one_delete_although_the_database_alternates(t: TestDb) {
+    let other = t.twin().await;
+    create_carts(&other).await;
+    let logins = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&logins);
+    let pool = pool_of(1)
+        .min_connections(0)
+        .acquire_timeout(Duration::from_secs(1))
+        .after_connect(move |_, _| {
+            let is_first = counter.fetch_add(1, Ordering::SeqCst) == 0;
+            Box::pin(async move {
+                if !is_first {
+                    std::future::pending::<()>().await;
+                }
+                Ok(())
+            })
+        });
+    let app = App::start(&t, "", pool).await;
+    let grant = format!("GRANT ALL ON {}.* TO {}", database(&other), app.user);
+    t.execute(&grant).await;
+    let db = Connection::new(app.pool.clone().into());
+    for (id, target) in (1..).zip([&t, &other, &t, &other]) {
+        // A prepared statement keeps the database that was current when it was prepared.
+        let mut connection = app.pool.acquire().await.unwrap();
+        connection.clear_cached_statements().await.unwrap();
+        drop(connection);
+        let txn = delete_cart(&db, &format!("USE {}", database(target)), id).await;
+        txn.commit().await.unwrap();
+    }
+    app.stop().await;
+    assert_eq!(logins.load(Ordering::SeqCst), 2);
+    assert_eq!(other.count("hare_outbox").await, 4);
+}
+
+#[on_backends(sqlite)]
+async fn a_sqlite_pool_keeps_its_reservation_state_with_new_connect_options(t: TestDb) {
+    logs::listen();
+    t.execute("CREATE TABLE cart (id int PRIMARY KEY); INSERT INTO cart VALUES (1), (2)")
+        .await;
+    let db = t.another_pool(77).await;
+    let relay = OutboxRelay::new(db.clone(), MemoryDelivery::new());
+    for id in [1, 2] {
+        let txn = Connection::new(db.clone()).begin().await.unwrap();
+        cart::Entity::delete_by_id(id).exec(&txn).await.unwrap();
+        txn.commit().await.unwrap();
+        assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
+        let pool = db.get_sqlite_connection_pool();
+        pool.set_connect_options((*pool.connect_options()).clone());
+    }
+    assert_eq!(logs::about(&"max_connections=77 ").len(), 1);
+}
