@@ -6,6 +6,7 @@
 
 mod compare;
 mod generate;
+mod keys;
 mod last_ids;
 mod program;
 mod run;
