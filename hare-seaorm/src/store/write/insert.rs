@@ -134,7 +134,7 @@ pub(crate) async fn insert(
     events: &[NewEvent],
 ) -> Result<(), DbErr> {
     let max_bytes = max_statement_bytes(conn, events).await?;
-    for chunk in chunks(events, max_bytes) {
+    for chunk in chunks(events, max_bytes).flat_map(|chunk| of_few_lengths(chunk, conn.backend())) {
         let id = TransactionId::next_on(conn);
         let insert = insert_statement(outbox.clone(), conn.backend(), chunk, id)?;
         let result = conn.execute(&insert).await?;
@@ -174,7 +174,8 @@ pub(crate) async fn insert_new<O: OutboxEntity>(
     let mut inserted = HashMap::with_capacity(events.len());
     let mut rejected = HashMap::new();
     let max_bytes = max_statement_bytes(conn, events).await?;
-    let mut batches = chunks(events, max_bytes);
+    let mut batches =
+        chunks(events, max_bytes).flat_map(|chunk| of_few_lengths(chunk, conn.backend()));
     // The halves of batches that MySQL rejected for a duplicate key. This is a stack with the
     // earliest events on top, so the events are still inserted in order.
     let mut retries = Vec::new();
@@ -297,6 +298,26 @@ fn chunks(events: &[NewEvent], max_bytes: usize) -> impl Iterator<Item = &[NewEv
             rows = 0;
         }
         fits
+    })
+}
+
+/// Splits `events` on MariaDB and MySQL, so that the statements have only a few different lengths.
+///
+/// Each length is another prepared statement. sqlx caches 100 of them per connection, and the
+/// server needs about 5 KB for each of their rows.
+fn of_few_lengths(
+    mut events: &[NewEvent],
+    backend: DbBackend,
+) -> impl Iterator<Item = &[NewEvent]> {
+    const MAX_ROWS_OF_ANY_LENGTH: usize = 32;
+    const MAX_ROWS: usize = 256;
+    std::iter::from_fn(move || {
+        let length = match events.len() {
+            0 => return None,
+            length if backend != DbBackend::MySql || length <= MAX_ROWS_OF_ANY_LENGTH => length,
+            length => MAX_ROWS.min(1 << length.ilog2()),
+        };
+        events.split_off(..length)
     })
 }
 
