@@ -248,10 +248,15 @@ fn scalar_value(json: Json, kind: &ArrayType, is_nullable: bool) -> Result<Value
             Value::TimeDateTimeWithTimeZone(parse_and_convert(json, time_crate::offset_date_time)?)
         }
         ArrayType::Uuid => Value::Uuid(parse_string(json)?),
-        // `Decimal`'s `FromStr` would round a number that has too many digits.
+        // `Decimal`'s `FromStr` would round a number that has too many digits. It may drop zeros.
         #[cfg(feature = "with-rust_decimal")]
         ArrayType::Decimal => Value::Decimal(parse_string_with(json, |text| {
-            sea_orm::prelude::Decimal::from_str_exact(text).ok()
+            let significant = match text.contains('.') {
+                true => text.trim_end_matches('0'),
+                false => text,
+            };
+            sea_orm::prelude::Decimal::from_str_exact(significant).ok()?;
+            text.parse().ok()
         })?),
         #[cfg(feature = "with-bigdecimal")]
         ArrayType::BigDecimal => Value::BigDecimal(parse_string(json)?.map(Box::new)),
