@@ -63,14 +63,24 @@ impl Conn<'_> {
     /// a name that is not in the catalog, and if the role may not read the definition.
     pub(crate) async fn cascading_parents(
         self,
-        schema: Option<&str>,
-        table: &str,
+        table: &[String],
     ) -> Result<Option<Vec<QualifiedName>>, DbErr> {
-        match self.show_create_table("", schema, table).await {
-            Ok(definition) => Ok(parse_cascading_parents(&definition)),
-            Err(error) if is_unknown_or_denied(&error) => Ok(None),
-            Err(error) => Err(error),
+        let (schema, table) = match table {
+            [schema, table] => (Some(schema.as_str()), table.as_str()),
+            name => (None, name.last().map_or("", String::as_str)),
+        };
+        let mut parents = match self.show_create_table("", schema, table).await {
+            Ok(definition) => parse_cascading_parents(&definition),
+            Err(error) if is_unknown_or_denied(&error) => None,
+            Err(error) => return Err(error),
+        };
+        for parent in parents.iter_mut().flatten() {
+            // A definition omits the database of a parent if it is the table's own.
+            if let (Some(schema), 1) = (schema, parent.len()) {
+                parent.insert(0, schema.to_owned());
+            }
         }
+        Ok(parents)
     }
 
     /// Returns whether an integer column is `AUTO_INCREMENT`. Returns `None` for a view, and if the

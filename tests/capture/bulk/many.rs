@@ -73,15 +73,14 @@ async fn a_chunked_update_emits_one_event_per_row(t: Shop) {
             _ => update!(keys),
         };
         assert_eq!(affected, 5_100);
-        // The update is one statement. The events of the full chunk take two INSERTs, and the
-        // others one. SQLite reads the before images with one statement. MariaDB and MySQL read
-        // `max_allowed_packet`, the keys, and each image once per chunk. If they need before
-        // images, they read those of the first chunk before the keys.
+        // The update is one statement. SQLite inserts the events with three more, and reads the
+        // before images with one. MariaDB and MySQL take one for each 256 events or after images,
+        // so that no cached statement is long.
         let expected = match (t.backend, module) {
             (Backend::Postgres, _) => 1,
-            (Backend::MariaDb | Backend::MySql, "both") => 10,
-            (Backend::MariaDb | Backend::MySql, "after") => 8,
-            (Backend::MariaDb | Backend::MySql, _) => 6,
+            (Backend::MariaDb | Backend::MySql, "both") => 53,
+            (Backend::MariaDb | Backend::MySql, "after") => 51,
+            (Backend::MariaDb | Backend::MySql, _) => 30,
             (Backend::Sqlite, "both") => 5,
             (Backend::Sqlite, _) => 4,
         };
@@ -103,7 +102,7 @@ async fn a_chunked_update_emits_one_event_per_row(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_thousand_rows_are_one_write_and_one_insert_of_events(t: Shop) {
+async fn a_thousand_rows_take_few_statements(t: Shop) {
     t.execute(&format!(
         "INSERT INTO widget (name, size) VALUES ('nut', 1){}",
         ", ('nut', 1)".repeat(999)
@@ -115,7 +114,8 @@ async fn a_thousand_rows_are_one_write_and_one_insert_of_events(t: Shop) {
     assert_eq!(update.exec(&db).await.unwrap().rows_affected, 1_000);
     let expected = match t.backend {
         Backend::Postgres => 1,
-        Backend::MariaDb | Backend::MySql => 4,
+        // The read, the write, four lists of keys and seven batches of events.
+        Backend::MariaDb | Backend::MySql => 13,
         Backend::Sqlite => 3,
     };
     let sql = statements.take();

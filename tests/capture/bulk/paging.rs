@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use hare_seaorm::Error;
 use hare_seaorm::capture::{CapturedEntity, backfill};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
@@ -110,13 +109,10 @@ async fn a_backfill_restarts_if_no_row_has_the_enum_value_of_its_checkpoint(t: T
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_key_that_its_field_rounds_is_an_error(t: TestDb) {
-    create::<by_float::Entity>(&t, "DOUBLE", &["0.1"], 1).await;
-    let error = backfill::<by_float::Entity>(&t.db).await.unwrap_err();
-    assert!(
-        matches!(Error::find(&error), Some(Error::Unsupported { .. })),
-        "{error:?}"
-    );
+async fn a_key_that_its_field_rounds_finds_its_row(t: TestDb) {
+    create::<by_float::Entity>(&t, "DOUBLE", &["0.1", "0.7"], 2).await;
+    let emitted = backfill::<by_float::Entity>(&t.db).batch_size(1).await;
+    assert_eq!((emitted.unwrap(), t.events().await.len()), (4, 4));
 }
 
 #[on_backends(mariadb, mysql)]

@@ -1,8 +1,8 @@
-//! Text keys in another character set than the connection's.
+//! Text keys whose character set or collation differs from the connection's.
 
 use hare_seaorm::capture::backfill;
 use hare_seaorm::{Connection, Error};
-use hare_seaorm_tests::{TestDb, on_backends};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::{Expr, OnConflict, Query};
 use sea_orm::{ColumnTrait, ConnectionTrait, QueryFilter, Set};
 
@@ -145,4 +145,103 @@ async fn a_write_of_two_rows_whose_keys_decode_alike_is_exact_or_refused(t: Test
             assert_eq!(changes(&t).await, [""; 0]);
         }
     }
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_backfill_resumes_before_a_key_that_its_checkpoint_cannot_hold(t: TestDb) {
+    // The key of row 2 decodes to that of row 4.
+    t.execute(
+        "CREATE TABLE glyph (code varchar(5) COLLATE cp932_bin PRIMARY KEY, label int NOT NULL, \
+         n int NOT NULL); \
+         INSERT INTO glyph VALUES ('a', 1, 0), (x'ED40', 2, 0), (x'ED41', 3, 0), (x'FA5C', 4, 0)",
+    )
+    .await;
+    let mut checkpoints = Vec::new();
+    let first_run = backfill::<glyph::Entity>(&t.db)
+        .batch_size(2)
+        .on_progress(|so_far| checkpoints.push((so_far.rows(), so_far.checkpoint())));
+    assert_eq!(first_run.await.unwrap(), 4);
+    assert!(!checkpoints.is_empty());
+    for (emitted, checkpoint) in checkpoints {
+        let resumed = backfill::<glyph::Entity>(&t.db).resume_from(&checkpoint);
+        assert!(emitted + resumed.await.unwrap() >= 4, "{checkpoint}");
+    }
+}
+
+#[on_backends(mariadb, mysql)]
+async fn an_insert_from_a_select_never_emits_a_row_that_existed(t: TestDb) {
+    create_twins(&t, "glyph").await;
+    t.execute(
+        "CREATE TABLE draft AS SELECT * FROM glyph WHERE label = 1; \
+         DELETE FROM glyph WHERE label = 1",
+    )
+    .await;
+    let columns = ["code", "label", "n"];
+    let select = Query::select().columns(columns).from("draft").take();
+    let mut insert = Query::insert();
+    let insert = insert.into_table("glyph").columns(columns);
+    let db = Connection::new(t.db.clone());
+    let error = (db.execute(insert.select_from(select).unwrap()).await).unwrap_err();
+    assert!(matches!(
+        Error::find(&error),
+        Some(Error::Unsupported { .. })
+    ));
+    assert_eq!(labels(&t, "glyph").await, [2]);
+
+    // Another character set is no obstacle.
+    t.execute(
+        "DELETE FROM glyph; ALTER TABLE draft CONVERT TO CHARACTER SET utf16; \
+         INSERT INTO draft VALUES ('b', 3, 0)",
+    )
+    .await;
+    assert_eq!(db.execute(insert).await.unwrap().rows_affected(), 2);
+    assert_eq!(changes(&t).await, each("insert glyph", [1, 3]));
+}
+
+#[on_backends(postgres, sqlite)]
+async fn a_cascade_that_changes_only_the_case_of_a_key_is_not_overlooked(t: TestDb) {
+    let text = match t.backend {
+        Backend::Postgres => {
+            t.execute("CREATE EXTENSION citext").await;
+            "citext"
+        }
+        _ => "text COLLATE NOCASE",
+    };
+    t.execute(&format!(
+        "CREATE TABLE chore (tenant int, code {text}, label int NOT NULL, n int NOT NULL, \
+         PRIMARY KEY (tenant, code)); \
+         CREATE TABLE glyph (code {text} PRIMARY KEY, label int NOT NULL, n int NOT NULL, \
+         FOREIGN KEY (n, code) REFERENCES chore (tenant, code) ON UPDATE CASCADE); \
+         INSERT INTO chore VALUES (1, 'Ada', 1, 0); INSERT INTO glyph VALUES ('ada', 2, 1)"
+    ))
+    .await;
+    let update = chore::Entity::update_many().col_expr(chore::Column::Tenant, Expr::val(2));
+    let result = update.exec(&t.db).await;
+    if t.backend == Backend::Sqlite {
+        result.unwrap();
+        assert_eq!(changes(&t).await, ["update chore 1", "update glyph 2"]);
+    } else {
+        // Without `save_as`, the key is compared as `text`.
+        let error = result.unwrap_err().to_string();
+        assert!(error.contains("stored in a different format"), "{error}");
+        assert_eq!(labels(&t, "glyph WHERE n = 1").await, [2]);
+    }
+}
+
+#[on_every_backend]
+async fn a_cascade_follows_a_column_that_the_model_lacks(t: TestDb) {
+    t.execute(
+        "CREATE TABLE glyph (code varchar(5) PRIMARY KEY, label int NOT NULL, n int NOT NULL, \
+         alias varchar(5) UNIQUE); \
+         CREATE TABLE stroke (id int PRIMARY KEY, label int NOT NULL, n int NOT NULL, \
+         code varchar(5) NOT NULL, \
+         FOREIGN KEY (code) REFERENCES glyph (alias) ON DELETE CASCADE); \
+         INSERT INTO glyph VALUES ('a', 1, 1, 'b'), ('b', 2, 2, 'a'), ('c', 3, 1, NULL); \
+         INSERT INTO stroke VALUES (1, 1, 0, 'b'), (2, 2, 0, 'a')",
+    )
+    .await;
+    let delete = glyph::Entity::delete_many().filter(glyph::Column::N.eq(1));
+    assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 2);
+    let expected = ["delete glyph 1", "delete glyph 3", "delete stroke 1"];
+    assert_eq!(changes(&t).await, expected);
 }

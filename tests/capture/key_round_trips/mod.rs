@@ -5,6 +5,7 @@
 
 mod character_sets;
 mod long_lists;
+mod long_writes;
 mod snapshots;
 mod timestamps;
 

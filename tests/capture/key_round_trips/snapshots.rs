@@ -2,13 +2,15 @@
 //! transaction takes later would otherwise protect an outdated read.
 
 use hare_seaorm::Connection;
-use hare_seaorm_tests::{TestDb, on_backends};
-use sea_orm::sea_query::{Expr, Query};
+use hare_seaorm_tests::{TestDb, numbers, on_backends};
+use sea_orm::sea_query::{Expr, ExprTrait, Order, Query};
 use sea_orm::{ConnectionTrait, DbBackend, IsolationLevel, Statement, TransactionTrait};
 
-use super::{changes, each, entity};
+use super::{changes, claim, each, entity};
 
 entity!(voucher, "voucher", "before_and_after", (id: i32), desk_id: Option<i32>);
+
+entity!(coupon, "coupon", "after", (shop: i32, code: String));
 
 #[derive(Debug, Clone, Copy)]
 enum Write {
@@ -131,4 +133,67 @@ async fn a_filter_with_a_grouped_view_starts_no_snapshot(t: TestDb) {
     t.execute("CREATE VIEW amounts AS SELECT amount, COUNT(*) AS uses FROM quota GROUP BY amount")
         .await;
     assert_no_early_snapshot(&t, "label IN (SELECT amount FROM amounts WHERE uses > 0)").await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn such_a_filter_keeps_its_order_and_limit_for_any_keys(t: TestDb) {
+    let rows = numbers(400);
+    t.execute(&format!(
+        "CREATE TABLE coupon (shop int, code varchar(9) CHARACTER SET latin1, label int NOT NULL, \
+         n int NOT NULL, PRIMARY KEY (shop, code)); \
+         INSERT INTO coupon SELECT n % 3, CONCAT('é, \"', n), n, 0 FROM {rows}; \
+         CREATE FUNCTION flipped(x int) RETURNS int DETERMINISTIC RETURN -x"
+    ))
+    .await;
+    let txn = Connection::new(t.db.clone()).begin().await.unwrap();
+    let update = Query::update()
+        .table("coupon")
+        .value("n", 1)
+        .and_where(Expr::cust("flipped(label) > -400"))
+        .order_by_expr(Expr::cust("flipped(label)"), Order::Asc)
+        .limit(300)
+        .take();
+    assert_eq!(txn.execute(&update).await.unwrap().rows_affected(), 300);
+    let copies = Query::select()
+        .exprs(["shop + 3", "code", "label + 1000", "0"].map(Expr::cust))
+        .from("coupon")
+        .and_where(Expr::cust("flipped(label) > -3"))
+        .order_by("label", Order::Asc)
+        .take();
+    let mut insert = Query::insert();
+    let insert = (insert.into_table("coupon")).columns(["shop", "code", "label", "n"]);
+    (txn.execute(insert.select_from(copies).unwrap()).await).unwrap();
+    txn.commit().await.unwrap();
+
+    let events = t.events().await;
+    let labels = events.iter().map(|event| &event.payload["after"]["label"]);
+    let expected = Vec::from_iter((100..400).rev().chain([1001, 1002]));
+    assert_eq!(Vec::from_iter(labels.cloned()), expected);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_claim_with_a_stored_function_does_not_wait_for_other_rows(t: TestDb) {
+    t.execute(&format!(
+        "CREATE TABLE coupon (shop int, code varchar(9), label int NOT NULL, \
+         n int NOT NULL, PRIMARY KEY (shop, code)); \
+         INSERT INTO coupon SELECT n, 'a', n, 0 FROM {}; \
+         CREATE FUNCTION doubled(x int) RETURNS int DETERMINISTIC RETURN 2 * x",
+        numbers(12)
+    ))
+    .await;
+    let other = t.begin().await.unwrap();
+    let lock = "SELECT * FROM coupon WHERE shop = 12 AND code = 'a' FOR UPDATE";
+    other.execute_unprepared(lock).await.unwrap();
+    let db = Connection::new(t.another_pool(1).await);
+    let txn = db.begin_with_config(Some(IsolationLevel::ReadCommitted), None);
+    let txn = txn.await.unwrap();
+    let filter = claim(&t, "coupon", "doubled(label) < 20").and(Expr::cust("shop < 10"));
+    let update = Query::update()
+        .table("coupon")
+        .value("n", 1)
+        .and_where(filter)
+        .take();
+    assert_eq!(txn.execute(&update).await.unwrap().rows_affected(), 9);
+    txn.commit().await.unwrap();
+    assert_eq!(changes(&t).await, each("update coupon", 1..=9));
 }

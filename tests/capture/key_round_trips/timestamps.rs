@@ -1,10 +1,10 @@
 //! Keys in a `TIMESTAMP` column. MariaDB finds only one row for `k IN (?, ?)` if the parameters
 //! have that type.
 
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::sea_query::{Expr, OnConflict};
-use sea_orm::{QueryFilter, Set};
+use sea_orm::sea_query::{Expr, OnConflict, Query};
+use sea_orm::{ColumnTrait, ConnectionTrait, QueryFilter, Set};
 
 use super::{changes, claim, each, entity, labels};
 
@@ -86,4 +86,48 @@ async fn rows_with_timestamp_keys_are_updated_together(t: TestDb) {
         assert_eq!(changes(&t).await, each("update reading", 1..=3));
     }
     assert_eq!(labels(&t, "reading WHERE n = 2").await, [1, 2, 3]);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_key_in_the_hour_that_repeats_never_stands_for_another_row(t: TestDb) {
+    // In this zone, the clocks go back from UTC+1 to UTC at the time of the second reading.
+    let change = at(2).timestamp();
+    t.execute(&format!(
+        "INSERT IGNORE INTO mysql.time_zone VALUES (900001, 'N'); \
+         INSERT IGNORE INTO mysql.time_zone_name VALUES ('hare/fold', 900001); \
+         INSERT IGNORE INTO mysql.time_zone_transition_type \
+         VALUES (900001, 0, 3600, 0, 'A'), (900001, 1, 0, 0, 'B'); \
+         INSERT IGNORE INTO mysql.time_zone_transition VALUES (900001, 1, 0), (900001, {change}, 1)"
+    ))
+    .await;
+    create_rows(&t).await;
+    let db = t.another_pool(1).await;
+    let set = db.execute_unprepared("SET time_zone = 'hare/fold'").await;
+    for table in ["", "_name", "_transition_type", "_transition"] {
+        let delete = format!("DELETE FROM mysql.time_zone{table} WHERE time_zone_id = 900001");
+        t.execute(&delete).await;
+    }
+    set.unwrap();
+
+    let delete = |n| reading::Entity::delete_many().filter(reading::Column::Label.eq(n));
+    let error = delete(2).exec(&db).await.unwrap_err();
+    assert!(error.to_string().contains("occurs twice"), "{error}");
+    assert_eq!(labels(&t, "reading").await, [1, 2, 3]);
+    delete(1).exec(&db).await.unwrap();
+    assert_eq!(changes(&t).await, ["delete footnote 1", "delete reading 1"]);
+}
+
+#[on_backends(mariadb)]
+async fn a_cascade_from_a_zero_timestamp_emits_the_child(t: TestDb) {
+    t.execute(
+        "CREATE TABLE survey_day (taken_at datetime PRIMARY KEY); \
+         CREATE TABLE footnote (id int PRIMARY KEY, label int NOT NULL, n int NOT NULL, \
+         taken_at datetime NOT NULL REFERENCES survey_day (taken_at) ON DELETE CASCADE); \
+         INSERT INTO survey_day VALUES (0); INSERT INTO footnote VALUES (1, 1, 0, 0)",
+    )
+    .await;
+    let db = hare_seaorm::Connection::new(t.db.clone());
+    let delete = Query::delete().from_table("survey_day").take();
+    db.execute(&delete).await.unwrap();
+    assert_eq!(changes(&t).await, ["delete footnote 1"]);
 }

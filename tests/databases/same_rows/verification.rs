@@ -119,7 +119,7 @@ async fn a_limited_delete_removes_no_row_of_another_tenant(t: TestDb) {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_write_fails_if_a_view_shows_its_locking_read_outdated_rows(t: TestDb) {
+async fn a_write_sees_the_current_rows_of_a_view_despite_its_snapshot(t: TestDb) {
     t.execute("CREATE TABLE link (id int); CREATE VIEW linked AS SELECT id FROM link GROUP BY id")
         .await;
     for_each_case(&t, Schema::Flat, async |case| {
@@ -148,10 +148,8 @@ async fn a_write_fails_if_a_view_shows_its_locking_read_outdated_rows(t: TestDb)
             let outcome = case.observe(session.finish(write).boxed_local()).await;
             if isolates_snapshots() {
                 outcome.assert_record_changed();
-            } else if case.api == Api::Plain {
-                outcome.assert(1, expected);
             } else {
-                outcome.assert_error("retry the transaction");
+                outcome.assert(1, expected);
             }
         }
     })

@@ -7,13 +7,13 @@ use std::any::TypeId;
 use std::borrow::Cow;
 use std::fmt;
 
-use sea_orm::sea_query::{Query, ReturningClause, TableRef};
+use sea_orm::sea_query::{BinOper, Expr, ExprTrait, Query, ReturningClause, TableRef};
 use sea_orm::{DbBackend, DbErr, QueryResult};
 
 use super::any_outbox::AnyOutbox;
 use super::column::Column;
 use super::coverage::Coverage;
-use super::key::{Key, stored_form};
+use super::key::Key;
 use super::operation::{Operation, Operations};
 use super::operation_format::OperationFormat;
 use super::options::{Code, EnvelopeForm, OnPool, Payload, Piece, Strategy};
@@ -22,6 +22,7 @@ use super::table_name::TableName;
 use super::typed_entity::{BeforeUndo, ChangeCallback, TypedEntity};
 use crate::error::ConfigError;
 use crate::logs::WarningLatch;
+use crate::sql::Fragment;
 
 /// The table, columns and capture options of an entity, without its Rust type.
 pub struct AnyEntity {
@@ -282,18 +283,38 @@ impl AnyEntity {
     /// primary key. The columns have the casts that the model needs to decode them.
     pub(crate) fn returning(&self, backend: DbBackend, whole_row: bool) -> ReturningClause {
         let columns = self.columns_to_read(whole_row);
-        Query::returning().exprs(columns.map(|column| column.returning_expr(backend)))
+        let columns = columns.map(|column| column.returning_expr(backend));
+        let forms = self.key_forms(backend, |column| Expr::col(column.name));
+        let forms = forms.map(|(sql, alias)| Expr::cust(sql).binary(BinOper::As, Expr::col(alias)));
+        Query::returning().exprs(columns.chain(forms))
     }
 
-    /// Decodes the primary key from `row`. The key includes the [stored forms](stored_form) of its
-    /// values, which a `WHERE` clause must bind to find the row again.
+    /// Returns the SQL and the alias of each further column that a query must select, so that the
+    /// key gets its [stored forms](super::stored_form). `name` returns a column of the key.
+    pub(crate) fn key_forms(
+        &self,
+        backend: DbBackend,
+        name: impl Fn(&Column) -> Expr,
+    ) -> impl Iterator<Item = (String, String)> {
+        let columns = self.key();
+        let columns = columns.filter(move |column| column.needs_selected_form(backend));
+        columns.map(move |column| {
+            let name = Fragment::of_expr(name(column), backend);
+            (
+                column.select_form(name.as_str(), backend),
+                column.form_alias(),
+            )
+        })
+    }
+
+    /// Decodes the primary key from `row`, with its [stored forms](super::stored_form).
     pub(crate) fn read_key(&self, row: &QueryResult) -> Result<Key, DbErr> {
         let key = self.typed.read_key(row)?;
         let stored_forms = self
             .key()
             .zip(key.iter())
-            .map(|(column, value)| stored_form(row, column.name, || value.clone()))
-            .collect();
+            .map(|(column, value)| column.stored_form(row, || value.clone()))
+            .collect::<Result<_, _>>()?;
         Ok(key.with_stored_forms(stored_forms))
     }
 }

@@ -13,6 +13,8 @@ use crate::store::sql::returning;
 pub(crate) struct Column {
     /// The column's name in the database.
     pub(crate) name: &'static str,
+    /// The position among the entity's columns.
+    pub(crate) index: usize,
     /// The name of the model's field, which events use. Equal to `name` if there is no field.
     pub(crate) field: &'static str,
     /// The names that the field may have in older events.
@@ -30,6 +32,8 @@ pub(crate) struct Column {
     pub(crate) may_be_null: bool,
     /// Whether the entity declares the column as a date, datetime or timestamp.
     pub(crate) is_date: bool,
+    /// Whether the field has a `select_as` or `save_as` attribute.
+    pub(crate) has_cast: bool,
     /// The user's `json_with` function, which replaces the default JSON encoding.
     pub(crate) json_with: Option<JsonWith>,
     /// The table and the column, as sea-query identifiers.
@@ -114,6 +118,7 @@ pub(crate) trait TypedColumn: Send + Sync {
     fn select_as(&self, expr: Expr) -> Expr;
     fn select_enum_as(&self, expr: Expr) -> Expr;
     fn save_as(&self, value: Expr) -> Expr;
+    fn save_enum_as(&self, value: Expr) -> Expr;
     /// Returns a clone of the column's value in `model`.
     fn get(&self, model: &dyn AnyModel) -> Value;
     /// Sets the column's field in `model`. Fails if the field's type cannot hold `value`.

@@ -15,6 +15,7 @@ pub(crate) mod options;
 pub(crate) mod outbox_column;
 pub(crate) mod row;
 pub(crate) mod row_change;
+pub(crate) mod stored_form;
 pub(crate) mod table_name;
 pub(crate) mod typed_entity;
 pub(crate) mod value_kind;

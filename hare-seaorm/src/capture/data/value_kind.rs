@@ -38,6 +38,19 @@ impl ValueKind {
         types.contains(&self.field_type)
     }
 
+    /// Returns true if the field's value is one integer.
+    pub(crate) fn is_integer(&self) -> bool {
+        use ArrayType::{
+            BigInt, BigUnsigned, Int, SmallInt, SmallUnsigned, TinyInt, TinyUnsigned, Unsigned,
+        };
+        let is_signed = matches!(self.element, TinyInt | SmallInt | Int | BigInt);
+        let is_unsigned = matches!(
+            self.element,
+            TinyUnsigned | SmallUnsigned | Unsigned | BigUnsigned
+        );
+        (is_signed || is_unsigned) && !self.is_list
+    }
+
     /// Returns true if the field is an `Option` that is stored as a single JSON document. For such
     /// a field, `null` in an event can mean either SQL NULL or the JSON document `null`.
     ///

@@ -54,7 +54,7 @@ impl AnyEntity {
 
         let mut columns = Columns::default();
         for column in E::Column::iter() {
-            columns.0.push(Column::of::<E>(column));
+            columns.push(Column::of::<E>(column));
         }
         let stored = field_names(declaration.stored);
         columns.assign_fields(&stored, declaration.kinds, declaration.former_fields);
@@ -156,6 +156,11 @@ fn former_labels(app: &str, label: &str, renamed_from: &[&str]) -> Vec<String> {
 struct Columns(Vec<Column>);
 
 impl Columns {
+    fn push(&mut self, column: Column) {
+        let index = self.0.len();
+        self.0.push(Column { index, ..column });
+    }
+
     /// Records the field of each column that has one. `kinds` is parallel to `fields`.
     fn assign_fields(
         &mut self,
@@ -252,8 +257,12 @@ impl Column {
         reference: (DynIden, DynIden),
         typed: Box<dyn TypedColumn>,
     ) -> Self {
+        let sample = || Expr::col(name);
         Self {
             name,
+            index: 0,
+            has_cast: typed.select_as(sample()) != typed.select_enum_as(sample())
+                || typed.save_as(sample()) != typed.save_enum_as(sample()),
             field: name,
             former_fields: &[],
             kind: None,
@@ -396,6 +405,10 @@ impl<E: EntityTrait> TypedColumn for ColumnAdapter<E> {
 
     fn save_as(&self, value: Expr) -> Expr {
         self.0.save_as(value)
+    }
+
+    fn save_enum_as(&self, value: Expr) -> Expr {
+        self.0.save_enum_as(value)
     }
 
     fn get(&self, model: &dyn AnyModel) -> Value {

@@ -12,7 +12,7 @@ use std::collections::HashMap;
 use sea_orm::sea_query::{ArrayType, Expr, Func};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
-use super::find::keys::matches_keys;
+use super::find::keys::{keys_per_list, matches_keys};
 use super::write::ResultMode;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
@@ -38,7 +38,7 @@ const PARSED_WEIGHT: usize = 32;
 /// Splits `keys` into consecutive batches whose rows and events need at most `budget` bytes. A row
 /// that exceeds the budget gets a batch of its own.
 ///
-/// Runs one query, or none if the backfill reads no variable-length column.
+/// Runs no query if the backfill reads no variable-length column.
 pub(crate) async fn split_into_batches(
     conn: Conn<'_>,
     entity: &AnyEntity,
@@ -93,10 +93,15 @@ async fn measure(
     if weights.is_empty() {
         return Ok(HashMap::new());
     }
-    select.cond_where(matches_keys(backend, entity, keys));
+    let mut rows = Vec::with_capacity(keys.len());
+    for keys in keys.chunks(keys_per_list(backend, entity)) {
+        let mut select = select.clone();
+        select.cond_where(matches_keys(backend, entity, keys));
+        rows.extend(conn.query_all(&select).await?);
+    }
 
     let mut sizes = HashMap::with_capacity(keys.len());
-    for row in conn.query_all(&select).await? {
+    for row in rows {
         let mut bytes = 0_usize;
         for (alias, weight) in &weights {
             let length = row.try_get::<Option<i64>>("", alias)?.unwrap_or(0);

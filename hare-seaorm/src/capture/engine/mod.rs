@@ -65,6 +65,7 @@ pub(super) mod checkpoint;
 pub(super) mod citus;
 pub(super) mod emit;
 pub(super) mod find;
+mod long_write;
 pub(super) mod mark;
 mod multi_statement;
 pub(super) mod outcome;

@@ -3,9 +3,10 @@
 use sea_orm::sea_query::{Expr, ExprTrait};
 use sea_orm::{DbBackend, DbErr, Value};
 
-use super::find::keys::{MAX_POSTGRES_TUPLES, matches_any, scalar_or_tuple};
+use super::find::keys::{MAX_POSTGRES_TUPLES, matches_any, scalar_or_tuple, too_many_keys};
+use super::long_write::MAX_CACHED_VALUES;
 use crate::capture::data::table_name::TableName;
-use crate::capture::sql::{Clauses, Volatility};
+use crate::capture::sql::{Clauses, RowFilter, Volatility};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::sql::Fragment;
@@ -41,38 +42,29 @@ pub(super) fn row_list(backend: DbBackend, columns: Vec<Expr>, mut rows: Vec<Exp
         sql.push("))");
         return sql;
     }
-    // MariaDB scans the whole table for a list with only one tuple.
-    if let (DbBackend::MySql, [Expr::Tuple(values)]) = (backend, &rows[..]) {
-        let parts = columns.into_iter().zip(values);
-        let parts = parts.map(|(column, value)| render(column.eq(value.clone())));
-        return Fragment::joined(" AND ", parts);
+    let values = rows.len() * columns.len();
+    let columns = scalar_or_tuple(columns);
+    if backend != DbBackend::MySql || values <= MAX_CACHED_VALUES {
+        return render(matches_any(backend, &columns, rows).into());
     }
-    let list = |rows| render(matches_any(backend, &scalar_or_tuple(columns.clone()), rows).into());
-    if backend == DbBackend::MySql && rows.len() * columns.len() >= MIN_JOINED_VALUES {
-        let second_half = rows.split_off(rows.len() / 2);
-        return Fragment::joined(" OR ", [list(rows), list(second_half)]);
-    }
-    list(rows)
+    // A list that is not cached needs no padding.
+    let second_half = (values >= MIN_JOINED_VALUES).then(|| rows.split_off(rows.len() / 2));
+    let lists = std::iter::once(rows).chain(second_half);
+    Fragment::joined(
+        " OR ",
+        lists.map(|rows| render(columns.clone().is_in(rows))),
+    )
 }
 
-/// Repeats the last of `keys` until their number is a power of two, or `max_keys`.
-///
-/// Each length makes another prepared statement. The driver caches 100 per connection, and a long
-/// one takes tens of megabytes in the server.
-pub(super) fn pad(keys: &mut Vec<Expr>, max_keys: usize) {
-    if let Some(last) = keys.last().cloned() {
-        let length = keys.len().next_power_of_two().min(max_keys);
-        keys.resize(length.max(keys.len()), last);
-    }
-}
-
-/// Returns `restrict(is_locked)`. If that exceeds the bind limit, the keys become literals.
+/// Returns `restrict(is_locked)`. The keys become literals if the statement is for a
+/// [long write](super::long_write), or would exceed the bind limit.
 ///
 /// # Errors
 /// Fails if the statement still exceeds the limit.
 pub(super) fn within_bind_limit(
     table: &TableName,
     is_locked: Fragment,
+    is_long: bool,
     backend: DbBackend,
     restrict: impl Fn(Fragment) -> Clauses,
 ) -> Result<Clauses, Error> {
@@ -80,31 +72,49 @@ pub(super) fn within_bind_limit(
         let restricted = restrict(is_locked);
         (restricted.parameter_count() <= bind_limit(backend)).then_some(restricted)
     };
-    fitting(is_locked.clone())
-        .or_else(|| fitting(is_locked.with_simple_values_inline(backend)))
+    let bound = (!is_long).then(|| fitting(is_locked.clone())).flatten();
+    bound
+        .or_else(|| fitting(is_locked.with_keys_inline(backend)))
         .ok_or_else(|| too_many_keys(table))
 }
 
 /// Returns true if `sql` exceeds MySQL's `max_allowed_packet`. The server would close the
 /// connection.
 pub(super) async fn exceeds_packet(conn: Conn<'_>, sql: &Fragment) -> Result<bool, DbErr> {
-    // The text and the values travel in separate packets. These sizes allow for the overhead.
+    // These sizes allow for the overhead, and for a long write, which binds its text as a value.
     let value_bytes = sql.parameters().iter().map(|value| match value {
         Value::String(Some(text)) => 16 + text.len(),
         Value::Bytes(Some(bytes)) => 16 + bytes.len(),
         _ => 32,
     });
-    let bytes = usize::max(16 + sql.as_str().len(), value_bytes.sum());
+    let bytes = 16 + sql.as_str().len() + value_bytes.sum::<usize>();
     let max_bytes = max_allowed_packet(conn, bytes).await?;
     Ok(max_bytes.is_some_and(|max_bytes| bytes >= max_bytes))
 }
 
-pub(super) fn too_many_keys(table: &TableName) -> Error {
-    Error::unsupported(
-        format!("this write of so many rows of `{table}`"),
-        "capture has to list their keys, which do not fit in one statement; write fewer rows at a \
-         time",
-    )
+/// Removes the operands of the condition that a restricted statement does not evaluate. Returns
+/// true if there were any.
+///
+/// A second evaluation could reject rows that the first one chose, so few operands stay. MySQL
+/// needs them for its strict mode, and for rows that the SELECT may have read from a snapshot.
+fn remove_unrepeatable(filter: &mut RowFilter, backend: DbBackend) -> bool {
+    let is_volatile = filter.is_volatile();
+    let is_kept = |operand| match operand {
+        Volatility::RowOnly => true,
+        Volatility::Subquery | Volatility::Unknown => backend == DbBackend::MySql,
+        Volatility::Locks => !is_volatile,
+        Volatility::Clock | Volatility::Volatile => false,
+    };
+    filter.retain(is_kept, backend)
+}
+
+/// Returns true if each locked row is certain to match the restricted form of `filter`.
+pub(super) fn keeps_matching(filter: &RowFilter, backend: DbBackend) -> bool {
+    let mut kept = filter.clone();
+    remove_unrepeatable(&mut kept, backend);
+    let reads_other_rows = kept.retain(|operand| operand == Volatility::RowOnly, backend);
+    // Otherwise the statement may also check that its rows sort first.
+    !reads_other_rows && (filter.is_volatile() || !filter.may_read_snapshot(backend))
 }
 
 /// Restricts `clauses` to the rows that match `is_locked`.
@@ -116,16 +126,8 @@ pub(super) fn restrict(
 ) -> Clauses {
     let is_mysql = backend == DbBackend::MySql;
     let mut restricted = clauses.clone();
-    // A second evaluation could reject rows that the first one chose, so few operands stay. MySQL
-    // needs them for its strict mode, and for rows that the SELECT may have read from a snapshot.
-    let is_kept = |operand| match operand {
-        Volatility::RowOnly => true,
-        Volatility::Subquery | Volatility::Unknown => is_mysql,
-        Volatility::Locks => !clauses.filter.is_volatile(),
-        Volatility::Clock | Volatility::Volatile => false,
-    };
     let filter = &mut restricted.filter;
-    let has_removed = filter.retain(is_kept, backend);
+    let has_removed = remove_unrepeatable(filter, backend);
     match access {
         Access::PrimaryKey { rows, is_mariadb } => {
             restricted.force_primary_key(is_locked, rows, is_mariadb);

@@ -23,7 +23,8 @@
 
 use sea_orm::DbBackend;
 
-use super::find::keys::ambiguous_rows;
+use super::find::keys::{ambiguous_rows, missed_rows};
+use super::restrict::keeps_matching;
 use crate::capture::data::table_name::TableName;
 use crate::capture::sql::RowFilter;
 use crate::error::Error;
@@ -165,6 +166,9 @@ impl Counts<'_> {
             }
             Scope::LockedWithCount(expected) if affected != expected => Scope::Original,
             Scope::LockedAfterSurplus(previous) if locked == previous => Scope::Original,
+            _ if affected < locked && self.must_write_all() => {
+                return Err(missed_rows(self.table).into());
+            }
             _ => return Ok(()),
         };
         Err(self.mismatch(Next::RetryWith(next)))
@@ -176,6 +180,14 @@ impl Counts<'_> {
             next,
             is_self_inflicted: self.affects_own_selection(),
         })
+    }
+
+    /// Returns true if only a key that misses its row can keep a restricted statement from writing
+    /// that row. The triggers of the other databases can skip rows.
+    fn must_write_all(&self) -> bool {
+        self.backend == DbBackend::MySql
+            && !self.cascades_to_itself
+            && keeps_matching(self.filter, self.backend)
     }
 
     fn affects_own_selection(&self) -> bool {
@@ -263,6 +275,7 @@ mod tests {
 
         const OTHER: &str = "a IN (SELECT a FROM u)";
         const OWN: &str = "a IN (SELECT a FROM t)";
+        const CLAIM: &str = "a IN (SELECT a FROM (SELECT a FROM t FOR UPDATE SKIP LOCKED) j)";
         #[rustfmt::skip]
         let cases: &[(Scope, &str, u64, &[Given], Verdict)] = &[
             (Keys, "a", 5, &[], Accept),
@@ -284,7 +297,11 @@ mod tests {
             (Original, OWN, 6, &[], Retry(Original)),
             (Original, OWN, 5, &[MissedRows], Retry(LockedWithCount(5))),
             (Original, "b OR a IN (SELECT a FROM t)", 5, &[MissedRows], Retry(Original)),
-            (Locked, "a", 4, &[MissedRows], Accept),
+            (Locked, "a", 4, &[Postgres, MissedRows], Accept),
+            (Locked, "a", 4, &[MissedRows], Refuse),
+            (Locked, CLAIM, 0, &[], Refuse),
+            (Locked, CLAIM, 4, &[OwnCascade], Accept),
+            (Locked, "RAND() AND a IN (SELECT a FROM u)", 4, &[MissedRows], Accept),
             (Locked, "a", 6, &[], Refuse),
             (LockedWithCount(4), OTHER, 4, &[MissedRows], Accept),
             (LockedWithCount(4), OTHER, 5, &[], Retry(Original)),

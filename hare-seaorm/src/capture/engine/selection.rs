@@ -7,21 +7,21 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 use sea_orm::sea_query::Expr;
-use sea_orm::{DbBackend, DbErr};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult};
 
 use super::cascade::OwnRows;
-use super::find::Report;
+use super::find::keys::too_many_keys;
+use super::find::{Report, Subqueries};
+use super::long_write::{self, MAX_CACHED_VALUES};
 use super::path::{Path, ReadFacts, WriteFacts};
-use super::restrict::{
-    Access, exceeds_packet, pad, restrict, row_list, too_many_keys, within_bind_limit,
-};
+use super::restrict::{Access, exceeds_packet, restrict, row_list, within_bind_limit};
 use super::retry::Attempt;
 use super::scope::{Counts, Failure, Mismatch, Scope};
 use super::write::Write;
 use crate::capture::data::operation::Operation;
 use crate::capture::data::table_name::TableName;
 use crate::capture::sql::{Clauses, RowFilter, Volatility};
-use crate::connection::{Conn, MysqlIndex, backticked};
+use crate::connection::{Conn, LastResultUse, MysqlIndex, backticked};
 use crate::error::{Error, ErrorClass};
 use crate::sql::Fragment;
 use crate::store::write::insert::bind_limit;
@@ -50,6 +50,8 @@ pub(super) struct LockedWrite<'a> {
     selection: Selection<'a>,
     read: ReadFacts,
     pub(super) scope: Scope,
+    /// Whether the statement is a [long write](long_write).
+    pub(super) is_long: bool,
     /// The caller's statement, at the time of the read.
     pub(super) clauses: Clauses,
 }
@@ -85,7 +87,13 @@ impl<'a> Selection<'a> {
             Path::Locked(scope, _) => scope,
             _ => Scope::Original,
         };
+        // The session has to see a call of `LAST_INSERT_ID`, and the caller its result.
+        let is_long = is_mysql
+            && scope != Scope::Original
+            && self.rows as usize * self.key.len().max(1) > MAX_CACHED_VALUES
+            && LastResultUse::of(self.write.body.as_str(), facts.backend) == Default::default();
         Ok(LockedWrite {
+            is_long,
             selection: self,
             read,
             scope,
@@ -120,23 +128,20 @@ impl<'a> Selection<'a> {
         filter: &RowFilter,
         read: &mut ReadFacts,
     ) -> Result<(), DbErr> {
-        read.is_exact = filter.volatility <= Volatility::Subquery;
+        let known = self.report.subqueries;
+        read.is_exact =
+            filter.volatility <= Volatility::Subquery && known != Subqueries::MayStartSnapshot;
         let may_cascade = self.facts.operation == Operation::Delete || self.facts.cascades;
         let needs_ancestors = may_cascade && self.rows > 0 && filter.may_test_absence();
-        let mut tables = filter.other_tables();
+        if known == Subqueries::ReadOnlyTables && !needs_ancestors {
+            return Ok(());
+        }
+        let mut tables = filter.sources().tables;
         let mut next = 0;
         while read.is_exact && next < tables.len() {
-            let (schema, table) = match &tables[next][..] {
-                [schema, table] => (Some(schema.clone()), table.as_str()),
-                name => (None, name.last().map_or("", String::as_str)),
-            };
-            let parents = conn.cascading_parents(schema.as_deref(), table).await?;
+            let parents = conn.cascading_parents(&tables[next]).await?;
             read.is_exact = parents.is_some();
-            for mut parent in parents.into_iter().flatten().filter(|_| needs_ancestors) {
-                // A definition omits the database of a parent if it is the table's own.
-                if let (Some(schema), 1) = (&schema, parent.len()) {
-                    parent.insert(0, schema.clone());
-                }
+            for parent in parents.into_iter().flatten().filter(|_| needs_ancestors) {
                 let is_written = |name: &String| name.eq_ignore_ascii_case(&self.facts.table.table);
                 if parent.last().is_some_and(is_written) {
                     read.cascades_to_subquery = true;
@@ -204,9 +209,8 @@ impl LockedWrite<'_> {
                 .and_first(Fragment::text("@@sql_safe_updates"));
             return Ok(clauses);
         }
-        let (access, mut keys) = (self.access(), keys()?);
+        let (access, keys) = (self.access(), keys()?);
         if matches!(access, Access::PrimaryKey { .. }) {
-            pad(&mut keys, self.selection.max_keys(&clauses));
             match (self.scope, &key[..]) {
                 // The order stays the same, but needs no filesort, which could stop a delete early.
                 (Scope::Tree, [column]) => clauses.filter.set_order(&backticked(column)),
@@ -215,9 +219,13 @@ impl LockedWrite<'_> {
         }
         let columns = key.iter().cloned().map(Expr::col).collect();
         let is_locked = row_list(facts.backend, columns, keys);
-        within_bind_limit(facts.table, is_locked, facts.backend, |is_locked| {
-            restrict(&clauses, is_locked, access, facts.backend)
-        })
+        within_bind_limit(
+            facts.table,
+            is_locked,
+            self.is_long,
+            facts.backend,
+            |is_locked| restrict(&clauses, is_locked, access, facts.backend),
+        )
     }
 
     fn access(&self) -> Access {
@@ -239,8 +247,22 @@ impl LockedWrite<'_> {
         }
     }
 
-    /// Checks that the server accepts `sql`, which is the text of [`statement`](Self::statement).
-    pub(super) async fn check_size(&self, conn: Conn<'_>, sql: &Fragment) -> Result<(), Failure> {
+    /// Executes `sql`, which is the text of [`statement`](Self::statement).
+    pub(super) async fn execute(
+        &self,
+        conn: Conn<'_>,
+        sql: Fragment,
+    ) -> Result<ExecResult, Failure> {
+        self.check_size(conn, &sql).await?;
+        let result = match self.is_long {
+            true => long_write::execute(conn, sql).await,
+            false => conn.execute_raw(sql.into_statement(conn.backend())).await,
+        };
+        result.map_err(|error| self.failure(error))
+    }
+
+    /// Checks that the server accepts `sql`.
+    async fn check_size(&self, conn: Conn<'_>, sql: &Fragment) -> Result<(), Failure> {
         if self.scope == Scope::Original || !exceeds_packet(conn, sql).await? {
             return Ok(());
         }
@@ -252,7 +274,7 @@ impl LockedWrite<'_> {
 
     /// Handles the `error` of the statement. MySQL checks constraints after each row, so the order
     /// of the primary key may have caused a violation. The caller's statement then decides.
-    pub(super) fn failure(&self, error: DbErr) -> Failure {
+    fn failure(&self, error: DbErr) -> Failure {
         let may_be_reordered = matches!(self.scope, Scope::Keys | Scope::Tree)
             && self.selection.rows > 1
             && !self.clauses.filter.has_order();

@@ -76,7 +76,8 @@ pub(crate) async fn emit_snapshots(
     let emitted = emit_batch(conn, spec, keys, OnLocked::Skip).await?;
     let mut rows = emitted.len();
     let mut missing = HashSet::new();
-    for key in keys.iter().filter(|key| !emitted.contains(key)) {
+    let is_emitted = |key: &Key| emitted.iter().any(|other| other.is_stored_like(key));
+    for key in keys.iter().filter(|key| !is_emitted(key)) {
         let single_key = std::slice::from_ref(key);
         let found = emit_batch(conn, spec, single_key, OnLocked::Wait)
             .await?

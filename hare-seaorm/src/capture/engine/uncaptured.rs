@@ -17,7 +17,7 @@ use super::path::WriteFacts;
 use super::restrict::{row_list, within_bind_limit};
 use super::retry::{Attempt, retry_deadlocks, retry_mismatches};
 use super::scope::{Failure, Scope};
-use super::selection::Selection;
+use super::selection::{LockedWrite, Selection};
 use super::write::{Action, Write};
 use crate::capture::data::operation::Operation;
 use crate::capture::data::table_name::TableName;
@@ -52,14 +52,20 @@ impl StatementOutput {
             let affected = rows.len() as u64;
             return Ok((Self::Rows(rows), affected));
         }
-        let result = conn.execute_raw(statement).await?;
+        Ok(Self::of_result(
+            conn.execute_raw(statement).await?,
+            returns_rows,
+        ))
+    }
+
+    fn of_result(result: ExecResult, returns_rows: bool) -> (Self, u64) {
         let affected = result.rows_affected();
         let output = if returns_rows {
             Self::Rows(Vec::new())
         } else {
             Self::Result(result)
         };
-        Ok((output, affected))
+        (output, affected)
     }
 }
 
@@ -203,7 +209,9 @@ async fn run_attempt(
     }
     let lock_for = cascades.statement_lock(conn, clauses, attempt).await?;
     let mut locked = UncapturedRows::new(&cascades.keys, table, &cascades.cause);
-    let report = locked.lock(conn, clauses, lock_for).await?;
+    let report = locked
+        .lock(conn, clauses, lock_for, attempt.is_on_pool)
+        .await?;
     let mut cascade = cascades
         .find_dependents_of_uncaptured(conn, &locked)
         .await
@@ -224,7 +232,7 @@ async fn run_attempt(
     let locked_write = selection.plan(conn).await?;
     let scope = locked_write.scope;
     let statement = if key.is_empty() && scope != Scope::Original {
-        restrict_with_nulls(&locked, &locked_write.clauses, table, backend)?
+        restrict_with_nulls(&locked, &locked_write, table, backend)?
     } else {
         locked_write.statement(&mut || Ok(values_of(&locked, key)))?
     };
@@ -232,10 +240,12 @@ async fn run_attempt(
     let sql = statement
         .into_sql(None)
         .with_clause(write.returning.clone());
-    locked_write.check_size(conn, &sql).await?;
-    let (output, affected) = StatementOutput::of(conn, write, sql, *returns_rows)
-        .await
-        .map_err(|error| locked_write.failure(error))?;
+    // Only the other databases have `RETURNING`, and the checks of `execute` are for MySQL.
+    let (output, affected) = if backend == DbBackend::MySql {
+        StatementOutput::of_result(locked_write.execute(conn, sql).await?, *returns_rows)
+    } else {
+        StatementOutput::of(conn, write, sql, *returns_rows).await?
+    };
 
     let counts = locked_write.counts(affected);
     // Policies can let a delete write other rows than it can lock.
@@ -309,10 +319,11 @@ async fn may_remain(
 /// Restricts the statement to the `locked` rows, which have no [complete key](complete_key).
 fn restrict_with_nulls(
     locked: &UncapturedRows,
-    clauses: &Clauses,
+    write: &LockedWrite<'_>,
     table: &TableName,
     backend: DbBackend,
 ) -> Result<Clauses, Error> {
+    let clauses = &write.clauses;
     if clauses.filter.is_volatile() {
         return Err(ambiguous_rows(table));
     }
@@ -324,9 +335,15 @@ fn restrict_with_nulls(
             .map(|column| Fragment::of_expr(column.is_null(), backend));
         Fragment::joined(" OR ", nulls.chain([list])).parenthesized()
     });
-    within_bind_limit(table, Fragment::joined(" AND ", lists), backend, |lists| {
-        let mut restricted = clauses.clone();
-        restricted.filter.and(lists);
-        restricted
-    })
+    within_bind_limit(
+        table,
+        Fragment::joined(" AND ", lists),
+        write.is_long,
+        backend,
+        |lists| {
+            let mut restricted = clauses.clone();
+            restricted.filter.and(lists);
+            restricted
+        },
+    )
 }

@@ -432,7 +432,9 @@ impl TableScan {
                 let rows =
                     emit_batch(conn, &spec, pager, cursor.as_ref(), key_count, batch).await?;
                 total_rows += rows as u64;
-                emitted.advance(pager.order(), last_key);
+                if pager.can_locate(&last_key).await? {
+                    emitted.advance(pager.order(), last_key);
+                }
                 on_batch(total_rows, emitted.clone()).await;
                 if watches_nodes && warn_of_other_nodes(conn, entity, &outbox, rows).await {
                     watches_nodes = false;

@@ -29,7 +29,7 @@ pub(crate) use placeholders::numbered_statement;
 pub(crate) use quote::{MAX_IDENTIFIER_LEN, literal, quoted, quoted_table, regclass};
 pub(crate) use redact::redact_literals;
 pub(crate) use row_filter::{MAX_LIMIT, RowFilter};
-pub(crate) use subqueries::{with_locking_subqueries, without_shared_locks};
+pub(crate) use subqueries::{Sources, with_locking_subqueries, without_shared_locks};
 pub(crate) use volatility::{Volatility, reads_clock};
 pub use written_table::BypassKind;
 pub(crate) use written_table::{WrittenTable, assigned_columns, written_tables};

@@ -4,7 +4,7 @@ use itertools::Itertools;
 use sea_orm::sea_query::Expr;
 use sea_orm::{Condition, DbBackend, Value};
 
-use super::subqueries::{subquery_tables, with_locking_subqueries};
+use super::subqueries::{Sources, with_locking_subqueries};
 use super::volatility::Volatility;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::same_name;
@@ -120,12 +120,14 @@ impl RowFilter {
             })
     }
 
-    /// Returns the tables and views that the subqueries read, except the written table.
-    pub(crate) fn other_tables(&self) -> Vec<QualifiedName> {
-        let deciding_order = self.has_limit().then_some(&self.order);
-        let parts = self.condition.iter().chain(deciding_order);
-        let tables = parts.flat_map(subquery_tables);
-        tables.filter(|name| *name != self.table).unique().collect()
+    /// Returns what the condition and the order read on MariaDB or MySQL, except the written table.
+    pub(crate) fn sources(&self) -> Sources {
+        if self.volatility < Volatility::Subquery && !self.has_order() {
+            return Sources::default();
+        }
+        let mut sources = Sources::of(self.condition.iter().chain([&self.order]));
+        sources.tables.retain(|name| *name != self.table);
+        sources
     }
 
     /// Returns true if a row may match before a subquery on the table `name` has run.

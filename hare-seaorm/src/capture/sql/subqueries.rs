@@ -5,10 +5,12 @@
 //! (<https://dev.mysql.com/doc/refman/8.4/en/innodb-locking-reads.html>).
 //!
 //! A stored function, or a view that the server materialises, can still read the snapshot. So can a
-//! SELECT with `JSON_TABLE` on MySQL.
+//! SELECT with `JSON_TABLE` on MySQL. `capture/engine/find/current.rs` handles those.
 
+use itertools::Itertools;
 use sea_orm::DbBackend;
 
+use super::volatility::Volatility;
 use crate::sql::{Fragment, QualifiedName, Token, TokenCursor, Tokenizer};
 
 const SHARED_LOCK: &str = " LOCK IN SHARE MODE";
@@ -113,6 +115,26 @@ pub(super) fn subquery_tables(sql: &Fragment) -> impl Iterator<Item = QualifiedN
     blocks(sql).into_iter().flat_map(|block| block.tables)
 }
 
+/// What some SQL for MariaDB or MySQL reads.
+#[derive(Debug, Default)]
+pub(crate) struct Sources {
+    /// Whether it has anything whose volatility is [`Volatility::Unknown`].
+    pub(crate) has_unknown: bool,
+    /// The tables and views of its subqueries.
+    pub(crate) tables: Vec<QualifiedName>,
+}
+
+impl Sources {
+    pub(crate) fn of<'f>(parts: impl Iterator<Item = &'f Fragment> + Clone) -> Self {
+        let tokens = parts.clone().flat_map(Fragment::tokens);
+        Self {
+            has_unknown: Volatility::of_each(tokens, DbBackend::MySql)
+                .contains(&Volatility::Unknown),
+            tables: parts.flat_map(subquery_tables).unique().collect(),
+        }
+    }
+}
+
 /// Adds a lock to each SELECT in parentheses that has none. Returns `sql` unchanged on other
 /// databases.
 ///
@@ -159,8 +181,6 @@ pub(crate) fn without_shared_locks(sql: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use itertools::Itertools;
-
     use super::*;
 
     #[test]

@@ -81,12 +81,20 @@ pub(crate) enum Volatility {
 
 impl Volatility {
     pub(super) fn of<'a>(tokens: impl Iterator<Item = Token<'a>>, backend: DbBackend) -> Self {
+        let highest = Self::of_each(tokens, backend).max();
+        highest.unwrap_or(Self::RowOnly)
+    }
+
+    /// Returns the volatility that each token contributes.
+    pub(super) fn of_each<'a>(
+        tokens: impl Iterator<Item = Token<'a>>,
+        backend: DbBackend,
+    ) -> impl Iterator<Item = Self> {
         let mut tokens = tokens.peekable();
-        let mut highest = Self::RowOnly;
-        while let Some(token) = tokens.next() {
-            highest = highest.max(Self::of_token(token, tokens.peek().copied(), backend));
-        }
-        highest
+        std::iter::from_fn(move || {
+            let token = tokens.next()?;
+            Some(Self::of_token(token, tokens.peek().copied(), backend))
+        })
     }
 
     fn of_token(token: Token<'_>, next: Option<Token<'_>>, backend: DbBackend) -> Self {

@@ -60,8 +60,11 @@ impl<'a> Checker<'a> {
                 _ => "update",
             };
             let may_be_touched = may_touch_children && table.name == self.schema.child.name;
+            // A cascade emits no update if only the stored form changes, which no image shows.
+            let decoded = |row: Option<&Row>| row.map(|row| (row.a, row.n, row.value.clone()));
+            let is_required = old != new && !(may_be_touched && decoded(old) == decoded(new));
             (table.capture.is_some() && (old != new || may_be_touched))
-                .then(|| self.expected(table, operation, [old, new], old != new))
+                .then(|| self.expected(table, operation, [old, new], is_required))
         }))
     }
 

@@ -22,7 +22,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use sea_orm::sea_query::Expr;
-use sea_orm::{DatabaseConnection, DbErr, RuntimeErr, TransactionTrait, sqlx};
+use sea_orm::{DatabaseConnection, DbErr, RuntimeErr, Statement, TransactionTrait, Value, sqlx};
 
 use super::program::DEFAULT_CHUNK_ROWS;
 use super::session::Reply;
@@ -126,7 +126,9 @@ impl Runner<'_> {
         let (may_refuse, captured) = (self.may_refuse(&result), reply(result));
         let after = self.schema.rows(&self.pool).await;
         let events = self.t.take_events().await;
-        let may_refuse = may_refuse || self.refuses_cast(write, &captured);
+        let may_refuse = may_refuse
+            || self.refuses_cast(write, &captured)
+            || refuses_split(&statement, &captured);
         let is_refused = may_refuse && !captured.is_like(&plain);
         let expected = if is_refused { before } else { &expected };
         let is_accepted = is_refused || captured.is_like(&plain);
@@ -215,6 +217,17 @@ impl Runner<'_> {
         };
         result.as_ref().is_err_and(is_refusal) && self.schema.has_lossy_key()
     }
+}
+
+/// Returns whether `reply` refuses the `ExecResult` of an upsert that MySQL runs row by row,
+/// because two of its keys differ only in case and so may conflict.
+fn refuses_split(statement: &Statement, reply: &Reply) -> bool {
+    let values = statement.values.iter().flat_map(|values| &values.0);
+    let texts = values.filter(|value| matches!(value, Value::String(_)));
+    let texts = BTreeSet::from_iter(texts.map(Value::to_string));
+    let folded = BTreeSet::from_iter(texts.iter().map(|text| text.to_lowercase()));
+    folded.len() < texts.len()
+        && matches!(reply, Reply::Unsupported(what) if what.contains("a multi-statement insert"))
 }
 
 fn reply(result: Result<u64, DbErr>) -> Reply {

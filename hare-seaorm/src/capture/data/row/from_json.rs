@@ -13,6 +13,7 @@ use super::{Row, compared_json_columns, json_columns};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
+use crate::capture::data::stored_form::StoredForm;
 use crate::error::Error;
 use crate::json::{JsonText, column_value};
 
@@ -62,12 +63,19 @@ impl Row {
     }
 }
 
-/// Decodes the primary key from a JSON object that has a value for every key field.
+/// Decodes the primary key from a JSON object that has a value for every key field. The object
+/// can also have the [forms](AnyEntity::key_forms) that MySQL has selected, under their aliases.
 ///
 /// # Errors
 /// Returns [`Error::Unsupported`], naming the column, if a value is missing or has the wrong type.
 pub(crate) fn key_from_json(entity: &AnyEntity, json: &str) -> Result<Key, Error> {
     let fields = parse_object(json);
+    let stored_form = |column: &Column| {
+        let form: &str = serde_json::from_str(fields.get(&column.form_alias())?.get()).ok()?;
+        Some(StoredForm::parse_mysql(form))
+    };
+    let forms = entity.key().map(|column| stored_form(column).transpose());
+    let forms = forms.collect::<Result<_, _>>()?;
     entity
         .key()
         .map(|column| {
@@ -75,7 +83,8 @@ pub(crate) fn key_from_json(entity: &AnyEntity, json: &str) -> Result<Key, Error
                 .and_then(|text| value_from_json(column, text, false))
                 .ok_or_else(|| decode_error(entity, column))
         })
-        .collect()
+        .collect::<Result<Key, _>>()
+        .map(|key| key.with_stored_forms(forms))
 }
 
 /// Decodes a value of `column` from its JSON text.

@@ -11,7 +11,7 @@ mod zero_dates;
 
 use derive_where::derive_where;
 use itertools::Itertools;
-use sea_orm::sea_query::{ArrayType, ColumnType, Query, SelectStatement};
+use sea_orm::sea_query::{ArrayType, ColumnType, Expr, Query, SelectStatement};
 use sea_orm::{DbBackend, DbErr, EntityTrait, QueryResult, Value};
 
 pub(crate) use self::from_json::{key_from_json, value_from_json};
@@ -19,7 +19,8 @@ pub(crate) use self::packed::RowPacker;
 use super::any_entity::AnyEntity;
 use super::any_model::{AnyModel, EntityModel};
 use super::column::Column;
-use super::key::{Key, stored_form};
+use super::key::Key;
+use super::stored_form::StoredForm;
 use super::table_name::with_alias;
 use super::typed_entity::RowParts;
 use crate::error::Error;
@@ -41,9 +42,8 @@ pub(crate) struct Row {
     compared_documents: Vec<(&'static str, JsonText)>,
     /// The first field for which the database has a zero date and the model has a placeholder.
     zero_date_field: Option<&'static str>,
-    /// The [stored forms](stored_form), by column name. A stored form is the value that a `WHERE`
-    /// clause must bind to match the column. For a column without an entry, bind the model's value.
-    stored_forms: Vec<(&'static str, Value)>,
+    /// The stored forms, by column name. For a column without an entry, bind the model's value.
+    stored_forms: Vec<(&'static str, StoredForm)>,
 }
 
 impl Row {
@@ -74,7 +74,7 @@ impl Row {
         let zero_date_field = zero_dates.first().map(|(field, _)| *field);
         documents.extend(zero_dates);
         let model = entity.typed.read_model(row)?;
-        let stored_forms = read_stored_forms(entity, row, &*model);
+        let stored_forms = read_stored_forms(entity, row, &*model)?;
         Ok(Self {
             entity,
             model,
@@ -107,20 +107,31 @@ impl Row {
         Ok(self.get(column))
     }
 
-    /// Returns the primary key, including the [stored forms](stored_form) of its values.
+    /// Returns the primary key, including the stored forms of its values.
     pub(crate) fn key(&self) -> Key {
         let key: Key = self.entity.key().map(|column| self.get(column)).collect();
         let stored_forms = self.entity.key().map(|column| self.stored_form(column));
         key.with_stored_forms(stored_forms.collect())
     }
 
-    /// Returns the value to bind in a `WHERE` clause in order to match this row's `column`.
-    pub(crate) fn stored_value(&self, column: &Column) -> Value {
-        self.stored_form(column).unwrap_or_else(|| self.get(column))
+    /// Returns true if a column of the primary key has a stored form.
+    pub(crate) fn has_stored_key(&self) -> bool {
+        let mut names = self.stored_forms.iter().map(|(name, _)| *name);
+        names.any(|name| self.entity.key().any(|column| column.name == name))
     }
 
-    /// Returns the [stored form](stored_form) of `column`, or `None` if the row has none for it.
-    fn stored_form(&self, column: &Column) -> Option<Value> {
+    /// Returns the expression to compare `column` with in order to match this row, or `None` for
+    /// NULL. It is only exact if the column is in the key, or
+    /// [needs no selected form](Column::needs_selected_form).
+    pub(crate) fn operand(&self, column: &Column) -> Option<Expr> {
+        if let Some(form) = self.stored_form(column) {
+            return Some(form.to_expr());
+        }
+        let value = self.get(column);
+        (value != value.as_null()).then(|| column.value_expr(value))
+    }
+
+    fn stored_form(&self, column: &Column) -> Option<StoredForm> {
         self.stored_forms
             .iter()
             .find(|(name, _)| *name == column.name)
@@ -237,6 +248,9 @@ pub(crate) fn select_rows_as(
             );
         }
     }
+    for (sql, name) in entity.key_forms(backend, |column| column.aliased_expr(alias)) {
+        select.expr_as(Expr::cust(sql), name);
+    }
     select
 }
 
@@ -300,8 +314,7 @@ fn read_documents(
     Ok(documents)
 }
 
-/// Returns the name and [stored form](stored_form) of each column that has one. The stored form is
-/// the value that a `WHERE` clause must bind to match the column.
+/// Returns the name and stored form of each column that has one.
 ///
 /// Columns outside the primary key are included, because a cascade finds child rows by the columns
 /// that a foreign key references. JSON columns outside the primary key are skipped, because foreign
@@ -310,14 +323,14 @@ fn read_stored_forms(
     entity: &AnyEntity,
     row: &QueryResult,
     model: &dyn AnyModel,
-) -> Vec<(&'static str, Value)> {
+) -> Result<Vec<(&'static str, StoredForm)>, DbErr> {
     let is_document = |column: &Column| column.kind.as_ref().is_some_and(|kind| kind.is_document);
     entity
         .model_columns()
         .filter(|column| column.is_key || !is_document(column))
         .filter_map(|column| {
-            let form = stored_form(row, column.name, || column.typed.get(model))?;
-            Some((column.name, form))
+            let form = column.stored_form(row, || column.typed.get(model));
+            Some(form.transpose()?.map(|form| (column.name, form)))
         })
         .collect()
 }

@@ -1,7 +1,7 @@
 //! Converts rows to bytes and back, so that a large write need not hold them in memory.
 //!
 //! The format is private to one [`RowPacker`]. A packed row is a sequence of fields, each with a
-//! tag and a length: the index of its prototype, and then four fields for each column.
+//! tag and a length: the index of its prototype, and then five fields for each column.
 //!
 //! Invariant: an unpacked row has exactly the values of the original. Each value is decoded once
 //! while it is packed, and stays in memory if the result differs.
@@ -11,10 +11,11 @@ use sea_orm::Value;
 use super::{Row, value_from_json, zero_dates};
 use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
+use crate::capture::data::stored_form::{Conversion, StoredForm};
 use crate::json::{JsonText, write_value};
 
-/// A column's value, stored form, document and compared document.
-const FIELDS_PER_COLUMN: usize = 4;
+/// A column's value, stored form, the form's conversion, document and compared document.
+const FIELDS_PER_COLUMN: usize = 5;
 
 const ABSENT: u8 = 0;
 const TEXT: u8 = 1;
@@ -34,6 +35,8 @@ pub(crate) struct RowPacker {
     prototypes: Vec<Row>,
     /// The values that have no exact encoding.
     kept: Vec<Value>,
+    /// The distinct conversions of the stored forms.
+    conversions: Vec<Conversion>,
 }
 
 impl RowPacker {
@@ -57,7 +60,7 @@ impl RowPacker {
                 return None;
             }
             self.pack_value(&mut out, column, Some(value))?;
-            self.pack_value(&mut out, column, row.stored_form(column))?;
+            self.pack_form(&mut out, column, row.stored_form(column))?;
             for text in [
                 row.document(column.field),
                 row.compared_document(column.field),
@@ -88,15 +91,19 @@ impl RowPacker {
                 (0..FIELDS_PER_COLUMN).try_for_each(|_| read_field(&mut bytes).map(drop))?;
                 continue;
             }
-            let mut next = || match read_field(&mut bytes)? {
+            let next = |bytes: &mut &[u8]| match read_field(bytes)? {
                 (ABSENT, _) => Some(None),
                 (tag, content) => self.unpack_value(column, tag, content).map(Some),
             };
-            column.typed.set(&mut *row.model, next()??).ok()?;
-            row.stored_forms
-                .extend(next()?.map(|form| (column.name, form)));
+            column.typed.set(&mut *row.model, next(&mut bytes)??).ok()?;
+            let (value, (_, index)) = (next(&mut bytes)?, read_field(&mut bytes)?);
+            if let Some(value) = value {
+                let conversion = read_index(index).and_then(|at| self.conversions.get(at).cloned());
+                let form = StoredForm { value, conversion };
+                row.stored_forms.push((column.name, form));
+            }
             for documents in [&mut row.documents, &mut row.compared_documents] {
-                if let Some(Value::String(Some(text))) = next()? {
+                if let Some(Value::String(Some(text))) = next(&mut bytes)? {
                     documents.push((column.field, JsonText::from_trusted(text)));
                 }
             }
@@ -105,6 +112,25 @@ impl RowPacker {
             }
         }
         Some(row)
+    }
+
+    fn pack_form(
+        &mut self,
+        out: &mut Vec<u8>,
+        column: &Column,
+        form: Option<StoredForm>,
+    ) -> Option<()> {
+        let (value, conversion) = form.map(|form| (form.value, form.conversion)).unzip();
+        self.pack_value(out, column, value)?;
+        let Some(conversion) = conversion.flatten() else {
+            return write_field(out, ABSENT, &[]);
+        };
+        let known = self.conversions.iter().position(|it| *it == conversion);
+        let index = known.unwrap_or_else(|| {
+            self.conversions.push(conversion);
+            self.conversions.len() - 1
+        });
+        write_field(out, INDEX, &index.to_le_bytes())
     }
 
     fn pack_value(

@@ -11,6 +11,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::emit::{EventBatch, write_events};
 use crate::capture::engine::find::keys::chunk_rows;
 use crate::capture::engine::find::{RowOrKey, Spool};
+use crate::capture::schema::foreign_keys::ParentChange;
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::wakeup::SignalBatch;
@@ -26,6 +27,8 @@ pub(crate) struct DependentRows {
     rows: Spool,
     pub(super) visited: VisitedRows,
     pub(crate) own_rows: OwnRows,
+    /// Whether the statement is a DELETE.
+    is_from_delete: bool,
 }
 
 /// What a cascade does to rows of the table that its statement writes.
@@ -44,6 +47,14 @@ pub(crate) enum OwnRows {
 pub(super) struct SpooledBatch(ReachedBatch, Range<usize>);
 
 impl DependentRows {
+    /// Returns an empty result for a statement that applies `cause` to its own rows.
+    pub(super) fn of(cause: &ParentChange) -> Self {
+        Self {
+            is_from_delete: *cause == ParentChange::Delete,
+            ..Self::default()
+        }
+    }
+
     /// Moves the rows of `batch` to the spool. The caller adds the result to `batches`.
     pub(super) fn spool(&mut self, mut batch: ReachedBatch) -> SpooledBatch {
         let start = self.rows.len();
@@ -122,7 +133,9 @@ impl DependentRows {
         if let Some(SpooledBatch(mut batch, range)) = pending.rows.take() {
             let rows = self.rows.take_all(range)?;
             batch.rows = rows.into_iter().filter_map(RowOrKey::into_row).collect();
-            pending.events = batch.into_events(conn, &self.visited).await?;
+            pending.events = batch
+                .into_events(conn, &self.visited, self.is_from_delete)
+                .await?;
         }
         Ok(())
     }

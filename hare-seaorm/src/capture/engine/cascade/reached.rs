@@ -14,10 +14,10 @@ use crate::capture::data::row::{Row, value_from_json};
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::table_name::same_name;
 use crate::capture::engine::emit::{EventBatch, build_events};
-use crate::capture::engine::find::keys::{non_unique_key, reject_duplicate_keys};
+use crate::capture::engine::find::keys::{DistinctKeys, non_unique_key};
 use crate::capture::engine::find::mysql::{query_preferring_index, select_all_rows};
 use crate::capture::engine::find::{
-    LockFor, RowOrKey, existing_keys, read_by_keys, select_for_update, shards,
+    LockFor, RowOrKey, existing_keys, read_after_cascade, read_by_keys, select_for_update, shards,
 };
 use crate::capture::schema::citus::known_layout;
 use crate::capture::schema::foreign_keys::{AssignedColumn, ParentChange};
@@ -90,7 +90,7 @@ impl ReachedBatch {
             .map(|result| Row::read(entity, result))
             .collect::<Result<Vec<_>, _>>()?;
         if !rows.iter().map(Row::key).all_unique() {
-            reject_duplicate_keys(backend, entity, rows.iter().map(Row::key))?;
+            DistinctKeys::default().check(entity, &rows.iter().map(Row::key).collect_vec())?;
             return Err(non_unique_key(entity).into());
         }
         Ok(Self {
@@ -120,7 +120,7 @@ impl ReachedBatch {
     }
 
     /// Builds the events of the rows, after the statement has run. There are none if the entity
-    /// does not capture the operation.
+    /// does not capture the operation. `is_from_delete` is true if the statement is a DELETE.
     ///
     /// # Errors
     /// Returns [`Error::Unsupported`] if a row whose primary key changed cannot be found again.
@@ -128,6 +128,7 @@ impl ReachedBatch {
         self,
         conn: Conn<'_>,
         visited: &VisitedRows,
+        is_from_delete: bool,
     ) -> Result<EventBatch, DbErr> {
         if !self.entity.observes(self.change.operation()) {
             return Ok(build_events(self.entity, &[])?);
@@ -135,7 +136,7 @@ impl ReachedBatch {
         if self.change == ParentChange::Delete {
             self.into_delete_events(conn).await
         } else {
-            self.into_update_events(conn, visited).await
+            self.into_update_events(conn, visited, is_from_delete).await
         }
     }
 
@@ -155,13 +156,14 @@ impl ReachedBatch {
         self,
         conn: Conn<'_>,
         visited: &VisitedRows,
+        is_from_delete: bool,
     ) -> Result<EventBatch, DbErr> {
         let entity = self.entity;
         // Several foreign keys can each change a part of a key.
         let new_key =
             |row: &Row| key_after_update(row, visited.assigned_columns(row), conn.backend());
         let new_keys: Vec<Key> = self.rows.iter().map(new_key).collect();
-        let mut after_images = read_by_keys(conn, entity, &new_keys, true, None).await?;
+        let mut after_images = read_after_cascade(conn, entity, &new_keys, true).await?;
 
         // If a row is not found under its new key, look for it under its old key. A trigger may
         // have skipped its update. A row that is found under neither key is an error.
@@ -186,10 +188,11 @@ impl ReachedBatch {
             let after = after_images
                 .get(new_key)
                 .or_else(|| after_images.get(&before.key()));
-            // Skip a row that has no after image. The same statement has also deleted the row, so
-            // it gets a delete event instead.
-            if let Some(after) = after {
-                changes.extend(self.update_between(before, after, conn.backend()));
+            match after {
+                Some(after) => changes.extend(self.update_between(before, after, conn.backend())),
+                // The same statement has also deleted the row, so it gets a delete event instead.
+                None if is_from_delete => {}
+                None => return Err(row_not_found_error(entity).into()),
             }
         }
         Ok(build_events(entity, &changes)?)

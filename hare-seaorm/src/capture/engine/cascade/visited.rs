@@ -121,10 +121,12 @@ impl VisitedRows {
     }
 }
 
-/// Hashes the values of `row` in the columns `foreign_keys`, as far as the model has them. Rows
-/// that are equal in all of those are in one batch, which has its own check for duplicate keys.
+/// Hashes the stored forms of the key of `row`, and its values in the columns `foreign_keys` as far
+/// as the model has them. Rows that are equal in all of those are in one batch, which has its own
+/// check for duplicate keys.
 fn hash_of(row: &Row, foreign_keys: &[String]) -> u64 {
     let mut hasher = DefaultHasher::new();
+    row.key().stored_forms().hash(&mut hasher);
     for column in row.entity.model_columns() {
         if foreign_keys
             .iter()

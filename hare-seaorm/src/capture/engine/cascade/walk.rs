@@ -8,12 +8,13 @@ use sea_orm::{Condition, DbBackend, DbErr};
 
 use super::dependent_rows::{DependentRows, OwnRows, SpooledBatch};
 use super::reached::{ReachedBatch, required_lock};
-use super::referenced_values::{ReferencedValues, referenced_values};
+use super::referenced_values::{Parents, ReferencedValues};
 use super::uncaptured_rows::UncapturedRows;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::TableName;
 use crate::capture::engine::find::keys::{
-    chunk_rows, matches_any, scalar_or_tuple, values_per_list,
+    ambiguous_rows, chunk_rows, keys_per_list, matches_any, matches_keys, scalar_or_tuple,
+    values_per_list,
 };
 use crate::capture::engine::find::{LockFor, RowOrKey, Spool, lock_despite_policies};
 use crate::capture::engine::retry::Attempt;
@@ -50,8 +51,10 @@ impl Cascades {
             let chunk = range
                 .map(|index| rows.get(index))
                 .collect::<Result<Vec<_>, _>>()?;
-            let values = referenced_values(chunk.iter().filter_map(RowOrKey::row), &self.keys)?;
+            let rows = chunk.iter().filter_map(RowOrKey::row);
+            let parents = Parents::of(entity, rows, &self.keys, &self.cause);
             drop(chunk);
+            let values = walk.values_of(entity, parents, &self.cause).await?;
             walk.run_from(values).await?;
         }
         Ok(walk.found)
@@ -133,7 +136,7 @@ impl<'w> Walk<'w> {
             conn,
             cascades,
             steps: Vec::new(),
-            found: DependentRows::default(),
+            found: DependentRows::of(&cascades.cause),
             indexes: Vec::new(),
         }
     }
@@ -164,6 +167,34 @@ impl<'w> Walk<'w> {
             }
         }
         Ok(())
+    }
+
+    /// Returns the values that children reference in `parents`, which will undergo `change`.
+    async fn values_of(
+        &mut self,
+        entity: &AnyEntity,
+        parents: Parents,
+        change: &ParentChange,
+    ) -> Result<ReferencedValues, DbErr> {
+        let keys = match parents {
+            Parents::Values(values) => return Ok(values),
+            Parents::Keys(keys) => keys,
+        };
+        let backend = self.conn.backend();
+        // The rows are locked already. On MySQL, a plain read would start the snapshot.
+        let (index, lock_for) = match backend {
+            DbBackend::MySql => (Some("PRIMARY"), LockFor::Delete),
+            _ => (None, LockFor::Table),
+        };
+        let mut rows = UncapturedRows::new(&self.cascades.keys, &entity.table, change);
+        for list in keys.chunks(keys_per_list(backend, entity)) {
+            let condition = matches_keys(backend, entity, list);
+            (rows.lock_children(self.conn, condition, index, lock_for)).await?;
+        }
+        if rows.len() != keys.len() {
+            return Err(ambiguous_rows(&entity.table).into());
+        }
+        Ok(rows.referenced_values(&rows.rows))
     }
 
     /// Records that a visit has reached rows of the statement's table.
@@ -266,10 +297,11 @@ impl<'w> Walk<'w> {
                 .iter()
                 .chain(&changed_again)
                 .filter(|_| position == 0);
-            let parents = referenced_values(parents, keys)?;
+            let parents = Parents::of(entity, parents, keys, effect);
             if !batch.rows.is_empty() {
                 self.steps.push(Step::Finish(self.found.spool(batch)));
             }
+            let parents = self.values_of(entity, parents, effect).await?;
             self.push_children(table, &parents, effect);
         }
         Ok(has_rows)

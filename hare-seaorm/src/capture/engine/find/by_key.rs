@@ -55,6 +55,29 @@ pub(crate) async fn read_by_keys(
     Ok(found)
 }
 
+/// Like [`read_by_keys`] without a lock, but returns each row under the key that has found it.
+///
+/// The row's own key can be spelled differently. PostgreSQL and SQLite cascade every column of a
+/// foreign key, so a child's `ada` can become its parent's `Ada` although nothing assigns it.
+pub(crate) async fn read_after_cascade(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    keys: &[Key],
+    whole_rows: bool,
+) -> Result<HashMap<Key, RowOrKey>, DbErr> {
+    let mut others = read_by_keys(conn, entity, keys, whole_rows, None).await?;
+    let mut found = HashMap::from_iter(keys.iter().filter_map(|key| others.remove_entry(key)));
+    for key in keys {
+        if !others.is_empty() && !found.contains_key(key) {
+            let row = read_by_keys(conn, entity, std::slice::from_ref(key), whole_rows, None);
+            let own_key = row.await?.into_keys().next();
+            let row = own_key.and_then(|own_key| others.remove(&own_key));
+            found.extend(row.map(|row| (key.clone(), row)));
+        }
+    }
+    Ok(found)
+}
+
 /// Returns the subset of `keys` for which a row exists.
 pub(crate) async fn existing_keys(
     conn: Conn<'_>,

@@ -1,5 +1,15 @@
 //! Builds the SQL that matches and sorts rows by their primary keys.
+//!
+//! Invariant: a list matches exactly the rows that a comparison with each of its keys would. With
+//! [stored forms](crate::capture::data::stored_form), those are the rows that the keys came from.
+//! Tested in `tests/capture/key_round_trips/`.
+//!
+//! On MariaDB and MySQL, each length of a list makes another prepared statement. sqlx caches 100 of
+//! them per connection, and the server needs up to 2 KB for each parameter. Lists are therefore
+//! [short](values_per_list) and [padded](padded), except those of `engine/long_write.rs`.
 
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use itertools::Itertools;
@@ -8,7 +18,7 @@ use sea_orm::{Condition, DbBackend, Value};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
-use crate::capture::data::key::Key;
+use crate::capture::data::key::{Key, is_stored_as_bound};
 use crate::capture::data::table_name::TableName;
 use crate::error::Error;
 use crate::store::write::insert::BIND_LIMIT;
@@ -19,6 +29,9 @@ pub(crate) const MAX_CHUNK_ROWS: usize = 5_000;
 /// The longest list of tuples for PostgreSQL, which expands it to `OR`s and plans those in
 /// quadratic time.
 pub(crate) const MAX_POSTGRES_TUPLES: usize = 200;
+
+/// The most values that a lookup on MariaDB or MySQL binds at once.
+const MAX_MYSQL_VALUES: usize = 256;
 
 static CHUNK_ROWS: AtomicUsize = AtomicUsize::new(MAX_CHUNK_ROWS);
 
@@ -44,14 +57,28 @@ pub(crate) fn values_per_list(backend: DbBackend, column_count: usize) -> usize 
     let count = chunk_rows().div_ceil(column_count);
     match (backend, column_count) {
         (DbBackend::Postgres, 2..) => count.min(MAX_POSTGRES_TUPLES),
+        (DbBackend::MySql, _) => count.min(MAX_MYSQL_VALUES / column_count.next_power_of_two()),
         _ => count,
     }
 }
 
+/// Returns how many keys of `entity` to pass to [`matches_keys`] at once, of at most a chunk.
+pub(crate) fn keys_per_list(backend: DbBackend, entity: &AnyEntity) -> usize {
+    match backend {
+        DbBackend::MySql => values_per_list(backend, entity.key().len()),
+        _ => keys_per_chunk(entity),
+    }
+}
+
+/// Repeats the last of `items` on MariaDB and MySQL, until their number is a power of two.
+pub(crate) fn padded<T: Clone>(mut items: Vec<T>, backend: DbBackend) -> Vec<T> {
+    if let (DbBackend::MySql, Some(last)) = (backend, items.last().cloned()) {
+        items.resize(items.len().next_power_of_two(), last);
+    }
+    items
+}
+
 /// Returns a condition that matches the rows of `keys`.
-///
-/// Several keys normally become an `IN` list. A single key is compared column by column, because
-/// MariaDB scans the whole table for an `IN` list with only one tuple.
 pub(crate) fn matches_keys(backend: DbBackend, entity: &AnyEntity, keys: &[Key]) -> Condition {
     matches_columns(backend, entity, keys, Column::expr)
 }
@@ -71,25 +98,44 @@ fn matches_columns(
     keys: &[Key],
     column_expr: fn(&Column) -> Expr,
 ) -> Condition {
+    let columns = entity.key().map(column_expr).collect_vec();
+    let equals = |key: &Key| {
+        let parts = entity.key().zip(&columns).enumerate();
+        parts.fold(Condition::all(), |all, (index, (column, expr))| {
+            all.add(expr.clone().eq(key.operand(index, column)))
+        })
+    };
     if let [key] = keys {
-        let parts = entity.key().zip(key.stored_values());
-        return parts.fold(Condition::all(), |condition, (column, value)| {
-            condition.add(column_expr(column).eq(column.value_expr(value.clone())))
-        });
+        return equals(key);
     }
-    let columns = scalar_or_tuple(entity.key().map(column_expr).collect());
-    let values = keys.iter().map(|key| key_value_expr(entity, key)).collect();
-    matches_any(backend, &columns, values)
+    if backend == DbBackend::MySql && !keys.iter().all(is_listable_on_mysql) {
+        let alternatives = padded(keys.iter().map(equals).map(Expr::from).collect(), backend);
+        // sea-query renders and drops expressions recursively, so the tree must be balanced.
+        return Condition::all().add_option(alternatives.into_iter().tree_reduce(ExprTrait::or));
+    }
+    let values = keys.iter().map(|key| list_item(entity, key));
+    matches_any(backend, &scalar_or_tuple(columns), values.collect())
 }
 
-/// Returns the values of `key` as one expression, in the format that the database stores them in.
-pub(crate) fn key_value_expr(entity: &AnyEntity, key: &Key) -> Expr {
-    let parts = entity
-        .key()
-        .zip(key.stored_values())
-        .map(|(column, value)| column.value_expr(value.clone()))
-        .collect();
-    scalar_or_tuple(parts)
+/// Returns true if an `IN` list certainly finds the row of `key`, as it does with stored forms.
+///
+/// MariaDB finds only one row for a list of `TIMESTAMP` parameters, and MySQL misses rows for
+/// `TIME` parameters. MariaDB also does not convert text to the character set of its column in a
+/// tuple.
+fn is_listable_on_mysql(key: &Key) -> bool {
+    key.iter().enumerate().all(|(index, value)| match value {
+        _ if key.stored_form(index).is_some() => true,
+        Value::String(_) | Value::Enum(_) => key.len() == 1,
+        _ => is_stored_as_bound(value),
+    })
+}
+
+/// Returns the values of `key` as one item of an `IN` list.
+pub(crate) fn list_item(entity: &AnyEntity, key: &Key) -> Expr {
+    let parts = entity.key().enumerate();
+    scalar_or_tuple(Vec::from_iter(
+        parts.map(|(index, column)| key.operand(index, column)),
+    ))
 }
 
 /// Returns the only element of `parts`, or a tuple if there are several.
@@ -101,45 +147,17 @@ pub(crate) fn scalar_or_tuple(mut parts: Vec<Expr>) -> Expr {
 }
 
 /// Returns the condition `columns IN (values)`, where `columns` is a column or a tuple of columns.
-///
-/// MariaDB does not convert character sets in `(a, b) IN (...)`, so it misses non-ASCII text in a
-/// `latin1` column. On MariaDB and MySQL, if any tuple contains such text, the condition is
-/// therefore written as `(a = x AND b = y) OR ...`.
+/// On MariaDB and MySQL, the values must have been read from rows.
 pub(crate) fn matches_any(backend: DbBackend, columns: &Expr, values: Vec<Expr>) -> Condition {
-    if backend == DbBackend::MySql
-        && let Expr::Tuple(columns) = columns
-        && values.iter().any(has_non_ascii_text)
+    // MariaDB scans the whole table for a list with only one tuple.
+    if let (DbBackend::MySql, Expr::Tuple(columns), [Expr::Tuple(values)]) =
+        (backend, columns, &values[..])
     {
-        let equals_tuple = |tuple: &Expr| {
-            let Expr::Tuple(parts) = tuple else {
-                return None;
-            };
-            columns
-                .iter()
-                .zip(parts)
-                .map(|(column, part)| column.clone().eq(part.clone()))
-                .reduce(ExprTrait::and)
-        };
-        // Join the alternatives as a balanced tree of `OR`s. sea-query renders and drops
-        // expressions recursively, so a long chain could overflow the stack.
-        let any = values
-            .iter()
-            .filter_map(equals_tuple)
-            .tree_reduce(ExprTrait::or);
-        return Condition::all().add_option(any);
+        let parts = columns.iter().zip(values);
+        let parts = parts.map(|(column, value)| column.clone().eq(value.clone()));
+        return parts.fold(Condition::all(), Condition::add);
     }
-    Condition::all().add(columns.clone().is_in(values))
-}
-
-/// Returns true if `expr` is a value with non-ASCII text, or a tuple that contains one.
-fn has_non_ascii_text(expr: &Expr) -> bool {
-    match expr {
-        Expr::Tuple(parts) => parts.iter().any(has_non_ascii_text),
-        Expr::AsEnum(_, value) => has_non_ascii_text(value),
-        Expr::Value(Value::String(Some(text))) => !text.is_ascii(),
-        Expr::Value(value @ (Value::Char(_) | Value::Enum(_))) => !value.to_string().is_ascii(),
-        _ => false,
-    }
+    Condition::all().add(columns.clone().is_in(padded(values, backend)))
 }
 
 /// Adds an ascending `ORDER BY` on the primary key to `select`.
@@ -175,24 +193,50 @@ pub(crate) fn ambiguous_rows(table: &TableName) -> Error {
     )
 }
 
-/// Rejects a write to two rows whose primary keys differ only in their format.
-///
-/// SQLite can store one value, such as a timestamp, in several formats. It treats them as distinct
-/// keys, but they decode to the same value.
-pub(crate) fn reject_duplicate_keys(
-    backend: DbBackend,
-    entity: &AnyEntity,
-    keys: impl Iterator<Item = Key>,
-) -> Result<(), Error> {
-    if backend != DbBackend::Sqlite || keys.filter(Key::may_differ_on_sqlite).all_unique() {
-        return Ok(());
+/// Returns the error for rows of `table` that a lookup or a write by their own keys has missed.
+pub(crate) fn missed_rows(table: &TableName) -> Error {
+    Error::unsupported(
+        format!("this write of `{table}`"),
+        "some of its rows were not found by their keys, so their events would be missing; make \
+         sure that no trigger changes a key or deletes such a row",
+    )
+}
+
+pub(crate) fn too_many_keys(table: &TableName) -> Error {
+    Error::unsupported(
+        format!("this write of so many rows of `{table}`"),
+        "capture has to list their keys, which do not fit in one statement; write fewer rows at a \
+         time",
+    )
+}
+
+/// Rejects a write to two rows whose keys differ in the database, but decode to the same values.
+/// Neither the engine nor a consumer could tell them apart.
+#[derive(Default)]
+pub(crate) struct DistinctKeys {
+    state: RandomState,
+    /// The hash of each key, and that of its stored forms. The keys would need far more memory.
+    seen: HashMap<u64, u64>,
+}
+
+impl DistinctKeys {
+    /// Checks `keys`, which were read from rows, against each other and against earlier ones.
+    pub(crate) fn check(&mut self, entity: &AnyEntity, keys: &[Key]) -> Result<(), Error> {
+        let is_distinct = keys.iter().all(|key| {
+            let forms = self.state.hash_one(key.stored_forms());
+            *self.seen.entry(self.state.hash_one(key)).or_insert(forms) == forms
+        });
+        if is_distinct {
+            return Ok(());
+        }
+        Err(Error::unsupported(
+            format!(
+                "a write to two rows of `{}` with the same primary key",
+                entity.label
+            ),
+            "the database stores that key in two formats, such as a time with and without its time \
+             zone, or two encodings of a character; use raw SQL to delete one of the rows or \
+             change its key",
+        ))
     }
-    Err(Error::unsupported(
-        format!(
-            "a write to two rows of `{}` with the same primary key",
-            entity.label
-        ),
-        "SQLite stores that key in two formats, such as a time with and without its time zone; use \
-         raw SQL to delete one of the rows or change its key",
-    ))
 }

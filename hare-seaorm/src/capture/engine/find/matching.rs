@@ -5,13 +5,14 @@ use std::collections::{HashMap, HashSet};
 use sea_orm::sea_query::{Expr, Func, Order, SelectStatement};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult};
 
+use super::current::CurrentRead;
 use super::keys::{
-    ambiguous_rows, keys_per_chunk, matches_unqualified, non_unique_key, reject_duplicate_keys,
+    ambiguous_rows, keys_per_chunk, keys_per_list, matches_unqualified, non_unique_key,
 };
 use super::lock::LockFor;
 use super::mysql::{for_each_locked_row, query_locked_rows};
 use super::reader::{Reader, RowOrKey};
-use super::report::Report;
+use super::report::{Report, Subqueries};
 use super::shards;
 use super::spool::Spool;
 use crate::capture::data::key::Key;
@@ -31,6 +32,8 @@ pub(crate) struct Target<'c> {
     pub(crate) lock_for: LockFor,
     /// An integer expression to evaluate for each locked row.
     pub(crate) digest: Option<Expr>,
+    /// Whether the transaction is the write's own, so that it may start a snapshot.
+    pub(crate) is_on_pool: bool,
 }
 
 /// The rows of a [`Target`] before the write. They are locked until the transaction ends.
@@ -42,34 +45,73 @@ pub(crate) struct LockedRows {
     pub(crate) report: Report,
 }
 
+impl LockedRows {
+    /// Records the digest and the report of a result of the locking read, and decodes it.
+    fn read(
+        &mut self,
+        target: &Target<'_>,
+        reader: Reader<'_>,
+        row: &QueryResult,
+    ) -> Result<RowOrKey, DbErr> {
+        if target.digest.is_some() {
+            self.digests.insert(row.try_get("", DIGEST_ALIAS)?);
+        }
+        self.report.read(reader.conn, row)?;
+        reader.read(row)
+    }
+
+    fn add(&mut self, target: &Target<'_>, row: &QueryResult) -> Result<(), DbErr> {
+        let row = self.read(target, target.reader, row)?;
+        self.rows.push(row);
+        Ok(())
+    }
+}
+
 impl Target<'_> {
     /// Locks and reads all selected rows.
     pub(crate) async fn lock(&self) -> Result<LockedRows, DbErr> {
         let Reader { conn, entity, .. } = self.reader;
         acquire_sqlite_write_lock(conn, entity).await?;
+        let mut locked = LockedRows::default();
+        let subqueries = Subqueries::of_filter(conn, self.clauses, self.is_on_pool).await?;
+        if subqueries == Subqueries::MayStartSnapshot {
+            let filter = &self.clauses.filter;
+            let read = CurrentRead {
+                table: &entity.table,
+                clauses: self.clauses,
+                order: filter.order_and_limit(
+                    entity,
+                    self.clauses.alias.as_deref(),
+                    conn.backend(),
+                ),
+                key: entity.key().map(|column| column.name.to_owned()).collect(),
+                columns: &entity.columns,
+                select: self.select(self.reader.whole_rows),
+            };
+            Box::pin(read.run(conn, &mut |row| locked.add(self, &row))).await?;
+        } else {
+            for condition in self.conditions().await? {
+                self.lock_where(condition, &mut locked).await?;
+            }
+        }
+        locked.report.subqueries = subqueries;
+        locked.rows.check_distinct(entity)?;
+        Ok(locked)
+    }
+
+    /// Returns the filter's condition, which is split into one for each shard on Citus.
+    async fn conditions(&self) -> Result<Vec<Condition>, DbErr> {
+        let Reader { conn, entity, .. } = self.reader;
         let filter = &self.clauses.filter;
         let condition = filter.to_condition(conn.backend());
-        let conditions = if filter.has_order_or_limit() || self.clauses.alias.is_some() {
+        if filter.has_order_or_limit() || self.clauses.alias.is_some() {
             shards::reject_if_distributed(conn, &entity.table).await?;
-            vec![condition]
+            Ok(vec![condition])
         } else if filter.is_only_a_key(entity) {
-            shards::split_for_key(conn, entity, condition).await?
+            shards::split_for_key(conn, entity, condition).await
         } else {
-            shards::split(conn, &entity.table, condition).await?
-        };
-        let mut locked = LockedRows::default();
-        for condition in conditions {
-            self.lock_where(condition, &mut locked).await?;
+            shards::split(conn, &entity.table, condition).await
         }
-        let rows = &mut locked.rows;
-        if conn.backend() == DbBackend::Sqlite
-            && rows.len() > 1
-            && rows.get(0)?.key().may_differ_on_sqlite()
-        {
-            let keys = rows.keys(0..rows.len())?;
-            reject_duplicate_keys(conn.backend(), entity, keys.into_iter())?;
-        }
-        Ok(locked)
     }
 
     /// Runs the statement `write` on SQLite, in the same call as the read of the selected rows.
@@ -102,18 +144,6 @@ impl Target<'_> {
     async fn lock_where(&self, condition: Condition, locked: &mut LockedRows) -> Result<(), DbErr> {
         let Reader { conn, entity, .. } = self.reader;
         let filter = &self.clauses.filter;
-        let LockedRows {
-            rows,
-            digests,
-            report,
-        } = locked;
-        let mut read = |reader: Reader<'_>, row: &QueryResult| {
-            if self.digest.is_some() {
-                digests.insert(row.try_get("", DIGEST_ALIAS)?);
-            }
-            report.read(conn, row)?;
-            reader.read(row)
-        };
         let is_bulk = !filter.names_one_key(entity);
         let query = |reader: Reader<'_>, limit| {
             let mut select = self.select(reader.whole_rows);
@@ -121,7 +151,7 @@ impl Target<'_> {
             self.locking_query(select, condition.clone(), limit)
         };
         if conn.can_stream() && is_bulk {
-            let mut add = |row| read(self.reader, &row).map(|row| rows.push(row));
+            let mut add = |row| locked.add(self, &row);
             return conn.for_each_row(query(self.reader, None), &mut add).await;
         }
 
@@ -130,10 +160,7 @@ impl Target<'_> {
             (self.reader.whole_rows && !filter.has_limit()).then_some(chunk_size as u64 + 1);
         let results = query_locked_rows(conn, query(self.reader, limit)).await?;
         if Some(results.len() as u64) != limit {
-            for row in results {
-                rows.push(read(self.reader, &row)?);
-            }
-            return Ok(());
+            return results.iter().try_for_each(|row| locked.add(self, row));
         }
         // These rows are locked, so they need no second read if the same keys come first again.
         let mut first = match filter.is_stable() {
@@ -144,7 +171,11 @@ impl Target<'_> {
 
         let reader = self.reader.keys_only();
         let mut keys = Vec::new();
-        let mut add = |row| read(reader, &row).map(|row| keys.push(row.key()));
+        let mut add = |row| {
+            locked
+                .read(self, reader, &row)
+                .map(|row| keys.push(row.key()))
+        };
         for_each_locked_row(conn, query(reader, None), &mut add).await?;
         if !first
             .iter()
@@ -154,14 +185,14 @@ impl Target<'_> {
             first.clear();
         }
         let remaining = &keys[first.len()..];
-        rows.extend(first);
+        locked.rows.extend(first);
         for keys in remaining.chunks(chunk_size) {
             let found = self.read_again(self.reader, keys).await?;
             // A restricted statement would silently skip the missing rows.
             if found.len() < keys.len() {
                 return Err(ambiguous_rows(&entity.table).into());
             }
-            rows.extend(found);
+            locked.rows.extend(found);
         }
         Ok(())
     }
@@ -184,8 +215,14 @@ impl Target<'_> {
         if self.clauses.filter.is_stable() {
             let backend = reader.conn.backend();
             let condition = self.clauses.filter.to_condition(backend);
-            let condition = condition.add(matches_unqualified(backend, reader.entity, keys));
-            rows = self.read_where(reader, condition).await?;
+            rows.clear();
+            for keys in keys.chunks(keys_per_list(backend, reader.entity)) {
+                let has_key = matches_unqualified(backend, reader.entity, keys);
+                rows.extend(
+                    self.read_where(reader, condition.clone().add(has_key))
+                        .await?,
+                );
+            }
         }
         if rows.len() != keys.len() {
             return Err(non_unique_key(reader.entity).into());

@@ -6,6 +6,7 @@
 //! - [`matching`] locks the rows of a filter, and [`spool`] holds them until the write has run.
 //! - [`lock`] builds the locking SELECT, and [`reader`] decodes its rows.
 //! - [`report`] adds what a write on MySQL needs to know about that SELECT's session and time.
+//! - [`current`] replaces that SELECT if it would start the snapshot of a transaction on MySQL.
 //! - [`keys`] builds conditions on primary keys, and [`by_key`] reads rows with them.
 //! - [`inserted`] finds the row of a generic insert.
 //! - [`paging`] pages through a table in primary key order, which [`index_order`] reads.
@@ -33,6 +34,7 @@
 //! rows are locked, and if possible on another connection (`connection/side.rs`).
 
 mod by_key;
+pub(super) mod current;
 mod index_order;
 mod inserted;
 pub(crate) mod keys;
@@ -46,10 +48,12 @@ pub(crate) mod shards;
 mod spill_file;
 mod spool;
 
-pub(crate) use self::by_key::{existing_keys, read_by_keys, resolve_stored_keys};
+pub(crate) use self::by_key::{
+    existing_keys, read_after_cascade, read_by_keys, resolve_stored_keys,
+};
 pub(crate) use self::inserted::with_stored_values;
 pub(crate) use self::lock::{LockFor, lock_despite_policies, select_for_update};
 pub(crate) use self::matching::{DIGEST_ALIAS, LockedRows, Target, sort_like};
 pub(crate) use self::reader::{Reader, RowOrKey};
-pub(crate) use self::report::Report;
+pub(crate) use self::report::{Report, Subqueries};
 pub(crate) use self::spool::Spool;

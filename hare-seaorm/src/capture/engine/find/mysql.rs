@@ -13,11 +13,11 @@
 //! [snapshot]: https://mariadb.com/docs/server/server-usage/storage-engines/innodb/innodb-system-variables
 //! [locks]: https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html
 
-use sea_orm::sea_query::SelectStatement;
 use sea_orm::sea_query::extension::mysql::{IndexHintScope, MySqlSelectStatementExt};
+use sea_orm::sea_query::{Expr, SelectStatement};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
-use super::keys::order_by_key;
+use super::keys::{order_by_key, padded, values_per_list};
 use super::reader::{Reader, RowOrKey};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::row::select_rows;
@@ -26,8 +26,9 @@ use crate::connection::Conn;
 use crate::error::{is_unknown_index, is_unlockable_catalog};
 use crate::sql::Fragment;
 
-/// The maximum number of single-key SELECTs in one `UNION ALL`.
-const MAX_SELECTS_PER_UNION: usize = 100;
+/// The maximum number of single-key SELECTs in one `UNION ALL`. MySQL needs 30 KB for each, for as
+/// long as the statement is cached.
+pub(super) const MAX_SELECTS_PER_UNION: usize = 32;
 
 /// A unique index that rows are looked up by.
 #[derive(Debug, Clone, Copy)]
@@ -141,8 +142,8 @@ impl Reader<'_> {
 
     /// Reads the rows that have one of `keys` in `index`, with a shared lock on only these rows.
     ///
-    /// `condition` builds the condition that matches a subslice of `keys`. The rows are returned
-    /// either in primary key order or in the order of `keys`, depending on the statement used.
+    /// `condition` builds the condition that matches a subslice of `keys`, which it should pad.
+    /// Keys in ascending primary key order yield rows in that order.
     pub(crate) async fn read_by_unique_key<T: Sync>(
         &self,
         index: Index<'_>,
@@ -165,18 +166,23 @@ impl Reader<'_> {
         // Use one SELECT with `FORCE INDEX`, but only if the index lacks a selected column. If the
         // index has all selected columns, the optimizer may scan the whole index despite the hint,
         // and InnoDB would lock every scanned row.
-        if whole_rows && !index.covers(entity) {
-            let mut select = select_keys(keys);
+        let mut found = Vec::with_capacity(keys.len());
+        let mut remaining = keys;
+        while whole_rows && !index.covers(entity) && !remaining.is_empty() {
+            let columns = index.columns.len().max(entity.key().len());
+            let length = values_per_list(DbBackend::MySql, columns).min(remaining.len());
+            let mut select = select_keys(&remaining[..length]);
             order_by_key(entity, &mut select);
-            if let Some(rows) = self.select_by_index(&select, index).await? {
-                return Ok(rows);
-            }
+            let Some(rows) = self.select_by_index(&select, index).await? else {
+                break;
+            };
+            found.extend(rows);
+            remaining = &remaining[length..];
         }
 
         // Fall back to one SELECT per key, each of which is a single lookup.
-        let mut found = Vec::with_capacity(keys.len());
-        for chunk in keys.chunks(MAX_SELECTS_PER_UNION) {
-            let union = union_all(chunk.chunks(1).map(select_keys));
+        for chunk in remaining.chunks(MAX_SELECTS_PER_UNION) {
+            let union = union_all(chunk.chunks(1).map(select_keys).collect());
             let rows = conn
                 .query_all_raw(union.into_statement(DbBackend::MySql))
                 .await?;
@@ -187,13 +193,14 @@ impl Reader<'_> {
 }
 
 /// Joins `selects` with `UNION ALL`. Each is parenthesised so that it keeps its locking clause.
-fn union_all(selects: impl Iterator<Item = SelectStatement>) -> Fragment {
-    let mut union = Fragment::default();
-    for (position, select) in selects.enumerate() {
-        if position > 0 {
-            union.push(" UNION ALL ");
-        }
-        union.append(Fragment::of(&select, DbBackend::MySql).parenthesized());
-    }
+pub(super) fn union_all(selects: Vec<SelectStatement>) -> Fragment {
+    let count = selects.len();
+    let selects = padded(selects, DbBackend::MySql).into_iter().enumerate();
+    let selects = selects.map(|(position, mut select)| {
+        select.and_where(Expr::val(position < count));
+        Fragment::of(&select, DbBackend::MySql).parenthesized()
+    });
+    let mut union = Fragment::joined(" UNION ALL ", selects);
+    union.push(&format!(" LIMIT {MAX_LIMIT}"));
     union
 }

@@ -14,7 +14,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use sea_orm::sea_query::{ArrayType, Expr, ExprTrait, Func, Order, Query, SelectStatement};
+use sea_orm::sea_query::{Expr, ExprTrait, Func, Order, Query, SelectStatement};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
 
 use super::index_order::differing_index_order;
@@ -23,6 +23,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
 use crate::capture::data::row::select_rows;
+use crate::capture::data::value_kind::ValueKind;
 use crate::connection::{CatalogScope, Conn};
 use crate::store::sql::table;
 
@@ -42,6 +43,7 @@ impl<'c> Pager<'c> {
     /// Creates a pager. On PostgreSQL and MySQL, reads the types of the key columns from the
     /// catalog, unless they are all integers.
     pub(crate) async fn new(conn: Conn<'c>, entity: &'c AnyEntity) -> Result<Self, DbErr> {
+        let is_integer = |column: &Column| column.kind.as_ref().is_some_and(ValueKind::is_integer);
         let has_integer_key = entity.key().all(is_integer);
         let comparisons = match conn.backend() {
             DbBackend::Postgres if !has_integer_key => postgres_comparisons(conn, entity).await?,
@@ -100,9 +102,9 @@ impl<'c> Pager<'c> {
     pub(crate) async fn locate(&self, key: &Key) -> Result<Option<Cursor>, DbErr> {
         if self.conn.backend() == DbBackend::Sqlite && key.may_differ_on_sqlite() {
             let found = self.scan_for(HashSet::from([key])).await?;
-            return Ok(found.iter().next().map(Cursor::at));
+            return Ok(found.iter().next().map(|key| self.cursor_at(key)));
         }
-        let mut cursor = Cursor::at(key);
+        let mut cursor = self.cursor_at(key);
         for (index, column) in self.ordinal_columns() {
             let select = Query::select()
                 .expr(ordinal(column))
@@ -222,9 +224,42 @@ impl<'c> Pager<'c> {
         any
     }
 
+    /// Returns the position of a key that was read from its row.
+    ///
+    /// On MySQL, the caller must replace the values of `ENUM` and `SET` columns with ordinals.
+    fn cursor_at(&self, key: &Key) -> Cursor {
+        let columns = self.entity.key().enumerate();
+        Cursor(Vec::from_iter(
+            columns.map(|(index, column)| key.operand(index, column)),
+        ))
+    }
+
+    /// Returns true if [`locate`](Self::locate) finds the position of `key`, which was read from a
+    /// row, by its decoded values alone. A later backfill has no more than those to resume from.
+    pub(crate) async fn can_locate(&self, key: &Key) -> Result<bool, DbErr> {
+        let backend = self.conn.backend();
+        let is_exact = |index| {
+            key.stored_form(index)
+                .is_none_or(|form| form.is(&key[index]))
+        };
+        let scans = backend == DbBackend::Sqlite && key.may_differ_on_sqlite();
+        if scans || (0..key.len()).all(is_exact) {
+            return Ok(true);
+        }
+        let mut select = select_rows(self.entity, backend, false);
+        for ((column, comparison), value) in self.columns.iter().zip(key.iter()) {
+            let (column, value) = operands(column, comparison, &column.value_expr(value.clone()));
+            select.and_where(column.eq(value));
+        }
+        match self.conn.query_one(&select).await? {
+            Some(row) => Ok(self.entity.read_key(&row)?.is_stored_like(key)),
+            None => Ok(false),
+        }
+    }
+
     /// Returns the position of a row that [`page`](Self::page) has selected.
     fn cursor_of(&self, row: &QueryResult, key: &Key) -> Result<Cursor, DbErr> {
-        let mut cursor = Cursor::at(key);
+        let mut cursor = self.cursor_at(key);
         for (index, _) in self.ordinal_columns() {
             cursor.0[index] = row.try_get::<u64>("", &ordinal_alias(index))?.into();
         }
@@ -246,16 +281,7 @@ impl<'c> Pager<'c> {
 
 /// The position of a row: the values that the key columns are compared with, in field order.
 #[derive(Debug, Clone)]
-pub(crate) struct Cursor(Vec<Value>);
-
-impl Cursor {
-    /// Returns the position of a key that was read from its row.
-    ///
-    /// On MySQL, the caller must replace the values of `ENUM` and `SET` columns with ordinals.
-    fn at(key: &Key) -> Self {
-        Self(key.stored_values().to_vec())
-    }
-}
+pub(crate) struct Cursor(Vec<Expr>);
 
 /// A page of keys, in the pager's order.
 #[derive(Debug)]
@@ -282,9 +308,9 @@ enum Comparison {
     Set,
 }
 
-/// Returns the left and right operands of `column > value` on PostgreSQL and SQLite.
-fn operands(column: &Column, comparison: &Comparison, value: &Value) -> (Expr, Expr) {
-    let value = column.value_expr(value.clone());
+/// Returns the left and right operands of a comparison, other than with an ordinal.
+fn operands(column: &Column, comparison: &Comparison, value: &Expr) -> (Expr, Expr) {
+    let value = value.clone();
     match comparison {
         Comparison::Cast(column_type) => (column.expr(), value.cast_as(column_type.clone())),
         Comparison::InArray(column_type) => {
@@ -299,9 +325,9 @@ fn operands(column: &Column, comparison: &Comparison, value: &Value) -> (Expr, E
 }
 
 /// Returns two conditions for MySQL: that `column` equals `value`, and that it sorts after `value`.
-fn compare_on_mysql(column: &Column, comparison: &Comparison, value: &Value) -> (Expr, Expr) {
+fn compare_on_mysql(column: &Column, comparison: &Comparison, value: &Expr) -> (Expr, Expr) {
     match (comparison, value) {
-        (Comparison::Enum(members), Value::BigUnsigned(Some(current))) => {
+        (Comparison::Enum(members), Expr::Value(value @ Value::BigUnsigned(Some(current)))) => {
             // List all later ordinals. MySQL can use an index for `IN` on an `ENUM`, but not for
             // `>`.
             let later = (current + 1..=*members).map(|ordinal| Expr::Constant(ordinal.into()));
@@ -315,8 +341,8 @@ fn compare_on_mysql(column: &Column, comparison: &Comparison, value: &Value) -> 
             ordinal(column).gt(value.clone()),
         ),
         _ => (
-            column.equals(value.clone()),
-            column.expr().gt(column.value_expr(value.clone())),
+            column.expr().eq(value.clone()),
+            column.expr().gt(value.clone()),
         ),
     }
 }
@@ -328,22 +354,6 @@ fn ordinal(column: &Column) -> Expr {
 
 fn ordinal_alias(index: usize) -> String {
     format!("hare_ordinal_{index}")
-}
-
-/// Returns true for an integer column of a type that is common in primary keys. Such a column needs
-/// no catalog lookup.
-fn is_integer(column: &Column) -> bool {
-    let element = column.kind.as_ref().map(|kind| &kind.element);
-    matches!(
-        element,
-        Some(
-            ArrayType::SmallInt
-                | ArrayType::Int
-                | ArrayType::BigInt
-                | ArrayType::Unsigned
-                | ArrayType::BigUnsigned
-        )
-    )
 }
 
 /// Reads the comparison of each string column whose type is not `text` or `varchar`, keyed by

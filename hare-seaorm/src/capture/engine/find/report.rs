@@ -7,7 +7,7 @@ use sea_orm::{DbBackend, DbErr, QueryResult};
 use crate::capture::sql::Clauses;
 use crate::connection::{Conn, MARIADB_FINGERPRINT, SESSION_FINGERPRINT};
 
-const ALIAS: &str = "hare_report";
+pub(super) const ALIAS: &str = "hare_report";
 
 const IS_MARIADB_10: &str = "0 /*M! + 1 */ /*M!110000 - 1 */";
 
@@ -21,6 +21,20 @@ pub(crate) struct Report {
     pub(crate) has_safe_updates: bool,
     /// The values of the statement's [clock expressions](Clauses::clock_expressions).
     pub(crate) times: Vec<String>,
+    /// What was looked up about the subqueries before the read.
+    pub(crate) subqueries: Subqueries,
+}
+
+/// What the subqueries and functions of a filter read, on MariaDB and MySQL.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Subqueries {
+    /// It has not been looked up.
+    #[default]
+    Unknown,
+    /// At most tables, which the locking clauses of a SELECT reach.
+    ReadOnlyTables,
+    /// A view, or anything that a stored function may read.
+    MayStartSnapshot,
 }
 
 impl Report {
@@ -33,15 +47,20 @@ impl Report {
         backend: DbBackend,
     ) {
         if backend == DbBackend::MySql {
-            let mut parts = vec![SESSION_FINGERPRINT, IS_MARIADB_10, "@@sql_safe_updates + 0"];
-            parts.extend(clauses.clock_expressions());
-            let mut report = format!("CAST(CONCAT_WS(',', {}) AS CHAR)", parts.join(", "));
+            let mut report = Self::sql(clauses);
             if is_bulk {
                 // MySQL evaluates a derived table once, but a constant for each row.
                 report = format!("(SELECT {ALIAS} FROM (SELECT {report} AS {ALIAS}) AS {ALIAS})");
             }
             select.expr_as(Expr::cust(report), ALIAS);
         }
+    }
+
+    /// Returns the expression that computes the report.
+    pub(super) fn sql(clauses: &Clauses) -> String {
+        let mut parts = vec![SESSION_FINGERPRINT, IS_MARIADB_10, "@@sql_safe_updates + 0"];
+        parts.extend(clauses.clock_expressions());
+        format!("CAST(CONCAT_WS(',', {}) AS CHAR)", parts.join(", "))
     }
 
     /// Reads the report from `row`, unless an earlier row of the same read has provided it.
@@ -61,6 +80,7 @@ impl Report {
             joins_subqueries: parts.next() != Some("1"),
             has_safe_updates: parts.next() == Some("1"),
             times: parts.map(str::to_owned).collect(),
+            subqueries: self.subqueries,
         };
         Ok(())
     }

@@ -18,7 +18,7 @@ use sea_orm::sea_query::{
 };
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany};
 
-use super::keys::{MAX_CHUNK_ROWS, matches_keys};
+use super::keys::{MAX_CHUNK_ROWS, keys_per_list, matches_keys};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::data::table_name::{TableName, table_ref};
@@ -54,13 +54,20 @@ pub(super) async fn split_for_key(
     split_unless_fixed(conn, &entity.table, condition, is_key).await
 }
 
-/// Like [`split`], for the rows of `keys`.
+/// Like [`split`], for the rows of `keys`. On MariaDB and MySQL, it returns short lists instead.
 pub(crate) async fn split_for_keys(
     conn: Conn<'_>,
     entity: &AnyEntity,
     keys: &[Key],
 ) -> Result<Vec<Condition>, DbErr> {
-    let condition = matches_keys(conn.backend(), entity, keys);
+    let backend = conn.backend();
+    if backend == DbBackend::MySql {
+        let lists = keys.chunks(keys_per_list(backend, entity));
+        return Ok(Vec::from_iter(
+            lists.map(|keys| matches_keys(backend, entity, keys)),
+        ));
+    }
+    let condition = matches_keys(backend, entity, keys);
     match keys {
         [_] => split_for_key(conn, entity, condition).await,
         _ => split(conn, &entity.table, condition).await,

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use sea_orm::Value;
 
-use super::keys::{chunk_rows, keys_per_chunk};
+use super::keys::{DistinctKeys, chunk_rows, keys_per_chunk};
 use super::reader::RowOrKey;
 use super::spill_file::{Record, SpillFile};
 use crate::capture::data::any_entity::AnyEntity;
@@ -25,6 +25,8 @@ pub(crate) struct Spool {
     slots: Vec<Slot>,
     packer: RowPacker,
     spill: Option<SpillFile>,
+    /// Whether any row's key has a stored form.
+    has_stored_forms: bool,
 }
 
 /// A large write has one for each row, so the large variants are boxed.
@@ -48,6 +50,10 @@ impl Spool {
     }
 
     pub(crate) fn push(&mut self, row: RowOrKey) {
+        self.has_stored_forms |= match &row {
+            RowOrKey::Key(key) => !key.stored_forms().is_empty(),
+            RowOrKey::Row(row) => row.has_stored_key(),
+        };
         let slot = match row {
             RowOrKey::Key(key) => Slot::Key(Box::new(key)),
             RowOrKey::Row(row) => self
@@ -69,6 +75,16 @@ impl Spool {
             _ => self.get(index).map(|row| row.key()),
         };
         range.map(key).collect()
+    }
+
+    /// Fails if two of the rows, which belong to `entity`, have [`DistinctKeys`] only as stored.
+    pub(crate) fn check_distinct(&mut self, entity: &AnyEntity) -> Result<(), Error> {
+        if !self.has_stored_forms || self.len() < 2 {
+            return Ok(());
+        }
+        let mut distinct = DistinctKeys::default();
+        let mut chunks = self.chunks(entity).into_iter();
+        chunks.try_for_each(|range| distinct.check(entity, &self.keys(range)?))
     }
 
     /// Returns true if the keys are single integers in ascending order. Any other key may

@@ -58,7 +58,8 @@ pub(super) async fn run(
     {
         delete_with_returning(writer, scope, statement, &mut rows).await?
     } else {
-        let outcome = writer.execute(&write, statement).await?;
+        let outcome = write.execute(writer.conn, statement.into_sql(None)).await?;
+        let outcome = Outcome::from_result(outcome);
         let counts = write.counts(outcome.affected);
         let survivors = verify_count(writer, scope, counts, needs_keys, &mut rows).await?;
         (outcome, survivors)

@@ -27,6 +27,7 @@ mod mysql_insert_result;
 mod mysql_insert_select;
 mod mysql_update;
 mod resolve;
+mod row_json;
 mod statement_time;
 mod target;
 mod update;
@@ -84,7 +85,7 @@ async fn run_attempt(
         cascades,
         statement,
         locked,
-    } = resolve(conn, &plan, mode).await?;
+    } = resolve(conn, &plan, mode, attempt).await?;
     // The foreign key lookup has taken SQLite's write lock, if there was a change to look up.
     let conn = if conn.may_be_deferred() && plan.write.parent_change().is_some() {
         conn.with_write_lock()

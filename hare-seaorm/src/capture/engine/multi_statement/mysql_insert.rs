@@ -9,6 +9,7 @@ use super::mysql_insert_select::SelectedKeys;
 use super::statement_time::StatementTime;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
+use crate::capture::engine::find::keys::padded;
 use crate::capture::engine::find::mysql::Index;
 use crate::capture::engine::find::{Reader, RowOrKey};
 use crate::capture::engine::scope::{Failure, Mismatch, Next};
@@ -17,9 +18,6 @@ use crate::capture::engine::zero_key::{ZeroKey, reject_replaced_zero};
 use crate::capture::sql::InsertParts;
 use crate::error::Error;
 use crate::sql::Fragment;
-
-/// The maximum number of generated keys in one read. Each key adds an expression to the condition.
-const MAX_GENERATED_KEYS_PER_READ: usize = 500;
 
 /// Adjacent rows of an insert whose primary keys are all explicit or all generated.
 pub(super) struct RowGroup<'r> {
@@ -44,14 +42,14 @@ pub(super) async fn insert_and_read(
     reader: &Reader<'_>,
     write: &Write,
     parts: &InsertParts,
+    is_on_pool: bool,
 ) -> Result<InsertedRows, Failure> {
     let Reader { conn, entity, .. } = *reader;
-    let mut has_outdated_keys = false;
+    let mut selected = None;
     let groups = match (&parts.select, &parts.rows) {
         (Some(select), _) => {
-            let SelectedKeys { keys, is_current } =
-                SelectedKeys::read(conn, entity, parts, select).await?;
-            has_outdated_keys = !is_current;
+            let read = SelectedKeys::read(conn, entity, parts, select, is_on_pool).await?;
+            let keys = selected.insert(read).to_look_up();
             vec![RowGroup {
                 rows: &[],
                 key_source: KeySource::Explicit(keys),
@@ -99,8 +97,8 @@ pub(super) async fn insert_and_read(
         inserted.add(conn, rows, result, source);
     }
     // This comes last, so that a key that no retry would find gets the more specific error.
-    if has_outdated_keys {
-        return Err(Mismatch::followed_by(Next::StartOver));
+    if let Some(selected) = selected {
+        selected.verify(entity, &inserted.rows)?;
     }
     Ok(inserted)
 }
@@ -211,6 +209,7 @@ pub(super) async fn read_by_generated_keys(
     // The keys are joined with `OR`. MariaDB would not use the index for an `IN` list that mixes
     // the bound first key with the computed later keys.
     let condition = |offsets: &[u64]| {
+        let offsets = padded(offsets.to_vec(), DbBackend::MySql);
         offsets.iter().fold(Condition::any(), |any, offset| {
             any.add(column.expr().eq(match offset {
                 0 => Expr::val(first_key.clone()),
@@ -222,14 +221,9 @@ pub(super) async fn read_by_generated_keys(
         })
     };
     let offsets: Vec<u64> = (0..count).collect();
-    let mut rows = Vec::with_capacity(offsets.len());
-    for chunk in offsets.chunks(MAX_GENERATED_KEYS_PER_READ) {
-        rows.extend(
-            reader
-                .read_by_unique_key(Index::PRIMARY, chunk, condition)
-                .await?,
-        );
-    }
+    let rows = reader
+        .read_by_unique_key(Index::PRIMARY, &offsets, condition)
+        .await?;
     if rows.len() as u64 != count {
         return Err(inserted_row_not_found(entity).into());
     }

@@ -10,7 +10,7 @@ use sea_orm::{ConnectionTrait, DbErr};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
-use crate::capture::engine::find::keys::matches_unqualified;
+use crate::capture::engine::find::keys::{keys_per_list, matches_unqualified};
 use crate::capture::engine::find::mysql::{Index, query_by_index, select_all_rows};
 use crate::capture::engine::find::{DIGEST_ALIAS, LockedRows, Reader, Spool, Target, sort_like};
 use crate::capture::engine::write::Write;
@@ -42,8 +42,9 @@ pub(super) async fn read_if_changed(
 ) -> Result<Option<Spool>, DbErr> {
     let Reader { conn, entity, .. } = reader;
     let mut found = Spool::default();
-    for range in locked.rows.chunks(entity) {
-        let keys = locked.rows.keys(range)?;
+    let (count, length) = (locked.rows.len(), keys_per_list(conn.backend(), entity));
+    for start in (0..count).step_by(length) {
+        let keys = locked.rows.keys(start..count.min(start + length))?;
         let mut select = target.select(reader.whole_rows);
         select
             .cond_where(matches_unqualified(conn.backend(), entity, &keys))

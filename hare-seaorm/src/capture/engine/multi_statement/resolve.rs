@@ -16,6 +16,7 @@ use super::target::target_of;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::find::LockedRows;
 use crate::capture::engine::plan::{CascadeLookup, Plan};
+use crate::capture::engine::retry::Attempt;
 use crate::capture::engine::write::{Action, ResultMode};
 use crate::capture::schema::catalog::{columns_changed_by_upsert, may_be_referenced};
 use crate::capture::schema::citus::current_layout;
@@ -58,6 +59,7 @@ pub(super) async fn resolve<'p>(
     conn: Conn<'_>,
     plan: &'p Plan,
     mode: ResultMode,
+    attempt: Attempt,
 ) -> Result<Resolved<'p>, DbErr> {
     let (cascades, locked) = match &plan.lookup {
         CascadeLookup::Done(cascades) => (cascades.as_ref().map(Cow::Borrowed), None),
@@ -65,7 +67,7 @@ pub(super) async fn resolve<'p>(
             (plan.look_up_cascades(conn).await?.map(Cow::Owned), None)
         }
         CascadeLookup::AfterLockingRows => {
-            let (cascades, locked) = lock_rows_and_look_up(conn, plan, mode).await?;
+            let (cascades, locked) = lock_rows_and_look_up(conn, plan, mode, attempt).await?;
             (cascades.map(Cow::Owned), locked)
         }
     };
@@ -101,12 +103,13 @@ async fn lock_rows_and_look_up(
     conn: Conn<'_>,
     plan: &Plan,
     mode: ResultMode,
+    attempt: Attempt,
 ) -> Result<(Option<Cascades>, Option<LockedRows>), DbErr> {
     let entity = plan.entity;
     let Some((cause, clauses)) = plan.write.parent_change().zip(plan.write.clauses()) else {
         return Ok((None, None));
     };
-    let target = || target_of(conn, plan, clauses, mode);
+    let target = || target_of(conn, plan, clauses, mode, attempt);
     let mut locked = None;
     if entity.needs_old_rows() {
         locked = Some(target()?.lock().await?);

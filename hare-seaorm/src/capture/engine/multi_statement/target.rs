@@ -7,6 +7,7 @@ use super::mysql_update::digest;
 use crate::capture::data::operation::Operation;
 use crate::capture::engine::find::{LockFor, Reader, Target};
 use crate::capture::engine::plan::Plan;
+use crate::capture::engine::retry::Attempt;
 use crate::capture::engine::write::ResultMode;
 use crate::capture::sql::{Clauses, Volatility};
 use crate::connection::Conn;
@@ -21,6 +22,7 @@ pub(super) fn target_of<'c>(
     plan: &Plan,
     clauses: &'c Clauses,
     mode: ResultMode,
+    attempt: Attempt,
 ) -> Result<Target<'c>, Error> {
     let (entity, write) = (plan.entity, &plan.write);
     let is_delete = write.operation == Operation::Delete;
@@ -56,6 +58,7 @@ pub(super) fn target_of<'c>(
         },
         clauses,
         lock_for,
+        is_on_pool: attempt.is_on_pool,
         digest: needs_digest.then(|| digest(entity, write)),
     })
 }

@@ -24,7 +24,7 @@ use crate::capture::engine::cascade::{DependentRows, OwnRows};
 use crate::capture::engine::emit::{EventBatch, build_events};
 use crate::capture::engine::find::keys::non_unique_key;
 use crate::capture::engine::find::{
-    LockedRows, Reader, Spool, Target, existing_keys, read_by_keys,
+    LockedRows, Reader, Spool, Target, existing_keys, read_after_cascade,
 };
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::path::{Path, Reason};
@@ -160,7 +160,8 @@ impl<'s> Update<'s> {
         let (after, outcome) = if writer.has_returning() {
             writer.query(statement, writer.reader()).await?
         } else {
-            let outcome = writer.execute(&write, statement).await?;
+            let outcome = write.execute(writer.conn, statement.into_sql(None)).await?;
+            let outcome = Outcome::from_result(outcome);
             let counts = write.counts(outcome.affected);
             let after = self.read_after_images(&target, &mut locked, scope, counts);
             (after.await?, outcome)
@@ -394,7 +395,7 @@ impl<'s> Update<'s> {
         let mut reloaded = Spool::default();
         for range in returned.chunks(entity) {
             let keys = returned.keys(range.clone())?;
-            let mut current = read_by_keys(conn, entity, &keys, whole_rows, None).await?;
+            let mut current = read_after_cascade(conn, entity, &keys, whole_rows).await?;
             for (index, key) in range.zip(&keys) {
                 reloaded.push(
                     current

@@ -7,7 +7,7 @@ use super::target::target_of;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation;
 use crate::capture::engine::cascade::{DependentRows, OwnRows};
-use crate::capture::engine::find::keys::key_value_expr;
+use crate::capture::engine::find::keys::list_item;
 use crate::capture::engine::find::{LockedRows, Reader, Spool, Target};
 use crate::capture::engine::mark;
 use crate::capture::engine::outcome::Outcome;
@@ -131,7 +131,7 @@ impl<'w> Writer<'w> {
 
     /// Describes the rows to lock before the statement with `clauses` runs.
     pub(super) fn target<'c>(&'c self, clauses: &'c Clauses) -> Result<Target<'c>, Error> {
-        let mut target = target_of(self.conn, self.plan, clauses, self.mode)?;
+        let mut target = target_of(self.conn, self.plan, clauses, self.mode, self.attempt)?;
         // Child rows are found by the values that they reference, which need not be in the key.
         target.reader.whole_rows |= self.cascades.is_some();
         Ok(target)
@@ -171,24 +171,9 @@ impl<'w> Writer<'w> {
         let write = selection.plan(self.conn).await?;
         let statement = write.statement(&mut || {
             let keys = rows.keys(0..rows.len())?.into_iter();
-            Ok(keys.map(|key| key_value_expr(entity, &key)).collect())
+            Ok(keys.map(|key| list_item(entity, &key)).collect())
         })?;
         Ok((write, statement))
-    }
-
-    /// Runs the `statement` of `write` without `RETURNING`.
-    pub(super) async fn execute(
-        &self,
-        write: &LockedWrite<'_>,
-        statement: Clauses,
-    ) -> Result<Outcome, Failure> {
-        let sql = statement.into_sql(None);
-        write.check_size(self.conn, &sql).await?;
-        let statement = sql.into_statement(self.conn.backend());
-        let result = self.conn.execute_raw(statement).await;
-        Ok(Outcome::from_result(
-            result.map_err(|error| write.failure(error))?,
-        ))
     }
 
     /// Runs an UPDATE or DELETE with `RETURNING`, and decodes its rows with `reader`.

@@ -10,18 +10,17 @@
 //! Each row goes into the short buffer `@hare_last`, which is flushed to `@hare_rows` when it is
 //! full. Both are binary, because text would be validated on every append.
 
-use sea_orm::sea_query::{Expr, MysqlQueryBuilder, Query};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, Statement};
 use serde_json::value::RawValue;
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::engine::multi_statement::errors::unsupported_statement;
+use crate::capture::engine::multi_statement::row_json::{field_value, json_object, row_json};
 use crate::capture::engine::multi_statement::statement_time::StatementTime;
 use crate::capture::sql::InsertParts;
 use crate::connection::{Conn, attribution, backticked};
 use crate::error::{Error, is_too_large};
-use crate::json::mysql_json_object;
 use crate::sql::Fragment;
 
 /// The length above which `@hare_last` is flushed to `@hare_rows`.
@@ -109,13 +108,12 @@ fn add_recording(
     let row_columns = entity
         .model_columns()
         .filter(|column| column.is_key || entity.needs_row_values());
-    let row = json_object(row_columns, |column| existing_value(entity, column))?;
+    let row = row_json(entity, row_columns, &entity.table.table)?;
     let key_columns = entity
         .model_columns()
         .filter(|column| column.is_key && recording.has_explicit_keys);
-    let proposed_key = json_object(key_columns, |column| {
-        format!("VALUES({})", backticked(column.name))
-    })?;
+    let proposed = |column: &Column| format!("VALUES({})", backticked(column.name));
+    let proposed_key = json_object(key_columns, proposed, &[])?;
     // This condition is evaluated for its side effects: it appends the conflict to `@hare_last`,
     // and moves `@hare_last` to the end of `@hare_rows` once it exceeds `MAX_BUFFER_BYTES`. The
     // condition is false unless a variable has exceeded `max_allowed_packet` and become NULL.
@@ -126,44 +124,10 @@ fn add_recording(
     );
     if recording.reports_key {
         // MySQL would optimize the call away in `IS NULL`.
-        let key = existing_value(entity, entity.key().next()?);
+        let key = field_value(&entity.table.table, entity.key().next()?);
         record.push_str(&format!(" OR CONCAT(LAST_INSERT_ID({key})) = ''"));
     }
     statement.with_conflict_probe(&record, no_op_column(entity, parts))
-}
-
-/// Returns SQL for a JSON object with one field per column, whose value is the expression from
-/// `value_sql`. Returns `None` if the type of a column is unknown.
-fn json_object<'c>(
-    columns: impl Iterator<Item = &'c Column>,
-    value_sql: impl Fn(&Column) -> String,
-) -> Option<String> {
-    let mut fields = Vec::new();
-    for column in columns {
-        let kind = column.kind.as_ref()?;
-        fields.push((column.field, &kind.element, value_sql(column)));
-    }
-    Some(mysql_json_object(&fields))
-}
-
-/// Returns SQL for the value of `column` in the conflicting row, as the model reads it.
-fn existing_value(entity: &AnyEntity, column: &Column) -> String {
-    let stored = format!(
-        "{}.{}",
-        backticked(&entity.table.table),
-        backticked(column.name)
-    );
-    // To get the expression as text, render it as a SELECT and remove the keyword.
-    let value = Query::select()
-        .expr(column.cast_for_select(Expr::cust(stored)))
-        .to_string(MysqlQueryBuilder)
-        .split_off("SELECT ".len());
-    if column.is_nullable_json() {
-        // Wrap the value in an array, which distinguishes the document `null` from SQL NULL.
-        format!("CONCAT('[', CAST({value} AS CHAR), ']')")
-    } else {
-        value
-    }
 }
 
 /// Returns an inserted column that an upsert can assign to itself in order to skip a conflicting

@@ -20,7 +20,7 @@ use crate::capture::data::key::Key;
 use crate::capture::data::row::{Row, key_from_json};
 use crate::capture::engine::assignments::upserted_fields;
 use crate::capture::engine::emit::{EventBatch, build_events, emit};
-use crate::capture::engine::find::keys::keys_per_chunk;
+use crate::capture::engine::find::keys::{DistinctKeys, missed_rows, padded};
 use crate::capture::engine::find::mysql::Index;
 use crate::capture::engine::find::{Reader, RowOrKey, read_by_keys};
 use crate::capture::engine::multi_statement::mysql_insert::{
@@ -207,6 +207,7 @@ impl Upsert<'_> {
             .iter()
             .map(|conflict| key_from_json(entity, conflict.row.get()))
             .collect::<Result<_, _>>()?;
+        DistinctKeys::default().check(entity, &conflict_keys)?;
 
         let inserted = self
             .read_inserted_rows(rows, proposed_keys, &result, &conflicts, &conflict_keys)
@@ -303,8 +304,10 @@ impl Upsert<'_> {
         for (index, condition) in rows.iter().filter_map(|row| self.first_unique_key(row)) {
             conditions_by_key[index].push(condition);
         }
-        let any_of =
-            |chunk: &[Condition]| chunk.iter().cloned().fold(Condition::any(), Condition::add);
+        let any_of = |list: &[Condition]| {
+            let list = padded(list.to_vec(), DbBackend::MySql);
+            list.into_iter().fold(Condition::any(), Condition::add)
+        };
         let mut found = Vec::new();
         for (key, conditions) in self.unique_keys.iter().zip(conditions_by_key) {
             let columns: Vec<&str> = key
@@ -316,10 +319,11 @@ impl Upsert<'_> {
                 name: &key.name,
                 columns: &columns,
             };
-            let chunk_size = keys_per_chunk(self.reader.entity).div_ceil(columns.len().max(1));
-            for chunk in conditions.chunks(chunk_size) {
-                found.extend(self.reader.read_by_unique_key(index, chunk, any_of).await?);
-            }
+            found.extend(
+                self.reader
+                    .read_by_unique_key(index, &conditions, any_of)
+                    .await?,
+            );
         }
         Ok(found)
     }
@@ -336,7 +340,11 @@ impl Upsert<'_> {
             return Ok(HashMap::new());
         }
         if whole_rows {
-            return read_by_keys(conn, entity, keys, true, None).await;
+            let found = read_by_keys(conn, entity, keys, true, None).await?;
+            if !keys.iter().all(|key| found.contains_key(key)) {
+                return Err(missed_rows(&entity.table).into());
+            }
+            return Ok(found);
         }
         Ok(keys
             .iter()
@@ -386,7 +394,7 @@ struct UpdatedRow {
 }
 
 /// Pairs each conflict with its after image, in the order of `conflicts`. `keys` holds the primary
-/// key of each conflict. A conflict without an after image was not an update, and is left out.
+/// key of each conflict. `after_images` is empty if the upsert skips conflicting rows.
 ///
 /// If a row was updated twice, `after_images` holds only its final state. The after image of the
 /// first update is the before image of the second, so the conflicts are processed in reverse.
