@@ -18,7 +18,7 @@ use super::fields::{Backfill, Key, Table};
 use super::tables::{Candidate, Row, Rows, Schema};
 
 pub enum Step {
-    Write(Write),
+    Write(Box<Write>),
     Backfill(Table, Backfill),
 }
 
@@ -101,10 +101,10 @@ impl<'a> Generator<'a> {
             }
             _ => None,
         };
-        Step::Write(write.unwrap_or_else(|| {
+        Step::Write(Box::new(write.unwrap_or_else(|| {
             let filter = self.filter(table, &own);
             Write::Update(increment(table).and_where(filter).take())
-        }))
+        })))
     }
 
     fn filter(&mut self, table: Table, own: &[&Row]) -> Expr {
