@@ -10,6 +10,7 @@ use super::{changes, claim, each, entity, labels};
 
 entity!(chore, "chore", "before_and_after", (tenant: i32, code: String));
 entity!(glyph, "glyph", "before_and_after", (code: String));
+entity!(toggle, "toggle", "after", (is_on: bool));
 entity!(stroke, "stroke", "before_and_after", (id: i32), code: String);
 
 #[on_backends(mariadb, mysql)]
@@ -244,4 +245,28 @@ async fn a_cascade_follows_a_column_that_the_model_lacks(t: TestDb) {
     assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 2);
     let expected = ["delete glyph 1", "delete glyph 3", "delete stroke 1"];
     assert_eq!(changes(&t).await, expected);
+}
+
+#[on_backends(sqlite)]
+async fn an_upsert_does_not_take_a_new_row_for_one_whose_key_decodes_alike(t: TestDb) {
+    t.execute(
+        "CREATE TABLE toggle (is_on boolean PRIMARY KEY, label int NOT NULL UNIQUE, \
+         n int NOT NULL); \
+         INSERT INTO toggle VALUES (2, 1, 0)",
+    )
+    .await;
+    let rows = [(false, 1), (true, 2)].map(|(is_on, label)| toggle::ActiveModel {
+        is_on: Set(is_on),
+        label: Set(label),
+        n: Set(1),
+    });
+    let mut on_conflict = OnConflict::column(toggle::Column::Label);
+    on_conflict.update_column(toggle::Column::N);
+    let upsert = toggle::Entity::insert_many(rows).on_conflict(on_conflict);
+    let error = upsert.exec_without_returning(&t.db).await.unwrap_err();
+    assert!(
+        error.to_string().contains("the same primary key"),
+        "{error}"
+    );
+    assert_eq!(labels(&t, "toggle WHERE n = 0").await, [1]);
 }

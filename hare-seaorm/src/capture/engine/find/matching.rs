@@ -177,11 +177,8 @@ impl Target<'_> {
                 .map(|row| keys.push(row.key()))
         };
         for_each_locked_row(conn, query(reader, None), &mut add).await?;
-        if !first
-            .iter()
-            .map(RowOrKey::key)
-            .eq(keys.iter().take(first.len()).cloned())
-        {
+        let is_same = |(row, key): (&RowOrKey, &Key)| row.key().is_stored_like(key);
+        if first.len() > keys.len() || !first.iter().zip(&keys).all(is_same) {
             first.clear();
         }
         let remaining = &keys[first.len()..];

@@ -14,6 +14,7 @@ use super::events::{BeforeImages, UpsertedRow, upsert_events};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::engine::emit::emit;
+use crate::capture::engine::find::keys::DistinctKeys;
 use crate::capture::engine::find::{LockFor, Reader, read_by_keys};
 use crate::capture::engine::multi_statement::errors::inserted_row_not_found;
 use crate::capture::engine::multi_statement::writer::Writer;
@@ -98,10 +99,11 @@ async fn dry_run(writer: &Writer<'_>, returning: ReturningClause) -> Result<Vec<
     conn.execute_unprepared(&format!("SAVEPOINT {DRY_RUN_SAVEPOINT}"))
         .await?;
     let rows = writer.query_all(returning).await?;
-    let keys = rows
+    let keys: Vec<Key> = rows
         .iter()
         .map(|row| entity.read_key(row))
         .collect::<Result<_, _>>()?;
+    DistinctKeys::default().check(entity, &keys)?;
     let rollback =
         format!("ROLLBACK TO SAVEPOINT {DRY_RUN_SAVEPOINT}; RELEASE SAVEPOINT {DRY_RUN_SAVEPOINT}");
     conn.execute_unprepared(&rollback).await?;
