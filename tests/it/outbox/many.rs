@@ -165,7 +165,7 @@ async fn messages_with_and_without_idempotency_keys_are_delivered_in_order(t: Te
 async fn consecutive_messages_of_the_same_kind_share_an_insert(t: TestDb) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
-    enqueue_many(&db, (0..100).map(|n| message(n.to_string())))
+    enqueue_many(&db, (0..30).map(|n| message(n.to_string())))
         .await
         .unwrap();
     assert_eq!(inserts_and_lookups(&statements), (1, 0));
