@@ -66,15 +66,16 @@ async fn a_batch_takes_as_many_round_trips_as_one_message(t: TestDb) {
     for expected in [NotFound, Cancelled, Cancelled] {
         let txn = hare_seaorm::begin(&db).await.unwrap();
         gate.take_round_trips();
-        let written = outbox::enqueue_many(&txn, reminders(50)).await.unwrap();
+        // MariaDB and MySQL would split a longer batch.
+        let written = outbox::enqueue_many(&txn, reminders(32)).await.unwrap();
         round_trips = gate.take_round_trips();
         assert!(written.iter().all(|one| one.replaced == expected));
         txn.commit().await.unwrap();
         setup.assert_sends(Duration::ZERO, &[]).await;
     }
     assert_eq!(round_trips, expected_round_trips(t.backend)[1]);
-    assert_eq!(t.count("hare_outbox").await, 50);
-    assert_eq!(t.count("hare_delivery").await, 100);
+    assert_eq!(t.count("hare_outbox").await, 32);
+    assert_eq!(t.count("hare_delivery").await, 64);
 }
 
 #[on_backends(postgres)]
