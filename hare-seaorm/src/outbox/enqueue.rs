@@ -163,7 +163,8 @@ async fn write_one<E: OutboxEntity>(
 ///
 /// Consecutive messages with the same shape share an INSERT, up to the database's limits on
 /// parameters and statement size. Messages have the same shape if they set the same custom columns,
-/// and either all or none have an idempotency key.
+/// and either all or none have an idempotency key. On MariaDB and MySQL, more than 32 messages can
+/// take several statements, which keeps the server's memory for prepared statements small.
 ///
 /// The existing events for duplicate keys are then fetched in bulk, normally with one SELECT. If
 /// the unique index on the idempotency key includes other columns, there is one SELECT per 500
