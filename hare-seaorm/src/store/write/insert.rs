@@ -134,7 +134,7 @@ pub(crate) async fn insert(
     events: &[NewEvent],
 ) -> Result<(), DbErr> {
     let max_bytes = max_statement_bytes(conn, events).await?;
-    for chunk in chunks(events, max_bytes).flat_map(|chunk| of_few_lengths(chunk, conn.backend())) {
+    for chunk in chunks(events, max_bytes, conn.backend()) {
         let id = TransactionId::next_on(conn);
         let insert = insert_statement(outbox.clone(), conn.backend(), chunk, id)?;
         let result = conn.execute(&insert).await?;
@@ -174,8 +174,7 @@ pub(crate) async fn insert_new<O: OutboxEntity>(
     let mut inserted = HashMap::with_capacity(events.len());
     let mut rejected = HashMap::new();
     let max_bytes = max_statement_bytes(conn, events).await?;
-    let mut batches =
-        chunks(events, max_bytes).flat_map(|chunk| of_few_lengths(chunk, conn.backend()));
+    let mut batches = chunks(events, max_bytes, conn.backend());
     // The halves of batches that MySQL rejected for a duplicate key. This is a stack with the
     // earliest events on top, so the events are still inserted in order.
     let mut retries = Vec::new();
@@ -277,8 +276,12 @@ pub(crate) async fn max_allowed_packet(
 }
 
 /// Splits `events` into consecutive chunks that stay within [`BIND_LIMIT`] and `max_bytes`. An
-/// event that exceeds `max_bytes` gets a chunk to itself.
-fn chunks(events: &[NewEvent], max_bytes: usize) -> impl Iterator<Item = &[NewEvent]> {
+/// event that exceeds `max_bytes` gets a chunk to itself. See also [`of_few_lengths`].
+fn chunks(
+    events: &[NewEvent],
+    max_bytes: usize,
+    backend: DbBackend,
+) -> impl Iterator<Item = &[NewEvent]> {
     const LIBRARY_COLUMNS: usize = 8;
     let binds_per_row =
         LIBRARY_COLUMNS + events.first().map_or(0, |event| event.extra_values.len());
@@ -286,7 +289,7 @@ fn chunks(events: &[NewEvent], max_bytes: usize) -> impl Iterator<Item = &[NewEv
     // The totals of the current chunk. `rows == 0` means that `event` starts a new chunk.
     let mut rows = 0;
     let mut bytes = 0;
-    events.chunk_by(move |event, next| {
+    let within_limits = events.chunk_by(move |event, next| {
         if rows == 0 {
             rows = 1;
             bytes = estimated_size(event);
@@ -298,7 +301,8 @@ fn chunks(events: &[NewEvent], max_bytes: usize) -> impl Iterator<Item = &[NewEv
             rows = 0;
         }
         fits
-    })
+    });
+    within_limits.flat_map(move |chunk| of_few_lengths(chunk, backend))
 }
 
 /// Splits `events` on MariaDB and MySQL, so that the statements have only a few different lengths.

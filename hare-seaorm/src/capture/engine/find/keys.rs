@@ -211,7 +211,7 @@ pub(crate) fn too_many_keys(table: &TableName) -> Error {
 }
 
 /// Rejects a write to two rows whose keys differ in the database, but decode to the same values.
-/// Neither the engine nor a consumer could tell them apart.
+/// Neither the engine nor a consumer could distinguish them.
 #[derive(Default)]
 pub(crate) struct DistinctKeys {
     state: RandomState,
