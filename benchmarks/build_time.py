@@ -69,7 +69,7 @@ INBOX = (
 RELAY = """{
     let deliver = |_: hare_seaorm::outbox::Model| async { Ok::<_, std::io::Error>(()) };
     let delivery = hare_seaorm::CallableDelivery::new(deliver);
-    hare_seaorm::OutboxRelay::new(db, delivery).start()?.stop().await
+    hare_seaorm::OutboxRelay::new(db, delivery).start().await?.stop().await
 }"""
 
 

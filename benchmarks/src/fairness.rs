@@ -106,7 +106,7 @@ impl BusyResults {
         let busy = Subscription::new("busy", delivery.clone()).topics([MEASURED_TOPIC]);
         let relay = relay.subscribe(busy);
         relay.register_subscriptions().await?;
-        let handle = relay.start().map_err(to_db_err)?;
+        let handle = relay.start().await.map_err(to_db_err)?;
 
         let (is_working, working) = oneshot::channel::<()>();
         let timed_work = async {
@@ -188,7 +188,7 @@ async fn time_next_to_idle(db: &DatabaseConnection, customers: u32) -> Result<Du
     };
     let relay = relay.subscribe(Subscription::new("mail", delivery).topics([MEASURED_TOPIC]));
     relay.register_subscriptions().await?;
-    let handle = relay.start().map_err(to_db_err)?;
+    let handle = relay.start().await.map_err(to_db_err)?;
     notify_customers(db, &customers_delivered, customers).await?;
     sleep(QUIET_TIME).await;
 
@@ -228,7 +228,7 @@ pub async fn run_child(url: &str) -> Result<(), DbErr> {
             };
             Subscription::new(name, delivery)
         });
-    let handle = relay.start().map_err(to_db_err)?;
+    let handle = relay.start().await.map_err(to_db_err)?;
     wait_for(&delivered, 1).await?;
     sleep(HANDLER_TIME).await;
     handle.stop().await;

@@ -32,7 +32,7 @@ pub async fn run(db: &DatabaseConnection, rounds: usize) -> Result<Vec<Compariso
     let mut handles = Vec::new();
     for _ in 0..RELAYS {
         let relay = OutboxRelay::new(db.clone(), TimestampingDelivery::default()).without_wakeup();
-        handles.push(relay.start().map_err(to_db_err)?);
+        handles.push(relay.start().await.map_err(to_db_err)?);
     }
     // Exclude the cost of starting the relays.
     tokio::time::sleep(Duration::from_secs(5)).await;

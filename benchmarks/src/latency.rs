@@ -121,7 +121,7 @@ pub async fn run(db: &DatabaseConnection, rounds: usize) -> Result<Vec<Compariso
         // First deliver the events that were written without a relay, so that they do not delay the
         // measured ones.
         relay.flush(usize::MAX).await?;
-        let handle = relay.start().map_err(to_db_err)?;
+        let handle = relay.start().await.map_err(to_db_err)?;
         let commits = run_writers(db, COMMITS_PER_SECOND, WRITE_SECONDS).await?;
         commit_latency.add("with a relay", p99_duration(&commits));
         let latencies = wait_for_latencies(&commits, &delivery).await;

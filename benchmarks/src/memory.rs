@@ -214,7 +214,7 @@ pub async fn run_child(workload: Workload, url: &str, count: u32) -> Result<(), 
     let relay = create_relay(&db, Arc::clone(&delivered));
     let processed = match workload {
         Workload::Relay => {
-            let handle = relay.start().map_err(to_db_err)?;
+            let handle = relay.start().await.map_err(to_db_err)?;
             let permits = delivered.acquire_many(count).await.map_err(to_db_err)?;
             handle.stop().await;
             permits.num_permits() as u64

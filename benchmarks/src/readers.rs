@@ -59,7 +59,7 @@ pub async fn run(
         if variant != RESERVED {
             relay = relay.without_pool_reservation();
         }
-        let running = relay.start().map_err(to_db_err)?;
+        let running = relay.start().await.map_err(to_db_err)?;
         let (commits, steady_reads) = with_reader(db, run_writer(db.clone(), 100, 3)).await?;
         let latencies = wait_for_latencies(&commits, &delivery).await;
         running.stop().await;

@@ -91,6 +91,7 @@ impl Fault {
         };
         OutboxRelay::new(db.clone(), router)
             .start()
+            .await
             .map_err(to_db_err)
     }
 }

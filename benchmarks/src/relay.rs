@@ -64,7 +64,7 @@ async fn time_per_event(
         };
         let relay =
             OutboxRelay::new(db.clone(), setup.kind.wrap(delivery)).batch_size(setup.batch_size);
-        handles.push((setup.configure)(relay).start().map_err(to_db_err)?);
+        handles.push((setup.configure)(relay).start().await.map_err(to_db_err)?);
     }
     delivered
         .acquire_many(events)

@@ -217,7 +217,7 @@ impl Setup {
         let mut handles = Vec::new();
         for (index, db) in pools.iter().enumerate() {
             let relay = self.create_relay(db.clone(), index, &delivered);
-            handles.push(relay.start().map_err(to_db_err)?);
+            handles.push(relay.start().await.map_err(to_db_err)?);
         }
         time_deliveries(&delivered, self.warm_up_events).await;
         let time = time_deliveries(&delivered, self.events).await;

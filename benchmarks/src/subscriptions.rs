@@ -236,7 +236,7 @@ async fn time_per_delivery(
     backlog::fill(db, OUTBOX, events, Some(events)).await?;
 
     let start = Instant::now();
-    let handle = relay.start().map_err(to_db_err)?;
+    let handle = relay.start().await.map_err(to_db_err)?;
     let permits = delivered.acquire_many(deliveries).await;
     permits.map_err(to_db_err)?.forget();
     // Stopping waits until the last outcomes are recorded.
@@ -260,7 +260,7 @@ async fn measure_latencies(
         kind.wrap(receiver)
     };
     let relay = variant.prepare(db, new_delivery).await?;
-    let handle = relay.start().map_err(to_db_err)?;
+    let handle = relay.start().await.map_err(to_db_err)?;
     let commits = latency::run_writers(db, commits_per_second, WRITE_SECONDS).await?;
     let mut latencies = Vec::new();
     for receiver in &receivers {

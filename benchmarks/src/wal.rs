@@ -157,7 +157,7 @@ impl Variant {
         for _ in 0..ROWS {
             self.insert_row(db).await?;
         }
-        let handle = relay.start().map_err(to_db_err)?;
+        let handle = relay.start().await.map_err(to_db_err)?;
         let deliveries = delivered.acquire_many(ROWS * kind.deliveries_per_event());
         let permits = timeout(MAX_DELIVERY_TIME, deliveries).await;
         permits.map_err(to_db_err)?.map_err(to_db_err)?.forget();

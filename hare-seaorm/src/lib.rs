@@ -50,7 +50,7 @@
 //! db.execute(&Schema::new(db.get_database_backend()).create_table_from_entity(loan::Entity)).await?;
 //!
 //! let delivery = MemoryDelivery::new();
-//! let relay = OutboxRelay::new(db.plain().clone(), delivery.clone()).start()?;
+//! let relay = OutboxRelay::new(db.clone(), delivery.clone()).start().await?;
 //!
 //! let new = loan::ActiveModel { status: Set("open".to_owned()), ..Default::default() };
 //! let mut returned = new.insert(&db).await?.into_active_model(); // the row and its event commit together

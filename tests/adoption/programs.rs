@@ -256,7 +256,7 @@ async fn check_program(t: &TestDb, db: &DatabaseConnection, relay: &OutboxRelay,
     let expected = rows(db).await;
 
     Club::reset(t).await;
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     let results = if seed.is_multiple_of(2) {
         let db = Connection::new(db.clone());
         Entities::Captured.run(&db, &steps, readers).await

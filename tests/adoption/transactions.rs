@@ -47,7 +47,7 @@ fn race_events(t: &TestDb) -> usize {
 async fn paced_transactions_succeed_beside_a_relay(t: Club) {
     let db = t.another_pool(4).await;
     let (relay, delivery) = relay(&db);
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     for _ in 0..race_events(&t) {
         read_then_write(&db).await.unwrap();
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -80,6 +80,7 @@ async fn subscriptions_make_progress_beside_a_continuous_writer(t: Club) {
         .retry_base(Duration::ZERO)
         .poll_interval(POLL_INTERVAL)
         .start()
+        .await
         .unwrap();
     write_until_delivered(&db, &delivery, race_events(&t)).await;
     running.stop().await;
@@ -129,7 +130,7 @@ async fn rollback_journal_and_in_memory_databases_are_protected_too(t: TestDb) {
         db.execute_unprepared(TEAM_TABLE).await.unwrap();
         new_team(1, 0).insert(&db).await.unwrap();
         let (relay, delivery) = relay(&db);
-        let running = relay.start().unwrap();
+        let running = relay.start().await.unwrap();
         write_until_delivered(&db, &delivery, 50).await;
         running.stop().await;
     }
@@ -160,7 +161,7 @@ async fn the_relay_opens_no_connection_beside_a_transaction(t: TestDb) {
     let transaction = db.begin().await.unwrap();
     read(&transaction).await.unwrap();
     let size = pool.size();
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     // The transaction lasts for several polls.
     tokio::time::sleep(10 * POLL_INTERVAL).await;
     assert_eq!(pool.size(), size);
@@ -178,7 +179,7 @@ async fn the_relay_opens_no_connection_beside_a_transaction(t: TestDb) {
 async fn a_transaction_can_use_a_second_connection_while_the_relay_waits(t: Club) {
     let db = t.another_pool(2).await;
     let (relay, delivery) = relay(&db);
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     for score in 0..50 {
         let transaction = db.begin().await.unwrap();
         read(&transaction).await.unwrap();
@@ -237,6 +238,7 @@ async fn leases_are_renewed_while_a_connection_stays_in_use(t: Club) {
     let running = OutboxRelay::new(db.clone(), handler)
         .lease(lease)
         .start()
+        .await
         .unwrap();
     let finish = within(deliveries.recv()).await.unwrap();
     let _held = db.begin().await.unwrap();
@@ -258,7 +260,7 @@ async fn the_pool_is_not_held_while_another_process_has_the_write_lock(t: Club) 
     new_team(1, 1).update(&db).await.unwrap();
     let other_process = hare_seaorm::begin(&t.db).await.unwrap();
     let (relay, delivery) = relay(&db);
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     let warning = logs::named("hare.pool_not_reserved", &"max_connections=6 ").await;
     assert!(warning.text.contains("write lock"), "{warning:?}");
     read(&db).await.unwrap();

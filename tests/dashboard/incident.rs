@@ -38,6 +38,7 @@ async fn repair(width: u32) {
         .subscribe(Subscription::new("sms", sms.clone()))
         .poll_interval(Duration::from_millis(50))
         .start()
+        .await
         .unwrap();
     let all = OutboxAdmin::new(t.db.clone()).all_subscriptions();
     eventually(async || {

@@ -12,7 +12,7 @@ async fn assert_reported(db: &DatabaseConnection, text: &str) {
 
     logs::listen();
     let relay = OutboxRelay::new(db.clone(), MemoryDelivery::new());
-    let _running = relay.start().unwrap();
+    let _running = relay.start().await.unwrap();
     logs::named("hare.database_unsafe", &text).await;
 }
 

@@ -34,7 +34,12 @@ async fn a_relay_causes_no_write_failures_when_the_default_isolation_is_serializ
     let db = serializable_pool(&t).await;
     let deliver =
         || CallableDelivery::new(|_: outbox::Model| async { Ok::<_, std::io::Error>(()) });
-    let relays = [(); 2].map(|()| OutboxRelay::new(db.clone(), deliver()).start().unwrap());
+    let relays = [(); 2].map(|()| {
+        OutboxRelay::new(db.clone(), deliver())
+            .start()
+            .await
+            .unwrap()
+    });
     let writer = async |writer: usize| {
         let mut failed = Vec::new();
         for number in 0..WRITES {

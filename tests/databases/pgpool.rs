@@ -236,7 +236,7 @@ async fn a_relay_claims_each_event_once_although_the_standby_lags() {
     cluster.standby.lag_by("1h").await;
     let receiver = MemoryDelivery::new();
     let relay = OutboxRelay::new(cluster.pool.clone(), receiver.clone());
-    let relay = relay.poll_interval(POLL_INTERVAL).start().unwrap();
+    let relay = relay.poll_interval(POLL_INTERVAL).start().await.unwrap();
     assert_delivered(&receiver, 2000).await;
     within(relay.stop()).await;
     assert_eq!(cluster.t.count("claim").await, 2000);
@@ -263,14 +263,18 @@ async fn assert_subscriptions_work(cluster: &Cluster) {
     cluster.write(200).await;
     let first = MemoryDelivery::new();
     let dispatching = relay().subscribe(Subscription::new("first", first.clone()));
-    let dispatching = dispatching.poll_interval(POLL_INTERVAL).start().unwrap();
+    let dispatching = dispatching
+        .poll_interval(POLL_INTERVAL)
+        .start()
+        .await
+        .unwrap();
     assert_delivered(&first, 200).await;
     within(dispatching.stop()).await;
 
     let late = MemoryDelivery::new();
     let subscription = Subscription::new("late", late.clone()).start_at(Start::Retained);
     let copying = relay().subscribe(subscription).poll_interval(POLL_INTERVAL);
-    let copying = copying.start().unwrap();
+    let copying = copying.start().await.unwrap();
     assert_delivered(&late, 200).await;
     within(copying.stop()).await;
 

@@ -78,6 +78,7 @@ async fn assert_concurrent_writes_are_delivered(db: &DatabaseConnection, count: 
     let receiver = MemoryDelivery::new();
     let relay = OutboxRelay::new(db.clone(), receiver.clone())
         .start()
+        .await
         .unwrap();
     within(receiver.wait_for(count * WRITE_ALL_EVENTS)).await;
     within(relay.stop()).await;
@@ -189,6 +190,7 @@ async fn writes_through_a_pooler_wake_a_directly_connected_relay(t: Shop) {
         .wakeup(wakeup)
         .poll_interval(HOUR)
         .start()
+        .await
         .unwrap();
     for count in 1..=3 {
         let new = widget::notified::ActiveModel {

@@ -134,7 +134,7 @@ async fn the_check_and_a_starting_relay_warn_if_a_replica_answers(backend: Priva
     assert!(!warns(&t.db).await);
     assert!(warns(&pool).await);
     let relay = OutboxRelay::new(pool, MemoryDelivery::new());
-    let relay = relay.start().unwrap();
+    let relay = relay.start().await.unwrap();
     logs::named("hare.database_unsafe", &"answered by a replica").await;
     within(relay.stop()).await;
 }

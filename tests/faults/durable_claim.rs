@@ -109,12 +109,12 @@ async fn check(consumers: Consumers) {
     for number in 1..=3 {
         enqueue(&t, KEY, number).await;
     }
-    let first = first.start().unwrap();
+    let first = first.start().await.unwrap();
     until(&calls, |calls| calls.first_lease.is_some()).await;
 
     server.stop_immediately();
     server.start_again().await;
-    let second = second.start().unwrap();
+    let second = second.start().await.unwrap();
     // Claims start at the front. When this event arrives, a relay has passed the key again.
     enqueue(&t, "order-2", 0).await;
     until(&calls, |calls| calls.has_other_key).await;

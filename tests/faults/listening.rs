@@ -22,7 +22,7 @@ async fn wakeups_resume_after_a_server_restart() {
     let relay = OutboxRelay::new(db.clone(), receiver.clone())
         .wakeup(wakeup.clone())
         .poll_interval(Duration::from_secs(24 * 60 * 60));
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     for round in 1..=3 {
         let message = || {
             OutboxMessage::new("shop.order", &round)

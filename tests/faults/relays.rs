@@ -103,7 +103,7 @@ fn relay_process() {
         if Mode::of(number) == Mode::Inline {
             relay.run_until(input_ends).await.unwrap();
         } else {
-            let handle = relay.start().unwrap();
+            let handle = relay.start().await.unwrap();
             input_ends.await;
             handle.stop().await;
         }

@@ -76,7 +76,7 @@ async fn transact(db: &Connection) -> Result<(), DbErr> {
     let payment = OutboxMessage::new(topics(customer).topic("paid")?, &(customer, number))?;
     outbox::enqueue(&txn, payment.ordering_key(customer.to_string())).await?;
 
-    let admin = OutboxAdmin::new(db.plain().clone());
+    let admin = OutboxAdmin::new(db.clone());
     let subscriptions = admin.in_transaction(&txn);
     let live = format!("SELECT name FROM endpoint WHERE customer = {customer} AND removed IS NULL");
     let live: Vec<(String,)> = select(&txn, &live).await?;
@@ -111,8 +111,8 @@ async fn service_process() {
     let mut options = ConnectOptions::new(url);
     options.max_connections(5).sqlx_logging(false);
     let db = Connection::new(Database::connect(options).await.unwrap());
-    let _running = relay(db.plain()).start().unwrap();
-    let admin = OutboxAdmin::new(db.plain().clone());
+    let _running = relay(db.plain()).start().await.unwrap();
+    let admin = OutboxAdmin::new(db.clone());
     loop {
         let cleanup = admin.cleanup_published(Duration::ZERO).into_future();
         let (first, second, cleaned) = tokio::join!(transact(&db), transact(&db), cleanup);
@@ -240,7 +240,7 @@ async fn exactly_the_committed_endpoints_get_their_events(t: TestDb) {
     }
     drop(services);
 
-    let running = relay(&t.db).start().unwrap();
+    let running = relay(&t.db).start().await.unwrap();
     let admin = OutboxAdmin::new(t.db.clone());
     eventually(async || {
         let is_dispatched = t.count("hare_outbox WHERE published_at IS NULL").await == 0;

@@ -83,6 +83,7 @@ impl Deletion {
                     .clock(clock.clone())
                     .retention(retention)
                     .start()
+                    .await
                     .unwrap();
                 within(async {
                     // Sweeps run once a minute. Each query gives the relay time to run.

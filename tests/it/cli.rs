@@ -856,7 +856,7 @@ async fn a_retry_wakes_relays_that_listen(t: TestDb) {
     let relay = OutboxRelay::new(t.db.clone(), delivery.clone())
         .wakeup(std::sync::Arc::new(ListenNotifyWakeup::new(&t.db)))
         .poll_interval(1000 * MINUTE);
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     // Wait for a first delivery, so that the relay is listening.
     write(&t, "b", None).await;
     within(delivery.wait_for(1)).await;

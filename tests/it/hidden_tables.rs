@@ -53,7 +53,7 @@ async fn a_second_outbox_that_hides_pending_events_is_reported(t: Empty) {
     let both = format!("`{schema}.hare_outbox` hides `public.hare_outbox`");
     let warnings = check_warnings(&db).await;
     assert!(warnings.contains(&both), "{warnings}");
-    let running = relay(&db, MemoryDelivery::new()).start().unwrap();
+    let running = relay(&db, MemoryDelivery::new()).start().await.unwrap();
     logs::named("hare.database_unsafe", &both).await;
     running.stop().await;
 }

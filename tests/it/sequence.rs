@@ -199,6 +199,7 @@ async fn a_starting_relay_logs_the_fix_and_delivers(t: TestDb) {
     let receiver = MemoryDelivery::new();
     let relay = OutboxRelay::new(t.db.clone(), receiver.clone())
         .start()
+        .await
         .unwrap();
     within(receiver.wait_for(1)).await;
     relay.stop().await;

@@ -181,6 +181,7 @@ async fn an_in_process_relay_finds_events_committed_in_a_plain_transaction(t: Sh
     let handle = relay(&t.db, receiver.clone())
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     for writes in 1..4 {
         let txn = t.db.begin().await.unwrap();

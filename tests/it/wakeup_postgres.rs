@@ -125,7 +125,7 @@ fn relay(
 /// notification.
 async fn start_listening(t: &TestDb, relay: OutboxRelay, receiver: &MemoryDelivery) -> RelayHandle {
     let before = listening(t).await;
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     until_listening(t, |now| now.len() > before.len()).await;
     write_silently(t, "first").await;
     // The relay finds the event in its first poll, in the poll after LISTEN, or after this NOTIFY.
@@ -306,6 +306,7 @@ async fn separate_relays_are_woken_by_their_topics_or_by_an_empty_payload(t: Tes
         let handle = relay(&db, &wakeup(&db), receiver)
             .topics([topic])
             .start()
+            .await
             .unwrap();
         within(receiver.wait_for(1)).await;
         handles.push(handle);
@@ -343,7 +344,7 @@ async fn a_custom_channel_notifies_only_its_own_listeners(t: TestDb) {
         TestListener::on(&t, "hare_outbox").await,
     );
     let receiver = MemoryDelivery::new();
-    let handle = relay(&t.db, &wakeup, &receiver).start().unwrap();
+    let handle = relay(&t.db, &wakeup, &receiver).start().await.unwrap();
     until_listening(&t, |now| now.len() == 1).await;
     enqueue(&t.db, message("a", &wakeup)).await.unwrap();
     within(receiver.wait_for(1)).await;
@@ -386,6 +387,7 @@ async fn events_written_before_a_relay_listens_are_found_once_it_does(t: TestDb)
     let handle = relay(&t.db, &late, &receiver)
         .clock(clock.clone())
         .start()
+        .await
         .unwrap();
     // The relay has delivered the first event, and now waits for its next poll.
     within(clock.until_idle()).await;
@@ -473,7 +475,7 @@ async fn a_listener_on_a_demoted_primary_is_replaced(t: TestDb) {
     let wakeup: Arc<dyn OutboxWakeup> =
         Arc::new(ListenNotifyWakeup::new(&admin).health_check(Duration::from_secs(2)));
     let receiver = MemoryDelivery::new();
-    let handle = relay(&pool, &wakeup, &receiver).start().unwrap();
+    let handle = relay(&pool, &wakeup, &receiver).start().await.unwrap();
     let before = until_listening(&t, |now| now.len() == 1).await;
     sea_orm::ConnectionTrait::execute_unprepared(&admin, &read_only("off"))
         .await
@@ -491,12 +493,12 @@ async fn a_stopped_or_dropped_relay_closes_its_listener_connection(t: TestDb) {
     let stopped = start_listening(&t, relay(&t.db, &wakeup, &receiver), &receiver).await;
     within(stopped.stop()).await;
     until_listening(&t, BTreeSet::is_empty).await;
-    let dropped = relay(&t.db, &wakeup, &receiver).start().unwrap();
+    let dropped = relay(&t.db, &wakeup, &receiver).start().await.unwrap();
     until_listening(&t, |now| now.len() == 1).await;
     drop(dropped);
     until_listening(&t, BTreeSet::is_empty).await;
     // Stopping one relay does not affect the other.
-    let [first, second] = [0, 1].map(|_| relay(&t.db, &wakeup, &receiver).start().unwrap());
+    let [first, second] = [0, 1].map(|_| relay(&t.db, &wakeup, &receiver).start().await.unwrap());
     until_listening(&t, |now| now.len() == 2).await;
     within(first.stop()).await;
     until_listening(&t, |now| now.len() == 1).await;
@@ -532,6 +534,7 @@ async fn other_databases_reject_writes_and_relays_that_use_listen_notify(t: Shop
     assert_eq!((t.events().await.len(), t.count("widget").await), (0, 0));
     let error = relay(&t.db, &wakeup, &MemoryDelivery::new())
         .start()
+        .await
         .unwrap_err();
     assert!(error.to_string().contains("needs PostgreSQL"), "{error}");
 }
@@ -567,6 +570,7 @@ async fn invalid_options_are_reported_before_an_event_is_written() {
         );
         let error = relay(&t.db, &wakeup, &MemoryDelivery::new())
             .start()
+            .await
             .unwrap_err();
         assert_eq!(error.problems, problems);
     }
@@ -658,7 +662,7 @@ fn relays_of_two_runtimes_share_a_wakeup_whichever_stops_first() {
             let receiver = MemoryDelivery::new();
             let handle = runtime.block_on(async {
                 let db = t.another_pool(2).await;
-                relay(&db, &wakeup, &receiver).start().unwrap()
+                relay(&db, &wakeup, &receiver).start().await.unwrap()
             });
             (handle, receiver)
         };

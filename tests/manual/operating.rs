@@ -97,7 +97,9 @@ async fn the_health_response_has_the_documented_form() -> Result<(), Box<dyn std
     let (_, block) = section.split_once("```json").unwrap();
     let documented: Value = serde_json::from_str(block.split_once("```").unwrap().0)?;
 
-    let relay = OutboxRelay::new(super::database().await, MemoryDelivery::new()).start()?;
+    let relay = OutboxRelay::new(super::database().await, MemoryDelivery::new())
+        .start()
+        .await?;
     relay.stop().await;
     let response = relay.health().into_response();
     assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);

@@ -24,7 +24,8 @@ async fn a_relay_with_options_runs_until_it_is_stopped() -> Result<(), Box<dyn s
         .retention(Retention::new().published(7 * DAY).dead_lettered(90 * DAY))
         .topic_retention("billing.*", Retention::new().published(365 * DAY))
         .dead_letter_policy("mail.*", DeadLetterPolicy::Skip)
-        .start()?;
+        .start()
+        .await?;
     // the application runs
     assert_eq!(events.recv().await.as_deref(), Some("mail.sent"));
     relay.stop().await;
@@ -60,7 +61,7 @@ async fn a_route_has_a_name_and_limits() -> Result<(), Box<dyn std::error::Error
     let router = TopicRouter::new()
         .route("mail.*", mail)
         .default_route(search);
-    let relay = OutboxRelay::new(db.clone(), router).start()?;
+    let relay = OutboxRelay::new(db.clone(), router).start().await?;
 
     for (delivery, topic) in received.iter().zip(["mail.sent", "shop.order"]) {
         delivery.wait_for(1).await;

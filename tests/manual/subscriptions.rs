@@ -65,7 +65,7 @@ async fn one_change_reaches_three_subscriptions() -> Result<(), Box<dyn std::err
         .subscribe(Subscription::new("mail", mailer).rate_limit(5, Duration::from_secs(1)))
         .subscribe(Subscription::new("partner", webhook).forward_headers(["traceparent"]));
     relay.register_subscriptions().await?;
-    let running = relay.start()?;
+    let running = relay.start().await?;
 
     received[0].wait_for(1).await;
     open_ticket(&db).await;
@@ -101,7 +101,8 @@ async fn a_customer_subscribes_at_run_time() -> Result<(), Box<dyn std::error::E
         .serve_subscriptions("customer-*", move |name| {
             Subscription::new(name, webhook_of(name))
         })
-        .start()?;
+        .start()
+        .await?;
 
     let txn = db.begin().await?;
     let outbox = OutboxAdmin::new(db.clone());

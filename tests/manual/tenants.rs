@@ -113,7 +113,7 @@ async fn a_customers_webhook_gets_only_its_own_rows() -> Result<(), BoxError> {
         .subscribe(Subscription::typed("search", index).topics(["shop.invoice.*"]));
 
     relay.register_subscriptions().await?;
-    let (admin, txn) = (OutboxAdmin::new(db.plain().clone()), db.begin().await?);
+    let (admin, txn) = (OutboxAdmin::new(db.clone()), db.begin().await?);
     for tenant_id in [1, 10] {
         subscribe(&admin, &txn, tenant_id).await?;
     }

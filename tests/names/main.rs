@@ -82,7 +82,7 @@ async fn the_check_names_both_entities_and_the_fix() {
 async fn a_relay_of_the_affected_outbox_does_not_start_but_reports_its_backlog() {
     let t = TestDb::new(Backend::Sqlite).await;
     let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::default());
-    assert_eq!(relay.start().unwrap_err().problems, [PROBLEM]);
+    assert_eq!(relay.start().await.unwrap_err().problems, [PROBLEM]);
     assert_eq!(
         relay
             .run_until(std::future::ready(()))
@@ -107,5 +107,5 @@ async fn a_relay_of_another_outbox_starts() {
     let t = TestDb::new(Backend::Sqlite).await;
     let delivery = MemoryDelivery::<other_outbox::Model>::default();
     let relay = OutboxRelay::for_outbox::<other_outbox::Entity>(t.db.clone(), delivery);
-    relay.start().unwrap().stop().await;
+    relay.start().await.unwrap().stop().await;
 }

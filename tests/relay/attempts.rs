@@ -220,7 +220,7 @@ async fn old_attempts_are_deleted_without_another_failure(t: TestDb) {
 
     write(&t, "mail", None).await;
     fail_all(&t, &relay, 1).await;
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     eventually(async || {
         clock.advance(31 * DAY);
         t.count("hare_attempt").await == 0

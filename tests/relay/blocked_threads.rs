@@ -60,7 +60,7 @@ async fn check(t: &TestDb, sends_individually: bool, awaits_first: bool) {
         runtime.unwrap().block_on(async {
             let db = Database::connect(options).await.unwrap();
             let relay = relay(&db, delivery).lease(Duration::from_millis(600));
-            let handle = relay.start().unwrap();
+            let handle = relay.start().await.unwrap();
             stopping.await.unwrap_err();
             handle.stop().await;
         });

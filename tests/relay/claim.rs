@@ -504,6 +504,7 @@ async fn keyed_events_after_a_long_keyless_queue_are_delivered_once_and_in_order
     let handle = relay(&t.db, receiver.clone())
         .batch_size(10)
         .start()
+        .await
         .unwrap();
     within(receiver.wait_for(900)).await;
     within(handle.stop()).await;

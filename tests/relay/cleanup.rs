@@ -193,7 +193,7 @@ async fn a_running_relay_deletes_nothing_by_itself(t: TestDb) {
     dead(&t, dead_letter, -720_000.0).await;
     let receiver = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     within(receiver.wait_for(1)).await;
     clock.advance(1000 * MINUTE);
     within(handle.stop()).await;

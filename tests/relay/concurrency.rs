@@ -129,13 +129,18 @@ async fn slow_topics_on_a_separate_relay_do_not_delay_other_topics(t: TestDb) {
         write(&t, "shop.order", None).await;
     }
     let (hanging, mut sends) = manual_delivery();
-    let slow = relay(&t.db, hanging).topics(["slow.*"]).start().unwrap();
+    let slow = relay(&t.db, hanging)
+        .topics(["slow.*"])
+        .start()
+        .await
+        .unwrap();
     let held = sends.next().await;
     assert!(held.event.topic.starts_with("slow."));
     let receiver = MemoryDelivery::new();
     let others = relay(&t.db, receiver.clone())
         .exclude_topics(["slow.*"])
         .start()
+        .await
         .unwrap();
     within(receiver.wait_for(30)).await;
     within(others.stop()).await;
@@ -151,6 +156,7 @@ async fn a_relay_loses_nothing_with_four_concurrent_sqlite_writers() {
     let handle = relay(&t.another_pool(2).await, receiver.clone())
         .poll_interval(Duration::from_millis(2))
         .start()
+        .await
         .unwrap();
     let mut writers = JoinSet::new();
     for writer in 0..4 {

@@ -281,7 +281,7 @@ async fn a_relay_recovers_if_the_lane_index_is_renamed_hidden_or_dropped(t: Test
     };
     let receiver = MemoryDelivery::new();
     let relay = relay(&t.db, receiver.clone()).poll_interval(SECOND / 100);
-    let relay = relay.start().unwrap();
+    let relay = relay.start().await.unwrap();
     let changes = [
         "COMMENT 'unchanged'",
         "RENAME INDEX hare_outbox_lane TO lanes",

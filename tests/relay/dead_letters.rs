@@ -183,7 +183,7 @@ async fn a_retry_wakes_the_running_relay_and_signals_the_topics_retried(t: TestD
     let relay = relay
         .max_delivery_attempts(1)
         .wakeup(Arc::new(wakeup.clone()));
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     // All events have failed, and the next poll is a day away.
     within(clock.until_idle()).await;
     assert_eq!(
@@ -228,7 +228,7 @@ async fn a_removal_wakes_the_running_relay_for_the_unblocked_events(t: TestDb) {
     let wakeup = RecordingWakeup::default();
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
     let relay = relay.wakeup(Arc::new(wakeup.clone()));
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     // The next poll is a day away.
     within(clock.until_idle()).await;
     assert_eq!(

@@ -40,7 +40,7 @@ async fn survives_silence_at(t: &TestDb, text: &str) {
     silence.at(text);
     let receiver = MemoryDelivery::new();
     let relay = relay(&pool, receiver.clone()).statement_timeout(2 * SECOND);
-    let handle = relay.poll_interval(SECOND / 10).start().unwrap();
+    let handle = relay.poll_interval(SECOND / 10).start().await.unwrap();
     silence.until_closed(1).await;
     logs::named("hare.statement_timed_out", &"hare_outbox").await;
     eventually(async || t.count("hare_outbox WHERE published_at IS NULL").await == 0).await;
@@ -123,6 +123,7 @@ async fn a_relay_stops_behind_a_table_lock(t: TestDb) {
         .statement_timeout(HOUR)
         .delivery_timeout(HOUR)
         .start()
+        .await
         .unwrap();
     within(clock.until_idle()).await;
     let lock = lock_outbox(&t).await;
@@ -147,6 +148,7 @@ async fn a_relay_stops_when_it_cannot_record_a_delivery(t: TestDb) {
         .statement_timeout(HOUR)
         .delivery_timeout(HOUR)
         .start()
+        .await
         .unwrap();
     let send = sends.next().await;
     let lock = lock_outbox(&t).await;
@@ -179,6 +181,7 @@ async fn a_stopping_relay_waits_for_a_connection_that_its_handlers_hold(t: TestD
         .lease(24 * HOUR)
         .delivery_timeout(HOUR)
         .start()
+        .await
         .unwrap();
     let first = sends.next().await;
     write_keys(&t, ["b"]).await;
@@ -251,7 +254,7 @@ async fn a_failed_poll_is_repeated_before_a_long_poll_interval_ends(t: TestDb) {
         .await;
     let receiver = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     within(clock.until_idle()).await;
     t.execute("ALTER TABLE elsewhere RENAME TO hare_outbox")
         .await;
@@ -274,6 +277,7 @@ async fn a_relay_stops_while_the_database_is_down() {
         .statement_timeout(HOUR)
         .delivery_timeout(HOUR)
         .start()
+        .await
         .unwrap();
     let send = sends.next().await;
     server.stop();

@@ -259,7 +259,7 @@ async fn a_relay_replaces_connections_that_became_read_only(t: TestDb) {
         let events = write_keys(&t, ["a", "a"]).await;
         open_connections(&pool, connections, read_only).await;
         let receiver = MemoryDelivery::new();
-        let handle = relay(&pool, receiver.clone()).start().unwrap();
+        let handle = relay(&pool, receiver.clone()).start().await.unwrap();
         within(receiver.wait_for(2)).await;
         within(handle.stop()).await;
         assert_eq!(sequences(&receiver.take()), events);

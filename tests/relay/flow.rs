@@ -24,6 +24,7 @@ async fn a_slow_send_blocks_only_its_key(t: TestDb) {
         .concurrency(2)
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     let held = sends.next().await;
     assert_eq!(held.event.sequence, slow);
@@ -56,6 +57,7 @@ async fn slow_sends_block_no_other_event_while_a_send_slot_is_free(t: TestDb) {
         .concurrency(10)
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     let mut slow = Vec::new();
     for number in 0..20 {
@@ -90,6 +92,7 @@ async fn a_long_queue_drains_despite_a_slow_send_in_each_of_many_batches(t: Test
         .batch_size(10)
         .concurrency(10)
         .start()
+        .await
         .unwrap();
     let mut slow = Vec::new();
     for number in 0..100 {
@@ -126,6 +129,7 @@ async fn a_key_behind_many_events_of_few_others_does_not_wait_for_their_slow_sen
         .batch_size(10)
         .concurrency(10)
         .start()
+        .await
         .unwrap();
     let mut held = Vec::new();
     let other = loop {
@@ -178,6 +182,7 @@ async fn the_concurrency_limit_applies_across_batches(t: TestDb) {
         .batch_size(5)
         .concurrency(3)
         .start()
+        .await
         .unwrap();
     within(done.wait_for(60)).await;
     within(handle.stop()).await;
@@ -200,7 +205,7 @@ async fn a_pool_of_one_connection_is_enough_for_a_relay_and_its_delivery(t: Test
             Ok::<_, Box<dyn std::error::Error + Send + Sync>>(())
         }
     });
-    let handle = relay(&one, delivery).batch_size(20).start().unwrap();
+    let handle = relay(&one, delivery).batch_size(20).start().await.unwrap();
     within(done.wait_for(150)).await;
     within(handle.stop()).await;
     assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
@@ -219,6 +224,7 @@ async fn a_failed_event_is_retried_when_its_backoff_ends(t: TestDb) {
     let handle = relay(&t.db, receiver.clone())
         .retry_base(Duration::from_millis(200))
         .start()
+        .await
         .unwrap();
     within(receiver.wait_for(1)).await;
     within(handle.stop()).await;
@@ -239,7 +245,7 @@ async fn a_relay_that_often_waits_for_a_connection_misses_no_retry(t: TestDb) {
         .retry_base(retry)
         .retry_max(retry)
         .max_delivery_attempts(100);
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     let others = async {
         for number in 0.. {
             let held = sea_orm::TransactionTrait::begin(&one).await.unwrap();

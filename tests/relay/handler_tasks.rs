@@ -57,7 +57,7 @@ async fn calls_that_only_compute_run_in_parallel_up_to_the_concurrency(t: TestDb
         let queue = mode.queue(&t).await;
         queue.write(0..8).await;
         let (handler, mut calls) = blocking_handler();
-        let handle = queue.relay(handler).concurrency(4).start().unwrap();
+        let handle = queue.relay(handler).concurrency(4).start().await.unwrap();
         for published in [0, 4] {
             let mut running = Vec::new();
             for _ in 0..4 {
@@ -79,7 +79,7 @@ async fn a_subscription_that_blocks_its_threads_does_not_delay_another(t: TestDb
     let relay = queue
         .relay(blocking)
         .subscribe(Subscription::new("search", healthy));
-    let _handle = relay.start().unwrap();
+    let _handle = relay.start().await.unwrap();
     let mut blocked = Vec::new();
     for key in 0..15 {
         queue.write([key]).await;
@@ -99,7 +99,7 @@ async fn a_blocked_call_holds_its_key_beyond_its_timeout_and_its_run(t: TestDb) 
     let relay = queue
         .relay(handler)
         .delivery_timeout(Duration::from_nanos(1));
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     let blocked = within(calls.recv()).await;
     let mut next = async || within(calls.recv()).await.unwrap().0;
     let written = queue.write([0, 1]).await;
@@ -108,7 +108,7 @@ async fn a_blocked_call_holds_its_key_beyond_its_timeout_and_its_run(t: TestDb) 
     assert_eq!(queue.count(LEASED).await, 1);
 
     drop(handle);
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     let other = queue.write([2]).await[0];
     assert_eq!(next().await, other);
     queue
@@ -128,7 +128,7 @@ async fn calls_leave_the_threads_of_the_runtime_once_one_has_blocked() {
     let queue = Mode::Direct.queue(&t).await;
     queue.write(0..5).await;
     let (handler, mut calls) = blocking_handler();
-    let _handle = queue.relay(handler).start().unwrap();
+    let _handle = queue.relay(handler).start().await.unwrap();
     let first = within(calls.recv()).await;
     // This is the duration of the first call.
     std::thread::sleep(Duration::from_millis(200));
@@ -149,7 +149,7 @@ async fn a_panic_in_a_task_of_a_single_threaded_runtime_fails_only_its_event() {
         assert_ne!(event.sequence, first, "the handler panics");
         Ok::<_, DeliveryError>(())
     });
-    let _handle = queue.relay(handler).start().unwrap();
+    let _handle = queue.relay(handler).start().await.unwrap();
     queue
         .until_count("attempts = 1 AND last_error LIKE '%the handler panics%'", 1)
         .await;

@@ -21,7 +21,7 @@ async fn only_the_calls_in_flight_are_unrecorded_when_a_relay_is_dropped(t: Test
         let queue = mode.queue(&t).await;
         queue.write(0..100).await;
         let (handler, mut sends) = manual_handler();
-        let handle = queue.relay(handler).start().unwrap();
+        let handle = queue.relay(handler).start().await.unwrap();
         sends.accept(90).await;
         let in_flight = sends.take(10).await;
         queue.until_count(PUBLISHED, 90).await;
@@ -41,7 +41,7 @@ async fn relays_that_have_just_started_share_slow_calls(t: TestDb) {
         let mut relays = Vec::new();
         for count in 1..=5 {
             let (handler, mut sends) = manual_handler();
-            let handle = queue.relay(handler).start().unwrap();
+            let handle = queue.relay(handler).start().await.unwrap();
             relays.push((handle, sends.take(10).await, sends));
             assert_eq!(queue.count(LEASED).await, 10 * count);
         }
@@ -68,7 +68,7 @@ async fn events_are_released_without_a_trace_when_calls_become_slow(t: TestDb) {
                 Ok::<_, DeliveryError>(())
             }
         });
-        let _handle = queue.relay(handler).start().unwrap();
+        let _handle = queue.relay(handler).start().await.unwrap();
         within(slow_count.wait_for(|&count| count == 10))
             .await
             .unwrap();
@@ -84,7 +84,7 @@ async fn a_slow_call_delays_neither_the_next_events_nor_the_retries_of_other_key
         queue.write(0..100).await;
         let (handler, mut sends) = manual_handler();
         let relay = queue.relay(handler).retry_base(Duration::ZERO);
-        let handle = relay.start().unwrap();
+        let handle = relay.start().await.unwrap();
         let slow = sends.next().await;
         sends.next().await.fail(DeliveryError::failed("refused"));
         sends.accept(99).await;
@@ -108,7 +108,7 @@ async fn a_recorded_event_frees_its_capacity_while_its_batch_is_in_flight(t: Tes
     queue.write(0..12).await;
     let (handler, mut sends) = manual_handler();
     let receiver = Receiver::new("mail", handler).max_in_flight(4);
-    let _handle = queue.relay(receiver).start().unwrap();
+    let _handle = queue.relay(receiver).start().await.unwrap();
     let _slow = sends.next().await;
     for _ in 0..11 {
         assert!(queue.count(LEASED).await <= 4);
@@ -165,7 +165,7 @@ async fn behind_wrappers_and_routers_only_the_outermost_result_counts(t: TestDb)
         queue.write(0..4).await;
         let (handler, mut sends) = manual_handler();
         let router = TopicRouter::new().route("mail", Arc::new(handler));
-        let _handle = queue.relay(Inverted(router)).start().unwrap();
+        let _handle = queue.relay(Inverted(router)).start().await.unwrap();
         let _slow = sends.next().await;
         sends
             .next()
@@ -203,7 +203,7 @@ async fn an_outage_stops_the_waiting_calls(t: TestDb) {
 async fn a_busy_call_fails_if_a_later_batch_is_accepted_and_is_an_outage_otherwise(t: TestDb) {
     let queue = Mode::Direct.queue(&t).await;
     let (handler, mut sends) = manual_handler();
-    let handle = queue.relay(handler).start().unwrap();
+    let handle = queue.relay(handler).start().await.unwrap();
     queue.write([0]).await;
     let first = sends.next().await;
     queue.write([1]).await;
@@ -248,6 +248,7 @@ async fn a_subscription_has_its_own_delivery_timeout(t: TestDb) {
         .subscribe(Subscription::new("hasty", hasty))
         .subscribe(Subscription::new("patient", patient).delivery_timeout(60 * MINUTE))
         .start()
+        .await
         .unwrap();
     let send = sends.next().await;
     queue
@@ -266,7 +267,11 @@ async fn a_subscription_has_its_own_delivery_timeout(t: TestDb) {
 
     let invalid =
         Subscription::new("hasty", MemoryDelivery::new()).delivery_timeout(Duration::ZERO);
-    let error = empty_relay(&t.db).subscribe(invalid).start().unwrap_err();
+    let error = empty_relay(&t.db)
+        .subscribe(invalid)
+        .start()
+        .await
+        .unwrap_err();
     assert!(
         error.to_string().contains("`delivery_timeout` is 0ns"),
         "{error}"

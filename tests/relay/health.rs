@@ -24,7 +24,7 @@ const MEASUREMENT_INTERVAL: Duration = Duration::from_secs(5);
 /// Starts a relay, and waits until it is idle.
 async fn start_idle(db: &DatabaseConnection) -> (RelayHandle, TestClock) {
     let (relay, clock) = relay_with_clock(db, MemoryDelivery::new());
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     within(clock.until_idle()).await;
     (handle, clock)
 }
@@ -56,7 +56,7 @@ async fn the_state_follows_a_receiver_through_an_outage(t: TestDb) {
     let (delivery, mut sends) = manual_delivery();
     let wakeup = Arc::new(InProcessWakeup::new());
     let (relay, clock) = relay_with_clock(&t.db, delivery);
-    let handle = relay.wakeup(wakeup.clone()).start().unwrap();
+    let handle = relay.wakeup(wakeup.clone()).start().await.unwrap();
     within(clock.until_idle()).await;
     assert_eq!(activity(&handle), (ReceiverState::Idle, 0));
 
@@ -91,7 +91,7 @@ async fn the_state_follows_a_receiver_through_an_outage(t: TestDb) {
 async fn a_failed_poll_makes_the_relay_unhealthy_until_a_claim_succeeds(t: TestDb) {
     let wakeup = Arc::new(InProcessWakeup::new());
     let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
-    let handle = relay.wakeup(wakeup.clone()).start().unwrap();
+    let handle = relay.wakeup(wakeup.clone()).start().await.unwrap();
     within(clock.until_idle()).await;
     assert!(handle.health().is_healthy);
 
@@ -162,7 +162,7 @@ async fn pending_events_and_lag_are_measured_per_receiver(t: TestDb) {
         .route("reminder", MemoryDelivery::new())
         .default_route(MemoryDelivery::new());
     let (relay, clock) = relay_with_clock(&t.db, router);
-    let handle = relay.exclude_topics(["excluded"]).start().unwrap();
+    let handle = relay.exclude_topics(["excluded"]).start().await.unwrap();
     for receiver in handle.health().receivers {
         assert_eq!((receiver.pending, receiver.lag), (None, None));
     }
@@ -251,12 +251,12 @@ async fn a_relay_is_running_until_it_is_stopped_or_its_last_handle_is_dropped() 
     assert!(relay.health().last_round_trip_at.is_some());
     assert_eq!(flags(relay.health()), (false, false));
 
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     assert_eq!(flags(handle.health()), (true, true));
     within(handle.stop()).await;
     assert_eq!(flags(handle.health()), (false, false));
 
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     let clone = handle.clone();
     drop(handle);
     tokio::task::yield_now().await;

@@ -43,7 +43,7 @@ async fn a_running_relay_records_a_slow_call_before_the_next_of_its_key(t: TestD
         let queue = mode.queue(&t).await;
         queue.write([0; 100]).await;
         let (handler, mut sends) = manual_handler();
-        let _handle = queue.relay(handler).start().unwrap();
+        let _handle = queue.relay(handler).start().await.unwrap();
         for ended in 0..3 {
             let send = sends.next().await;
             assert_eq!(queue.count(PUBLISHED).await, ended);

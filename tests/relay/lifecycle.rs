@@ -61,6 +61,7 @@ async fn a_relay_keeps_polling_while_events_are_due(t: TestDb) {
     let handle = relay(&t.db, receiver.clone())
         .batch_size(2)
         .start()
+        .await
         .unwrap();
     within(receiver.wait_for(10)).await;
     within(handle.stop()).await;
@@ -74,6 +75,7 @@ async fn a_signal_ends_the_wait_and_one_during_a_poll_causes_one_more(t: TestDb)
     let handle = relay(&t.db, delivery)
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     let first = enqueue(&t, "a", &wakeup).await;
     let send = sends.next().await;
@@ -96,6 +98,7 @@ async fn only_signals_of_its_topics_wake_a_relay(t: TestDb) {
         .topics(["mine"])
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     within(clock.until_idle()).await;
     enqueue(&t, "other", &wakeup).await;
@@ -117,6 +120,7 @@ async fn without_a_wakeup_polling_delivers(t: TestDb) {
     let handle = relay(&t.db, receiver.clone())
         .poll_interval(Duration::from_millis(50))
         .start()
+        .await
         .unwrap();
     within(receiver.wait_for(2)).await;
     write_keys(&t, ["a"]).await;
@@ -131,7 +135,7 @@ async fn a_failing_poll_does_not_end_the_relay(t: TestDb) {
         .await;
     let receiver = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-    let handle = relay.wakeup(wakeup.clone()).start().unwrap();
+    let handle = relay.wakeup(wakeup.clone()).start().await.unwrap();
     within(clock.until_idle()).await;
     t.execute("ALTER TABLE elsewhere RENAME TO hare_outbox")
         .await;
@@ -144,14 +148,14 @@ async fn a_failing_poll_does_not_end_the_relay(t: TestDb) {
 async fn start_and_stop_may_be_repeated(t: TestDb) {
     let receiver = MemoryDelivery::new();
     let relay = relay(&t.db, receiver.clone());
-    let first = relay.start().unwrap();
-    let again = relay.start().unwrap();
+    let first = relay.start().await.unwrap();
+    let again = relay.start().await.unwrap();
     // `stop` does not wait for the poll interval, which is a day.
     within(first.stop()).await;
     within(first.stop()).await;
     within(again.stop()).await;
     write_keys(&t, [""]).await;
-    let next = relay.start().unwrap();
+    let next = relay.start().await.unwrap();
     drop(first);
     drop(again);
     within(receiver.wait_for(1)).await;
@@ -166,7 +170,7 @@ async fn stop_finishes_in_flight_sends_releases_the_rest_and_then_closes_the_del
     let wakeup = Arc::new(CountingWakeup::default());
     let listening = Arc::clone(&wakeup.listening);
     let relay = relay(&t.db, delivery).concurrency(1).wakeup(wakeup);
-    let handle = Arc::new(relay.start().unwrap());
+    let handle = Arc::new(relay.start().await.unwrap());
     let send = sends.next().await;
     assert_eq!(
         (send.event.sequence, listening.load(Ordering::SeqCst)),
@@ -214,6 +218,7 @@ async fn a_delivery_whose_close_hangs_does_not_block_stop(t: TestDb) {
     let handle = relay(&t.db, NeverClosed)
         .delivery_timeout(Duration::from_millis(50))
         .start()
+        .await
         .unwrap();
     within(handle.stop()).await;
 }
@@ -223,7 +228,7 @@ async fn a_cancelled_stop_still_records_the_outcome(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let (delivery, mut sends) = manual_delivery();
     let closed = Arc::clone(&sends.closed);
-    let handle = relay(&t.db, delivery).start().unwrap();
+    let handle = relay(&t.db, delivery).start().await.unwrap();
     let send = sends.next().await;
     assert!(
         tokio::time::timeout(Duration::from_millis(10), handle.stop())
@@ -240,7 +245,7 @@ async fn a_cancelled_stop_still_records_the_outcome(t: TestDb) {
 async fn a_dropped_handle_loses_nothing_but_lease_time(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let (delivery, mut sends) = manual_delivery();
-    let handle = relay(&t.db, delivery).start().unwrap();
+    let handle = relay(&t.db, delivery).start().await.unwrap();
     let send = sends.next().await;
     drop(handle);
     // The send is dropped with the relay.
@@ -343,6 +348,7 @@ async fn a_burst_of_signals_never_polls_twice_at_once() {
             .batch_size(batch_size)
             .wakeup(wakeup.clone())
             .start()
+            .await
             .unwrap();
         for _ in 0..50 {
             enqueue(&t, "a", &wakeup).await;
@@ -373,7 +379,7 @@ async fn a_stopping_relay_starts_no_further_round() {
         permits: Some(Arc::clone(&permits)),
         ..Peak::default()
     };
-    let handle = Arc::new(relay(&t.db, delivery.clone()).start().unwrap());
+    let handle = Arc::new(relay(&t.db, delivery.clone()).start().await.unwrap());
     within(async {
         while delivery.in_flight.load(Ordering::SeqCst) == 0 {
             tokio::task::yield_now().await;
@@ -404,7 +410,7 @@ async fn stop_waits_at_most_one_delivery_timeout_for_a_hanging_batch() {
     let relay = relay(&t.db, delivery.clone())
         .concurrency(1)
         .delivery_timeout(Duration::from_millis(500));
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     within(async {
         while delivery.in_flight.load(Ordering::SeqCst) == 0 {
             tokio::task::yield_now().await;
@@ -425,7 +431,7 @@ async fn bad_options_fail_every_way_of_starting() {
             .concurrency(0)
     };
     for size in [0, 10_001] {
-        let text = bad(size).start().unwrap_err().to_string();
+        let text = bad(size).start().await.unwrap_err().to_string();
         assert!(
             text.contains("`batch_size`") && text.contains("`concurrency`"),
             "{text}"
@@ -453,6 +459,7 @@ async fn a_wakeup_that_rejects_the_database_fails_the_start() {
     let error = relay(&t.db, MemoryDelivery::new())
         .wakeup(refusing)
         .start()
+        .await
         .unwrap_err();
     assert_eq!(error, ConfigError::new("this database is refused"));
 }
@@ -466,6 +473,7 @@ fn starting_outside_a_runtime_is_an_error() {
     let t = runtime.block_on(TestDb::new(Backend::Sqlite));
     let error = OutboxRelay::new(t.db.clone(), MemoryDelivery::new())
         .start()
+        .await
         .unwrap_err();
     assert!(error.to_string().contains("tokio runtime"), "{error}");
     drop(runtime);
@@ -476,7 +484,7 @@ async fn a_relay_is_woken_by_the_outboxs_own_wakeup() {
     let t = TestDb::new(Backend::Sqlite).await;
     let receiver = MemoryDelivery::new();
     let relay = OutboxRelay::new(t.db.clone(), receiver.clone()).poll_interval(60 * MINUTE);
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     outbox::enqueue(&t.db, OutboxMessage::new("a", &1).unwrap())
         .await
         .unwrap();
@@ -504,7 +512,7 @@ fn relays_of_two_runtimes_share_a_wakeup_whichever_stops_first() {
                 let relay = OutboxRelay::new(db, receiver.clone())
                     .wakeup(wakeup.clone())
                     .poll_interval(60 * MINUTE);
-                relay.start().unwrap()
+                relay.start().await.unwrap()
             });
             (handle, receiver)
         };

@@ -26,7 +26,7 @@ async fn a_relay_that_claims_its_own_events_again_does_not_overlap_their_sends(t
         let queue = mode.queue(&t).await;
         for (delivery, mut sends) in DELIVERIES.map(|create| create()) {
             let mut events = queue.write([0; 5]).await;
-            let handle = queue.relay(delivery).start().unwrap();
+            let handle = queue.relay(delivery).start().await.unwrap();
             let in_flight = sends.next().await;
             for &event in events.iter().rev() {
                 queue.set(event, NO_LEASE).await;
@@ -56,7 +56,7 @@ async fn a_key_is_not_freed_while_another_claim_holds_it(t: TestDb) {
         let queue = mode.queue(&t).await;
         let event = queue.write([0]).await[0];
         let (handler, mut sends) = manual_handler();
-        let handle = queue.relay(handler).start().unwrap();
+        let handle = queue.relay(handler).start().await.unwrap();
         let send = sends.next().await;
         queue.set(event, &taken_over).await;
         logs::named("hare.leases_lost", &send.accept().lease_token.unwrap()).await;

@@ -54,6 +54,7 @@ async fn overlapping_batches_fill_the_budget_and_do_not_exceed_it(t: TestDb) {
         .memory_budget(8_500)
         .concurrency(50)
         .start()
+        .await
         .unwrap();
     for _ in 0..3 {
         let held = hold(&mut sends, 8).await;
@@ -91,6 +92,7 @@ async fn events_of_mixed_sizes_stay_within_the_budget_and_arrive_intact_and_in_o
         .memory_budget(BUDGET)
         .concurrency(50)
         .start()
+        .await
         .unwrap();
 
     let mut received = Vec::new();
@@ -147,7 +149,11 @@ async fn an_event_that_exceeds_the_budget_is_sent_alone_and_is_not_overtaken(t: 
     let mut db = t.another_pool(3).await;
     let mut seen = Seen::watch(&mut db);
     let (delivery, mut sends) = manual_delivery();
-    let handle = relay(&db, delivery).memory_budget(4_000).start().unwrap();
+    let handle = relay(&db, delivery)
+        .memory_budget(4_000)
+        .start()
+        .await
+        .unwrap();
     let earlier = hold(&mut sends, 3).await;
     // The second claim finds the large event while the earlier ones are in flight.
     seen.wait_for("claiming events").await;
@@ -194,6 +200,7 @@ async fn a_hanging_receiver_leaves_another_its_share_of_the_budget(t: TestDb) {
         .memory_budget(2 * 8_500)
         .concurrency(50)
         .start()
+        .await
         .unwrap();
     // Each receiver is guaranteed a quarter of the budget, and may borrow up to half of it.
     let held = hold(&mut sends, 4).await;
@@ -236,7 +243,7 @@ async fn the_batches_of_a_replay_stay_within_the_budget(t: TestDb) {
 async fn a_budget_of_zero_is_rejected() {
     let t = TestDb::new(Backend::Sqlite).await;
     let relay = relay(&t.db, MemoryDelivery::new()).memory_budget(0);
-    let error = relay.start().unwrap_err().to_string();
+    let error = relay.start().await.unwrap_err().to_string();
     assert!(error.contains("`memory_budget` is 0"), "{error}");
     assert!(matches!(relay.poll_once().await, Err(Error::Config(_))));
     assert!(matches!(relay.replay().await, Err(Error::Config(_))));

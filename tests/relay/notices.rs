@@ -33,6 +33,7 @@ async fn a_starting_relay_logs_the_leases_that_other_relays_hold(t: TestDb) {
     let receiver = MemoryDelivery::new();
     let relay = OutboxRelay::new(t.db.clone(), receiver.clone())
         .start()
+        .await
         .unwrap();
     within(receiver.wait_for(2)).await;
     relay.stop().await;
@@ -79,7 +80,7 @@ async fn an_outbox_without_retention_logs_a_warning_at_a_million_events(t: TestD
     .await;
     let run = async |relay: OutboxRelay, receiver: &MemoryDelivery, clock: TestClock| {
         write_keys(&t, [""]).await;
-        let relay = relay.clock(clock.clone()).start().unwrap();
+        let relay = relay.clock(clock.clone()).start().await.unwrap();
         within(receiver.wait_for(1)).await;
         clock.advance(Duration::from_secs(60));
         relay

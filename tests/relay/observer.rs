@@ -417,6 +417,7 @@ async fn the_observer_is_notified_of_a_failed_poll_of_a_running_relay(t: TestDb)
     let handle = relay(&t.db, MemoryDelivery::new())
         .observer(observer.clone())
         .start()
+        .await
         .unwrap();
     within(observer.poll_failed.acquire())
         .await

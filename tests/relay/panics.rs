@@ -73,7 +73,7 @@ async fn a_started_relay_continues_after_a_panic(t: TestDb) {
     for panic_at in [PanicAt::Event, PanicAt::Batch] {
         let (receiver, wakeup) = (MemoryDelivery::new(), Arc::new(InProcessWakeup::new()));
         let (relay, clock) = relay_with_clock(&t.db, Panicking::new(&receiver, panic_at));
-        let handle = relay.wakeup(wakeup.clone()).start().unwrap();
+        let handle = relay.wakeup(wakeup.clone()).start().await.unwrap();
         within(clock.until_idle()).await;
         enqueue(&t, POISON, &wakeup).await;
         enqueue(&t, "a", &wakeup).await;
@@ -165,6 +165,7 @@ async fn a_row_with_an_infinite_time_is_unreadable(t: TestDb) {
         .max_delivery_attempts(1)
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     within(clock.until_idle()).await;
     let [due, written] = write_keys(&t, ["", ""]).await;
@@ -199,7 +200,7 @@ async fn an_infinite_lease_does_not_prevent_a_relay_from_starting(t: TestDb) {
     )
     .await;
     let receiver = MemoryDelivery::new();
-    let handle = relay(&t.db, receiver.clone()).start().unwrap();
+    let handle = relay(&t.db, receiver.clone()).start().await.unwrap();
     within(receiver.wait_for(1)).await;
     within(handle.stop()).await;
     assert_eq!(sequences(&receiver.take()), [free]);

@@ -24,6 +24,7 @@ async fn a_paused_topic_waits_until_it_is_resumed_while_others_are_delivered(t: 
     let running = OutboxRelay::new(t.db.clone(), receiver.clone())
         .poll_interval(DAY)
         .start()
+        .await
         .unwrap();
     let admin = admin(&t);
     admin

@@ -131,6 +131,7 @@ async fn assert_isolated_from(t: &TestDb, slow: impl OutboxDelivery, stall: &Sta
         .wakeup(wakeup.clone())
         .delivery_timeout(60 * MINUTE)
         .start()
+        .await
         .unwrap();
     let pair = |number: usize| {
         ["slow", "healthy"].map(|topic| message(topic).ordering_key(format!("{topic} {number}")))
@@ -225,6 +226,7 @@ async fn an_unavailable_route_with_many_topics_does_not_delay_another(t: TestDb)
         .batch_size(500)
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     within(healthy.wait_for(50)).await;
     within(clock.until_idle()).await;
@@ -285,7 +287,7 @@ async fn an_unavailable_destination_with_many_topics_does_not_block_another(t: T
 async fn a_key_that_alternates_between_routes_needs_no_poll_interval(t: TestDb) {
     let written = write_alternating_key(&t).await;
     let received = MemoryDelivery::new();
-    let handle = relay(&t.db, two_routes(&received)).start().unwrap();
+    let handle = relay(&t.db, two_routes(&received)).start().await.unwrap();
     within(received.wait_for(written.len())).await;
     within(handle.stop()).await;
     assert_eq!(sequences(&received.take()), written);
@@ -313,7 +315,7 @@ async fn a_receiver_can_override_the_concurrency_of_the_relay(t: TestDb) {
     let router = TopicRouter::new()
         .route("own", Receiver::new("own", own).concurrency(2))
         .default_route(other);
-    let handle = relay(&t.db, router).concurrency(5).start().unwrap();
+    let handle = relay(&t.db, router).concurrency(5).start().await.unwrap();
     eventually(async || {
         handle
             .health()
@@ -347,7 +349,7 @@ async fn max_in_flight_bounds_the_claimed_events_across_batches(t: TestDb) {
     write_keys(&t, [""; 10]).await;
     let (delivery, mut sends) = manual_delivery();
     let receiver = Receiver::new("mail", delivery).max_in_flight(3);
-    let handle = relay(&t.db, receiver).batch_size(2).start().unwrap();
+    let handle = relay(&t.db, receiver).batch_size(2).start().await.unwrap();
     let first_sends = [sends.next().await, sends.next().await, sends.next().await];
     assert_eq!(t.count(LEASED).await, 3);
     assert_eq!(handle.health().receivers[0].in_flight, 3);
@@ -559,7 +561,7 @@ async fn an_idle_relay_with_many_routes_polls_without_claiming(t: TestDb) {
         router = router.route(format!("topic.{number}"), received.clone());
     }
     let (relay, clock) = relay_with_clock(&db, router);
-    let handle = relay.poll_interval(SECOND).start().unwrap();
+    let handle = relay.poll_interval(SECOND).start().await.unwrap();
     assert_eq!(handle.health().receivers.len(), 21);
     within(clock.until_idle()).await;
     seen.drain();

@@ -57,7 +57,7 @@ async fn a_retry_makes_each_relay_probe_once_and_then_deliver_the_backlog(t: Tes
             assert_eq!(claimed(relay).await, 0, "the backoff continues");
         }
 
-        let running = relays.map(|relay| relay.start().unwrap());
+        let running = relays.map(|relay| relay.start().await.unwrap());
         receiver.recover();
         admin.retry_waiting().await.unwrap();
         within(receiver.wait_for(3)).await;

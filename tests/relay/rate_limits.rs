@@ -237,7 +237,10 @@ async fn a_started_relay_resumes_when_tokens_are_refilled(t: TestDb) {
     write_many(&t, "mail", 5).await;
     let delivery = MemoryDelivery::new();
     let clock = TestClock::new();
-    let handle = hourly_relay(&t.db, &delivery, 3, &clock).start().unwrap();
+    let handle = hourly_relay(&t.db, &delivery, 3, &clock)
+        .start()
+        .await
+        .unwrap();
     within(delivery.wait_for(3)).await;
     eventually(async || {
         let health = handle.health();

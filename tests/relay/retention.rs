@@ -53,7 +53,7 @@ async fn retention_deletes_only_expired_events(t: TestDb) {
     let delivery = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&t.db, delivery.clone());
     let relay = relay.retention(Retention::new().published(HOUR).dead_lettered(2 * HOUR));
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     within(delivery.wait_for(1)).await;
     until_left(&t, &clock, &[recent, recent_dead, pending]).await;
     // More events are deleted as they expire.
@@ -77,6 +77,7 @@ async fn deleting_an_expired_dead_letter_wakes_relays_for_the_unblocked_events(t
     let handle = relay
         .retention(Retention::new().dead_lettered(HOUR))
         .start()
+        .await
         .unwrap();
     until_left(&t, &clock, &[behind]).await;
     let signalled = async {
@@ -113,6 +114,7 @@ async fn a_retention_signals_the_wakeup_that_the_relay_was_given(t: TestDb) {
     let handle = relay
         .retention(Retention::new().dead_lettered(100 * HOUR))
         .start()
+        .await
         .unwrap();
     until_left(&t, &clock, &[recent]).await;
     // A second sweep shows that the first has ended, and so has signalled.
@@ -147,6 +149,7 @@ async fn the_most_specific_pattern_determines_the_retention_of_a_topic(t: TestDb
         .retention(Retention::new().published(HOUR))
         .topic_retention("billing.test.*", Retention::new().published(MINUTE))
         .start()
+        .await
         .unwrap();
     // The retention that was configured last is applied last.
     until_left(&t, &clock, &kept).await;
@@ -215,7 +218,7 @@ async fn an_event_with_zero_retention_is_not_redelivered_if_its_deletion_fails(t
     assert_eq!(relay.poll_once().await.unwrap().claimed, 0);
     assert_eq!(sequences(&delivery.take()), [gone, kept]);
     // The next cleanup deletes the event.
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     until_left(&t, &clock, &[kept]).await;
     within(handle.stop()).await;
 }
@@ -235,6 +238,7 @@ async fn more_than_a_batch_is_deleted_at_once(t: TestDb) {
     let handle = relay
         .retention(Retention::new().published(HOUR))
         .start()
+        .await
         .unwrap();
     until_left(&t, &clock, &[]).await;
     within(handle.stop()).await;
@@ -252,6 +256,7 @@ async fn a_failed_cleanup_is_logged_and_the_relay_continues(t: TestDb) {
     let handle = relay
         .retention(Retention::new().published(HOUR))
         .start()
+        .await
         .unwrap();
     within(delivery.wait_for(1)).await;
     seen.wait_for("recording deliveries").await;
@@ -283,7 +288,7 @@ async fn a_hanging_cleanup_blocks_neither_delivery_nor_shutdown(t: TestDb) {
     let relay = relay
         .poll_interval(Duration::from_millis(5))
         .retention(Retention::new().published(HOUR));
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     within(delivery.wait_for(1)).await;
     let holder = t.db.begin().await.unwrap();
     holder
@@ -311,6 +316,6 @@ async fn start_reports_invalid_retentions_together_with_other_problems() {
         .concurrency(0)
         .topic_retention("a*b", Retention::new())
         .topic_retention("c", Retention::new().dead_lettered(Duration::ZERO));
-    let error = relay.start().unwrap_err();
+    let error = relay.start().await.unwrap_err();
     assert_eq!(error.problems.len(), 3, "{error}");
 }

@@ -319,6 +319,7 @@ async fn bad_routes_fail_every_way_of_starting() {
     let ConfigError { problems, .. } = relay(&t.db, router().route("inner", inner))
         .batch_size(0)
         .start()
+        .await
         .unwrap_err();
     for part in [
         "`batch_size`",
@@ -347,7 +348,7 @@ async fn bad_routes_fail_every_way_of_starting() {
             .is_err()
     );
     assert!(
-        relay(&t.db, TopicRouter::new()).start().is_err(),
+        relay(&t.db, TopicRouter::new()).start().await.is_err(),
         "a router without a route"
     );
     let untouched = row(&t, event).await;
@@ -373,6 +374,7 @@ async fn a_stop_reaches_the_deliveries_behind_the_router() {
         relay(&t.db, TopicRouter::new().route("a", delivery))
             .concurrency(1)
             .start()
+            .await
             .unwrap(),
     );
     let send = sends.next().await;

@@ -375,7 +375,7 @@ async fn new_events_are_delivered_while_many_probes_hang(t: TestDb) {
         }
         let wakeup = Arc::new(InProcessWakeup::new());
         let (relay, clock) = relay_with_clock(&t.db, layout.apply(router));
-        let handle = relay.wakeup(wakeup.clone()).start().unwrap();
+        let handle = relay.wakeup(wakeup.clone()).start().await.unwrap();
         for sends in &mut dead {
             let error = DeliveryError::unavailable("refused").retry_after(MINUTE);
             sends.next().await.answer.send(Err(error)).unwrap();
@@ -407,7 +407,7 @@ async fn a_started_relay_probes_a_route_when_its_backoff_ends(t: TestDb) {
         );
         write_all(&t, "dead.a", 3).await;
         write_all(&t, "live.a", 3).await;
-        let handle = relay.start().unwrap();
+        let handle = relay.start().await.unwrap();
         within(live.wait_for(3)).await;
         within(clock.until_idle()).await;
         assert_eq!((dead.events().len(), t.count(LEASED).await), (0, 0));
@@ -439,7 +439,7 @@ async fn a_backoff_that_ends_during_an_empty_claim_is_not_missed() {
     delivery.fail_next_with(DeliveryError::unavailable("refused").retry_after(10 * MINUTE));
     // Only a pipeline that has other destinations keeps claiming during the backoff.
     let router = Layout::SharedPipeline.apply(TopicRouter::new().default_route(delivery.clone()));
-    let handle = relay(&db, router).clock(clock).start().unwrap();
+    let handle = relay(&db, router).clock(clock).start().await.unwrap();
     within(delivery.wait_for(1)).await;
     within(handle.stop()).await;
 }

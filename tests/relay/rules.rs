@@ -19,7 +19,7 @@ async fn a_shadowed_policy_is_reported_by_start_and_by_flush(t: TestDb) {
     };
     let problem = "`dead_letter_policy` for `mail.bill.*` is shadowed by `mail.*`";
     assert_warnings(shadowed(), &[problem]).await;
-    within(shadowed().start().unwrap().stop()).await;
+    within(shadowed().start().await.unwrap().stop()).await;
     assert_eq!(logs::take_own(WARNING).len(), 1);
 }
 

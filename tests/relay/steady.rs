@@ -29,7 +29,7 @@ async fn statements_for_lone_events(
     let wakeup = Arc::new(InProcessWakeup::new());
     let clock = TestClock::new();
     let relay = relay.wakeup(wakeup.clone()).clock(clock.clone());
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     let pending = format!("{queue} WHERE published_at IS NULL");
     for number in 0..=LONE_EVENTS {
         let event = message("order").ordering_key(number.to_string());
@@ -117,7 +117,7 @@ async fn deliver_blocked_event(t: &TestDb, assignments: Option<&str>) {
     let (delivery, mut sends) = manual_delivery();
     let wakeup = Arc::new(InProcessWakeup::new());
     let relay = relay(&t.db, delivery).wakeup(wakeup.clone());
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     let keyed = |key: &str| message("order").ordering_key(key);
     write_and_wake(t, [keyed("a")], &wakeup).await;
     let head = sends.next().await;
@@ -162,7 +162,7 @@ async fn a_scheduled_event_is_delivered_without_a_poll(t: TestDb) {
     let delivery = MemoryDelivery::new();
     let wakeup = Arc::new(InProcessWakeup::new());
     let relay = relay(&t.db, delivery.clone()).wakeup(wakeup.clone());
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     let scheduled = || message("reminder").not_before(chrono::Utc::now() + SECOND / 2);
     write_and_wake(&t, [message("order")], &wakeup).await;
     within(delivery.wait_for(1)).await;
@@ -205,7 +205,7 @@ async fn a_batch_is_released_if_its_large_payloads_cannot_be_read(t: TestDb) {
         .memory_budget(100_000)
         .lease(60 * MINUTE)
         .clock(clock.clone());
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     eventually(async || steps_done.load(Ordering::SeqCst) == STEPS.len()).await;
     // Skip the backoff after the failure. These steps add up to far less than the lease.
     eventually(async || {

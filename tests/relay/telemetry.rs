@@ -81,7 +81,7 @@ fn a_relay_records_outcomes_and_the_backlog() {
                 .into()
         );
 
-        let handle = relay.start().unwrap();
+        let handle = relay.start().await.unwrap();
         let gauges = wait_for_series(snapshotter, "hare_outbox_pending hare_outbox").await;
         within(handle.stop()).await;
         assert_eq!(
@@ -97,7 +97,7 @@ fn a_relay_records_outcomes_and_the_backlog() {
 fn a_running_relay_exports_its_health_and_the_counters_that_alerts_need() {
     with_recorder(async |snapshotter| {
         let t = TestDb::new(Backend::Sqlite).await;
-        let handle = relay(&t.db, Batches::accepting()).start().unwrap();
+        let handle = relay(&t.db, Batches::accepting()).start().await.unwrap();
         let series = wait_for_series(snapshotter, "hare_outbox_healthy hare_outbox").await;
         within(handle.stop()).await;
         for (name, value) in [
@@ -223,7 +223,7 @@ async fn recorders_of_metrics_0_24_and_0_25_get_the_same_metrics_once() {
     let relay = relay(&t.db, refusing_delivery());
     relay.poll_once().await.unwrap();
     // Only a running relay records gauges.
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     within(async {
         while count("hare_outbox_pending") == 0 || count("hare_outbox_healthy") == 0 {
             tokio::task::yield_now().await;

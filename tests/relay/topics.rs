@@ -176,7 +176,11 @@ async fn all_invalid_patterns_are_reported_in_one_error(t: TestDb) {
     );
     let text = config_error(relay(&t.db, receiver.clone()).exclude_topics(["*"])).await;
     assert!(text.contains("excludes every topic"), "{text}");
-    let error = relay(&t.db, receiver).topics(["a*b"]).start().unwrap_err();
+    let error = relay(&t.db, receiver)
+        .topics(["a*b"])
+        .start()
+        .await
+        .unwrap_err();
     assert!(error.to_string().contains("`a*b`"), "{error}");
 }
 
@@ -206,7 +210,7 @@ async fn only_signals_of_its_patterns_wake_a_relay(t: TestDb) {
         .topics(["mine.*"])
         .exclude_topics(["mine.not.*"])
         .wakeup(wakeup.clone());
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     within(clock.until_idle()).await;
     seen.drain();
     // This event has no signal, so any wakeup of the relay delivers it.

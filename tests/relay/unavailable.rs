@@ -444,7 +444,7 @@ async fn a_started_relay_resumes_after_the_backoff(t: TestDb) {
         unavailable(event)
     });
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-    let handle = relay.concurrency(1).start().unwrap();
+    let handle = relay.concurrency(1).start().await.unwrap();
     within(calls.acquire()).await.unwrap().forget();
     receiver.recover();
     // The backoff has started by the time the unsent events are released.

@@ -174,7 +174,10 @@ async fn a_stopped_backfill_resumes_after_its_last_batch(t: Notebook) {
         .execute_unprepared("UPDATE notebook_note SET text = 'locked' WHERE id = 1001")
         .await
         .unwrap();
-    let running = backfilling(&t, &MemoryDelivery::new()).start().unwrap();
+    let running = backfilling(&t, &MemoryDelivery::new())
+        .start()
+        .await
+        .unwrap();
     until_someone_waits_for_a_lock(&t).await;
     within(running.stop()).await;
     writer.commit().await.unwrap();

@@ -134,6 +134,7 @@ async fn a_later_event_in_flight_is_awaited(t: TestDb) {
     let running = relay
         .subscribe(Subscription::new("mail", delivery))
         .start()
+        .await
         .unwrap();
     let in_flight = sends.next().await;
 

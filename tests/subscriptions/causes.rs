@@ -103,7 +103,7 @@ async fn captured_writes_of_both_strategies_get_the_cause_and_inherited_headers(
 async fn concurrent_calls_and_replays_each_have_their_own_cause(t: TestDb) {
     write_messages(&t, (0..8).map(|_| message("order"))).await;
     let direct = || relay(&t.db, replying(&t, effect_of)).topics(["order"]);
-    let running = direct().start().unwrap();
+    let running = direct().start().await.unwrap();
     eventually(async || events_of(&t, "effect").await.len() == 8).await;
     running.stop().await;
     assert_eq!(within(direct().replay().into_future()).await.unwrap(), 8);

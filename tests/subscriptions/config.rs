@@ -42,7 +42,7 @@ async fn starting_reports_all_invalid_subscriptions_at_once(t: TestDb) {
         .subscribe(named("burst").burst(5))
         .serve_subscriptions("*-customer", named)
         .topics(["shop.*"]);
-    let error = invalid.start().unwrap_err();
+    let error = invalid.start().await.unwrap_err();
     for expected in [
         "`twice`: the name is used twice",
         "the name has 0 characters",
@@ -76,7 +76,7 @@ async fn starting_reports_all_invalid_subscriptions_at_once(t: TestDb) {
     assert_eq!(t.count("hare_subscription").await, 0);
 
     assert_contains(
-        &empty_relay(&t.db).start().unwrap_err(),
+        &empty_relay(&t.db).start().await.unwrap_err(),
         "the relay has no subscription",
     );
     let direct = relay(&t.db, MemoryDelivery::new());
@@ -85,7 +85,7 @@ async fn starting_reports_all_invalid_subscriptions_at_once(t: TestDb) {
         "`OutboxRelay::with_subscriptions`",
     );
     assert_contains(
-        &direct.subscribe(named("mail")).start().unwrap_err(),
+        &direct.subscribe(named("mail")).start().await.unwrap_err(),
         "`OutboxRelay::with_subscriptions`",
     );
 }
@@ -108,7 +108,7 @@ async fn an_operation_on_the_wrong_handle_or_name_is_refused(t: TestDb) {
     );
 
     let handle = relay.subscription("mail").await.unwrap();
-    assert_contains(&handle.start().unwrap_err(), "cannot deliver events");
+    assert_contains(&handle.start().await.unwrap_err(), "cannot deliver events");
     assert_config_error(handle.poll_once().await, "cannot deliver events");
     assert_config_error(
         handle.cleanup_published(Duration::ZERO).await,
@@ -161,7 +161,7 @@ async fn without_the_tables_a_relay_names_the_migration_and_waits_for_it(t: Outb
     admin.check().await.unwrap().into_result().unwrap();
 
     let clock = TestClock::new();
-    let handle = relay.clock(clock.clone()).start().unwrap();
+    let handle = relay.clock(clock.clone()).start().await.unwrap();
     within(clock.until_idle()).await;
     assert!(!handle.health().is_healthy);
     assert_eq!(t.count(UNPUBLISHED).await, 1);

@@ -76,6 +76,7 @@ async fn each_subscription_gets_its_topics_unchanged_and_in_order_per_key(t: Tes
         )
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     let numbered = |number: usize| {
         let topic = ["order.paid", "order.sent", "Order.paid"][number % 3];
@@ -143,7 +144,7 @@ async fn a_delayed_event_and_its_key_wait_in_every_subscription(t: TestDb) {
     let written = write_messages(&t, [delayed, message("a").ordering_key("k"), message("a")]).await;
     let (relay, deliveries) = relay_for(&t.db, ["mail", "search"]);
     let clock = TestClock::new();
-    let handle = relay.clock(clock.clone()).start().unwrap();
+    let handle = relay.clock(clock.clone()).start().await.unwrap();
     within(clock.until_idle()).await;
     for delivery in &deliveries {
         assert_eq!(taken(delivery), written[2..]);
@@ -303,7 +304,7 @@ async fn an_event_is_found_behind_more_unwanted_events_than_one_dispatch_takes(t
 
     write_bulk(&t, 1_100, 10).await;
     let running = write(&t, "mail", None).await;
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     within(mail.wait_for(2)).await;
     within(handle.stop()).await;
     assert_eq!(taken(&mail), [polled, running]);
@@ -318,7 +319,7 @@ async fn stopping_finishes_the_sends_in_flight_and_releases_the_other_events(t: 
     let written = write_keys(&t, ["k"; 3]).await;
     let (delivery, mut sends) = manual_delivery();
     let relay = empty_relay(&t.db).subscribe(Subscription::new("mail", delivery));
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     let mut send = sends.next().await;
     let mut stopping = pin!(handle.stop());
     assert!(stopping.as_mut().now_or_never().is_none());

@@ -98,6 +98,7 @@ async fn two_relays_deliver_each_event_once_and_in_order(t: TestDb) {
                 .batch_size(8)
                 .poll_interval(Duration::from_millis(100))
                 .start()
+                .await
                 .unwrap(),
         );
     }

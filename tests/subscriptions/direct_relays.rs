@@ -36,6 +36,7 @@ async fn a_running_direct_relay_delivers_only_while_there_is_no_subscription(t: 
     let handle = relay(&t.db, direct.clone())
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     let write_one = async || write_and_wake(&t, [message("a").ordering_key("k")], &wakeup).await[0];
     let before_migration = write_one().await;
@@ -258,7 +259,7 @@ async fn events_that_a_released_relay_took_are_reported(t: TestDb) {
         "{report:?}"
     );
 
-    let handle = relay.clock(clock.clone()).start().unwrap();
+    let handle = relay.clock(clock.clone()).start().await.unwrap();
     within(clock.until_idle()).await;
     clock.advance(6 * SECOND);
     let line = logs::named("hare.subscriptions_bypassed", &format!("events={events} ")).await;
@@ -293,7 +294,7 @@ async fn a_relay_that_bypasses_subscriptions_and_deletes_on_delivery_is_reported
     );
 
     let clock = TestClock::new();
-    let handle = subscribed.clock(clock.clone()).start().unwrap();
+    let handle = subscribed.clock(clock.clone()).start().await.unwrap();
     within(clock.until_idle()).await;
     clock.advance(6 * SECOND);
     logs::named("hare.bypassed_events_deleted", &topic).await;

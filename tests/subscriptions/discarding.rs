@@ -64,7 +64,7 @@ async fn a_handled_dead_letter_is_deleted_and_its_key_continues(t: TestDb) {
 
     // It has no wakeup and does not poll, so only the handler can wake the blocked subscription.
     let relay = paying.subscribe(unpaid);
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     eventually(async || t.count("hare_delivery WHERE published_at IS NULL").await == 0).await;
     running.stop().await;
     assert_eq!((count(&calls), sends.load(Ordering::SeqCst)), (1, 2));

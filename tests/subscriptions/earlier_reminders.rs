@@ -165,7 +165,7 @@ async fn a_running_relay_delivers_nothing_until_it_has_finished_the_copy(t: Test
         .serve_subscriptions("*", move |name| Subscription::new(name, receiver.clone()))
         .wakeup(wakeup.clone())
         .clock(clock.clone());
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     write_and_wake(&t, [message("other")], &wakeup).await;
     within(delivery.wait_for(1)).await;
     delivery.take();
@@ -187,7 +187,7 @@ async fn a_relay_that_does_not_know_of_the_copy_releases_its_claims(t: TestDb) {
     let (delivery, mut sends) = manual_delivery();
     let hook = Subscription::new("hook", delivery).topics(["other", "reminder"]);
     write(&t, "other", None).await;
-    let running = empty_relay(&db).subscribe(hook).start().unwrap();
+    let running = empty_relay(&db).subscribe(hook).start().await.unwrap();
     let in_flight = sends.next().await;
     seen.wait_for("looking for the next due time").await;
 

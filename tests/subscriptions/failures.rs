@@ -71,7 +71,7 @@ async fn a_running_relay_reports_each_dead_letter_once_without_copying_it(t: Tes
         .subscribe(payments)
         .subscribe(refusing("mail"))
         .subscribe(watcher);
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     eventually(async || !calls.lock().unwrap().is_empty()).await;
     eventually(async || dead_letters_of(&t, "mail").await.len() == 1).await;
     running.stop().await;
@@ -269,7 +269,7 @@ async fn after_a_rename_either_name_selects_new_failure_events(t: TestDb) {
         .subscribe(alerts);
     let wakeup = Arc::new(InProcessWakeup::new());
     let relay = relay.wakeup(wakeup.clone());
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     let fail = async |expected: usize| {
         write_and_wake(&t, [message("charge")], &wakeup).await;
         eventually(async || all.lock().unwrap().len() == expected).await;

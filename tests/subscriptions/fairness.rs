@@ -66,7 +66,7 @@ impl Shop {
             .wakeup(wakeup.clone())
             .clock(clock.clone());
         relay.register_subscriptions().await.unwrap();
-        let handle = relay.start().unwrap();
+        let handle = relay.start().await.unwrap();
         within(clock.until_idle()).await;
         Self {
             search,
@@ -150,6 +150,7 @@ async fn few_subscriptions_hold_an_event_that_exceeds_the_budget_at_once(t: Test
         .memory_budget(100_000)
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     write_and_wake(&t, [sized("order", 200_000)], &wakeup).await;
 
@@ -184,6 +185,7 @@ async fn customers_that_hang_with_large_events_do_not_block_a_declared_subscript
         .delivery_timeout(3_600 * SECOND)
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     write_and_wake(&t, [sized("order", 200_000)], &wakeup).await;
     let mut held = Vec::new();
@@ -227,6 +229,7 @@ async fn a_batch_that_ends_while_its_pipeline_waits_for_a_turn_is_reported(t: Te
         .observer(CountDeliveries(Arc::clone(&reported)))
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     write_and_wake(&t, [message("order")], &wakeup).await;
     // Each send lasts for 20 later claims, so its pipeline has asked for another turn by then.
@@ -292,6 +295,7 @@ async fn a_backfill_is_dispatched_batch_by_batch(t: Notebook) {
         .subscribe(Subscription::new("mail", mail.clone()).topics(["order"]))
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     eventually(async || t.count("hare_outbox").await == 3 * BATCH_SIZE).await;
     until_someone_waits_for_a_lock(&t).await;

@@ -251,7 +251,7 @@ async fn a_subscription_that_hangs_or_is_unavailable_delays_no_other(t: TestDb) 
         .subscribe(Subscription::new("hanging", hanging))
         .wakeup(wakeup.clone())
         .clock(clock.clone());
-    let handle = relay.start().unwrap();
+    let handle = relay.start().await.unwrap();
     let mut written = Vec::new();
     for count in 1..=3 {
         written.extend(write_and_wake(&t, [message("a").ordering_key("k")], &wakeup).await);

@@ -162,7 +162,7 @@ async fn assert_never_compiled(covered: &[&str], build: fn(&DatabaseConnection) 
             .poll_interval(SECOND)
             .lease(HOUR)
             .retry_base(HOUR);
-        let running = relay.start().unwrap();
+        let running = relay.start().await.unwrap();
         let feed = LiveFeed::new(pool.clone()).poll_interval(Duration::from_millis(50));
         let listener = within(feed.listen().topics(["shop.*"]).start()).await;
         write_traffic(&t).await;

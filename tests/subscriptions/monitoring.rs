@@ -196,7 +196,7 @@ async fn the_health_lists_served_subscriptions_and_those_that_no_relay_serves(t:
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);
     mail.fail_next_with(DeliveryError::failed("gone").permanent());
     let clock = TestClock::new();
-    let handle = relay.clock(clock.clone()).start().unwrap();
+    let handle = relay.clock(clock.clone()).start().await.unwrap();
     within(clock.until_idle()).await;
 
     clock.advance(6 * SECOND);
@@ -245,6 +245,7 @@ async fn a_failed_dispatch_is_reported_and_retried(t: TestDb) {
         .wakeup(wakeup.clone())
         .clock(clock.clone())
         .start()
+        .await
         .unwrap();
     within(clock.until_idle()).await;
     assert!(handle.health().is_healthy);
@@ -291,7 +292,7 @@ fn metrics_name_the_subscription() {
         }
 
         let clock = TestClock::new();
-        let handle = relay.clock(clock.clone()).start().unwrap();
+        let handle = relay.clock(clock.clone()).start().await.unwrap();
         let mut gauges = counters;
         eventually(async || {
             clock.advance(5 * SECOND);

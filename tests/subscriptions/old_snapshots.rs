@@ -83,7 +83,7 @@ impl<'t> Running<'t> {
             .lease(HOUR)
             .clock(clock.clone())
             .wakeup(wakeup.clone());
-        let handle = relay.start().unwrap();
+        let handle = relay.start().await.unwrap();
         Self {
             t,
             db,

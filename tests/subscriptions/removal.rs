@@ -18,7 +18,7 @@ async fn an_event_is_either_sent_or_counted_as_discarded(t: TestDb) {
         let relay = empty_relay(&t.db)
             .subscribe(Subscription::new("mail", delivery).concurrency(2))
             .batch_size(20);
-        let handle = relay.start().unwrap();
+        let handle = relay.start().await.unwrap();
         let mut held = vec![sends.next().await];
         let discarding = async {
             let discarded = if removes_subscription {

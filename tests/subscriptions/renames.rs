@@ -57,7 +57,7 @@ async fn running_relays_deliver_each_event_once_during_a_rolling_deploy(t: TestD
     let wakeup = Arc::new(InProcessWakeup::new());
     let start = |name| {
         let relay = empty_relay(&t.db).subscribe(Subscription::new(name, delivery.clone()));
-        relay.wakeup(wakeup.clone()).start().unwrap()
+        relay.wakeup(wakeup.clone()).start().await.unwrap()
     };
     let mut written = Vec::new();
     let mut deliver_some = async || {

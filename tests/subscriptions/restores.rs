@@ -36,6 +36,7 @@ async fn a_customer_never_gets_the_events_of_one_that_was_created_after_a_restor
             .wakeup(wakeup.clone())
             .clock(clock.clone())
             .start()
+            .await
             .unwrap();
         let deliver = async |topic| {
             write_and_wake(&t, [message(topic)], &wakeup).await;

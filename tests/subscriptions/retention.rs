@@ -87,6 +87,7 @@ async fn retention_keeps_an_event_until_an_unserved_subscription_has_received_it
             .retention(Retention::new().published(keep))
             .clock(clock.clone())
             .start()
+            .await
             .unwrap();
         within(clock.until_idle()).await;
         assert_eq!(taken_by_key(&search), [needed, unneeded]);
@@ -117,6 +118,7 @@ async fn an_expired_dead_letter_is_deleted_from_its_subscription_and_unblocks_it
         .retention(Retention::new().dead_lettered(HOUR))
         .clock(clock.clone())
         .start()
+        .await
         .unwrap();
     within(clock.until_idle()).await;
     assert_eq!(dead_letters_of(&t, "mail").await.len(), 1);
@@ -209,7 +211,7 @@ async fn retention_returns_to_the_events_that_expired_while_a_copy_suspended_it(
     let relay = relay_for(&db, ["mail"])
         .0
         .retention(Retention::new().published(MINUTE));
-    let handle = relay.clock(clock.clone()).start().unwrap();
+    let handle = relay.clock(clock.clone()).start().await.unwrap();
     within(clock.until_idle()).await;
     clock.advance(HOUR);
     seen.wait_for("cleaning up").await;

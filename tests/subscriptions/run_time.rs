@@ -31,6 +31,7 @@ async fn statements_of_a_run(t: &TestDb) -> usize {
         .wakeup(wakeup.clone())
         .clock(clock.clone())
         .start()
+        .await
         .unwrap();
     within(clock.until_idle()).await;
     let written = write_and_wake(t, [message("busy")], &wakeup).await;
@@ -70,6 +71,7 @@ async fn a_running_relay_serves_a_subscription_from_its_creation_to_its_removal(
         })
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     // The first customer must not get this event.
     write_and_wake(&t, [message("order")], &wakeup).await;

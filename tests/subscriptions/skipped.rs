@@ -52,7 +52,7 @@ async fn a_backlog_of_skipped_events_needs_no_token_and_few_claims(t: TestDb) {
     let mut db = t.another_pool(4).await;
     let statements = Statements::watch(&mut db);
     let mail = Subscription::new("mail", selective(&sent, true)).rate_limit(1, HOUR);
-    let running = empty_relay(&db).subscribe(mail).start().unwrap();
+    let running = empty_relay(&db).subscribe(mail).start().await.unwrap();
     eventually(async || {
         t.count("hare_delivery WHERE published_at IS NOT NULL")
             .await

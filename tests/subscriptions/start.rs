@@ -149,7 +149,7 @@ async fn retained_events_come_before_those_that_are_written_during_the_start(t: 
         other,
         retained_relay(&t.another_pool(4).await, &name, &mail),
     ];
-    let handles = relays.map(|relay| relay.wakeup(wakeup.clone()).start().unwrap());
+    let handles = relays.map(|relay| relay.wakeup(wakeup.clone()).start().await.unwrap());
     for _ in 0..30 {
         written.extend(write_and_wake(&t, [message("mail").ordering_key("k")], &wakeup).await);
     }

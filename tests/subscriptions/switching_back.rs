@@ -167,6 +167,7 @@ async fn switching_back_and_forth_under_load_loses_and_reorders_nothing(t: TestD
         relay
             .poll_interval(Duration::from_millis(50))
             .start()
+            .await
             .unwrap()
     });
     let writing = async {

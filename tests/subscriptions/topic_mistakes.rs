@@ -57,7 +57,7 @@ async fn a_misspelled_topic_gets_a_suggestion_unless_events_have_it(t: Notebook)
 async fn a_direct_relay_gets_the_suggestion_too(t: Notebook) {
     logs::listen();
     let relay = relay(&t.db, MemoryDelivery::new()).topics(["notebook.notes.*"]);
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     logs::named("hare.topic_mismatch", &"did you mean `notebook.note.*`?").await;
     running.stop().await;
 }

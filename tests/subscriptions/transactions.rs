@@ -136,7 +136,7 @@ async fn a_running_relay_serves_it_after_the_commit_without_a_poll(t: TestDb) {
         .wakeup(wakeup.clone())
         .lease(HOUR)
         .clock(clock.clone());
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     within(clock.until_idle()).await;
     for count in 1..=3 {
         let name = format!("customer-{count}");
@@ -360,7 +360,7 @@ async fn continuous_changes_do_not_keep_a_relay_from_dispatching(t: TestDb) {
     let (relay, delivery) = serving(&db);
     let relay = relay.wakeup(wakeup.clone()).clock(clock.clone());
     flush(&relay).await;
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     within(clock.until_idle()).await;
 
     is_changing.store(true, Ordering::SeqCst);

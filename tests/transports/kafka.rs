@@ -471,7 +471,7 @@ async fn an_unavailable_broker_uses_no_attempts_and_order_is_preserved() {
 
     broker.start(&topic).await;
     let reader = reader(&broker.address(), &topic);
-    let relay = relay.start().unwrap();
+    let relay = relay.start().await.unwrap();
     for number in 0..20 {
         let message = within(next(&reader)).await;
         assert_eq!(arrived(&message).body, number.to_string());
@@ -977,6 +977,7 @@ async fn relays_of_two_processes_are_woken_through_any_partition() {
             .poll_interval(Duration::from_secs(3600))
             .wakeup(wakeup())
             .start()
+            .await
             .unwrap()
     };
     let receivers = [MemoryDelivery::new(), MemoryDelivery::new()];
@@ -1043,6 +1044,7 @@ async fn relays_are_woken_again_after_a_restart_of_the_broker() {
         .poll_interval(Duration::from_secs(3600))
         .wakeup(wakeup.clone())
         .start()
+        .await
         .unwrap();
     for count in 1..=4 {
         if count == 3 {

@@ -151,6 +151,7 @@ async fn the_previous_event_is_always_delivered_first(t: TestDb) {
             .batch_size(7)
             .poll_interval(Duration::from_millis(20))
             .start()
+            .await
             .unwrap()
     });
     let writers = (0..3).map(|writer| {

@@ -892,7 +892,7 @@ async fn relays_are_woken_and_leave_no_queue_behind() {
             .topics([topic])
             .poll_interval(HOUR)
             .wakeup(wakeup());
-        (topic, receiver, relay.start().unwrap())
+        (topic, receiver, relay.start().await.unwrap())
     });
     for count in 1..=5 {
         for (topic, receiver, _) in &relays {

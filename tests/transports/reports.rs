@@ -97,7 +97,7 @@ async fn a_report_that_cannot_be_written_changes_nothing_else(t: TestDb) {
 #[on_every_backend]
 async fn the_outbox_must_have_the_report_column(t: TestDb) {
     for column in ["nothing", "payload"] {
-        let error = relay(&t, column).start().unwrap_err().to_string();
+        let error = relay(&t, column).start().await.unwrap_err().to_string();
         assert!(
             error.contains(&format!("`{column}`")) && error.contains("reported_outbox"),
             "{error}"

@@ -77,7 +77,7 @@ async fn a_key_that_is_spread_over_routes_keeps_its_order() {
     });
     outbox::enqueue_many(&t.db, messages).await.unwrap();
     let relay = OutboxRelay::new(t.db.clone(), router).retry_base(Duration::from_millis(1));
-    let relay = relay.start().unwrap();
+    let relay = relay.start().await.unwrap();
 
     arrives_in_order(&*kafka, 0).await;
     arrives_in_order(&*rabbitmq, 1).await;

@@ -55,6 +55,7 @@ async fn all_arrive(transport: &str, tested: impl TestedDelivery + 'static) {
         .batch_size(1_000)
         .concurrency(50)
         .start()
+        .await
         .unwrap();
     let mut arrived: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     for _ in &numbers {

@@ -57,7 +57,7 @@ async fn a_notification_wakes_a_relay_that_filters_topics(t: TestDb) {
         .topics(topics.clone())
         .wakeup(wakeup)
         .poll_interval(Duration::from_secs(3600));
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     // The relay's first polls could find a few events without a notification.
     let writes = [
         "INSERT INTO gift VALUES (1)",
@@ -109,7 +109,7 @@ async fn subscriptions_get_raw_and_captured_changes_in_order(t: TestDb) {
     .await;
     loan::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
 
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     for expected in [Some("open"), Some("lost"), None] {
         assert_eq!(within(statuses.recv()).await.unwrap().as_deref(), expected);
     }

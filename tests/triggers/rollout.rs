@@ -81,7 +81,7 @@ async fn relay_warnings(t: &TestDb) -> Vec<String> {
     t.insert_event("hare_outbox", &[]).await.unwrap();
     let receiver = MemoryDelivery::new();
     let relay = OutboxRelay::new(t.db.clone(), receiver.clone());
-    let relay = relay.start().unwrap();
+    let relay = relay.start().await.unwrap();
     within(receiver.wait_for(1)).await;
     relay.stop().await;
     logs::containing("hare.triggers_misconfigured")

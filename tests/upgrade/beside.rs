@@ -55,6 +55,7 @@ async fn deploy_beside(
     let new_relay = relay(delivery.clone())
         .poll_interval(Duration::from_millis(10))
         .start()
+        .await
         .unwrap();
     let needs_more = || is_soak() || delivery.topics().is_empty();
     let mut written = 0;

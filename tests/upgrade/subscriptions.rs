@@ -197,7 +197,7 @@ async fn a_running_relay_respects_a_removal_by_a_released_process(t: TestDb) {
             .subscribe(Subscription::new("mail", mail.clone()))
             .poll_interval(Duration::from_millis(10));
         relay.register_subscriptions().await.unwrap();
-        let running = relay.start().unwrap();
+        let running = relay.start().await.unwrap();
         let deliver = async |topic| {
             enqueue(&t, topic).await;
             eventually(async || mail.take().iter().any(|event| event.topic == topic)).await;

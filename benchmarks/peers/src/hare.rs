@@ -52,7 +52,7 @@ pub async fn drain(
         relay = relay.retention(Retention::new().published(retention));
     }
     let start = Instant::now();
-    let handle = relay.start()?;
+    let handle = relay.start().await?;
     receiver.wait_for(events).await;
     handle.stop().await;
     let elapsed = start.elapsed();
@@ -80,7 +80,7 @@ pub async fn time_end_to_end(
     let handle = OutboxRelay::new(db.clone(), receiver.clone())
         .batch_size(batch_size as usize)
         .retention(Retention::new().published(Duration::ZERO))
-        .start()?;
+        .start().await?;
     let client = HareClient(db.clone());
     let time = end_to_end::measure(db, &QUEUE, client, &receiver, events).await?;
     handle.stop().await;

@@ -81,7 +81,7 @@ impl Client for RiverClient {
                 Ok::<_, BoxError>(WorkOutcome::Complete)
             }
         })?;
-        Ok(Box::new(builder.workers(workers).build()?.start()?))
+        Ok(Box::new(builder.workers(workers).build()?.start().await?))
     }
 
     async fn count_recorded(&self) -> Result<i64, BoxError> {

@@ -67,7 +67,7 @@ async fn measure_hare(
     kind: DeliveryKind,
 ) -> Result<Sample, BoxError> {
     let consumer = Consumer::default();
-    let handle = OutboxRelay::new(db.clone(), kind.wrap(consumer.clone())).start()?;
+    let handle = OutboxRelay::new(db.clone(), kind.wrap(consumer.clone())).start().await?;
     let db = db.clone();
     let insert = move |id| note::insert(db.clone(), id);
     let sample = load.measure(insert, &[consumer]).await;

@@ -175,7 +175,7 @@ async fn measure(setup: &Setup<'_>, variant: Variant) -> Result<Outcome, BoxErro
     let oldest_age = fill(&admin, setup.retained, variant).await?;
     workload::insert_hot_rows(&admin).await?;
     let retention = Retention::new().published(oldest_age.max(MIN_RETENTION));
-    let handle = relay.retention(retention).start()?;
+    let handle = relay.retention(retention).start().await?;
     let mut run = Run {
         writer: Writer::new(db.clone()),
         consumers,

@@ -116,7 +116,7 @@ impl Client for HareClient {
         if let Polling::Every(interval) = polling {
             relay = relay.without_wakeup().poll_interval(interval);
         }
-        Ok(Box::new(relay.start()?))
+        Ok(Box::new(relay.start().await?))
     }
 
     async fn count_recorded(&self) -> Result<i64, BoxError> {

@@ -144,7 +144,7 @@ async fn write_with_relay(
     note::retain(db, STEADY, variant.has_subscriptions())
         .await
         .map_err(to_db_err)?;
-    let handle = relay.start().map_err(to_db_err)?;
+    let handle = relay.start().await.map_err(to_db_err)?;
     let sample = write(db, load, &consumers).await;
     handle.stop().await;
     sample

@@ -63,10 +63,10 @@ async fn main() -> Result<(), BoxError> {
     let shutdown = ctrl_c().boxed().shared();
     let handle = relay.clone();
     // Without an `operator`, the dashboard is read-only.
-    let dashboard = Dashboard::new(db.plain().clone())
+    let dashboard = Dashboard::new(db.clone())
         .tables(["hare_outbox", "hare_history"])
         .allowed_hosts(["localhost", "127.0.0.1"]);
-    let feed = LiveFeed::new(db.plain().clone());
+    let feed = LiveFeed::new(db.clone());
     let app = api::routes(db.clone())
         .merge(live::routes(feed, shutdown.clone()))
         .route("/healthz", get(move || ready(handle.health())))

@@ -24,12 +24,12 @@ pub async fn start(db: &Connection, partner_url: String) -> Result<RelayHandle, 
         .topics(["desk.ticket.*"])
         .forward_headers(["traceparent"]);
 
-    let relay = OutboxRelay::with_subscriptions(db.plain().clone())
+    let relay = OutboxRelay::with_subscriptions(db.clone())
         .subscribe(search)
         .subscribe(mail)
         .subscribe(partner);
     relay.register_subscriptions().await?;
-    Ok(relay.start()?)
+    Ok(relay.start().await?)
 }
 
 /// Prints a mail instead of sending it.

@@ -61,7 +61,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         bookkeeping_db: db.clone(),
         delivery_count: Arc::default(),
     };
-    let relay = OutboxRelay::new(db.plain().clone(), delivery).previous_events();
+    let relay = OutboxRelay::new(db.clone(), delivery).previous_events();
 
     let new_payment = payment::ActiveModel {
         cents: Set(1_000),

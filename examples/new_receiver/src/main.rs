@@ -47,7 +47,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     insert_uncaptured_books(&db).await?;
 
     let index = SearchIndex::default();
-    let relay = OutboxRelay::new(db.plain().clone(), index.clone());
+    let relay = OutboxRelay::new(db.clone(), index.clone());
 
     let backfilled = backfill::<book::Entity>(&db)
         .on_progress(|progress| {

@@ -49,7 +49,7 @@ async fn main() -> Result<(), BoxError> {
     // Send all events to one Kafka topic. Kafka does not preserve order across topics, so an update
     // could otherwise be consumed before its insert.
     let kafka = KafkaDelivery::new(&brokers).topic(&topic);
-    let relay = OutboxRelay::new(db.plain().clone(), kafka).start()?;
+    let relay = OutboxRelay::new(db.clone(), kafka).start().await?;
     let listener = TcpListener::bind(env_or("LISTEN", "127.0.0.1:3000")).await?;
     println!("listening on http://{}", listener.local_addr()?);
     let server =

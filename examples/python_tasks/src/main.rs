@@ -61,7 +61,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let redis_url =
         std::env::var("REDIS_URL").unwrap_or_else(|_| "redis://127.0.0.1:6379/0".to_owned());
     let delivery = TaskiqDelivery::redis_stream(redis_url).queue("python-tasks");
-    let relay = OutboxRelay::new(db.plain().clone(), delivery).topics([TOPIC]);
+    let relay = OutboxRelay::new(db.clone(), delivery).topics([TOPIC]);
     // This program exits, so it flushes once. A service would call `relay.start()`, which sends
     // each task right after its transaction commits.
     let outcome = relay.flush(100).await?;

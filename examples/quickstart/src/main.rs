@@ -50,9 +50,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let db = Connection::new(Database::connect(url).await?);
     create_tables(&db).await?;
 
-    let relay = OutboxRelay::new(db.plain().clone(), CallableDelivery::new(receive))
+    let relay = OutboxRelay::new(db.clone(), CallableDelivery::new(receive))
         .retry_base(Duration::from_millis(50))
-        .start()?; // runs in the background
+        .start()
+        .await?; // runs in the background
 
     let book = book::ActiveModel {
         title: Set("Dune".to_owned()),

@@ -65,12 +65,12 @@ async fn print_change(change: EntityChange<loan::Entity>) -> serde_json::Result<
 
 /// Inserts a loan, and runs the subscriber until Ctrl-C.
 async fn serve(db: Connection) -> Result<(), Box<dyn Error>> {
-    let relay = OutboxRelay::with_subscriptions(db.plain().clone())
+    let relay = OutboxRelay::with_subscriptions(db.clone())
         .subscribe(Subscription::typed("console", print_change))
         // This shows that delivery does not wait for a poll. Keep the default in production.
         .poll_interval(Duration::from_secs(3600));
     relay.register_subscriptions().await?;
-    let relay = relay.start()?;
+    let relay = relay.start().await?;
 
     let new_loan = loan::ActiveModel {
         status: Set("open".to_owned()),

@@ -42,7 +42,8 @@ async fn main() -> Result<(), BoxError> {
     let relay = OutboxRelay::with_subscriptions(db.clone())
         .subscribe(reminders::subscription(&db))
         .retention(Retention::new().published(WEEK).inbox(WEEK))
-        .start()?;
+        .start()
+        .await?;
     let result = receive(&db).await;
     relay.stop().await;
     result

@@ -81,7 +81,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         println!("{} {}", event.topic, event.payload.as_str());
         Ok::<_, std::io::Error>(())
     });
-    let relay = OutboxRelay::new(db.plain().clone(), delivery).start()?;
+    let relay = OutboxRelay::new(db.clone(), delivery).start().await?;
 
     let handle = relay.clone();
     let healthz = get(move || ready(handle.health()));

@@ -61,7 +61,7 @@ async fn main() -> Result<(), BoxError> {
     let router = TopicRouter::new()
         .route("billing.*", WebhookDelivery::new(billing_target().await?))
         .default_route(KafkaDelivery::new(&brokers).topic(&topic));
-    let relay = OutboxRelay::new(db.plain().clone(), router).start()?;
+    let relay = OutboxRelay::new(db.clone(), router).start().await?;
 
     let listener = TcpListener::bind(env_or("LISTEN", "127.0.0.1:3000")).await?;
     println!("listening on http://{}", listener.local_addr()?);

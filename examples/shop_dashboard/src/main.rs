@@ -68,7 +68,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     create_tables(&db).await?;
     shop::seed(&db).await?;
 
-    let relay = receivers::relay(&db).start()?;
+    let relay = receivers::relay(&db).start().await?;
     let address = std::env::args()
         .nth(1)
         .unwrap_or_else(|| "127.0.0.1:3000".to_owned());

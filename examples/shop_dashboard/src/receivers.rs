@@ -8,7 +8,7 @@ pub fn relay(db: &Connection) -> OutboxRelay {
     let subscription = |name: &str, topic: &str| {
         Subscription::new(name, CallableDelivery::new(receive)).topics([topic])
     };
-    OutboxRelay::with_subscriptions(db.plain().clone())
+    OutboxRelay::with_subscriptions(db.clone())
         .subscribe(subscription("bank", "payment.*"))
         .subscribe(subscription("mail", "mail.*"))
         .subscribe(subscription("search", "shop.*"))

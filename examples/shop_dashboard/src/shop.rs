@@ -117,7 +117,7 @@ async fn seed_failures(db: &Connection, relay: &OutboxRelay) -> Result<(), BoxEr
 
 /// Pauses the warehouse topics, and enqueues three events that the pause blocks.
 async fn seed_paused_topic(db: &Connection) -> Result<(), BoxError> {
-    let admin = OutboxAdmin::new(db.plain().clone()).operator("ada");
+    let admin = OutboxAdmin::new(db.clone()).operator("ada");
     admin
         .pause("warehouse.*")
         .reason("inventory count in progress")

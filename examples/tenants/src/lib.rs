@@ -214,9 +214,10 @@ impl Tenants {
         let share = self.share_for(name, pool_size)?;
         let db = Connection::new(self.storage.connect(name, pool_size).await?);
         Migrator::up(db.plain(), None).await?;
-        let relay = OutboxRelay::new(db.plain().clone(), delivery)
+        let relay = OutboxRelay::new(db.clone(), delivery)
             .memory_budget(share.memory_bytes)
-            .start()?;
+            .start()
+            .await?;
         let tenant = Tenant {
             db: db.clone(),
             relay,

@@ -61,7 +61,7 @@ async fn publish(event: outbox::Model) -> Result<(), &'static str> {
 /// Builds a relay with exponential backoff (2, 4, 8 ... seconds, up to an hour) and no jitter. An
 /// event becomes a dead letter after eight failed attempts.
 fn build_relay(db: &Connection) -> OutboxRelay {
-    OutboxRelay::new(db.plain().clone(), CallableDelivery::new(publish))
+    OutboxRelay::new(db.clone(), CallableDelivery::new(publish))
         .retry_base(Duration::from_secs(2))
         .retry_max(Duration::from_secs(3600))
         .retry_jitter(0.0)

@@ -118,7 +118,7 @@ async fn main() -> Result<(), BoxError> {
 
 /// Prints the last error of each endpoint that fails, which you can also show to its customer.
 async fn print_failures(db: &Connection) -> Result<(), BoxError> {
-    let admin = OutboxAdmin::new(db.plain().clone());
+    let admin = OutboxAdmin::new(db.clone());
     let filter = hare_seaorm::relay::DeadLetterFilter::all();
     for event in admin.retrying().list(&filter, 100, None).await? {
         let name = event.subscription.unwrap_or_default();

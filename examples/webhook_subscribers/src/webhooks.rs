@@ -32,7 +32,7 @@ pub async fn add_endpoint(
 ) -> Result<i32, BoxError> {
     let txn = db.begin().await?;
     let endpoint = endpoint.insert(&txn).await?;
-    OutboxAdmin::new(db.plain().clone())
+    OutboxAdmin::new(db.clone())
         .in_transaction(&txn)
         .create_subscription(format!("endpoint-{}", endpoint.id))
         .topics(TenantTopics::new("public", endpoint.customer_id)?.patterns(event_types)?)
@@ -45,7 +45,7 @@ pub async fn add_endpoint(
 pub async fn remove_endpoint(db: &Connection, id: i32) -> Result<(), BoxError> {
     let txn = db.begin().await?;
     endpoint::Entity::delete_by_id(id).exec(&txn).await?;
-    OutboxAdmin::new(db.plain().clone())
+    OutboxAdmin::new(db.clone())
         .in_transaction(&txn)
         .remove_subscription(&format!("endpoint-{id}"))
         .await?;
@@ -68,7 +68,7 @@ pub fn relay(db: Connection, policy: PublicUrlPolicy) -> OutboxRelay {
     let public_events = Subscription::once("public-events", db.clone(), publish)
         .on_insert()
         .when_changed([invoice::Column::Status]);
-    OutboxRelay::with_subscriptions(db.plain().clone())
+    OutboxRelay::with_subscriptions(db.clone())
         .subscribe(public_events)
         .serve_subscriptions("endpoint-*", move |name| {
             let (db, key) = (db.clone(), name.to_owned());

@@ -23,7 +23,7 @@ impl OutboxAdmin {
     /// # use hare_seaorm::admin::OutboxAdmin;
     /// # use sea_orm::TransactionTrait;
     /// # async fn example(db: hare_seaorm::Connection) -> Result<(), hare_seaorm::Error> {
-    /// let admin = OutboxAdmin::new(db.plain().clone());
+    /// let admin = OutboxAdmin::new(db.clone());
     /// # let txn = db.begin().await.unwrap();
     /// let subscriptions = admin.in_transaction(&txn);
     /// subscriptions.create_subscription("endpoint-7").topics(["order.paid"]).await?;

@@ -74,6 +74,7 @@ use sea_orm::DatabaseConnection;
 use crate::capture::Report;
 use crate::capture::TableName;
 use crate::check::{check_outbox, require_outbox};
+use crate::connection::AnyPool;
 use crate::delivery::OutboxDelivery;
 use crate::error::Error;
 use crate::outbox;
@@ -131,11 +132,12 @@ impl OutboxAdmin {
     /// Creates a handle for the built-in outbox, `hare_outbox`.
     ///
     /// Use [`table`](Self::table) to select another outbox.
-    pub fn new(db: DatabaseConnection) -> Self {
+    pub fn new(db: impl Into<AnyPool>) -> Self {
+        let db = db.into();
         Self {
-            outbox: OutboxHandle::new(db.clone(), Scope::Outbox),
+            db: db.plain().clone(),
             table: TableName::of::<outbox::Entity>(),
-            db,
+            outbox: OutboxHandle::new(db, Scope::Outbox),
         }
     }
 

@@ -131,7 +131,7 @@ impl Conn<'_> {
                 }));
             }
             tracing::debug!(
-                name: "hare.schema_changing", target: "hare_seaorm::connection::catalogue",
+                name: "hare.schema_changing",
                 error = warning,
                 "another session is altering a table, reading its definition again"
             );

@@ -8,6 +8,7 @@
 //! [`Connection`] wraps a SeaORM pool so that writes from generic code are captured too.
 
 mod abortable;
+mod any_pool;
 pub(crate) mod attribution;
 mod cancellation;
 mod catalog;
@@ -48,6 +49,7 @@ use sea_orm::DbBackend;
 use crate::error::ConfigError;
 
 pub(crate) use abortable::AbortableTransaction;
+pub use any_pool::AnyPool;
 pub(crate) use cancellation::{
     begin_in_current_task, begin_reserved, in_new_transaction, run_to_completion,
 };

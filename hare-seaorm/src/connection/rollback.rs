@@ -174,7 +174,7 @@ pub(super) async fn reopen_on_sqlite(transaction: &DatabaseTransaction) -> bool 
 pub(crate) fn log_rollback_failure(result: Result<(), DbErr>) {
     if let Err(error) = result {
         tracing::warn!(
-            name: "hare.rollback_failed", target: "hare_seaorm::connection::own",
+            name: "hare.rollback_failed",
             error = %Chain(&error),
             "failed to roll back a transaction; the database rolls it back when the connection closes"
         );

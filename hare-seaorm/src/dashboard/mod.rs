@@ -119,6 +119,7 @@ use axum::routing::get;
 use sea_orm::DatabaseConnection;
 
 use crate::admin::OutboxAdmin;
+use crate::connection::AnyPool;
 use crate::logs::WarningLatch;
 use outbox::Outbox;
 use params::Params;
@@ -181,9 +182,9 @@ impl fmt::Debug for Dashboard {
 
 impl Dashboard {
     /// Creates a read-only dashboard for the built-in outbox, `hare_outbox`.
-    pub fn new(db: DatabaseConnection) -> Self {
+    pub fn new(db: impl Into<AnyPool>) -> Self {
         Self {
-            db,
+            db: db.into().plain().clone(),
             outboxes: vec![Outbox::new("hare_outbox")],
             authorizer: None,
             allowed_hosts: None,

@@ -20,7 +20,7 @@ use crate::outbox::{self, OutboxEvent};
 ///
 /// let receiver = MemoryDelivery::new();
 /// receiver.fail_next(1); // the first send fails, and the relay retries it
-/// // let relay = OutboxRelay::new(db, receiver.clone()).start()?;
+/// // let relay = OutboxRelay::new(db, receiver.clone()).start().await?;
 /// assert!(receiver.events().is_empty());
 /// # fn is_delivery(_: &impl OutboxDelivery) {} is_delivery(&receiver);
 /// ```

@@ -26,7 +26,6 @@ const MESSAGING_SYSTEM: &str = "hare_seaorm";
 pub(super) fn for_event(event: &impl OutboxEvent) -> Span {
     let span = info_span!(
         // Users' filters can refer to this target, so it must not change.
-        target: "hare_seaorm::delivery::one_by_one",
         "hare.deliver",
         sequence = event.sequence(),
         event_id = %event.id(),

@@ -70,7 +70,7 @@ use crate::wakeup::OutboxWakeup;
 ///
 /// let delivery = MemoryDelivery::<billing_outbox::Model>::default();
 /// let relay = OutboxRelay::for_outbox::<billing_outbox::Entity>(db.clone(), delivery.clone())
-///     .start()?;
+///     .start().await?;
 ///
 /// let new = invoice::ActiveModel { total: Set(995), ..Default::default() };
 /// new.insert(&db).await?;

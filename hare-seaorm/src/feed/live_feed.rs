@@ -14,6 +14,7 @@ use super::listener::Listener;
 use super::queue::Queue;
 use super::task::{Settings, TaskHandle};
 use crate::capture::{AnyEntity, CapturedEntity, Code, TableName};
+use crate::connection::AnyPool;
 use crate::connection::check_driver;
 use crate::error::{ConfigError, Error};
 use crate::outbox::topics::parse_patterns;
@@ -53,14 +54,14 @@ struct Options {
 
 impl LiveFeed {
     /// Creates a feed of the built-in outbox.
-    pub fn new(db: DatabaseConnection) -> Self {
+    pub fn new(db: impl Into<AnyPool>) -> Self {
         Self::for_outbox(db)
     }
 
     /// Creates a feed of a custom outbox: `LiveFeed::for_outbox::<my_outbox::Entity>(db)`.
-    pub fn for_outbox<E: OutboxEntity>(db: DatabaseConnection) -> LiveFeed<E> {
+    pub fn for_outbox<E: OutboxEntity>(db: impl Into<AnyPool>) -> LiveFeed<E> {
         LiveFeed {
-            db,
+            db: db.into().plain().clone(),
             options: Options {
                 poll_interval: Duration::from_secs(1),
                 statement_timeout: Duration::from_secs(30),

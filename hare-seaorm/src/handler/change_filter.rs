@@ -166,7 +166,6 @@ impl ChangeFilter {
         let subscription = self.subscription.as_deref();
         tracing::warn!(
             name: "hare.unknown_label_skipped",
-            target: "hare_seaorm::inbox::change_delivery",
             subscription, entity = self.entity().label, label, sequence = event.sequence(),
             "skipping the changes with a label that no entity of this process declares; unless \
              they belong to another service, deploy a version that has the label or lists it in \
@@ -179,7 +178,6 @@ impl ChangeFilter {
         let subscription = self.subscription.as_deref();
         tracing::warn!(
             name: "hare.condition_nearly_met",
-            target: "hare_seaorm::inbox::change_delivery",
             subscription, entity = self.entity().label, field, sequence = event.sequence(),
             "`when_becomes` does not match a value that differs only in padding or rounding; if \
              the column is a `char(n)`, add `#[sea_orm(column_type = \"Char(Some(n))\")]` to the \

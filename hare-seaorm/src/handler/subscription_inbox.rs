@@ -126,7 +126,6 @@ impl SubscriptionInbox {
         if is_inherited && latch.allows() {
             tracing::warn!(
                 name: "hare.inbox_inherited",
-                target: "hare_seaorm::inbox::subscription_inbox",
                 subscription = self.name, event_id = %id,
                 "the `once` handler skips the events that an earlier consumer of the same name has \
                  processed; to repeat their effects, use a new name, or delete the name's rows \

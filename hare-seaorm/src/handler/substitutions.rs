@@ -80,7 +80,6 @@ impl Substitutions {
         let subscription = self.subscription.as_deref();
         tracing::warn!(
             name: "hare.field_substituted",
-            target: "hare_seaorm::inbox::substitutions",
             subscription, entity = self.entity.label, field, sequence, earlier_sequence,
             "a handler may get a wrong value: an event lacks the field, so it gets the \
              `default_value` or `None`, but an earlier event had another value; deploy the field \

@@ -42,10 +42,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use sea_orm::{DatabaseConnection, EntityTrait, IdenStatic, Iterable};
+use sea_orm::{EntityTrait, IdenStatic, Iterable};
 
 use crate::capture::TableName;
 use crate::capture::labels;
+use crate::connection::AnyPool;
 use crate::context::with_capture;
 use crate::delivery::{OutboxDelivery, StopSignal};
 use crate::error::{ConfigError, Error};
@@ -108,7 +109,7 @@ const NOT_FOR_SUBSCRIPTIONS: &str = "this relay has a delivery instead of subscr
 ///     println!("{} {}", event.topic, event.payload.as_str());
 ///     Ok::<_, std::io::Error>(())
 /// });
-/// let relay = OutboxRelay::new(db.plain().clone(), print).batch_size(500).start()?;
+/// let relay = OutboxRelay::new(db.clone(), print).batch_size(500).start().await?;
 /// // ... run the application ...
 /// relay.stop().await;
 /// # Ok(())
@@ -170,9 +171,9 @@ impl std::ops::AddAssign for PollOutcome {
 
 impl OutboxRelay {
     /// Creates a relay for the built-in outbox. The relay does nothing until it is started.
-    pub fn new(db: DatabaseConnection, delivery: impl OutboxDelivery<outbox::Model>) -> Self {
+    pub fn new(db: impl Into<AnyPool>, delivery: impl OutboxDelivery<outbox::Model>) -> Self {
         Self::direct(
-            OutboxHandle::new(db, Scope::Outbox),
+            OutboxHandle::new(db.into(), Scope::Outbox),
             delivery,
             loops::BUILT_IN,
         )
@@ -181,10 +182,14 @@ impl OutboxRelay {
     /// Creates a relay for a custom outbox:
     /// `OutboxRelay::for_outbox::<my_outbox::Entity>(db, delivery)`.
     pub fn for_outbox<E: OutboxEntity>(
-        db: DatabaseConnection,
+        db: impl Into<AnyPool>,
         delivery: impl OutboxDelivery<E::Model>,
     ) -> OutboxRelay<E> {
-        OutboxRelay::direct(OutboxHandle::new(db, Scope::Outbox), delivery, Loops::new())
+        OutboxRelay::direct(
+            OutboxHandle::new(db.into(), Scope::Outbox),
+            delivery,
+            Loops::new(),
+        )
     }
 
     /// Creates a relay with the table, scope and options of `outbox`.
@@ -236,7 +241,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// Also returns an error if called outside a tokio runtime.
     #[doc(alias = "spawn")]
-    pub fn start(&self) -> Result<RelayHandle, ConfigError> {
+    pub async fn start(&self) -> Result<RelayHandle, Error> {
         let wakeups = self.checked_wakeups()?;
         let runtime = tokio::runtime::Handle::try_current().map_err(|_| {
             ConfigError::new(

@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use sea_orm::DatabaseConnection;
-
 use super::mode::Mode;
 use super::operations::outbox_handle::{OutboxHandle, Scope};
 use super::run::loops::{self, Loops};
 use super::shared::state::RelayState;
 use super::subscriptions::{Declarations, Subscription, Subscriptions, register};
 use super::{NOT_FOR_SUBSCRIPTIONS, OutboxRelay};
+use crate::connection::AnyPool;
 use crate::error::{ConfigError, Error};
 use crate::outbox::OutboxEntity;
 
@@ -29,15 +28,15 @@ impl OutboxRelay {
     /// and report an error. Version 0.1.0 of this crate may not notice subscriptions. Stop its
     /// relays and cleanups before you create the first subscription.
     #[doc(alias = "fan-out")]
-    pub fn with_subscriptions(db: DatabaseConnection) -> Self {
-        Self::for_subscriptions(db, loops::BUILT_IN)
+    pub fn with_subscriptions(db: impl Into<AnyPool>) -> Self {
+        Self::for_subscriptions(db.into(), loops::BUILT_IN)
     }
 
     /// Like [`with_subscriptions`](Self::with_subscriptions), but for a custom outbox.
     pub fn with_subscriptions_for_outbox<E: OutboxEntity>(
-        db: DatabaseConnection,
+        db: impl Into<AnyPool>,
     ) -> OutboxRelay<E> {
-        OutboxRelay::for_subscriptions(db, Loops::new())
+        OutboxRelay::for_subscriptions(db.into(), Loops::new())
     }
 }
 
@@ -68,7 +67,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// # async fn start(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
     /// let relay = OutboxRelay::with_subscriptions(db.clone())
     ///     .serve_subscriptions("customer-*", |name| Subscription::new(name, webhook_of(name)))
-    ///     .start()?;
+    ///     .start().await?;
     ///
     /// // Later, in any process:
     /// OutboxAdmin::new(db).create_subscription("customer-7").topics(["order.paid"]).await?;
@@ -159,7 +158,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         Ok(Self::from_parts(outbox, Mode::Direct(consumer), self.loops))
     }
 
-    fn for_subscriptions(db: DatabaseConnection, loops: Loops<E>) -> Self {
+    fn for_subscriptions(db: AnyPool, loops: Loops<E>) -> Self {
         let outbox = OutboxHandle::new(db, Scope::AllSubscriptions);
         Self::from_parts(outbox, Mode::Subscriptions(Subscriptions::default()), loops)
     }

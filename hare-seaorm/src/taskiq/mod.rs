@@ -9,7 +9,7 @@
 //!
 //! # async fn start(db: sea_orm::DatabaseConnection) -> Result<(), Box<dyn std::error::Error>> {
 //! let delivery = TaskiqDelivery::redis_stream("redis://localhost");
-//! let relay = OutboxRelay::new(db.clone(), delivery).topics([taskiq::TOPIC]).start()?;
+//! let relay = OutboxRelay::new(db.clone(), delivery).topics([taskiq::TOPIC]).start().await?;
 //!
 //! let txn = hare_seaorm::begin(&db).await?;
 //! // Write the rows that the task refers to, then enqueue it.

@@ -62,7 +62,7 @@ impl SignalBatch {
             let topics: Vec<String> = topics.into_iter().collect();
             if let Err(error) = signal_guarded(&*wakeup, &topics).await {
                 tracing::warn!(
-                    name: "hare.signal_failed", target: "hare_seaorm::transaction::signalled",
+                    name: "hare.signal_failed",
                     error = %Chain(&error), ?topics,
                     "failed to signal a wakeup; relays will find the events by polling"
                 );

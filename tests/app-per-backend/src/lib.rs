@@ -44,7 +44,7 @@ impl MigratorTrait for Migrator {
 pub async fn run(db: DatabaseConnection) -> Result<(), Box<dyn std::error::Error>> {
     Migrator::up(&db, None).await?;
     let discard = CallableDelivery::new(|_: outbox::Model| async { Ok::<_, std::io::Error>(()) });
-    let relay = OutboxRelay::new(db.clone(), discard).start()?;
+    let relay = OutboxRelay::new(db.clone(), discard).start().await?;
     let txn = hare_seaorm::begin(&db).await?;
     let loan = loan::ActiveModel {
         fee: Set(Decimal::ONE),

@@ -47,7 +47,7 @@ async fn a_hidden_outbox_is_reported_with_a_fix_that_works(t: Payroll) {
 
     let delivery = MemoryDelivery::new();
     let relay = OutboxRelay::new(role.db.clone(), delivery.clone());
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     logs::named("hare.poll_failed", &fix).await;
     eventually(async || !running.health().is_healthy).await;
     t.execute(&fix).await;

@@ -15,7 +15,7 @@ use crate::{assert_mirrored, assert_refused, check};
 async fn assert_relay_warns(db: &DatabaseConnection, text: &str) {
     logs::listen();
     let relay = OutboxRelay::new(db.clone(), MemoryDelivery::new());
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     logs::named("hare.database_unsafe", &text).await;
     drop(running);
 }

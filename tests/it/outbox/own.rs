@@ -126,11 +126,12 @@ async fn a_relay_uses_the_wakeup_of_its_outbox_and_only_polls_without_one(t: Sho
     let billing = relay::<billing::Entity>(&t.db, &bills)
         .clock(clock.clone())
         .start()
+        .await
         .unwrap();
     within(clock.until_idle()).await;
     let (clock, audits) = (TestClock::new(), MemoryDelivery::<audit::Model>::default());
     let auditing = relay::<audit::Entity>(&t.db, &audits).clock(clock.clone());
-    let running = auditing.start().unwrap();
+    let running = auditing.start().await.unwrap();
     within(clock.until_idle()).await;
 
     insert_widget!(t, audited);

@@ -247,7 +247,7 @@ async fn a_batch_waits_until_it_is_full_or_its_oldest_event_is_due(t: TestDb) {
     assert_eq!(flush(&relay).await.dead_lettered, 1);
     calls.take();
 
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     let mut written = Vec::new();
     for rows in 4..=7 {
         written.extend(write_and_wake(&t, [message("ok").ordering_key("k")], &wakeup).await);
@@ -266,7 +266,7 @@ async fn a_batch_waits_until_it_is_full_or_its_oldest_event_is_due(t: TestDb) {
 
     // A restart does not begin the wait again.
     clock.advance(HOUR - 60 * SECOND);
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     within(clock.until_idle()).await;
     clock.advance(60 * SECOND);
     eventually(async || t.count(DELIVERED).await == 4).await;
@@ -286,7 +286,7 @@ async fn a_debounced_event_waits_from_its_due_time(t: TestDb) {
         message("ok").debounce(key.to_string(), delay, delay)
     };
     let written = write_messages(&t, (0..4).map(debounced)).await;
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     eventually(async || t.count("hare_delivery").await == 4).await;
     for step in [HOUR + MINUTE, 10 * MINUTE, 10 * MINUTE, 10 * MINUTE] {
         clock.advance(step);
@@ -307,7 +307,7 @@ async fn one_connection_can_wait_for_several_batches(t: TestDb) {
     let (search, calls) = search();
     let pool = t.another_pool(1).await;
     let relay = empty_relay(&pool).subscribe(search.batch_size(2).batch_wait(HOUR));
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     eventually(async || t.count(DELIVERED).await == 4).await;
     running.stop().await;
     assert_eq!(sizes(&calls), [2, 2]);
@@ -323,7 +323,7 @@ async fn concurrency_is_the_number_of_calls_in_flight(t: TestDb) {
     write_bulk(&t, 10, 10).await;
     let search = Subscription::with_state("search", Arc::new(Barrier::new(5)), meet);
     let relay = relay(&t, search.batch_size(2).concurrency(5));
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     eventually(async || t.count(DELIVERED).await == 10).await;
     running.stop().await;
     assert_eq!(t.count("hare_delivery WHERE last_error IS NULL").await, 10);

@@ -73,7 +73,7 @@ async fn a_paused_handler_is_tested_with_one_event_per_second(t: TestDb) {
     let clock = TestClock::new();
     let ((search, calls), started_at) = (search(), Instant::now());
     let relay = relay(&t, search).retry_base(HOUR).clock(clock.clone());
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     // The first ten failures pause the handler. Its calls then start with the newest event.
     let failed = async || t.count("hare_delivery WHERE attempts > 0").await;
     for failures in 10..=29 {
@@ -162,7 +162,7 @@ async fn other_keys_continue_after_one_timeout_and_during_the_retries(t: TestDb)
     let relay = relay(&t, search.delivery_timeout(2 * SECOND))
         .retry_base(Duration::from_millis(1))
         .wakeup(wakeup.clone());
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     assert_eq!(within(hung.recv()).await, Some(100));
     assert_eq!(within(hung.recv()).await, Some(1));
     eventually(async || t.count(DELIVERED).await == 99).await;
@@ -204,7 +204,7 @@ async fn an_explicit_concurrency_also_limits_the_calls_after_a_timeout(t: TestDb
         .batch_size(10)
         .concurrency(1)
         .delivery_timeout(Duration::from_millis(200));
-    let running = relay(&t, search).start().unwrap();
+    let running = relay(&t, search).start().await.unwrap();
     eventually(async || t.count(DELIVERED).await == 29).await;
     running.stop().await;
     assert!(logs::about(&"two calls overlap").is_empty());

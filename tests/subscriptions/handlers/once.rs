@@ -92,6 +92,7 @@ async fn the_handlers_statements_are_captured_and_wake_the_relay(t: Club) {
         .subscribe(Subscription::once("evict", t.db.clone(), evict).on_insert())
         .subscribe(Subscription::new("log", deletes.clone()).topics(["club.member.deleted"]))
         .start()
+        .await
         .unwrap();
     join(&t, 1, Plan::Free).await;
     within(deletes.wait_for(1)).await;
@@ -226,6 +227,7 @@ async fn the_relay_cleans_only_its_own_inboxes_and_only_with_a_retention(t: Club
             .retention(retention)
             .clock(clock.clone())
             .start()
+            .await
             .unwrap();
         within(clock.until_idle()).await;
         eventually(async || {

@@ -213,7 +213,7 @@ async fn all_handlers_of_a_pool_leave_half_of_it_free(t: TestDb) {
     write_events(&t, 30).await;
     // Either relay can dispatch the events, and the other finds them at its next poll.
     let running =
-        [declared, run_time].map(|relay| relay.poll_interval(SECOND / 20).start().unwrap());
+        [declared, run_time].map(|relay| relay.poll_interval(SECOND / 20).start().await.unwrap());
     door.until(|state| state.running >= 5).await;
     until_claimed(&t, 6).await;
     pool.execute_unprepared("SELECT 1").await.unwrap();
@@ -277,6 +277,7 @@ async fn a_stuck_handler_does_not_delay_another(t: TestDb) {
     write_events(&t, 10).await;
     let stuck_relay = relay(&t, stuck.subscription("stuck", &pool))
         .start()
+        .await
         .unwrap();
     stuck.until(|state| state.running == 4).await;
     // Rotating a password does not make it another pool.
@@ -320,10 +321,10 @@ async fn waiting_for_the_pool_is_no_attempt_and_does_not_delay_a_stop(t: TestDb)
     waiting.register_subscriptions().await.unwrap();
     holding.register_subscriptions().await.unwrap();
     write_events(&t, 1).await;
-    let holding = holding.start().unwrap();
+    let holding = holding.start().await.unwrap();
     holder.until(|state| state.running == 1).await;
 
-    let waiting = waiting.start().unwrap();
+    let waiting = waiting.start().await.unwrap();
     let short_leases = "hare_delivery WHERE lease_until < now() + interval '2 seconds'";
     let lease = async || {
         let rows = t
@@ -354,7 +355,7 @@ async fn a_subscription_that_waits_for_its_rate_limit_holds_no_share_of_the_pool
     let relay = relay(&t, limited.rate_limit(2, SECOND).burst(1)).subscribe(free);
     write_events(&t, 10).await;
     write_messages(&t, (0..20).map(|_| message("other"))).await;
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     let count = async |name: &str| {
         t.count(&format!("hare_inbox WHERE consumer = '{name}'"))
             .await
@@ -369,7 +370,7 @@ async fn an_explicit_concurrency_is_respected(t: TestDb) {
     let (door, pool) = (Door::default(), t.another_pool(10).await);
     write_events(&t, 8).await;
     let relay = relay(&t, door.subscription("wide", &pool)).concurrency(8);
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     door.until(|state| state.running == 8).await;
     door.open();
     within(running.stop()).await;

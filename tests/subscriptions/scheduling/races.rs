@@ -100,7 +100,7 @@ async fn exactly_the_events_that_were_not_cancelled_are_delivered(t: TestDb) {
                     .subscribe(Subscription::new("sms", copy(1))),
             };
             let relay = relay.poll_interval(Duration::from_millis(10));
-            relay.start().unwrap()
+            relay.start().await.unwrap()
         };
         let relays = [start(), start()];
         let writers = (0..WRITERS).map(|writer| run_writer(&t, writer, transactions));

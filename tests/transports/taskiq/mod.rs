@@ -57,7 +57,7 @@ async fn a_worker_executes_a_task_after_its_commit_and_never_after_a_rollback(
     t: TestDb,
 ) {
     let mut worker = Worker::start(&broker).await;
-    let relay = relay(&t, &broker).start().unwrap();
+    let relay = relay(&t, &broker).start().await.unwrap();
     outbox::enqueue(&t.db, OutboxMessage::new("shop.order", &1).unwrap())
         .await
         .unwrap();
@@ -159,6 +159,7 @@ async fn tasks_wait_for_an_unavailable_broker_and_keep_their_order(broker: Broke
     let relay = relay(&t, &behind_forwarder)
         .observer(Outcomes(outcomes))
         .start()
+        .await
         .unwrap();
     let mut until =
         async |outcome| within(async { while reported.recv().await.unwrap() != outcome {} }).await;

@@ -118,7 +118,7 @@ async fn a_running_relay_follows_the_topics_of_a_run_time_subscription(t: TestDb
         .serve_subscriptions("*", move |name| {
             Subscription::new(name, WebhookDelivery::new(url.as_str()))
         });
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     let delivered = async |count| {
         write(&t, FAILURE).await;
         eventually(async || {

@@ -145,6 +145,7 @@ async fn a_relay_does_not_start_without_the_column_for_reports() {
     let delivery = WebhookDelivery::new("http://127.0.0.1:1/").store_reports_in("nothing");
     let error = OutboxRelay::new(t.db.clone(), delivery)
         .start()
+        .await
         .unwrap_err()
         .to_string();
     assert!(error.contains("`nothing`"), "{error}");
@@ -279,7 +280,7 @@ async fn an_open_circuit_does_not_dead_letter_an_unsent_event() {
     assert_eq!(dead.connections(), 1);
 
     is_back.store(true, Ordering::SeqCst);
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     let delivered = async {
         while t.outbox().await[1].published_at.is_none() {
             tokio::time::sleep(Duration::from_millis(50)).await;

@@ -115,7 +115,7 @@ async fn retry_after_from_one_url_stops_all_requests_that_have_not_started() {
         } else {
             OutboxRelay::new(t.db.clone(), webhook)
         };
-        let running = relay.start().unwrap();
+        let running = relay.start().await.unwrap();
         let is_paused = |health: &ReceiverHealth| {
             health.state == ReceiverState::Unavailable && health.in_flight == 0
         };
@@ -198,7 +198,7 @@ async fn a_rate_limited_customer_gets_every_event_without_a_failed_attempt() {
 
     let started_at = Instant::now();
     let relay = OutboxRelay::new(t.db.clone(), with_target(receiver.url("/")));
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     let mut numbers: Vec<usize> = Vec::new();
     for _ in 0..count {
         numbers.push(receiver.next().await.event.body.parse().unwrap());
@@ -311,7 +311,7 @@ async fn a_hanging_endpoint_does_not_stop_the_events_of_another_customer() {
         .concurrency(5)
         .delivery_timeout(HOUR)
         .poll_interval(Duration::from_millis(50));
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     for _ in 0..20 {
         healthy.next().await;
     }
@@ -370,7 +370,7 @@ async fn an_event_that_waits_for_its_endpoint_is_not_sent_after_a_stop() {
     let hanging = HangingEndpoint::new().await;
     let delivery = with_target(hanging.url()).endpoint_concurrency(1);
     let relay = OutboxRelay::new(t.db.clone(), delivery);
-    let running = relay.start().unwrap();
+    let running = relay.start().await.unwrap();
     hanging.expect_requests(1).await;
     tokio::join!(running.stop(), async { hanging.release() });
 

@@ -23,7 +23,7 @@ impl Initializer for OutboxInitializer {
             return Ok(());
         }
         let relay = OutboxRelay::new(ctx.db.clone(), delivery(ctx)?);
-        let handle = relay.start().map_err(Error::wrap)?;
+        let handle = relay.start().await.map_err(Error::wrap)?;
         ctx.shared_store.insert(handle); // dropping the handle would abort the relay
         Ok(())
     }

@@ -281,7 +281,7 @@ impl BypassDetector {
         if let Some(known) = found.iter_mut().find(is_same) {
             known.times += 1;
         } else if found.len() < MAX_RECORDED_BYPASSES {
-            tracing::warn!(name: "hare.bypass_found", target: "hare_seaorm::capture::bypass", %table, ?entities, %kind, %sql, "a captured table was changed without an event");
+            tracing::warn!(name: "hare.bypass_found", %table, ?entities, %kind, %sql, "a captured table was changed without an event");
             found.push(bypass.clone());
         }
     }

@@ -21,7 +21,7 @@ use crate::outbox::OutboxEvent;
 /// use hare_seaorm::{OutboxRelay, SnsDelivery};
 ///
 /// let delivery = SnsDelivery::new(client, "arn:aws:sns:eu-central-1:123456789012:events.fifo");
-/// let relay = OutboxRelay::new(db, delivery).start()?;
+/// let relay = OutboxRelay::new(db, delivery).start().await?;
 /// # relay.stop().await;
 /// # Ok(())
 /// # }

@@ -21,7 +21,7 @@ use crate::outbox::OutboxEvent;
 /// use hare_seaorm::{OutboxRelay, SqsDelivery};
 ///
 /// let delivery = SqsDelivery::new(client, "https://sqs.eu-central-1.amazonaws.com/123456789012/events.fifo");
-/// let relay = OutboxRelay::new(db, delivery).start()?;
+/// let relay = OutboxRelay::new(db, delivery).start().await?;
 /// # relay.stop().await;
 /// # Ok(())
 /// # }

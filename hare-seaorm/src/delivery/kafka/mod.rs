@@ -40,7 +40,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// let delivery = KafkaDelivery::new("kafka-1:9092,kafka-2:9092")
 ///     .option("compression.type", "gzip")
 ///     .topic_per_entity();
-/// let relay = OutboxRelay::new(db, delivery).start()?;
+/// let relay = OutboxRelay::new(db, delivery).start().await?;
 /// # relay.stop().await;
 /// # Ok(())
 /// # }

@@ -54,7 +54,7 @@ const ABANDONED_ADVICE: &str = "JetStream drops them only within the stream's du
 /// use hare_seaorm::{NatsDelivery, OutboxRelay};
 ///
 /// let delivery = NatsDelivery::new("nats://shop:password@nats.example.com").subject_prefix("events");
-/// let relay = OutboxRelay::new(db, delivery).start()?;
+/// let relay = OutboxRelay::new(db, delivery).start().await?;
 /// # relay.stop().await;
 /// # Ok(())
 /// # }

@@ -28,7 +28,7 @@ const MAX_HEADER_PREFIX_LEN: usize = 200;
 /// use hare_seaorm::{OutboxRelay, RabbitMqDelivery};
 ///
 /// let delivery = RabbitMqDelivery::new("amqp://user:password@localhost:5672/%2f").exchange("events");
-/// let relay = OutboxRelay::new(db, delivery).start()?;
+/// let relay = OutboxRelay::new(db, delivery).start().await?;
 /// # relay.stop().await;
 /// # Ok(())
 /// # }

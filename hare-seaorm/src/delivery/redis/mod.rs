@@ -24,7 +24,7 @@ use crate::outbox::OutboxEvent;
 /// use hare_seaorm::{OutboxRelay, RedisStreamsDelivery};
 ///
 /// let delivery = RedisStreamsDelivery::new("rediss://shop:password@redis.example.com/0").stream("shop.events");
-/// let relay = OutboxRelay::new(db, delivery).start()?;
+/// let relay = OutboxRelay::new(db, delivery).start().await?;
 /// # relay.stop().await;
 /// # Ok(())
 /// # }

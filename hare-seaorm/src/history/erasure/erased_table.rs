@@ -61,7 +61,6 @@ impl ErasedTable {
         {
             tracing::warn!(
                 name: "hare.erasure_unverified",
-                target: "hare_seaorm::history::erased_table",
                 "the erasure cannot see whether a catch-up or a new subscription has queued its \
                  events since this transaction began; erase on a pool, or in READ COMMITTED"
             );

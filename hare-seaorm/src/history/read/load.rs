@@ -452,7 +452,6 @@ fn log_unreadable_row(entity: &AnyEntity, reason: &str) {
     warn_incomplete(entity, UNREADABLE_ROW);
     tracing::debug!(
         name: "hare.history_row_unreadable",
-        target: "hare_seaorm::history::read",
         model = %entity.label,
         reason,
         "could not read the current row; loading its history from the events alone"

@@ -68,7 +68,6 @@ async fn load(conn: Conn<'_>, id: Uuid) -> Result<Vec<Change>, Error> {
         if may_be_incomplete {
             tracing::warn!(
                 name: "hare.transaction_incomplete",
-                target: "hare_seaorm::history::transaction_search",
                 outbox = %table,
                 transaction_id = %id,
                 "a cleanup may have deleted some changes of the transaction, which an undo would \

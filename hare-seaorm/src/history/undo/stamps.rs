@@ -160,7 +160,6 @@ pub(super) async fn are_stamps(
             // The error is not logged, because it may quote the row's values.
             tracing::debug!(
                 name: "hare.undo_probe_failed",
-                target: "hare_seaorm::history::stamps",
                 model = %entity.label,
                 "a test write for an `updated_at` trigger failed, so the undo reports a conflict"
             );

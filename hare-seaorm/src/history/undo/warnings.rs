@@ -86,7 +86,6 @@ impl UndoWarnings {
         for ((model, name, reason), event_id) in self.events {
             tracing::warn!(
                 name: "hare.undo_inexact",
-                target: "hare_seaorm::history::warnings",
                 model = %model,
                 event_id = %event_id,
                 reason,

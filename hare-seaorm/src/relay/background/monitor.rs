@@ -120,7 +120,7 @@ pub(in crate::relay) async fn export_backlog(context: &RunContext) -> Infallible
 /// Logs at DEBUG, because the next poll reports a failing database.
 pub(in crate::relay) fn log_failure(outbox: &'static str, error: &Error) {
     tracing::debug!(
-        name: "hare.backlog_not_measured", target: "hare_seaorm::relay::monitor",
+        name: "hare.backlog_not_measured",
         outbox, error = %Chain(error),
         "failed to measure the backlog"
     );

@@ -96,7 +96,7 @@ pub(in crate::relay) fn warn_of_rules(context: &RunContext, problems: Vec<String
     for problem in problems {
         if context.state.reported_rules.allows(problem.clone()) {
             tracing::warn!(
-                name: "hare.rule_never_matches", target: "hare_seaorm::relay::notices",
+                name: "hare.rule_never_matches",
                 outbox = context.store.outbox(), problem,
                 "a rule of the relay can never match, so it has no effect"
             );
@@ -114,7 +114,7 @@ async fn log_sequence_findings(context: &RunContext) {
     let outbox = store.outbox();
     for problem in findings.problems.iter().chain(&findings.warnings) {
         tracing::warn!(
-            name: "hare.sequence_misconfigured", target: "hare_seaorm::relay::notices",
+            name: "hare.sequence_misconfigured",
             outbox, problem,
             "events can be delivered out of order"
         );
@@ -130,7 +130,7 @@ async fn log_database_findings(context: &RunContext) {
     let hidden = store.ok_or_log(store.hidden_table_warnings().await);
     for problem in [findings, hidden].into_iter().flatten().flatten() {
         tracing::warn!(
-            name: "hare.database_unsafe", target: "hare_seaorm::relay::notices",
+            name: "hare.database_unsafe",
             outbox = store.outbox(), problem,
             "this database can lose or reorder events"
         );
@@ -162,7 +162,7 @@ async fn log_trigger_findings(context: &RunContext, outbox: TypeId) {
         };
         for problem in findings {
             tracing::warn!(
-                name: "hare.triggers_misconfigured", target: "hare_seaorm::relay::notices",
+                name: "hare.triggers_misconfigured",
                 outbox = store.outbox(), problem,
                 "capture triggers need attention"
             );
@@ -190,7 +190,7 @@ fn log_leases(context: &RunContext, held: &[RelayLeases]) {
     }
     let ends_in_ms = u64::try_from(max_remaining.as_millis()).unwrap_or(u64::MAX);
     tracing::info!(
-        name: "hare.events_held", target: "hare_seaorm::relay::notices",
+        name: "hare.events_held",
         outbox, events, relays, ends_in_ms,
         "other relays hold leases; if they have crashed, this relay takes over their events in \
          {max_remaining:.0?}"
@@ -213,7 +213,7 @@ pub(in crate::relay) async fn warn_of_growth(context: &RunContext) -> Infallible
         if context.store.ok_or_log(has_grown) == Some(true) {
             let outbox = context.store.outbox();
             tracing::warn!(
-                name: "hare.outbox_grows", target: "hare_seaorm::relay::notices",
+                name: "hare.outbox_grows",
                 outbox,
                 "the outbox contains at least a million delivered events and this relay deletes none; \
                  set `.retention(Retention::new().published(Duration::from_secs(7 * 24 * 60 * 60)))`, \

@@ -81,14 +81,14 @@ pub(in crate::relay) async fn apply_retentions<E: OutboxEntity>(
                 Ok(0) => {}
                 Ok(deleted) => {
                     tracing::debug!(
-                        name: "hare.old_events_deleted", target: "hare_seaorm::relay::retention",
+                        name: "hare.old_events_deleted",
                         outbox, deleted,
                         "deleted events whose retention has expired"
                     );
                 }
                 Err(error) => {
                     tracing::warn!(
-                        name: "hare.retention_failed", target: "hare_seaorm::relay::retention",
+                        name: "hare.retention_failed",
                         outbox, error = %Chain(&error),
                         "failed to delete expired events; retrying in {SWEEP_INTERVAL:?}"
                     );

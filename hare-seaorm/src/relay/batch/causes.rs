@@ -71,7 +71,7 @@ impl Causes {
             return;
         }
         tracing::warn!(
-            name: "hare.possible_loop", target: "hare_seaorm::relay::causes",
+            name: "hare.possible_loop",
             outbox = store.outbox(), subscription = store.subscription_name(),
             topic, event_id = %cause.id, depth = cause.depth,
             "a handler keeps writing events in response to events that handlers wrote, which may \

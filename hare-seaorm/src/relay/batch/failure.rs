@@ -102,7 +102,7 @@ impl FailedAttempt {
         let first_too_deep = options.max_depth.map_or(0, |max| max.saturating_add(1));
         if *depth > first_too_deep.max(MAX_QUIET_DEPTH) {
             tracing::warn!(
-                name: "hare.possible_loop", target: "hare_seaorm::relay::causes",
+                name: "hare.possible_loop",
                 outbox = store.outbox(), subscription = store.subscription_name(),
                 topic = event.topic, event_id = event.id.map(tracing::field::display), depth,
                 "a dead letter gets no failure event, because its depth suggests that the handler \
@@ -127,13 +127,13 @@ impl FailedAttempt {
             Some(wait) => {
                 let retry_after_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
                 tracing::warn!(
-                    name: "hare.delivery_failed", target: "hare_seaorm::relay::settle",
+                    name: "hare.delivery_failed",
                     outbox, subscription, sequence, event_id, topic, attempt, error, retry_after_ms,
                     "delivery failed; retrying in {wait:?}"
                 );
             }
             None => tracing::error!(
-                name: "hare.dead_lettered", target: "hare_seaorm::relay::settle",
+                name: "hare.dead_lettered",
                 outbox, subscription, sequence, event_id, topic, attempt, error, releases_key,
                 "delivery failed and will not be retried; the event is now a dead letter"
             ),

@@ -128,7 +128,7 @@ impl Leases {
         state.unreported.extend(&sequences);
         drop(state);
         tracing::warn!(
-            name: "hare.leases_lost", target: "hare_seaorm::relay::lease",
+            name: "hare.leases_lost",
             outbox = self.store.outbox(), subscription = self.store.subscription_name(),
             lost = sequences.len(), lease_token = %self.token,
             "lost leases to another relay or in a database fault; the events may be delivered twice"
@@ -226,7 +226,7 @@ impl Renewer {
     fn log_failure(&self, error: &Error) {
         let outbox = self.leases.store.outbox();
         tracing::warn!(
-            name: "hare.leases_not_renewed", target: "hare_seaorm::relay::lease",
+            name: "hare.leases_not_renewed",
             outbox, error = %Chain(error),
             "failed to renew leases; retrying"
         );

@@ -59,7 +59,7 @@ pub(in crate::relay) fn warn_if_not_retained<'e, E: OutboxEntity>(
         .find(|topic| deleted.iter().any(|topics| topics.includes(topic)));
     if let Some(topic) = topic.filter(|_| LATCH.allows(outbox)) {
         tracing::warn!(
-            name: "hare.previous_not_retained", target: "hare_seaorm::relay::marks",
+            name: "hare.previous_not_retained",
             outbox, topic,
             "consumers cannot detect gaps with `previous_events`, because this topic's retention \
              is zero; keep events for longer than the longest interval between two events of a key"
@@ -105,7 +105,7 @@ pub(in crate::relay) async fn set_previous_headers<'e, E: OutboxEntity>(
     let previous = store.previous(&sequences).await.unwrap_or_else(|error| {
         let outbox = store.outbox();
         tracing::warn!(
-            name: "hare.previous_not_named", target: "hare_seaorm::relay::marks",
+            name: "hare.previous_not_named",
             outbox, error = %Chain(&error),
             "failed to look up previous events; delivering without the previous event header"
         );

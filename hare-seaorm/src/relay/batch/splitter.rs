@@ -108,7 +108,7 @@ impl Splitter {
         };
         if self.split.is_none() || error.is_timeout() {
             tracing::warn!(
-                name: "hare.batch_split", target: "hare_seaorm::relay::serve",
+                name: "hare.batch_split",
                 outbox = store.outbox(), subscription = store.subscription_name(),
                 events = shared.len(), error = loggable_text(error),
                 "a call of a batch handler failed; calling it again with fewer events"

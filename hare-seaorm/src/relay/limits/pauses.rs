@@ -99,7 +99,7 @@ async fn look_up(store: &Store, outbox: Option<OutboxName>, now: Instant) -> Res
 async fn warn_if_denied(store: &Store) -> Result<(), Error> {
     if store.is_denied_operations().await? {
         tracing::warn!(
-            name: "hare.pauses_unreadable", target: "hare_seaorm::relay::pauses",
+            name: "hare.pauses_unreadable",
             outbox = store.outbox(),
             "the relay ignores pauses, and does not hold new events during a replay; grant its \
              role `SELECT` on `hare_operation`"
@@ -113,14 +113,14 @@ fn log_change(store: &Store, paused: &[TopicPattern]) {
     let subscription = store.subscription_name();
     if paused.is_empty() {
         tracing::info!(
-            name: "hare.topics_resumed", target: "hare_seaorm::relay::pauses",
+            name: "hare.topics_resumed",
             outbox, subscription,
             "all topics have been resumed"
         );
     } else {
         let topics = paused.iter().join(", ");
         tracing::info!(
-            name: "hare.topics_paused", target: "hare_seaorm::relay::pauses",
+            name: "hare.topics_paused",
             outbox, subscription, topics,
             "topics are paused; their events will not be claimed until they are resumed"
         );

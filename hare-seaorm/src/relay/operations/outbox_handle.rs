@@ -7,11 +7,10 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use derive_where::derive_where;
-use sea_orm::DatabaseConnection;
 use sea_orm::sea_query::{TableName, TableRef};
 use uuid::Uuid;
 
-use crate::connection::check_driver;
+use crate::connection::{AnyPool, check_driver};
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionRef;
 use crate::logs::{Chain, WarningLatch};
@@ -56,7 +55,7 @@ enum SharedWakeup {
 #[derive_where(Debug, Clone)]
 pub(crate) struct OutboxHandle<E: OutboxEntity = outbox::Entity> {
     #[derive_where(skip)]
-    db: DatabaseConnection,
+    pub(crate) db: AnyPool,
     /// Overrides the entity's table. It must have the same columns.
     table: Option<TableRef>,
     scope: Scope,
@@ -78,7 +77,7 @@ pub(crate) struct OutboxHandle<E: OutboxEntity = outbox::Entity> {
 }
 
 impl<E: OutboxEntity> OutboxHandle<E> {
-    pub(crate) fn new(db: DatabaseConnection, scope: Scope) -> Self {
+    pub(crate) fn new(db: AnyPool, scope: Scope) -> Self {
         Self {
             db,
             table: None,
@@ -196,8 +195,12 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     }
 
     pub(in crate::relay) fn store(&self) -> Store {
-        let store = Store::new::<E>(self.db.clone(), self.table.clone(), self.clock.clone())
-            .with_reserve(self.options.reserve());
+        let store = Store::new::<E>(
+            self.db.plain().clone(),
+            self.table.clone(),
+            self.clock.clone(),
+        )
+        .with_reserve(self.options.reserve());
         match &self.scope {
             Scope::Subscription(subscription) => store.for_subscription(subscription.clone()),
             Scope::AcrossSubscriptions => store.across_subscriptions(),
@@ -226,7 +229,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
 
     /// Returns a message if the database's driver is missing, and one for each unusable wakeup.
     pub(in crate::relay) fn wakeup_problems(&self) -> Vec<String> {
-        let backend = self.db.get_database_backend();
+        let backend = self.db.plain().get_database_backend();
         let mut checks = vec![check_driver(backend)];
         checks.extend(self.wakeups().iter().map(|wakeup| wakeup.check(backend)));
         let errors = checks.into_iter().filter_map(Result::err);
@@ -235,7 +238,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
 
     /// Wakes this handle's relay and all relays that share its wakeup.
     pub(crate) async fn wake_relays(&self) {
-        listen::wake(&self.db, &self.wakeups()).await;
+        listen::wake(self.db.plain(), &self.wakeups()).await;
     }
 
     /// Unparks the events that deleted dead letters were blocking, and wakes relays.

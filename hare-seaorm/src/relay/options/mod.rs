@@ -523,7 +523,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// let relay = OutboxRelay::new(db, delivery)
     ///     .retention(Retention::new().published(7 * DAY).dead_lettered(90 * DAY))
     ///     .topic_retention("billing.*", Retention::new().published(365 * DAY)) // keeps dead letters forever
-    ///     .start()?;
+    ///     .start().await?;
     /// # let _ = relay;
     /// # Ok(())
     /// # }

@@ -124,7 +124,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
     async fn abandon(&self, token: Uuid, kind: BatchKind, sequences: &[i64]) {
         let store = &self.queue.store;
         tracing::error!(
-            name: "hare.poll_panicked", target: "hare_seaorm::relay::serve",
+            name: "hare.poll_panicked",
             outbox = store.outbox(),
             "processing a batch panicked; its events will be claimed again"
         );

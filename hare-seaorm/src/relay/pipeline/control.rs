@@ -82,7 +82,7 @@ impl BatchControl {
             .record_outage(destination, outage, now);
         if let Some(delay) = delay {
             tracing::warn!(
-                name: "hare.receiver_unavailable", target: "hare_seaorm::relay::serve",
+                name: "hare.receiver_unavailable",
                 outbox = self.outbox,
                 receiver = self.pipeline.receiver.name,
                 topic,
@@ -134,7 +134,7 @@ impl BatchControl {
             .close(self.destination(sequence), now);
         if let Some(Recovery { topic, downtime }) = recovery {
             tracing::info!(
-                name: "hare.receiver_available", target: "hare_seaorm::relay::serve",
+                name: "hare.receiver_available",
                 outbox = self.outbox,
                 receiver = self.pipeline.receiver.name,
                 topic,

@@ -176,7 +176,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
             Ok(result) => batches.settled.keep_error(result),
             Err(_) => {
                 tracing::error!(
-                    name: "hare.poll_panicked", target: "hare_seaorm::relay::run",
+                    name: "hare.poll_panicked",
                     outbox = self.queue.store.outbox(),
                     "a poll panicked"
                 );
@@ -217,7 +217,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
             self.queue.context.pace.record_claim(events, self.now());
             let outbox = self.queue.store.outbox();
             let receiver = &self.state.receiver.name;
-            let span = debug_span!(target: "hare_seaorm::relay::serve", "hare.batch", outbox, receiver, events);
+            let span = debug_span!("hare.batch", outbox, receiver, events);
             // The next claim is sized before the batch is first polled.
             let held_work = (self.state.receiver.sends_individually
                 && batch.kind != BatchKind::Probe)
@@ -237,7 +237,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
             let outbox = self.queue.store.outbox();
             let error = Chain(&error).to_string();
             tracing::error!(
-                name: "hare.poll_failed", target: "hare_seaorm::relay::run",
+                name: "hare.poll_failed",
                 outbox, receiver = self.state.receiver.name, error,
                 "a poll failed"
             );

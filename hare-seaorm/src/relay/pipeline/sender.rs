@@ -201,7 +201,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             && queue.state.cut_delays.allows(limit)
         {
             tracing::warn!(
-                name: "hare.retry_delay_cut", target: "hare_seaorm::relay::serve",
+                name: "hare.retry_delay_cut",
                 outbox = queue.store.outbox(), subscription = queue.store.subscription_name(),
                 topic = event.topic(),
                 retry_after_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX),

@@ -373,7 +373,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             Ok(keys) => self.freed_keys.extend(keys),
             // The failure has been logged, and the next attempt or the next value tries again.
             Err(error) => tracing::debug!(
-                name: "hare.outcome_not_recorded", target: "hare_seaorm::relay::settle",
+                name: "hare.outcome_not_recorded",
                 outbox = self.queue.store.outbox(), error = %Chain(&error),
                 "failed to delete a debounced value that has been replaced"
             ),
@@ -438,7 +438,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             && let Err(error) = store.write_reports(column, reports).await
         {
             tracing::warn!(
-                name: "hare.reports_not_written", target: "hare_seaorm::relay::serve",
+                name: "hare.reports_not_written",
                 outbox = store.outbox(), column, error = %Chain(&error),
                 "failed to write delivery reports to the report column"
             );
@@ -469,7 +469,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
 
     fn log_not_removed(&self, error: &Error) {
         tracing::warn!(
-            name: "hare.retention_failed", target: "hare_seaorm::relay::settle",
+            name: "hare.retention_failed",
             outbox = self.queue.store.outbox(), error = %Chain(error),
             "failed to delete delivered events with zero retention; the next cleanup will delete them"
         );

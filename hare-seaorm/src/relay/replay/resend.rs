@@ -288,7 +288,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             return Duration::ZERO;
         };
         tracing::warn!(
-            name: "hare.replay_failed", target: "hare_seaorm::relay::replay",
+            name: "hare.replay_failed",
             outbox = self.store.outbox(),
             sequence,
             error = error.text(),

@@ -137,7 +137,7 @@ impl RunContext {
         let closed = tokio::time::timeout(timeout, delivery.close()).await;
         if let Err(error) = closed.map_err(timed_out).flatten() {
             tracing::warn!(
-                name: "hare.delivery_not_closed", target: "hare_seaorm::relay::run",
+                name: "hare.delivery_not_closed",
                 outbox = self.store.outbox(), error = %Chain(&error),
                 "failed to close the delivery"
             );

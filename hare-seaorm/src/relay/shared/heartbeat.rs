@@ -42,7 +42,7 @@ impl Heartbeat {
             let thread = std::thread::Builder::new().name("hare-heartbeat".to_owned());
             if let Err(error) = thread.spawn(beat) {
                 tracing::warn!(
-                    name: "hare.heartbeat_not_started", target: "hare_seaorm::relay::lease", %error,
+                    name: "hare.heartbeat_not_started", %error,
                     "failed to start a thread; a delivery that blocks may let its leases expire"
                 );
             }

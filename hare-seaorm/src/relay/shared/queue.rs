@@ -136,7 +136,7 @@ impl<'r, E: OutboxEntity> Queue<'r, E> {
                 Ok(value) => return Ok(value),
                 Err(error) => {
                     tracing::debug!(
-                        name: "hare.outcome_not_recorded", target: "hare_seaorm::relay::settle",
+                        name: "hare.outcome_not_recorded",
                         outbox = self.store.outbox(), error = %Chain(&error),
                         "a statement on claimed events failed; retrying"
                     );

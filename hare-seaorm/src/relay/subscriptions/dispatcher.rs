@@ -107,7 +107,7 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
         };
         let outbox = context.store.outbox();
         tracing::error!(
-            name: "hare.dispatch_failed", target: "hare_seaorm::relay::subscriptions::run",
+            name: "hare.dispatch_failed",
             outbox, error,
             "failed to dispatch events"
         );
@@ -223,7 +223,7 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
             };
             if let Err(error) = result {
                 tracing::warn!(
-                    name: "hare.scheduled_copy_failed", target: "hare_seaorm::store::subscriptions::scheduled",
+                    name: "hare.scheduled_copy_failed",
                     outbox = served.context.store.outbox(), error,
                     "failed to copy the scheduled events of new subscriptions or topics; their \
                      events wait until a retry succeeds"
@@ -265,7 +265,7 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
                 }
                 Ok(false) => {}
                 Err(error) => tracing::error!(
-                    name: "hare.subscription_start_failed", target: "hare_seaorm::relay::subscriptions::run",
+                    name: "hare.subscription_start_failed",
                     outbox = context.store.outbox(), subscription = &*stored.name, error,
                     "failed to give the subscription its initial events; retrying at the next poll"
                 ),

@@ -35,14 +35,14 @@ pub(in crate::relay) async fn clean_inboxes<M: OutboxEvent>(
                 Ok(0) => {}
                 Ok(deleted) => {
                     tracing::debug!(
-                        name: "hare.inbox_cleaned", target: "hare_seaorm::relay::retention",
+                        name: "hare.inbox_cleaned",
                         outbox, subscription, deleted,
                         "deleted old ids from the subscription's inbox"
                     );
                 }
                 Err(error) => {
                     tracing::warn!(
-                        name: "hare.inbox_cleanup_failed", target: "hare_seaorm::relay::retention",
+                        name: "hare.inbox_cleanup_failed",
                         outbox, subscription, error = %Chain(&error),
                         "failed to delete old ids from the inbox; retrying in {CLEANUP_INTERVAL:?}"
                     );

@@ -49,7 +49,7 @@ pub(super) const CHANGE_TYPES: &str = "`EntityChange` or `PartialChange`";
 ///     .subscribe(Subscription::new("search", index).topics(["desk.*"]).start_at(Start::Retained))
 ///     .subscribe(Subscription::new("mail", mailer).rate_limit(5, Duration::from_secs(1)))
 ///     .subscribe(Subscription::new("partner", webhook).forward_headers(["traceparent"]))
-///     .start()?;
+///     .start().await?;
 /// # relay.stop().await;
 /// # Ok(())
 /// # }

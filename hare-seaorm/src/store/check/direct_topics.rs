@@ -209,7 +209,7 @@ impl Survey<'_> {
             Self::Caller(_, names) => &names.name,
         };
         tracing::warn!(
-            name: "hare.switch_unverified", target: "hare_seaorm::store::subscriptions::direct_topics",
+            name: "hare.switch_unverified",
             outbox, reason,
             "cannot verify that the subscriptions cover the topics of all direct relays; if such a \
              relay exists, create a subscription for its topics now, or nobody receives them"

@@ -466,7 +466,6 @@ fn warn_once(outbox: &str, was_denied: bool) {
         };
         tracing::warn!(
             name: "hare.horizon_not_recorded",
-            target: "hare_seaorm::store::horizon",
             outbox,
             "deleting events without recording it, so `history` and live feeds may not detect the \
              gap; {fix}"

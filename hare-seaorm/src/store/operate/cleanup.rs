@@ -134,7 +134,6 @@ impl Store {
         if has_keys && let Err(error) = self.prune_schedule_keys().await {
             tracing::warn!(
                 name: "hare.schedule_keys_not_pruned",
-                target: "hare_seaorm::store::cleanup",
                 outbox = self.outbox(), error = %Chain(&error),
                 "failed to remove the schedule keys of deleted events, so `hare_schedule` grows"
             );

@@ -223,7 +223,6 @@ async fn remove_or_warn(
             if latch.allows() {
                 tracing::warn!(
                     name: "hare.attempts_not_erased",
-                    target: "hare_seaorm::store::attempts",
                     "the delivery errors of erased or deleted events remain, because this role \
                      lacks `{privilege}` on `hare_attempt`; grant it, and repeat any erasure"
                 );

@@ -101,7 +101,6 @@ impl Store {
                 Err(error) if round < MAX_ROUNDS && self.is_write_conflict(&error) => {
                     tracing::debug!(
                         name: "hare.rate_limit_conflict",
-                        target: "hare_seaorm::store::rate_limit",
                         outbox = self.outbox(),
                         error = %Chain(&error),
                         "taking rate limit tokens conflicted with another relay; retrying"

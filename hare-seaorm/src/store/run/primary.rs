@@ -81,7 +81,7 @@ impl Store {
 
     pub(in crate::store) fn warn_of_replica(&self) {
         tracing::warn!(
-            name: "hare.database_unsafe", target: "hare_seaorm::relay::notices",
+            name: "hare.database_unsafe",
             outbox = self.outbox, problem = replica_problem(),
             "this database can lose or reorder events"
         );

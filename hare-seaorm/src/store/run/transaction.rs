@@ -113,7 +113,7 @@ async fn with_server_timeout<T>(
     // If both `work` and the restore failed, return the error from `work` and log the other.
     if let (Err(_), Err(error)) = (&outcome, &restored) {
         tracing::debug!(
-            name: "hare.lock_timeout_not_restored", target: "hare_seaorm::store::run",
+            name: "hare.lock_timeout_not_restored",
             error = %Chain(error),
             "failed to restore the session's lock wait timeout"
         );

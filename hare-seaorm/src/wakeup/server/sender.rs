@@ -95,7 +95,7 @@ impl<T: Transport> Sender<T> {
         });
         if let Err(error) = closed.await {
             tracing::warn!(
-                name: "hare.notification_lost", target: "hare_seaorm::wakeup::sender",
+                name: "hare.notification_lost",
                 error = %Chain(&error),
                 "failed to close the wakeup; buffered notifications may not have been sent"
             );
@@ -142,7 +142,7 @@ impl<T: Transport> Sender<T> {
             || format!("sending the notification timed out after {SEND_TIMEOUT:?}");
         if let Err(error) = with_timeout(SEND_TIMEOUT, request, timeout_message).await {
             tracing::warn!(
-                name: "hare.notification_failed", target: "hare_seaorm::wakeup::sender",
+                name: "hare.notification_failed",
                 error = %Chain(&error),
                 channel = self.channel.as_str(),
                 "relays could not be notified; they will find the events by polling"

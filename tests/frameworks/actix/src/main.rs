@@ -35,7 +35,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let relay = OutboxRelay::new(db.clone(), CallableDelivery::new(print))
         .poll_interval(poll_interval)
-        .start()?;
+        .start()
+        .await?;
 
     let (main_pool, handle) = (db.clone(), Data::new(relay.clone()));
     let app = move || {
