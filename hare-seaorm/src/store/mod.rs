@@ -12,7 +12,8 @@
 //! | [`queue`], [`claim`] | decide which events a relay delivers, and record the outcomes |
 //! | [`subscriptions`], [`schedule`], [`feed`], [`history`] | serve the features of these names |
 //! | [`inspect`], [`operate`] | read and change an outbox for operators |
-//! | [`check`], [`row_security`] | verify the tables, the server and the role |
+//! | [`verify`] | requires the current schema, and the privileges that a task needs |
+//! | [`check`], [`row_security`] | inspect the outbox, the server and the role's policies |
 //!
 //! The only other code that writes the outbox table is `capture::engine::single_statement`.
 
@@ -72,6 +73,7 @@ pub(crate) mod run;
 pub(crate) mod schedule;
 pub(crate) mod sql;
 pub(crate) mod subscriptions;
+pub(crate) mod verify;
 pub(crate) mod write;
 
 pub(crate) use run::Store;

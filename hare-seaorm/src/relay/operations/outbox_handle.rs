@@ -7,6 +7,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use derive_where::derive_where;
+use parking_lot::Mutex;
 use sea_orm::sea_query::{TableName, TableRef};
 use uuid::Uuid;
 
@@ -21,6 +22,7 @@ use crate::relay::options::RelayOptions;
 use crate::store::Store;
 use crate::store::operate::operations::{Action, FinishedOperation};
 use crate::store::sql::clock::Clock;
+use crate::store::verify::Needs;
 use crate::wakeup::{InProcessWakeup, OutboxWakeup};
 
 /// The error message for an operation on one queue that is applied to all subscriptions.
@@ -72,6 +74,9 @@ pub(crate) struct OutboxHandle<E: OutboxEntity = outbox::Entity> {
     /// Closed once this handle or a clone has warned that it leaves out subscriptions.
     #[derive_where(skip)]
     subscriptions_warning: Arc<WarningLatch>,
+    /// The needs that this handle or a clone has verified.
+    #[derive_where(skip)]
+    verified: Arc<Mutex<Needs>>,
     #[derive_where(skip)]
     entity: PhantomData<fn() -> E>,
 }
@@ -88,6 +93,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             own_wakeup: Arc::new(InProcessWakeup::new()),
             operator: None,
             subscriptions_warning: Arc::default(),
+            verified: Arc::default(),
             entity: PhantomData,
         }
     }
@@ -96,6 +102,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     pub(crate) fn set_table(&mut self, table: TableRef) {
         self.table = Some(table);
         self.subscriptions_warning = Arc::default();
+        self.verified = Arc::default();
     }
 
     pub(crate) fn set_operator(&mut self, name: String) {
@@ -200,7 +207,8 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             self.table.clone(),
             self.clock.clone(),
         )
-        .with_reserve(self.options.reserve());
+        .with_reserve(self.options.reserve())
+        .with_verified(Arc::clone(&self.verified));
         match &self.scope {
             Scope::Subscription(subscription) => store.for_subscription(subscription.clone()),
             Scope::AcrossSubscriptions => store.across_subscriptions(),

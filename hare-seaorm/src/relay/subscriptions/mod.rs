@@ -13,6 +13,7 @@
 //! | `batches` | The options for a handler that takes a `Vec` |
 //! | `causes` | The options for the events that a handler writes |
 //! | `declarations` | The subscriptions that a relay serves |
+//! | `needs` | The tables and privileges that they need |
 //! | `registration` | Stores them in the database, at first and after a restore |
 //! | `served` | Follows the stored subscriptions, and creates their queues |
 //! | `start` | Copies retained events, or runs a backfill |
@@ -32,6 +33,7 @@ mod failures;
 mod handlers;
 mod inboxes;
 mod monitor;
+mod needs;
 mod poll;
 mod registration;
 mod served;

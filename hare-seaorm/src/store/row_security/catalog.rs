@@ -38,22 +38,24 @@ pub(super) async fn load(conn: Conn<'_>, names: &TableNames) -> Result<Policies,
         return Ok(Policies::default());
     }
     let query = with_label(DURING, policies_statement(names));
-    let mut tables: Vec<ProtectedTable> = Vec::new();
+    let mut policies = Policies::default();
     for row in all(&conn, query, model::<Row>).await? {
         let mut kinds = (0..).zip(Table::ALL);
         let Some((_, kind)) = kinds.find(|(index, _)| *index == row.kind) else {
             continue;
         };
-        if row.is_unused && kind != Table::Outbox {
-            continue;
-        }
+        let tables = if row.is_unused && kind != Table::Outbox {
+            &mut policies.unused
+        } else {
+            &mut policies.tables
+        };
         let policy = policy(conn, names, kind, &row).await;
         match tables.last_mut().filter(|table| table.name == row.name) {
             Some(table) => table.policies.extend(policy),
             None => tables.push(table(kind, row, policy)),
         }
     }
-    Ok(Policies { tables })
+    Ok(policies)
 }
 
 fn table(kind: Table, row: Row, policy: Option<Policy>) -> ProtectedTable {

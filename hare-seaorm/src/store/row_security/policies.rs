@@ -190,9 +190,17 @@ pub(crate) enum Finding {
 #[derive(Debug, Default)]
 pub(crate) struct Policies {
     pub(super) tables: Vec<ProtectedTable>,
+    /// The tables that have never had a row, and so hide nothing yet.
+    pub(super) unused: Vec<ProtectedTable>,
 }
 
 impl Policies {
+    /// Also considers the tables that have never had a row.
+    pub(in crate::store) fn including_unused(mut self) -> Self {
+        self.tables.append(&mut self.unused);
+        self
+    }
+
     /// Fails if an operation with these `needs` would take hidden rows for missing ones.
     pub(crate) fn require(&self, needs: &[Need]) -> Result<(), ConfigError> {
         let mut problems = Vec::new();

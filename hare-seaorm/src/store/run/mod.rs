@@ -56,6 +56,7 @@ use super::sql::charset::Charset;
 use super::sql::clock::Clock;
 use super::sql::floor::{Floors, QueueId};
 use super::sql::max_list_len;
+use super::sql::needs::Needs;
 use super::sql::table::{IndexNames, TableNames};
 use crate::connection::reservation::Reserve;
 use crate::connection::{
@@ -80,6 +81,8 @@ pub(crate) struct Store {
     deadline: Option<Deadline>,
     /// The character set for which the last claim escaped the relay's name in `leased_by`.
     pub(super) name_charset: Arc<Mutex<Charset>>,
+    /// What [`verify`](Self::verify) has confirmed. The copies of this store share it.
+    pub(super) verified: Arc<Mutex<Needs>>,
     /// Empty unless the store belongs to a running relay.
     floors: Arc<Mutex<Floors>>,
     /// See [`on_primary`](Self::on_primary).
@@ -114,6 +117,7 @@ impl Store {
             is_bounded: false,
             name_charset: Arc::default(),
             floors: Arc::default(),
+            verified: Arc::default(),
         }
     }
 
@@ -137,6 +141,11 @@ impl Store {
             deadline: None,
             ..self
         }
+    }
+
+    /// Shares the results of [`verify`](Self::verify) with the other stores of a handle.
+    pub(crate) fn with_verified(self, verified: Arc<Mutex<Needs>>) -> Self {
+        Self { verified, ..self }
     }
 
     /// Sets whether writes reserve a SQLite pool.

@@ -3,6 +3,7 @@
 //! | Module | Job |
 //! |---|---|
 //! | [`table`] | The quoted names of an outbox's tables, and the parts that its statements share |
+//! | [`schema`], [`needs`] | The columns and the privileges that the statements rely on |
 //! | [`layout`] | The indexes that the statements rely on |
 //! | [`conventions`] | The values that give a column a second meaning |
 //! | [`clock`] | Expressions for the database's clock |
@@ -28,8 +29,10 @@ pub(crate) mod clock;
 pub(crate) mod conventions;
 pub(crate) mod floor;
 pub(crate) mod layout;
+pub(super) mod needs;
 pub(crate) mod returning;
 pub(super) mod routes;
+pub(super) mod schema;
 pub(crate) mod table;
 pub(crate) mod topics;
 

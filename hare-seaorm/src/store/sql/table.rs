@@ -46,7 +46,7 @@ pub(in crate::store) const PENDING_PLACEHOLDER: &str = " IGNORE INDEX (PRIMARY) 
 pub(in crate::store) const LANE_PLACEHOLDER: &str = " IGNORE INDEX (PRIMARY) /* lane */";
 
 /// The columns of an outbox that `hare_delivery` has too.
-const DELIVERY_COLUMNS: [&str; 16] = [
+pub(in crate::store) const DELIVERY_COLUMNS: [&str; 16] = [
     "sequence",
     "id",
     "topic",
