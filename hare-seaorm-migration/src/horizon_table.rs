@@ -1,9 +1,7 @@
 //! The table `hare_horizon`, which records how far the events of each topic have been deleted.
 //!
-//! Both `operation_migrations` and `history_migrations` need it, and an application may include
-//! either list or both. Migration names must be unique, so each list has its own migration for the
-//! table. Whichever migration runs first creates the table, and whichever is reverted last drops
-//! it.
+//! Two migrations create it, one for `hare_operation` and one for `hare_history`, and a database
+//! may have recorded either or both. Whichever is reverted last drops the table.
 
 use sea_orm_migration::prelude::*;
 
@@ -26,11 +24,7 @@ pub(crate) async fn create(manager: &SchemaManager<'_>) -> Result<(), DbErr> {
         .await
 }
 
-/// Drops `hare_horizon` unless `other_table` exists.
-///
-/// Two lists of migrations share `hare_horizon`, and `other_table` belongs to the list that is not
-/// being reverted. If `other_table` exists, its list is still applied and still needs
-/// `hare_horizon`.
+/// Drops `hare_horizon` unless `other_table` exists, whose migration then still needs it.
 pub(crate) async fn drop_unless_table_exists(
     manager: &SchemaManager<'_>,
     other_table: &str,

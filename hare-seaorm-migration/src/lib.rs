@@ -84,10 +84,12 @@ mod m20270101_000003_hare_vacuum_outbox;
 mod m20270101_000004_hare_vacuum_delivery;
 mod m20270103_000001_hare_add_earlier_causes;
 mod m20270103_000002_hare_add_pending_copy;
+mod m20270105_000001_hare_convert_to_utf8mb4;
 mod outbox_table;
 mod skipped;
 #[cfg(feature = "sql")]
 mod sql;
+mod utf8mb4;
 
 use sea_orm_migration::{MigrationName, MigrationTrait};
 
@@ -151,6 +153,9 @@ pub fn all_migrations() -> Vec<Box<dyn MigrationTrait>> {
         rate_limit_migrations(),
         subscription_migrations(),
         schedule_migrations(),
+        vec![Box::new(
+            m20270105_000001_hare_convert_to_utf8mb4::Migration,
+        )],
     ];
     lists.into_iter().flatten().collect()
 }

@@ -15,10 +15,10 @@ pub(crate) struct Migration;
 impl MigrationTrait for Migration {
     async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
         let table = OutboxTable::new("hare_history");
-        table.create(manager).await?;
+        table.create_layout(manager).await?;
         match manager.get_database_backend() {
-            // History looks up a row's events by `ordering_key`. On MySQL, `create` has already
-            // built a full index on that column, named `hare_history_lane`.
+            // History looks up a row's events by `ordering_key`. On MySQL, the table already has
+            // a full index on that column, named `hare_history_lane`.
             DbBackend::MySql => Ok(()),
             // Elsewhere, that index is partial (`WHERE published_at IS NULL`), so a query without
             // this condition cannot use it. `index_previous` adds a full index that starts with

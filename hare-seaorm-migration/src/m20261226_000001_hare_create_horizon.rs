@@ -1,5 +1,4 @@
-//! Creates the table `hare_horizon` as part of `operation_migrations`. The table records how far
-//! the events of each topic have been deleted.
+//! Creates the table `hare_horizon`, which records how far each topic's events have been deleted.
 
 use sea_orm_migration::prelude::*;
 

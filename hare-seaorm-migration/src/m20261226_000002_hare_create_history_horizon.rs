@@ -1,5 +1,4 @@
-//! Creates the table `hare_horizon` as part of `history_migrations`. The table records how far the
-//! events of each topic have been deleted.
+//! Creates the table `hare_horizon` for `hare_history`, if it is missing.
 
 use sea_orm_migration::prelude::*;
 

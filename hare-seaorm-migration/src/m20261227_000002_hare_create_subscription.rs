@@ -11,7 +11,11 @@ pub(crate) struct Migration;
 impl MigrationTrait for Migration {
     async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
         OutboxTable::new("hare_outbox")
-            .create_subscription_tables(manager)
+            .create_subscription_layout(manager)
+            .await?;
+        // Free space lets a claim update a row without writing index entries.
+        OutboxTable::new("hare_delivery")
+            .set_fillfactor(manager)
             .await
     }
 

@@ -15,7 +15,10 @@ use sea_orm::{
 use sea_orm_migration::{MigrationName, MigrationTrait, SchemaManager};
 
 use crate::m20261226_000002_hare_create_history_horizon::Migration as HistoryHorizon;
-use crate::recommended_migrations;
+use crate::m20270105_000001_hare_convert_to_utf8mb4::{
+    FREE_TEXT_TABLES, Migration as ConvertToUtf8mb4,
+};
+use crate::{recommended_migrations, utf8mb4};
 
 /// The most queries, and the most other statements, that one migration can run.
 const MAX_STATEMENTS: usize = 100;
@@ -42,7 +45,7 @@ pub struct SqlStep {
     pub number: usize,
     /// The migration's name, as a `Migrator` records it.
     pub name: String,
-    /// The statements in order, without semicolons.
+    /// The statements in order, without semicolons. Run them in one session.
     pub statements: Vec<String>,
 }
 
@@ -51,7 +54,7 @@ pub struct SqlStep {
 /// Apply each step once, in order. A released step never changes, and a later release only appends
 /// steps. Migrations that do nothing on this database are omitted.
 ///
-/// Unlike the migrations, the steps are not idempotent and do not adapt to the server. On MariaDB
+/// Unlike the migrations, most steps are not idempotent and do not adapt to the server. On MariaDB
 /// and MySQL, `innodb_default_row_format` must be `dynamic`. On PostgreSQL, they set
 /// `autovacuum_vacuum_scale_factor` even if the server's is lower.
 ///
@@ -81,6 +84,12 @@ pub async fn sql_steps(dialect: SqlDialect) -> Result<Vec<SqlStep>, DbErr> {
 
 /// Returns the statements with which `migration` changes the schema.
 async fn record(migration: &dyn MigrationTrait, dialect: SqlDialect) -> Result<Vec<String>, DbErr> {
+    // This migration's statements depend on the catalog, so the server must build them.
+    if migration.name() == ConvertToUtf8mb4.name()
+        && matches!(dialect, SqlDialect::MySql | SqlDialect::MariaDb)
+    {
+        return Ok(utf8mb4::statements(&FREE_TEXT_TABLES));
+    }
     let db = database_before(migration.name(), dialect);
     // Most tools run a step in a transaction, where a migration avoids `CONCURRENTLY`.
     let transaction = db.begin().await?;

@@ -100,13 +100,29 @@ impl TableDdl<'_> {
         Ok(!self.query_catalog(&sql, &names).await?.is_empty())
     }
 
+    /// Returns whether PostgreSQL finds a table of this name in a later schema of the `search_path`
+    /// than the current one.
+    pub(crate) async fn is_in_later_schema(&self) -> Result<bool, DbErr> {
+        if self.backend() != DbBackend::Postgres {
+            return Ok(false);
+        }
+        let sql = "SELECT 1 FROM pg_catalog.pg_class t \
+                   JOIN pg_catalog.pg_namespace n ON n.oid = t.relnamespace \
+                   WHERE t.relname = $1 AND n.nspname <> current_schema() \
+                   AND pg_catalog.pg_table_is_visible(t.oid)";
+        Ok(!self
+            .query_catalog(sql, &[Some(self.name)])
+            .await?
+            .is_empty())
+    }
+
     /// Returns the schema's name for SQLite's pragma functions.
     pub(super) fn sqlite_schema(&self) -> Option<&str> {
         self.schema.or(Some("main"))
     }
 
     /// Runs a catalog query with `names` as its parameters.
-    pub(super) async fn query_catalog(
+    pub(crate) async fn query_catalog(
         &self,
         sql: &str,
         names: &[Option<&str>],

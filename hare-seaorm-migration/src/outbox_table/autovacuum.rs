@@ -34,8 +34,8 @@ impl OutboxTable {
     ///
     /// Relays otherwise slow down between the vacuums of a table that retains millions of events.
     /// The method sets `autovacuum_vacuum_scale_factor` and `vacuum_index_cleanup`, without
-    /// blocking reads or writes. For subscriptions in another schema, also call it on
-    /// `OutboxTable::new("hare_delivery").schema(..)`.
+    /// blocking reads or writes. [`create`](Self::create) and [`upgrade`](Self::upgrade) call it
+    /// for the outbox and for `hare_delivery`.
     ///
     /// It keeps a parameter that the table already has, and a lower scale factor of the server. It
     /// does nothing on other databases, or if the table is partitioned or missing.

@@ -1,4 +1,4 @@
-//! The columns and indexes of an outbox table in format 1, the original schema.
+//! The columns and indexes of an outbox table in format 1.
 //!
 //! Released migrations create this schema, so it must never change. `CONTRIBUTING.md` explains how
 //! to add a new format.

@@ -5,6 +5,7 @@ mod layout;
 mod parent_index;
 mod schedule;
 mod subscriptions;
+mod upgrade;
 mod validation;
 
 use sea_orm_migration::prelude::*;
@@ -51,8 +52,7 @@ use crate::dialect::Dialect;
 /// #[async_trait::async_trait]
 /// impl MigrationTrait for CreateBillingOutbox {
 ///     async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
-///         billing_outbox().create(manager).await?;
-///         billing_outbox().set_fillfactor(manager).await
+///         billing_outbox().create(manager).await
 ///     }
 ///
 ///     async fn down(&self, manager: &SchemaManager) -> Result<(), DbErr> {
@@ -143,10 +143,8 @@ impl OutboxTable {
         self
     }
 
-    /// Creates the table and its indexes.
-    ///
-    /// Every future version of this crate creates the same schema, so the behaviour of your
-    /// migration never changes.
+    /// Creates the table and its indexes, and then runs [`upgrade`](Self::upgrade), which adds the
+    /// side tables.
     ///
     /// If the table already exists with a type or collation that breaks a guarantee, the method
     /// logs the warning `hare.existing_columns_inexact`, except on SQLite. A missing default is an
@@ -175,8 +173,14 @@ impl OutboxTable {
     ///
     /// In a transaction on PostgreSQL or SQLite, the changes commit or roll back with that
     /// transaction. Outside a transaction, completed statements stay in effect. MariaDB and MySQL
-    /// always commit DDL immediately, so this method makes its changes in a single statement there.
+    /// always commit DDL immediately. It is safe to call this method again.
     pub async fn create(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        self.create_layout(manager).await?;
+        self.upgrade_existing(manager).await
+    }
+
+    /// Creates only the table and its indexes. Released migrations call it, so it never changes.
+    pub(crate) async fn create_layout(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
         self.validate_for_create(manager.get_database_backend())?;
         let dialect = Dialect::detect(manager).await?;
         let indexes = if dialect.has_partial_indexes() {
@@ -202,6 +206,8 @@ impl OutboxTable {
     /// any case, and without the free space that version would go to another page.
     ///
     /// This method is safe to run on a live table. It neither blocks writers nor waits for them.
+    /// [`create`](Self::create) and [`upgrade`](Self::upgrade) call it, unless the table has a
+    /// `fillfactor`.
     ///
     /// # Errors
     ///
@@ -219,17 +225,6 @@ impl OutboxTable {
         // <https://www.postgresql.org/docs/current/storage-hot.html>
         self.alter_storage_parameter(manager, "SET (fillfactor = 50)")
             .await
-    }
-
-    /// Deprecated name of [`set_fillfactor`](Self::set_fillfactor).
-    ///
-    /// # Errors
-    ///
-    /// Returns the database error if a statement fails.
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `set_fillfactor`")]
-    pub async fn leave_room(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
-        self.set_fillfactor(manager).await
     }
 
     /// Resets the table's `fillfactor` to the default, which reverts
@@ -251,17 +246,6 @@ impl OutboxTable {
         }
         self.alter_storage_parameter(manager, "RESET (fillfactor)")
             .await
-    }
-
-    /// Deprecated name of [`reset_fillfactor`](Self::reset_fillfactor).
-    ///
-    /// # Errors
-    ///
-    /// Returns the database error if a statement fails.
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `reset_fillfactor`")]
-    pub async fn leave_no_room(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
-        self.reset_fillfactor(manager).await
     }
 
     /// Creates the index that finds delivered events by their ordering key.
@@ -388,6 +372,10 @@ impl OutboxTable {
     }
 
     /// Drops the table, including all of its events.
+    ///
+    /// The side tables stay, because other outboxes may share them. To empty a schema, also call
+    /// [`drop_subscription_tables`](Self::drop_subscription_tables) and
+    /// [`drop_schedule_table`](Self::drop_schedule_table).
     ///
     /// Capture triggers that write to the table stay in place, and make raw SQL on their tables
     /// fail. Remove them with `hare_seaorm::capture::triggers::remove`.

@@ -6,9 +6,9 @@ use sea_orm_migration::sea_orm::DbBackend;
 use super::OutboxTable;
 use crate::dialect::Dialect;
 
-const TABLE: &str = "hare_schedule";
+pub(super) const SCHEDULE: &str = "hare_schedule";
 
-/// The columns of [`OutboxTable::extend_schedule_table`]. The library checks for the last one.
+/// The columns of [`OutboxTable::extend_schedule_table`].
 const EXTENSION: [&str; 3] = ["late_events", "cause_id", "due_by"];
 
 const EARLIER_CAUSES: &str = "earlier_causes";
@@ -16,17 +16,14 @@ const EARLIER_CAUSES: &str = "earlier_causes";
 impl OutboxTable {
     /// Creates `hare_schedule` in this outbox's schema, if it is missing.
     ///
-    /// All outboxes of a schema share this table. Use this method for an outbox that has a
-    /// [`schema`](Self::schema), and then call
-    /// [`extend_schedule_table`](Self::extend_schedule_table) and
-    /// [`add_earlier_causes`](Self::add_earlier_causes). In the default schema,
-    /// [`recommended_migrations`](crate::recommended_migrations) creates the table.
+    /// All outboxes of a schema share this table. [`upgrade`](Self::upgrade) includes this step,
+    /// and those that complete the table.
     ///
     /// # Errors
     /// Returns the database's error if a statement fails.
     pub async fn create_schedule_table(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
         let dialect = Dialect::detect(manager).await?;
-        let index = |suffix, columns: &[&str]| Self::new(TABLE).index(suffix, columns);
+        let index = |suffix, columns: &[&str]| Self::new(SCHEDULE).index(suffix, columns);
         // The last two columns are null only inside the transaction that locks a new key.
         let mut table = Table::create()
             .col(dialect.key_column("outbox").not_null())
@@ -48,20 +45,20 @@ impl OutboxTable {
             table.primary_key(Index::create().col("outbox").col("schedule_key"));
         }
         let indexes = vec![index("event", &["outbox", "sequence"])];
-        self.sibling(manager, TABLE).create(table, indexes).await
+        self.sibling(manager, SCHEDULE).create(table, indexes).await
     }
 
     /// Adds three nullable columns to the table of
     /// [`create_schedule_table`](Self::create_schedule_table), if they are missing.
     ///
     /// They record the events that were cancelled or replaced too late, and the maximum wait of a
-    /// debounce. The stored keys are unchanged, and earlier versions can still use the table.
+    /// debounce. [`upgrade`](Self::upgrade) includes this step.
     ///
     /// # Errors
     /// Returns the database's error if a statement fails.
     pub async fn extend_schedule_table(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
         let dialect = Dialect::detect(manager).await?;
-        let ddl = self.sibling(manager, TABLE);
+        let ddl = self.sibling(manager, SCHEDULE);
         let [late_events, cause_id, due_by] = EXTENSION;
         let columns = [
             dialect.text_column(late_events),
@@ -82,7 +79,7 @@ impl OutboxTable {
         &self,
         manager: &SchemaManager<'_>,
     ) -> Result<(), DbErr> {
-        let ddl = self.sibling(manager, TABLE);
+        let ddl = self.sibling(manager, SCHEDULE);
         for name in EXTENSION.into_iter().rev() {
             ddl.drop_column(name).await?;
         }
@@ -92,13 +89,13 @@ impl OutboxTable {
     /// Adds the nullable column `earlier_causes` to `hare_schedule`, if it is missing.
     ///
     /// It records the undelivered reminders whose successors have run, so that their retries do not
-    /// count as superseded. Earlier versions can still use the table.
+    /// count as superseded. [`upgrade`](Self::upgrade) includes this step.
     ///
     /// # Errors
     /// Returns the database's error if a statement fails.
     pub async fn add_earlier_causes(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
         let column = Dialect::detect(manager).await?.text_column(EARLIER_CAUSES);
-        self.sibling(manager, TABLE)
+        self.sibling(manager, SCHEDULE)
             .add_column(EARLIER_CAUSES, column)
             .await
     }
@@ -108,7 +105,7 @@ impl OutboxTable {
     /// # Errors
     /// Returns the database's error if a statement fails.
     pub async fn drop_earlier_causes(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
-        self.sibling(manager, TABLE)
+        self.sibling(manager, SCHEDULE)
             .drop_column(EARLIER_CAUSES)
             .await
     }
@@ -119,6 +116,6 @@ impl OutboxTable {
     /// # Errors
     /// Returns the database's error if a statement fails.
     pub async fn drop_schedule_table(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
-        self.sibling(manager, TABLE).drop().await
+        self.sibling(manager, SCHEDULE).drop().await
     }
 }

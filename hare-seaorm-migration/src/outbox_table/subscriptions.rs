@@ -8,24 +8,22 @@
 //! `hare_subscription` instead.
 
 use sea_orm_migration::prelude::*;
-use sea_orm_migration::sea_orm::DbBackend;
 
 use super::OutboxTable;
 use super::layout::add_delivery_state;
 use crate::ddl::TableDdl;
 use crate::dialect::Dialect;
 
-const SUBSCRIPTIONS: &str = "hare_subscription";
-const DELIVERIES: &str = "hare_delivery";
+pub(super) const SUBSCRIPTIONS: &str = "hare_subscription";
+pub(super) const DELIVERIES: &str = "hare_delivery";
 const PENDING_COPY: &str = "pending_copy";
 
 impl OutboxTable {
     /// Creates `hare_subscription` and `hare_delivery` in this outbox's schema, if they are
     /// missing.
     ///
-    /// All outboxes of a schema share these tables. Use this method for an outbox that has a
-    /// [`schema`](Self::schema), and then call [`add_pending_copy`](Self::add_pending_copy). In the
-    /// default schema, [`recommended_migrations`](crate::recommended_migrations) creates them.
+    /// All outboxes of a schema share these tables. [`upgrade`](Self::upgrade) includes this step,
+    /// and [`add_pending_copy`](Self::add_pending_copy).
     ///
     /// # Errors
     /// Returns the database's error if a statement fails.
@@ -33,18 +31,20 @@ impl OutboxTable {
         &self,
         manager: &SchemaManager<'_>,
     ) -> Result<(), DbErr> {
+        self.create_subscription_layout(manager).await?;
+        self.side_table(DELIVERIES).upgrade_queue(manager).await
+    }
+
+    /// Creates only the tables and their indexes. A released migration calls it, so it never
+    /// changes.
+    pub(crate) async fn create_subscription_layout(
+        &self,
+        manager: &SchemaManager<'_>,
+    ) -> Result<(), DbErr> {
         let dialect = Dialect::detect(manager).await?;
-        let deliveries = self.sibling(manager, DELIVERIES);
-        deliveries
+        self.sibling(manager, DELIVERIES)
             .create(delivery_table(&dialect), delivery_indexes(&dialect))
             .await?;
-        if dialect.backend == DbBackend::Postgres {
-            // Free space lets a claim update a row without writing index entries.
-            let table = deliveries.quoted_name();
-            let sql = format!("ALTER TABLE {table} SET (fillfactor = 50)");
-            manager.get_connection().execute_unprepared(&sql).await?;
-        }
-        // This table comes last, because the library takes it as a sign that both exist.
         let name = index(SUBSCRIPTIONS, "name", &["outbox", "name"])
             .unique()
             .take();
@@ -58,7 +58,7 @@ impl OutboxTable {
     /// Adds the nullable column `pending_copy` to `hare_subscription`, if it is missing.
     ///
     /// It records that a new subscription or topic still needs the scheduled events, so that any
-    /// relay can finish copying them. Earlier versions can still use the table.
+    /// relay can finish copying them. [`upgrade`](Self::upgrade) includes this step.
     ///
     /// # Errors
     /// Returns the database's error if a statement fails.

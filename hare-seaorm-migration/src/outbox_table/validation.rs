@@ -15,6 +15,11 @@ impl OutboxTable {
         self.fail_if_any(problems)
     }
 
+    /// Validates the definition for [`upgrade`](Self::upgrade), which uses only the names.
+    pub(super) fn validate_for_upgrade(&self, backend: DbBackend) -> Result<(), DbErr> {
+        self.fail_if_any(self.name_problems(backend))
+    }
+
     /// Validates the definition for [`add_idempotency_key`](Self::add_idempotency_key), which does
     /// not use the extra columns.
     pub(super) fn validate_for_add_idempotency_key(&self, backend: DbBackend) -> Result<(), DbErr> {
