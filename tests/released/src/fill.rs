@@ -42,6 +42,7 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
     crate::installed::fill(db).await?;
     #[cfg(not(feature = "before-bb662d8"))]
     crate::failures::fill(db).await?;
+    crate::resends::fill(db).await?;
     leased(db).await
 }
 

@@ -50,6 +50,8 @@ mod renewals;
 mod shipping;
 #[cfg(not(feature = "before-e9e1b68"))]
 mod subscriptions;
+mod invoices;
+mod resends;
 mod tables;
 
 use std::error::Error;
@@ -134,6 +136,7 @@ async fn main() -> Outcome {
     let db = Database::connect(url).await?;
     match &**command {
         "fill" => fill::fill(&db).await,
+        "install" => Ok(hare_seaorm_migration::install(&db).await?),
         "write" => write(&db).await,
         "relay" => run(OutboxRelay::new(db, print_events())).await,
         #[cfg(not(feature = "before-e9e1b68"))]
