@@ -67,9 +67,6 @@ async fn their_entities_get_no_events_and_no_triggers(t: AllTables) {
 
     let report = check_only(&t.db, named(NAMES)).await.unwrap();
     assert_eq!(report.problems(), [""; 0]);
-    let warnings = report.warnings().concat();
-    assert_eq!(warnings.matches("--ignore-tables").count(), 1, "{report}");
-    assert!(warnings.contains("; the same applies to `"), "{report}");
 }
 
 #[on_backends(postgres)]

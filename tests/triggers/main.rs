@@ -33,7 +33,6 @@ mod profile_lists;
 mod programs;
 mod raw_sql;
 mod refusals;
-mod released;
 mod renames;
 mod restore;
 mod rollout;

@@ -1,4 +1,4 @@
-//! Writes by the application's triggers get events, and `check` warns where these can be wrong.
+//! Writes by the application's triggers get events, and `check` reports where these can be wrong.
 
 use hare_seaorm::Connection;
 use hare_seaorm::capture::check_only;
@@ -12,27 +12,27 @@ use crate::lending::{
     set_up, trigger,
 };
 
-/// Returns the warnings about the trigger or rule `custom` after `ddl`, which is rolled back.
-async fn warnings(t: &TestDb, ddl: &str) -> Vec<String> {
+/// Returns the problems with the trigger or rule `custom` after `ddl`, which is rolled back.
+async fn problems(t: &TestDb, ddl: &str) -> Vec<String> {
     let txn = t.db.begin().await.unwrap();
     txn.execute_unprepared(ddl).await.unwrap();
     let report = check_only(&txn, named(&["Reader", "Renewal", "Shelf"]))
         .await
         .unwrap();
     txn.rollback().await.unwrap();
-    let mut warnings = report.warnings().to_vec();
-    warnings.retain(|warning| warning.contains("`custom`"));
-    warnings
+    let mut problems = report.problems().to_vec();
+    problems.retain(|problem| problem.contains("`custom`"));
+    problems
 }
 
-/// Asserts that the only warnings are about the order of the `expected` entities' events.
-async fn assert_warns(t: &TestDb, ddl: &str, expected: &[&str]) {
-    let warnings = warnings(t, ddl).await;
-    assert_eq!(warnings.len(), expected.len(), "{ddl}: {warnings:?}");
-    for (warning, name) in warnings.iter().zip(expected) {
+/// Asserts that the only problems are about the order of the `expected` entities' events.
+async fn assert_problems(t: &TestDb, ddl: &str, expected: &[&str]) {
+    let problems = problems(t, ddl).await;
+    assert_eq!(problems.len(), expected.len(), "{ddl}: {problems:?}");
+    for (problem, name) in problems.iter().zip(expected) {
         assert!(
-            warning.contains(&format!("`library.{name}` during")),
-            "{ddl}: {warning}"
+            problem.contains(&format!("`library.{name}` during")),
+            "{ddl}: {problem}"
         );
     }
 }
@@ -143,7 +143,7 @@ async fn a_nested_write_to_a_later_row_reverses_its_events(t: TestDb) {
     set_up(&t).await;
     let body = "UPDATE reader SET status = 'final' WHERE id = NEW.id + 1";
     let ddl = trigger("AFTER INSERT ON reader", body);
-    assert_warns(&t, &ddl, &["Reader"]).await;
+    assert_problems(&t, &ddl, &["Reader"]).await;
     t.execute(&ddl).await;
     t.execute("INSERT INTO reader VALUES (1), (2)").await;
     assert_eq!(take_statuses(&t).await, ["open", "final", "open"]);
@@ -173,7 +173,7 @@ async fn check_warns_if_a_statement_and_its_trigger_can_write_one_table(t: TestD
         ("shelf_room", "DELETE FROM renewal", &["Renewal"]),
     ];
     for (table, body, expected) in cases {
-        assert_warns(
+        assert_problems(
             &t,
             &trigger(&format!("BEFORE UPDATE ON {table}"), body),
             expected,
@@ -182,11 +182,11 @@ async fn check_warns_if_a_statement_and_its_trigger_can_write_one_table(t: TestD
     }
     let chain = trigger("AFTER UPDATE ON reader", "DELETE FROM visit")
         + &trigger("AFTER DELETE ON visit", "DELETE FROM reader");
-    assert_warns(&t, &chain, &["Reader"]).await;
+    assert_problems(&t, &chain, &["Reader"]).await;
     let rule = "CREATE RULE custom AS ON UPDATE TO reader DO ALSO DELETE FROM";
-    assert_warns(&t, &format!("{rule} reader"), &["Reader"]).await;
-    assert_warns(&t, &format!("{rule} renewal"), &[]).await;
-    assert_warns(
+    assert_problems(&t, &format!("{rule} reader"), &["Reader"]).await;
+    assert_problems(&t, &format!("{rule} renewal"), &[]).await;
+    assert_problems(
         &t,
         &trigger("INSTEAD OF DELETE ON readers", "DELETE FROM reader"),
         &[],
@@ -205,7 +205,7 @@ async fn check_treats_a_partition_as_its_table(t: TestDb) {
         ("AFTER UPDATE ON reader_rest", "DELETE FROM reader"),
         ("AFTER UPDATE ON reader", "DELETE FROM reader_rest"),
     ] {
-        assert_warns(&t, &trigger(when, body), &["Reader"]).await;
+        assert_problems(&t, &trigger(when, body), &["Reader"]).await;
     }
 }
 
@@ -214,10 +214,10 @@ async fn check_reports_nested_writes_to_entities_without_triggers(t: TestDb) {
     set_up(&t).await;
     add_parent(&t, "shelf", "reader", "CASCADE").await;
     for body in ["DELETE FROM shelf", "DELETE FROM reader"] {
-        let warnings = warnings(&t, &trigger("AFTER UPDATE ON visit", body)).await;
+        let problems = problems(&t, &trigger("AFTER UPDATE ON visit", body)).await;
         assert!(
-            matches!(&warnings[..], [only] if only.contains("no events")),
-            "{warnings:?}"
+            matches!(&problems[..], [only] if only.contains("no events")),
+            "{problems:?}"
         );
     }
 }

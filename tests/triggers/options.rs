@@ -11,7 +11,6 @@ use sea_orm_migration::SchemaManager;
 
 use crate::comparison::{assert_contract_satisfied, assert_same, normalized};
 use crate::fixture::{entity, install};
-use crate::installation::assert_finding;
 
 mod donor_outbox {
     use sea_orm::entity::prelude::*;
@@ -142,21 +141,6 @@ async fn cloud_events_templates_and_fields_apply(t: TestDb) {
     );
     let contract = Contract::new("museum", "1").entity::<donor_card::Entity>();
     assert_contract_satisfied(&contract, &events).await;
-}
-
-#[on_backends(postgres)]
-async fn cloud_event_triggers_of_version_0_1_2_only_cause_a_warning(t: TestDb) {
-    t.execute(CREATE_HUE).await;
-    write_twice(&t, "donor_card", "DonorCard").await;
-    let query = "SELECT DISTINCT pg_get_functiondef(tgfoid) FROM pg_trigger \
-                 WHERE tgrelid = 'donor_card'::regclass";
-    let current: String = t.rows(query).await[0].try_get_by_index(0).unwrap();
-    let start = current.find(r#"CASE WHEN "hare_key_text""#).unwrap();
-    let length = current[start..].find(" THEN").unwrap();
-    let former = r#"CASE "hare_key_text"."subject" WHEN ''"#;
-    t.execute(&current.replace(&current[start..][..length], former))
-        .await;
-    assert_finding(&t.db, "DonorCard", "warning", "another version").await;
 }
 
 #[on_backends(postgres, postgres18)]

@@ -88,7 +88,7 @@ async fn a_trigger_that_allows_the_change_is_stale(t: TestDb) {
            'RAISE check_violation', 'RAISE NOTICE'); END $$",
     )
     .await;
-    assert_finding(&t.db, "Stamp", "problem", "are stale").await;
+    assert_finding(&t.db, "Stamp", "warning", "are stale").await;
     assert_eq!(refresh(&t.db, &["Stamp"]).await, ["library.Stamp"]);
     assert_healthy(&t.db, &["Stamp"]).await;
 }

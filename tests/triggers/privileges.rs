@@ -132,7 +132,7 @@ async fn refresh_gives_the_function_to_the_tables_new_owner(t: TestDb) {
     let grant = format!(r#"GRANT INSERT ON "public"."hare_outbox" TO "{name}""#);
     assert_finding(&t.db, "Loan", "problem", &grant).await;
     t.execute(&grant).await;
-    assert_finding(&t.db, "Loan", "problem", "are stale").await;
+    assert_finding(&t.db, "Loan", "warning", "are stale").await;
     assert_eq!(refresh(&t.db, &["Loan"]).await, ["library.Loan"]);
     let functions = format!("pg_proc WHERE proowner = to_regrole('{name}')");
     assert_eq!(t.count(&functions).await, 1);

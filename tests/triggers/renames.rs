@@ -80,6 +80,7 @@ async fn writes_through_the_former_name_get_one_event(t: TestDb) {
     write_author(&t.db).await;
     assert_eq!(take_summaries(&t).await, expected("Author", "Author"));
     t.execute(&rename("author", "writer")).await;
+    assert_finding(&t.db, "Writer", "warning", "are stale").await;
     for installed in ["Author", "Writer"] {
         write_author(&t.db).await;
         assert_eq!(take_summaries(&t).await, expected("Author", installed));

@@ -1,14 +1,14 @@
 //! How `check` and a starting relay report missing, disabled or stale triggers, and duplicates.
 
 use hare_seaorm::capture::triggers;
-use hare_seaorm::{MemoryDelivery, OutboxRelay};
-use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
-use sea_orm::{ConnectionTrait, NotSet, Set};
+use hare_seaorm::{Error, MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::{Backend, TestDb, on_backends};
+use sea_orm::{ActiveModelTrait, ConnectionTrait, NotSet, Set};
 
 use crate::fixture::{CREATE_LOAN, entity, install, named, take, take_summaries};
 use crate::installation::{
-    CREATE_PARTITIONED_LOAN, CREATE_PERMIT, assert_finding, assert_healthy, findings, permit,
-    refresh,
+    CREATE_PARTITIONED_LOAN, CREATE_PERMIT, assert_finding, assert_healthy, findings, old_permit,
+    permit, refresh,
 };
 use crate::logs;
 
@@ -25,8 +25,19 @@ entity!(unmarked_fine, "fine", [name = "Fine"], {
     pub cents: i32,
 });
 
+entity!(waiver, "waiver", [triggers], {
+    #[sea_orm(primary_key, auto_increment = false)]
+    pub id: i32,
+});
+
+// `Waiver` before it captured inserts.
+entity!(old_waiver, "waiver", [triggers, operations(delete), name = "OldWaiver"], {
+    #[sea_orm(primary_key, auto_increment = false)]
+    pub id: i32,
+});
+
 /// DDL that breaks the triggers of a partitioned `loan`, and the state that is then reported.
-const DAMAGE: [(&str, &str); 9] = [
+const DAMAGE: [(&str, &str); 6] = [
     ("DROP TRIGGER \"0_hare\" ON loan", "are missing"),
     ("DROP TRIGGER \"0_hare_truncate\" ON loan", "are missing"),
     (
@@ -39,6 +50,10 @@ const DAMAGE: [(&str, &str); 9] = [
         "ALTER TABLE loan ENABLE REPLICA TRIGGER \"0_hare\"",
         "are disabled",
     ),
+];
+
+/// The same for changes after which a write still gets an event or fails.
+const DRIFT: [(&str, &str); 3] = [
     ("ALTER TABLE loan ALTER status TYPE varchar", "are stale"),
     (
         "ALTER FUNCTION hare_capture_loan SECURITY INVOKER",
@@ -52,13 +67,15 @@ async fn check_reports_damaged_triggers_and_refresh_repairs_them(t: TestDb) {
     t.execute(CREATE_PARTITIONED_LOAN).await;
     assert_finding(&t.db, "Loan", "warning", "triggers::install").await;
     install(&t, "INSERT INTO loan VALUES (1)", &["Loan"]).await;
-    for (ddl, state) in DAMAGE {
-        t.execute(ddl).await;
-        assert_finding(&t.db, "Loan", "problem", state).await;
-        assert_eq!(refresh(&t.db, &["Loan"]).await, ["library.Loan"]);
-        assert_healthy(&t.db, &["Loan"]).await;
-        t.execute("UPDATE loan SET status = 'late'").await;
-        assert_eq!(take_summaries(&t).await, ["update Loan:1"], "{ddl}");
+    for (level, changes) in [("problem", &DAMAGE[..]), ("warning", &DRIFT[..])] {
+        for (ddl, state) in changes {
+            t.execute(ddl).await;
+            assert_finding(&t.db, "Loan", level, state).await;
+            assert_eq!(refresh(&t.db, &["Loan"]).await, ["library.Loan"]);
+            assert_healthy(&t.db, &["Loan"]).await;
+            t.execute("UPDATE loan SET status = 'late'").await;
+            assert_eq!(take_summaries(&t).await, ["update Loan:1"], "{ddl}");
+        }
     }
 }
 
@@ -75,34 +92,68 @@ async fn check_reports_a_session_in_which_triggers_are_off(t: TestDb) {
     }
 }
 
-/// Runs a relay until it has delivered an event, and returns its warnings about triggers.
-async fn relay_warnings(t: &TestDb) -> Vec<String> {
+/// Starts a relay and stops it. Returns its warnings about the triggers of `Loan`.
+async fn start_relay(t: &TestDb) -> Result<Vec<String>, Error> {
     logs::listen();
-    t.insert_event("hare_outbox", &[]).await.unwrap();
-    let receiver = MemoryDelivery::new();
-    let relay = OutboxRelay::new(t.db.clone(), receiver.clone());
-    let relay = relay.start().await.unwrap();
-    within(receiver.wait_for(1)).await;
-    relay.stop().await;
-    logs::containing("hare.triggers_misconfigured")
+    let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
+    relay.start().await?.stop().await;
+    let mut lines = logs::containing("hare.check_warning");
+    lines.retain(|line| line.contains("triggers of `library.Loan`"));
+    Ok(lines)
 }
 
 #[tokio::test]
-async fn a_starting_relay_logs_damaged_triggers_and_delivers() {
+async fn a_relay_refuses_damaged_triggers_and_logs_absent_or_stale_ones() {
     let t = TestDb::new(Backend::Postgres).await;
+    let repair = triggers::install().only(named(&["Loan"]));
     let absent = (CREATE_PARTITIONED_LOAN, "are not installed");
-    for (ddl, state) in [absent].into_iter().chain(DAMAGE) {
+    for (ddl, state) in [absent].into_iter().chain(DRIFT) {
         t.execute(ddl).await;
-        let lines = relay_warnings(&t).await;
-        let expected = format!("`library.Loan` {state}");
+        let lines = start_relay(&t).await.unwrap();
         assert!(
-            matches!(&lines[..], [line] if line.contains(&expected)),
+            matches!(&lines[..], [line] if line.contains(state)),
             "{lines:?}"
         );
-        let setup = triggers::install().only(named(&["Loan"]));
-        setup.run(&t.db).await.unwrap();
+        repair.run(&t.db).await.unwrap();
     }
-    assert_eq!(relay_warnings(&t).await, [""; 0]);
+    for (ddl, state) in DAMAGE {
+        t.execute(ddl).await;
+        let error = start_relay(&t).await.unwrap_err().to_string();
+        let expected = format!("`library.Loan` {state}");
+        assert!(error.contains(&expected), "{error}");
+        repair.run(&t.db).await.unwrap();
+    }
+    assert_eq!(start_relay(&t).await.unwrap(), [""; 0]);
+}
+
+#[on_backends(postgres, postgres18)]
+async fn an_old_process_can_write_on_a_pool_after_a_new_one_has_refreshed(t: TestDb) {
+    install(&t, CREATE_PERMIT, &["Permit"]).await;
+    assert_finding(&t.db, "OldPermit", "warning", "are stale").await;
+    let row = old_permit::ActiveModel {
+        id: Set(1),
+        ..Default::default()
+    };
+    ActiveModelTrait::insert(row, &t.db).await.unwrap();
+    assert_eq!(take(&t).await.len(), 1);
+}
+
+#[on_backends(postgres)]
+async fn triggers_for_other_operations_are_a_warning_but_no_write_relies_on_them(t: TestDb) {
+    let ddl = "CREATE TABLE waiver (id int PRIMARY KEY)";
+    install(&t, ddl, &["OldWaiver"]).await;
+    assert_finding(&t.db, "Waiver", "warning", "capture other operations").await;
+    let insert = async || {
+        let row = waiver::ActiveModel { id: Set(1) };
+        ActiveModelTrait::insert(row, &t.db).await
+    };
+    let error = insert().await.unwrap_err().to_string();
+    assert!(error.contains("capture other operations"), "{error}");
+
+    assert_eq!(refresh(&t.db, &["Waiver"]).await, ["library.Waiver"]);
+    assert_finding(&t.db, "OldWaiver", "warning", "capture other operations").await;
+    insert().await.unwrap();
+    assert_eq!(take_summaries(&t).await, ["insert Waiver:1"]);
 }
 
 #[on_backends(postgres)]

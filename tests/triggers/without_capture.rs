@@ -4,7 +4,7 @@ use hare_seaorm::{Connection, without_capture};
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::{ActiveModelTrait, ConnectionTrait, DbErr, Set, TransactionTrait};
 
-use crate::fixture::{CREATE_LOAN, loan};
+use crate::fixture::{CREATE_LOAN, install, loan};
 use crate::lending::{
     add_parent, assert_events, change_key, delete_all, reader, row, seed, set_up,
 };
@@ -30,9 +30,8 @@ async fn write_loans(db: &impl ConnectionTrait) -> Result<(), DbErr> {
 }
 
 #[on_backends(postgres)]
-async fn released_triggers_skip_only_the_writes_in_the_scope(t: TestDb) {
-    t.execute(CREATE_LOAN).await;
-    t.execute(include_str!("released.sql")).await;
+async fn the_triggers_skip_only_the_writes_in_the_scope(t: TestDb) {
+    install(&t, CREATE_LOAN, &["Loan"]).await;
     without_capture(write_loans(&t.db)).await.unwrap();
     let on_pool = without_capture(ActiveModelTrait::insert(late(1), &t.db)).await;
     let error = on_pool.unwrap_err().to_string();

@@ -253,10 +253,12 @@ impl Table {
     /// and a table that was dropped and created again keeps its function. Only the row trigger
     /// counts, because a detached partition keeps its parent's `TRUNCATE` trigger.
     pub(super) fn was_installed(&self) -> bool {
-        self.function.is_some()
-            || self
-                .root_triggers()
-                .any(|trigger| trigger.name == ROW_TRIGGER)
+        self.function.is_some() || self.has_row_trigger()
+    }
+
+    pub(super) fn has_row_trigger(&self) -> bool {
+        self.root_triggers()
+            .any(|trigger| trigger.name == ROW_TRIGGER)
     }
 
     /// Returns the name that the table's trigger function should have.

@@ -16,7 +16,7 @@ use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
 use crate::capture::data::options::OnPool;
 use crate::capture::engine::mark::{ANNOUNCED_ROWS, MARK, STATEMENT_ID};
 use crate::capture::engine::postgres::json::{is_encodable, utc_date_time};
-use crate::capture::engine::trigger_event::{CLOUD_EVENT_PAYLOAD, KeyChecks, Target, insert_event};
+use crate::capture::engine::trigger_event::{KeyChecks, Target, insert_event};
 use crate::capture::sql::{literal, quoted};
 use crate::event::transaction;
 use crate::sql::is_select;
@@ -27,12 +27,8 @@ pub(super) const VARIABLES: &str = "hare_headers text; hare_changed json; hare_n
     hare_occurred_at text; hare_random text; hare_id_high text; hare_id_low bigint;";
 
 /// Identifies the version of the SQL that is the same for all entities. Raise the number when you
-/// change that SQL. The first released function has no such comment.
+/// change that SQL. Any change to a function's text makes the installed one stale.
 const REVISION: &str = "-- Revision 2.";
-
-/// The payload of a CloudEvent up to version 0.1.2, which omitted only an empty `subject`.
-const FORMER_CLOUD_EVENT_PAYLOAD: &str = "CASE \"hare_key_text\".\"subject\" WHEN '' \
-    THEN row_to_json(\"hare_without_subject\") ELSE row_to_json(\"hare_cloud_event\") END";
 
 /// Separates [`Function::logic`] from the notification in the function's body.
 const WAKEUP_COMMENT: &str = "\n  -- Wakeup\n";
@@ -46,8 +42,6 @@ pub(super) struct Function {
     pub(super) logic: String,
     /// Whether the body adds the transaction id to each event.
     pub(super) has_transaction_ids: bool,
-    /// The parts of `logic` that depend on the entity and its table.
-    entity_parts: [String; 6],
     /// The statement that wakes the relays, or an empty string.
     pub(super) notification: String,
     /// Further `SET` clauses for `CREATE FUNCTION`.
@@ -118,14 +112,6 @@ impl Function {
             update = update,
             delete = delete,
         );
-        let entity_parts = [
-            format!(":= {};", row_check(&table.regclass(), &columns)),
-            format!("ARRAY[{changed_fields}]"),
-            format!("IF {key_differs} THEN"),
-            format!("{insert};"),
-            format!("{update};"),
-            format!("{delete};"),
-        ];
         let no_rows = format!(" FROM {0} AS old, {0} AS new WHERE false", table.name);
         // A process that only migrates may have no wakeup, and must not remove the application's.
         let installed = table.function.as_ref().map(|old| split_body(&old.body).1);
@@ -133,7 +119,6 @@ impl Function {
             logic,
             // A process that only migrates must not remove the application's ids either.
             has_transaction_ids: transaction::is_enabled() || table.has_transaction_ids(),
-            entity_parts,
             notification: notification(entity)
                 .unwrap_or_else(|| installed.unwrap_or_default().to_owned()),
             settings: settings(&columns),
@@ -150,20 +135,9 @@ impl Function {
         }
         [&logic, WAKEUP_COMMENT, &self.notification, END].concat()
     }
-
-    /// Returns true if another version of the library generated `logic` for the same entity and
-    /// table. Such a function writes the same events, except for an invalid CloudEvents `subject`.
-    pub(super) fn is_other_revision(&self, logic: &str) -> bool {
-        let updated = logic.replace(FORMER_CLOUD_EVENT_PAYLOAD, CLOUD_EVENT_PAYLOAD);
-        (!logic.contains(REVISION) || updated != logic)
-            && self.entity_parts.iter().all(|part| updated.contains(part))
-    }
 }
 
 /// Returns the parts of `function.sql` that differ with transaction ids, each with its replacement.
-///
-/// The revision differs so that versions without transaction ids only warn about the function.
-/// They would otherwise report it as stale.
 fn transaction_id_edits() -> [(String, String); 2] {
     let revision = format!("{}, with transaction ids.", REVISION.trim_end_matches('.'));
     let headers = format!(r#"{{"{ORIGIN_HEADER}":"trigger"}}"#);

@@ -105,10 +105,10 @@
 //!
 //! # Checks
 //!
-//! [`check`](crate::capture::check()) reports dropped, disabled or stale triggers as problems. It
-//! warns if they are not installed, come from another version of the library, or lack this
-//! process's wakeup or transaction ids. A starting relay logs these findings as
-//! `hare.triggers_misconfigured`. On other databases, the check warns that the option does nothing.
+//! [`check`](crate::capture::check()) reports dropped or disabled triggers as problems, which keep
+//! a relay from starting. It warns if they are not installed, are stale, capture other operations,
+//! or lack this process's wakeup or transaction ids. On other databases, it warns that the option
+//! does nothing.
 //!
 //! In a process that lacks the option, the check reports a problem. In the other processes, it
 //! warns if the outbox's latest 1,000 events include likely duplicates from the past day. During a

@@ -9,7 +9,7 @@ use sea_orm::{
     ExecResult, IntoActiveModel, QueryResult, Set, Statement,
 };
 
-// The patterns of the released function, as in `tests/triggers/released.sql`. Never change them.
+// The patterns of the installed functions. Never change them.
 const INSERT_PATTERN: &str = r#"%INSERT INTO "% RETURNING %"#;
 const DELETE_PATTERN: &str = r#"%DELETE FROM "%$1%"#;
 const ROW_SEPARATOR: &str = "), (";

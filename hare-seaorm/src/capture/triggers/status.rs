@@ -20,12 +20,14 @@ const REFRESH: &str = "run `capture::triggers::refresh`";
 pub(crate) enum Status {
     /// The triggers are enabled, and write an event for every change.
     Working { warnings: Vec<String> },
-    /// There are no triggers, as during a rollout or on another database.
+    /// The table has no triggers for this version of the entity yet, so a write may get no event
+    /// from them. That is normal during a rollout, on another database, and in a rolling deploy that
+    /// changes the entity's operations or its table's name or owner.
     Absent(String),
-    /// The triggers were generated for another version of the entity or table, as an old process
-    /// finds during a rolling upgrade. A write still gets an event or fails.
+    /// The triggers were generated for another version of the entity, the table or the library, as
+    /// during a rolling deploy. A write still gets an event or fails.
     Stale(String),
-    /// The triggers can lose events, or the entity cannot have any.
+    /// The triggers are damaged and can lose or duplicate events, or the entity cannot have any.
     Broken(String),
 }
 
@@ -67,22 +69,24 @@ impl Status {
 
     /// The triggers of `viewed` may be those of a newer entity, so their events are not compared.
     fn of_view(entity: &AnyEntity, view: &Table, viewed: &ViewedTable) -> Self {
-        let state = if !viewed.is_enabled {
-            "are disabled"
+        let message = |state: &str| {
+            let name = &viewed.short_name;
+            format!(
+                "`{}` of `{}` is a view of `{name}`, whose capture triggers {state}: {REFRESH} in \
+                 a process whose entity is on `{name}` and captures the same operations",
+                entity.table, entity.label
+            )
+        };
+        if !viewed.is_enabled {
+            Self::Broken(message("are disabled"))
         } else if !recognises_views(&viewed.function_body) {
-            "are too old for that"
+            Self::Broken(message("are too old for that"))
         } else if !covers_operations(entity, view, viewed) {
-            "capture fewer operations"
+            Self::Absent(message("capture fewer operations"))
         } else {
             let warnings = vec![behind_view(entity, viewed)];
-            return Self::Working { warnings };
-        };
-        let name = &viewed.short_name;
-        Self::Broken(format!(
-            "`{}` of `{}` is a view of `{name}`, whose capture triggers {state}: {REFRESH} in a \
-             process whose entity is on `{name}` and captures the same operations",
-            entity.table, entity.label
-        ))
+            Self::Working { warnings }
+        }
     }
 
     pub(super) fn of(entity: &AnyEntity, table: &Table, needed: &Function) -> Self {
@@ -98,23 +102,26 @@ impl Status {
             return Self::Broken(message("are disabled, so raw SQL can lack events"));
         }
         let Some(installed) = &table.function else {
-            return Self::Broken(format!(
+            return Self::Absent(format!(
                 "{stale}, as a member of both roles if the table's owner has changed"
             ));
         };
-        if !is_complete(entity, table) {
-            return Self::Broken(message("are missing, so raw SQL can lack events"));
-        }
         let (logic, notification) = split_body(&installed.body);
-        let logic = without_transaction_ids(logic);
-        let is_other_revision = needed.is_other_revision(&logic);
-        if (logic != needed.logic && !is_other_revision) || !installed.is_secured {
+        let is_current = without_transaction_ids(logic) == needed.logic;
+        if !is_complete(entity, table) {
+            // Other operations need another function too, so a current one has lost its triggers.
+            return if is_current || !table.has_row_trigger() {
+                Self::Broken(message("are missing, so raw SQL can lack events"))
+            } else {
+                Self::Absent(message(
+                    "capture other operations, so raw SQL can lack events",
+                ))
+            };
+        }
+        if !is_current || !installed.is_secured {
             return Self::Stale(stale);
         }
         let mut warnings = Vec::new();
-        if is_other_revision {
-            warnings.push(message("were installed by another version of the library"));
-        }
         if needed.has_transaction_ids && !table.has_transaction_ids() {
             warnings.push(format!(
                 "{} after `hare_seaorm::enable_transaction_ids()`, also if a separate program runs \

@@ -1,7 +1,7 @@
 //! Finds capture triggers on tables that must produce no events.
 //!
-//! Earlier versions could install triggers on the library's tables. Those are found through the
-//! catalog, because their entities may be gone. Tested in `tests/triggers/library_tables.rs`.
+//! Triggers on the library's tables are found through the catalog, because those tables need not
+//! have entities. Tested in `tests/triggers/library_tables.rs`.
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 use serde_json::Value;
