@@ -60,7 +60,6 @@ jobs:
           tool: cargo-nextest
       - run: scripts/in-memory scripts/test
       - run: scripts/in-memory scripts/matrix repeats
-      - run: scripts/soak baselines
       - run: scripts/soak applications --no-loco
 
   # Entities register through a linker section that differs on each platform. The quickstart's tests

@@ -1,243 +1,126 @@
-//! The released commits that `scripts/released add` recorded: their files, dumps and programs.
+//! Restores and upgrades the dumps that `scripts/released` has recorded.
 
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 
-use hare_seaorm_tests::{Backend, TestDb, within};
+use hare_seaorm_tests::{Backend, TestDb};
 use sea_orm::ConnectionTrait;
-use sea_orm_migration::{MigratorTrait, SchemaManager};
-use tokio::io::{AsyncBufReadExt, BufReader, Lines};
-use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use sea_orm_migration::{MigrationTrait, MigratorTrait, SchemaManager};
 
-use crate::{fines, holds, recalls, renewals, shipping, tables};
+use crate::tables::custom_outboxes;
 
-/// Returns the path of a program in Cargo's output directory.
-pub(crate) fn program(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_BIN_EXE_upgraded")).with_file_name(name)
-}
-
-/// Returns true under `scripts/soak baselines`, which builds the programs of all baselines.
-pub(crate) fn is_soak() -> bool {
-    std::env::var("HARE_TEST_BASELINES").is_ok_and(|value| value == "all")
-}
-
-/// A released commit.
+/// A commit whose stored data is recorded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Baseline(&'static str);
 
 impl Baseline {
     pub(crate) fn all() -> Vec<Self> {
-        Self::since("543e947")
+        let commits = include_str!("../released/baselines").lines();
+        commits.map(Self).collect()
     }
 
     /// Returns this baseline and the later ones.
     pub(crate) fn since(commit: &str) -> Vec<Self> {
-        let all: Vec<_> = include_str!("../released/baselines")
-            .lines()
-            .map(Self)
-            .collect();
+        let mut all = Self::all();
         let first = all.iter().position(|baseline| baseline.0 == commit);
-        all[first.expect("a recorded baseline")..].to_vec()
+        all.split_off(first.expect("a recorded baseline"))
     }
 
-    /// Like [`since`](Self::since), for a test that starts the baselines' programs.
-    ///
-    /// `scripts/test` builds only the newest program. `scripts/soak baselines` builds all of them,
-    /// and sets `HARE_TEST_BASELINES=all`.
-    pub(crate) fn programs_since(commit: &str) -> Vec<Self> {
-        let mut baselines = Self::since(commit);
-        if !is_soak() {
-            baselines.drain(..baselines.len() - 1);
+    fn path(self, file: &str) -> PathBuf {
+        let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("released");
+        released.join(self.0).join(file)
+    }
+
+    pub(crate) fn dump(self, backend: Backend) -> String {
+        let read = |file| std::fs::read_to_string(self.path(file)).unwrap();
+        match backend {
+            Backend::Postgres => read("postgres.sql"),
+            Backend::MariaDb => read("mariadb.sql"),
+            Backend::MySql if self.path("mysql.sql").exists() => read("mysql.sql"),
+            // These are the only differences between the tables on the two servers.
+            Backend::MySql => read("mariadb.sql")
+                .replace("utf8mb4_nopad_bin", "utf8mb4_0900_bin")
+                .replace("DEFAULT utc_timestamp(6)", "DEFAULT (utc_timestamp(6))"),
+            Backend::Sqlite => read("sqlite.sql"),
         }
-        baselines
     }
 
-    /// Like [`programs_since`](Self::programs_since), with a database for each baseline. The newest
-    /// one gets `t`.
-    pub(crate) async fn programs_with_databases(commit: &str, t: TestDb) -> Vec<(Self, TestDb)> {
-        let baselines = Self::programs_since(commit);
-        let mut databases = Vec::new();
-        for _ in 1..baselines.len() {
-            databases.push(t.twin().await);
-        }
-        databases.push(t);
-        baselines.into_iter().zip(databases).collect()
-    }
-
-    /// Returns true if the baseline has subscriptions and rate limits.
-    pub(crate) fn has_subscriptions(self) -> bool {
-        Self::since("e9e1b68").contains(&self)
-    }
-
-    pub(crate) fn read(self, file: &str) -> String {
-        let path = format!("{}/released/{}/{file}", env!("CARGO_MANIFEST_DIR"), self.0);
-        std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"))
-    }
-
-    /// Restores the baseline's dump into a new database and runs the current migrations.
+    /// Restores the dump into a new database, and upgrades it.
     async fn restore(self, backend: Backend) -> TestDb {
         let t = TestDb::empty(backend).await;
-        let dump = match backend {
-            Backend::Postgres => self.read("postgres.sql"),
+        let mut dump = self.dump(backend);
+        if let Backend::MariaDb | Backend::MySql = backend {
             // An upgrade keeps the database's name, which `hare_operation` contains.
-            Backend::MariaDb | Backend::MySql => {
-                let (_, name) = t.url.rsplit_once('/').unwrap();
-                let dump = self.read("mariadb.sql").replace("hare_test_released", name);
-                if backend == Backend::MySql {
-                    for_mysql(&dump)
-                } else {
-                    dump
-                }
-            }
-            Backend::Sqlite => self.read("sqlite.sql"),
-        };
+            let (_, name) = t.url.rsplit_once('/').unwrap();
+            dump = dump.replace("hare_test_released", name);
+        }
         // The dump changes session settings, so it gets its own connection.
         let session = t.another_pool(1).await;
         session.execute_unprepared(&dump).await.unwrap();
         session.close().await.unwrap();
-        if Self::since("bb662d8").contains(&self) {
-            hare_seaorm_migration::install(&t.db).await.unwrap();
-            recalls::Migrator::up(&t.db, None).await.unwrap();
-        } else if Self::since("ab0c7f3").contains(&self) {
-            hare_seaorm_migration::install(&t.db).await.unwrap();
-            renewals::Migrator::up(&t.db, None).await.unwrap();
-        } else if Self::since("6ae9f33").contains(&self) {
-            holds::Migrator::up(&t.db, None).await.unwrap();
-        } else if Self::since("e72e732").contains(&self) {
-            fines::Migrator::up(&t.db, None).await.unwrap();
-        } else if self.has_subscriptions() {
-            shipping::Migrator::up(&t.db, None).await.unwrap();
-        } else {
-            tables::Migrator::up(&t.db, None).await.unwrap();
-        }
+        upgrade(&t).await;
         t
     }
+}
 
-    /// Starts a command of `tests/released/src/main.rs`, built with this baseline.
-    pub(crate) fn start(self, command: &str, t: &TestDb) -> Process {
-        let mut child = Command::new(program(&format!("examples/released-{}", self.0)))
-            .args([command, &t.url])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()
-            .expect("the baseline's program is built; run `scripts/released` first");
-        Process {
-            input: child.stdin.take().unwrap(),
-            lines: BufReader::new(child.stdout.take().unwrap()).lines(),
-            child,
+struct Migrator;
+
+impl MigratorTrait for Migrator {
+    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
+        hare_seaorm_migration::recommended_migrations()
+    }
+}
+
+/// Runs the library's migrations in the same way as the program that filled the dump.
+async fn upgrade(t: &TestDb) {
+    let manager = SchemaManager::new(&t.db);
+    if manager.has_table("hare_migration").await.unwrap() {
+        hare_seaorm_migration::install(&t.db).await.unwrap();
+    } else {
+        // `Migrator` lacks that program's own migrations.
+        t.execute("DELETE FROM seaql_migrations WHERE version NOT LIKE '%hare%'")
+            .await;
+        Migrator::up(&t.db, None).await.unwrap();
+    }
+    for (name, outbox) in custom_outboxes() {
+        if manager.has_table(name).await.unwrap() {
+            outbox.upgrade(&manager).await.unwrap();
         }
     }
 }
 
-async fn restore(baselines: Vec<Baseline>, backend: Backend) -> Vec<TestDb> {
-    let mut restored = Vec::new();
-    for baseline in baselines {
-        restored.push(baseline.restore(backend).await);
-    }
-    restored
-}
+/// Declares fixtures for the test macros. Each makes one upgraded database per baseline, starting
+/// with the given one.
+macro_rules! fixtures {
+    ($($(#[$doc:meta])* $name:ident: $commit:literal;)*) => {$(
+        $(#[$doc])*
+        pub(crate) struct $name;
 
-/// A fixture for the test macros: one upgraded database per baseline.
-pub(crate) struct EveryDump;
-
-impl EveryDump {
-    pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
-        restore(Baseline::all(), backend).await
-    }
-}
-
-/// Like [`EveryDump`], for the baselines that have history, pauses and failed attempts.
-pub(crate) struct DumpsSince31edf3e;
-
-impl DumpsSince31edf3e {
-    pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
-        restore(Baseline::since("31edf3e"), backend).await
-    }
-}
-
-/// Like [`EveryDump`], for the baselines that have subscriptions, rate limits and horizons.
-pub(crate) struct DumpsSinceE9e1b68;
-
-impl DumpsSinceE9e1b68 {
-    pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
-        restore(Baseline::since("e9e1b68"), backend).await
-    }
-}
-
-/// Like [`EveryDump`], for the baselines that have renames, expired events and capture triggers.
-pub(crate) struct DumpsSinceE72e732;
-
-impl DumpsSinceE72e732 {
-    pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
-        restore(Baseline::since("e72e732"), backend).await
-    }
-}
-
-/// Like [`EveryDump`], for the baselines that have schedule keys, causes and erased columns.
-pub(crate) struct DumpsSince6ae9f33;
-
-impl DumpsSince6ae9f33 {
-    pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
-        restore(Baseline::since("6ae9f33"), backend).await
-    }
-}
-
-/// Like [`EveryDump`], for the baselines that have `install`, debouncing and transaction ids.
-pub(crate) struct DumpsSinceAb0c7f3;
-
-impl DumpsSinceAb0c7f3 {
-    pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
-        restore(Baseline::since("ab0c7f3"), backend).await
-    }
-}
-
-/// Like [`EveryDump`], for the baselines that have failure events, earlier causes and pending
-/// copies.
-pub(crate) struct DumpsSinceBb662d8;
-
-impl DumpsSinceBb662d8 {
-    pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
-        restore(Baseline::since("bb662d8"), backend).await
-    }
-}
-
-/// Runs the migrations `M`, unless the dump already has `table`.
-pub(crate) async fn add_table<M: MigratorTrait>(t: &TestDb, table: &str) {
-    if !SchemaManager::new(&t.db).has_table(table).await.unwrap() {
-        M::up(&t.db, None).await.unwrap();
-    }
-}
-
-/// A process of a released version. It exits when its input is closed.
-pub(crate) struct Process {
-    child: Child,
-    input: ChildStdin,
-    lines: Lines<BufReader<ChildStdout>>,
-}
-
-impl Process {
-    pub(crate) async fn line(&mut self) -> String {
-        within(self.lines.next_line())
-            .await
-            .unwrap()
-            .expect("the process is running")
-    }
-
-    /// Waits for a successful exit and returns the remaining output.
-    pub(crate) async fn end(mut self) -> Vec<String> {
-        drop(self.input);
-        let mut rest = Vec::new();
-        while let Some(line) = within(self.lines.next_line()).await.unwrap() {
-            rest.push(line);
+        impl $name {
+            pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
+                let mut restored = Vec::new();
+                for baseline in Baseline::since($commit) {
+                    restored.push(baseline.restore(backend).await);
+                }
+                restored
+            }
         }
-        assert!(within(self.child.wait()).await.unwrap().success());
-        rest
-    }
+    )*};
 }
 
-/// Turns a MariaDB dump into the tables that the same release creates on MySQL.
-fn for_mysql(dump: &str) -> String {
-    dump.replace("utf8mb4_nopad_bin", "utf8mb4_0900_bin")
-        .replace("DEFAULT utc_timestamp(6)", "DEFAULT (utc_timestamp(6))")
+fixtures! {
+    EveryDump: "543e947";
+    /// The dumps that have history, pauses and failed attempts.
+    DumpsSince31edf3e: "31edf3e";
+    /// The dumps that have subscriptions, rate limits and horizons.
+    DumpsSinceE9e1b68: "e9e1b68";
+    /// The dumps that have renames, expired events and capture triggers.
+    DumpsSinceE72e732: "e72e732";
+    /// The dumps that have schedule keys, causes and erased columns.
+    DumpsSince6ae9f33: "6ae9f33";
+    /// The dumps that have `install`, debouncing and transaction ids.
+    DumpsSinceAb0c7f3: "ab0c7f3";
+    /// The dumps that have failure events, earlier causes and pending copies.
+    DumpsSinceBb662d8: "bb662d8";
+    /// The dumps that have a resend, and subscriptions that were changed in a transaction.
+    DumpsSince51837c5: "51837c5";
 }

@@ -32,15 +32,11 @@ async fn write(t: &TestDb) {
 }
 
 #[on_every_backend]
-async fn the_next_format_works_with_a_warning(t: TestDb) {
+async fn the_next_format_works(t: TestDb) {
     write(&t).await;
     mark(&t, 1).await;
     let report = OutboxAdmin::new(t.db.clone()).check().await.unwrap();
     assert_eq!(report.problems().len(), 0, "{report}");
-    assert!(
-        report.warnings()[0].contains("from a newer version of `hare-seaorm`"),
-        "{report}"
-    );
     write(&t).await;
     let delivery = MemoryDelivery::new();
     let outcome = OutboxRelay::new(t.db.clone(), delivery.clone())

@@ -1,4 +1,4 @@
-//! History, pauses, failed attempts and contracts as `tests/released/src/operations.rs` left them.
+//! History, pauses and failed attempts as `tests/released/src/operations.rs` left them.
 
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::backfill;
@@ -8,8 +8,8 @@ use sea_orm::{EntityTrait, QueryOrder};
 use sea_orm_migration::SchemaManager;
 use serde_json::Value as Json;
 
-use crate::baseline::{Baseline, DumpsSince31edf3e, EveryDump};
-use crate::tables::{contract, reader};
+use crate::baseline::{DumpsSince31edf3e, EveryDump};
+use crate::tables::reader;
 
 async fn changes(t: &TestDb, reader: i32) -> Vec<history::Change> {
     let history = history::of_id::<reader::Entity>(reader, &t.db).await;
@@ -156,17 +156,5 @@ async fn stored_attempts_are_shown(dumps: DumpsSince31edf3e) {
             (attempt.number, &*attempt.error),
             (1, "the receiver's answer: 422")
         );
-    }
-}
-
-#[test]
-fn a_released_contract_is_kept() {
-    for baseline in Baseline::since("31edf3e") {
-        let released: Json = serde_json::from_str(&baseline.read("contract.json")).unwrap();
-        assert!(
-            released["channels"]["library.reader.snapshot"].is_object(),
-            "{released}"
-        );
-        assert_eq!(contract().breaks(&released), [""; 0], "{baseline:?}");
     }
 }

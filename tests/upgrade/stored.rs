@@ -1,5 +1,6 @@
 //! The outboxes and the inbox as each baseline left them, filled by `tests/released/src/fill.rs`.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hare_seaorm::admin::OutboxAdmin;
@@ -11,7 +12,7 @@ use sea_orm::DbErr;
 use serde_json::Value as Json;
 use tokio::process::Command;
 
-use crate::baseline::EveryDump;
+use crate::baseline::{Baseline, EveryDump};
 use crate::tables::billing_outbox;
 
 /// Returns each event's topic, key and state, without the values that differ between runs.
@@ -54,6 +55,32 @@ async fn assert_check_passes(t: &TestDb, table: &str) {
     );
 }
 
+/// Returns the number of rows that `dump` inserts into each table.
+fn row_counts(dump: &str) -> BTreeMap<&str, i64> {
+    let mut counts = BTreeMap::new();
+    for insert in dump
+        .lines()
+        .filter_map(|line| line.strip_prefix("INSERT INTO "))
+    {
+        let (table, _) = insert.split_once(' ').unwrap();
+        *counts.entry(table).or_default() += 1;
+    }
+    counts
+}
+
+#[on_every_backend]
+async fn the_upgrade_keeps_every_row(dumps: EveryDump) {
+    for (baseline, t) in Baseline::all().into_iter().zip(dumps) {
+        let dump = baseline.dump(t.backend);
+        let mut counts = row_counts(&dump);
+        counts.retain(|table, _| !table.contains("migration") && !table.contains("sqlite_"));
+        assert!(counts.len() >= 4, "{baseline:?}: {counts:?}");
+        for (table, count) in counts {
+            assert_eq!(t.count(table).await, count, "{baseline:?}: {table}");
+        }
+    }
+}
+
 #[on_every_backend]
 async fn every_event_is_delivered_retried_and_cleaned_up(dumps: EveryDump) {
     for t in dumps {
@@ -79,7 +106,8 @@ async fn every_event_is_delivered_retried_and_cleaned_up(dumps: EveryDump) {
         );
         assert_eq!(delivered[0].headers.as_str(), r#"{"tenant":"acme"}"#);
 
-        let dead = relay.dead_letters();
+        let admin = OutboxAdmin::new(t.db.clone());
+        let dead = admin.dead_letters();
         let listed = dead.list(&DeadLetterFilter::all(), 10, None).await.unwrap();
         let topics: Vec<_> = listed.iter().map(|dead| &*dead.topic).collect();
         assert_eq!(topics, ["blocking", "skipped"]);
@@ -92,7 +120,7 @@ async fn every_event_is_delivered_retried_and_cleaned_up(dumps: EveryDump) {
             ["blocking 1", "blocking 2", "skipped 1"]
         );
 
-        relay.cleanup_published(Duration::ZERO).await.unwrap();
+        admin.cleanup_published(Duration::ZERO).await.unwrap();
         let left = t.outbox().await;
         assert_eq!(summaries(&left), ["later 1"]);
         // The cleanup raised the horizon for the baseline's events.
@@ -180,12 +208,12 @@ async fn the_inbox_still_recognises_processed_events(dumps: EveryDump) {
     }
 }
 
-// Runs the program that filled the dumps, built with the current library.
+// Runs the program that will fill the dumps of the next release.
 #[on_every_backend]
-async fn a_released_program_stores_the_same_events(dumps: EveryDump) {
+async fn the_current_library_stores_the_same_events(dumps: EveryDump) {
     let today = TestDb::empty(dumps[0].backend).await;
-    let run = Command::new(env!("CARGO_BIN_EXE_upgraded"))
-        .args(["fill", &today.url])
+    let run = Command::new(env!("CARGO_BIN_EXE_fill-database"))
+        .arg(&today.url)
         .status();
     assert!(within(run).await.unwrap().success());
     for t in dumps {

@@ -14,8 +14,7 @@ use hare_seaorm_tests::{TestDb, on_every_backend};
 use sea_orm::DatabaseConnection;
 
 use crate::baseline::DumpsSinceBb662d8;
-use crate::fines::REMINDER_DUE_AT;
-use crate::recalls::recalls_outbox;
+use crate::tables::{REMINDER_DUE_AT, recalls_outbox};
 
 type Event = recalls_outbox::Model;
 type Calls<T> = Arc<Mutex<Vec<T>>>;

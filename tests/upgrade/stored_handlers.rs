@@ -14,7 +14,7 @@ use serde_json::Value as Json;
 use uuid::Uuid;
 
 use crate::baseline::DumpsSince6ae9f33;
-use crate::holds::{hold, holds_outbox, patron};
+use crate::tables::{hold, holds_outbox, patron};
 
 pub(crate) type Event = holds_outbox::Model;
 

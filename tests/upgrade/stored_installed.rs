@@ -1,5 +1,5 @@
-//! The records of `install`, transaction ids and a debounced key, as
-//! `tests/released/src/installed.rs` left them.
+//! The records of `install`, and the transaction ids and the debounced key that
+//! `tests/released/src/transactions.rs` left.
 
 use hare_seaorm::outbox::OutboxEvent;
 use hare_seaorm::testing::TestClock;
@@ -10,7 +10,7 @@ use sea_orm::EntityTrait;
 use sea_orm_migration::SchemaManager;
 
 use crate::baseline::DumpsSinceAb0c7f3;
-use crate::renewals::{DECADE, renewals_outbox};
+use crate::tables::{DECADE, renewals_outbox};
 
 type Event = renewals_outbox::Model;
 
@@ -45,11 +45,6 @@ async fn install_skips_the_migrations_in_its_stored_table(dumps: DumpsSinceAb0c7
         recorded.sort();
         names.sort_unstable();
         assert_eq!(recorded, names);
-        assert_eq!(
-            t.count("seaql_migrations WHERE version LIKE '%hare%'")
-                .await,
-            0
-        );
 
         // A repeated migration would create the table again.
         t.execute("DROP TABLE hare_inbox").await;

@@ -10,7 +10,7 @@ use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 use crate::baseline::DumpsSinceE72e732;
-use crate::fines::{REMINDER_DUE_AT, fines_outbox};
+use crate::tables::{REMINDER_DUE_AT, fines_outbox};
 
 const EMAIL_TOPICS: [&str; 2] = ["notice", "reminder"];
 

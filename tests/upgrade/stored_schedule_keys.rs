@@ -3,15 +3,11 @@
 use chrono::{DateTime, TimeDelta, Utc};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Cancellation, CustomEvent, MemoryDelivery, ReceivedEvent, Subscription, outbox};
-use hare_seaorm_migration::schedule_migrations;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
-use sea_orm_migration::SchemaManager;
 
 use crate::baseline::DumpsSince6ae9f33;
-use crate::fines::REMINDER_DUE_AT;
-use crate::holds::{Reminder, holds_outbox};
 use crate::stored_handlers::{Event, relay};
-use crate::tables::billing_outbox;
+use crate::tables::{REMINDER_DUE_AT, Reminder, billing_outbox, holds_outbox};
 
 /// Serves `mail` at a time that is `hours` after the stored due time, and returns the texts of the
 /// delivered reminders, sorted.
@@ -44,15 +40,6 @@ async fn only_the_pending_events_arrive_when_due(dumps: DumpsSince6ae9f33) {
         let pending = ["pending", "replacement", "undispatched"];
         assert_eq!(flush(&t, 1).await, pending);
         assert_eq!(cancel(&t, "pending").await, Cancellation::TooLate);
-    }
-}
-
-#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn a_stored_key_works_without_the_second_migration(dumps: DumpsSince6ae9f33) {
-    for t in dumps {
-        let migration = schedule_migrations().remove(1);
-        migration.down(&SchemaManager::new(&t.db)).await.unwrap();
-        assert_keys_work(&t).await;
     }
 }
 

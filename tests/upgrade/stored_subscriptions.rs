@@ -9,7 +9,7 @@ use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::EntityTrait;
 
 use crate::baseline::DumpsSinceE9e1b68;
-use crate::shipping::{SMS_PERIOD, parcel, shipping_outbox};
+use crate::tables::{SMS_PERIOD, parcel, shipping_outbox};
 
 type Shipment = shipping_outbox::Model;
 

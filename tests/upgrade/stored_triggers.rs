@@ -1,11 +1,11 @@
 //! The capture triggers that `tests/released/src/life_cycle.rs` installed.
 
-use hare_seaorm::capture::{check_only, triggers};
+use hare_seaorm::capture::{ContextHeaders, check_only, triggers, with_context};
 use hare_seaorm_tests::{TestDb, on_backends};
-use sea_orm::{ActiveModelTrait, EntityTrait, QueryOrder, Set};
+use sea_orm::{ActiveModelTrait, ConnectionTrait, EntityTrait, QueryOrder, Set};
 
-use crate::baseline::DumpsSinceE72e732;
-use crate::fines::{fine, fines_outbox};
+use crate::baseline::{Baseline, DumpsSince51837c5, DumpsSinceE72e732};
+use crate::tables::{fine, fines_outbox};
 
 /// Returns the operation and the writer of each event of a row.
 async fn changes(t: &TestDb, id: i32) -> Vec<String> {
@@ -40,16 +40,41 @@ async fn assert_one_event_per_write(t: &TestDb, id: i32) {
     assert_eq!(changes(t, id).await, expected);
 }
 
+/// Returns the number of warnings about stale triggers. There must be no problem.
+async fn stale_warnings(t: &TestDb) -> usize {
+    let report = check_only(&t.db, |label| label == "library.Fine").await;
+    let report = report.unwrap();
+    assert_eq!(report.problems(), [""; 0]);
+    report.warnings().concat().matches("are stale").count()
+}
+
 #[on_backends(postgres, postgres18)]
-async fn stored_triggers_capture_each_write_once_and_can_be_refreshed(dumps: DumpsSinceE72e732) {
-    for t in dumps {
+async fn stored_triggers_are_current_or_replaced_by_a_refresh(dumps: DumpsSinceE72e732) {
+    for (baseline, t) in Baseline::since("e72e732").into_iter().zip(dumps) {
         assert_eq!(changes(&t, 1).await, ["inserted by trigger"]);
-        let report = check_only(&t.db, |label| label == "library.Fine").await;
-        assert_eq!(report.unwrap().problems(), [""; 0]);
+        let stale = usize::from(!Baseline::since("51837c5").contains(&baseline));
+        assert_eq!(stale_warnings(&t).await, stale, "{baseline:?}");
+        let refreshed = triggers::refresh().run(&t.db).await.unwrap();
+        assert_eq!((refreshed.len(), stale_warnings(&t).await), (stale, 0));
         assert_one_event_per_write(&t, 2).await;
-        triggers::refresh().run(&t.db).await.unwrap();
-        assert_one_event_per_write(&t, 3).await;
         let removed = triggers::remove().run(&t.db).await.unwrap();
         assert_eq!(removed, ["library.Fine"]);
+    }
+}
+
+#[on_backends(postgres, postgres18)]
+async fn released_triggers_understand_the_librarys_settings(dumps: DumpsSince51837c5) {
+    for t in dumps {
+        assert_one_event_per_write(&t, 2).await;
+        let txn = hare_seaorm::begin(&t.db).await.unwrap();
+        let context = ContextHeaders::new().header("actor", &7).unwrap();
+        let raw = txn.execute_unprepared("INSERT INTO fine VALUES (3, 0)");
+        with_context(context, raw).await.unwrap();
+        triggers::disable_for(&txn).await.unwrap();
+        txn.execute_unprepared("DELETE FROM fine").await.unwrap();
+        txn.commit().await.unwrap();
+        assert_eq!(changes(&t, 3).await, ["inserted by trigger"]);
+        let with_actor = "fines_outbox WHERE CAST(headers AS json) ->> 'actor' = '7'";
+        assert_eq!(t.count(with_actor).await, 1);
     }
 }

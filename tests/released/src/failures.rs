@@ -1,5 +1,4 @@
-//! The data that bb662d8 added: a failure event, the earlier causes of a schedule key and a pending
-//! copy.
+//! A failure event, the earlier causes of a schedule key and a pending copy.
 
 use std::time::Duration;
 
@@ -9,11 +8,9 @@ use hare_seaorm::{
 };
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend};
-use sea_orm_migration::MigratorTrait;
 
 use crate::Outcome;
-use crate::fines::REMINDER_DUE_AT;
-use crate::recalls::{Migrator, recalls_outbox};
+use crate::tables::{REMINDER_DUE_AT, recalls_outbox};
 
 type Event = recalls_outbox::Model;
 type Message = OutboxMessage<recalls_outbox::Entity>;
@@ -23,7 +20,6 @@ const HOUR: Duration = Duration::from_secs(60 * 60);
 
 /// Leaves `recalls_outbox` with the subscriptions `print`, `alert`, `chase` and `audit`.
 pub async fn fill(db: &DatabaseConnection) -> Outcome {
-    Migrator::up(db, None).await?;
     failure_event(db).await?;
     earlier_causes(db).await?;
     pending_copy(db).await

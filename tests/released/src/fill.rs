@@ -9,12 +9,11 @@ use sea_orm::{
     ColumnTrait, DatabaseConnection, DbErr, EntityTrait, ExprTrait, IntoActiveModel,
     PaginatorTrait, QueryFilter, QueryOrder, Set,
 };
-use sea_orm_migration::MigratorTrait;
 use serde_json::json;
 use tokio::sync::mpsc;
 
 use crate::Outcome;
-use crate::tables::{Migrator, billing_outbox, loan};
+use crate::tables::{billing_outbox, loan};
 
 /// The retry delay. It outlasts `parked`, and has passed by the time a test reads the dump.
 const MINUTE: Duration = Duration::from_secs(60);
@@ -23,24 +22,17 @@ const MINUTE: Duration = Duration::from_secs(60);
 const MANY: i32 = 300;
 
 pub async fn fill(db: &DatabaseConnection) -> Outcome {
-    Migrator::up(db, None).await?;
     delivered(db).await?;
     failed(db).await?;
     parked(db).await?;
     billing(db).await?;
     received(db).await?;
     pending(db).await?;
-    #[cfg(not(feature = "before-31edf3e"))]
     crate::operations::fill(db).await?;
-    #[cfg(not(feature = "before-e9e1b68"))]
     crate::subscriptions::fill(db).await?;
-    #[cfg(not(feature = "before-e72e732"))]
     crate::life_cycle::fill(db).await?;
-    #[cfg(not(feature = "before-6ae9f33"))]
     crate::handlers::fill(db).await?;
-    #[cfg(not(feature = "before-ab0c7f3"))]
-    crate::installed::fill(db).await?;
-    #[cfg(not(feature = "before-bb662d8"))]
+    crate::transactions::fill(db).await?;
     crate::failures::fill(db).await?;
     crate::resends::fill(db).await?;
     leased(db).await
@@ -65,7 +57,7 @@ fn failing(db: &DatabaseConnection) -> OutboxRelay {
     OutboxRelay::new(db.clone(), CallableDelivery::new(refuse))
         .retry_base(MINUTE)
         .retry_max(MINUTE)
-        .retry_spread(0.0)
+        .retry_jitter(0.0)
         .dead_letter_policy("skipped", DeadLetterPolicy::Skip)
 }
 
@@ -203,7 +195,7 @@ async fn leased(db: &DatabaseConnection) -> Outcome {
         }
     };
     let relay = OutboxRelay::new(db.clone(), CallableDelivery::new(hang)).topics(["leased"]);
-    let relay = relay.name("released").start()?;
+    let relay = relay.name("released").start().await?;
     has_begun.recv().await;
     drop(relay);
     std::process::exit(0);

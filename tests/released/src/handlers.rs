@@ -1,21 +1,17 @@
-//! The data that 6ae9f33 added: the inbox of a `once` handler, causes, erased columns and schedule
-//! keys.
+//! The inbox of a `once` handler, causes, erased columns and schedule keys.
 
 use std::time::Duration;
 
 use hare_seaorm::capture::{ContextHeaders, with_context};
 use hare_seaorm::{
-    Cancellation, CustomEvent, EntityChange, OutboxMessage, OutboxRelay, PartialChange,
-    ReceivedEvent, Subscription, Transaction, history, outbox,
+    Cancellation, CustomEvent, EntityChange, OutboxMessage, OutboxRelay, ReceivedEvent,
+    Subscription, Transaction, history, outbox,
 };
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DatabaseConnection, IntoActiveModel, Set};
-use sea_orm_migration::MigratorTrait;
 
 use crate::Outcome;
-use crate::fines::REMINDER_DUE_AT;
-use crate::holds::{Migrator, Reminder, hold, holds_outbox, patron};
-use crate::tables::billing_outbox;
+use crate::tables::{REMINDER_DUE_AT, Reminder, billing_outbox, hold, holds_outbox, patron};
 
 type Event = holds_outbox::Model;
 type Relay = OutboxRelay<holds_outbox::Entity>;
@@ -31,7 +27,6 @@ impl CustomEvent for Notice {
 
 /// Leaves `holds_outbox` with the subscriptions `prepare`, `announce` and `mail`.
 pub async fn fill(db: &DatabaseConnection) -> Outcome {
-    Migrator::up(db, None).await?;
     let relay = relay(db);
     relay.register_subscriptions().await?;
     causes(db, &relay).await?;
@@ -142,29 +137,4 @@ async fn schedule_keys(db: &DatabaseConnection, relay: &Relay) -> Outcome {
         .set(billing_outbox::Column::Tenant, "acme");
     outbox::enqueue(db, overdue.not_before(later).schedule_key("pending")).await?;
     Ok(())
-}
-
-pub async fn cancel(db: &DatabaseConnection) -> Outcome {
-    println!("{:?}", outbox::cancel(db, "a").await?);
-    Ok(())
-}
-
-/// Uses the constructor and the options that `fill` does not need. It is only compiled.
-fn other_handlers(db: &DatabaseConnection) -> [Subscription<Event>; 2] {
-    async fn count(_: u8, _: &Transaction, change: PartialChange<hold::Entity>) -> Outcome {
-        println!("{}", change.get(|hold| &hold.status)?);
-        Ok(())
-    }
-    let counting = || Subscription::<Event>::once_with_state("count", db.clone(), 0_u8, count);
-    [
-        counting()
-            .on_update()
-            .when_becomes(hold::Column::Status, "ready")
-            .strict(),
-        counting()
-            .on_delete()
-            .default_value(hold::Column::Status, "placed")
-            .upcast(|row| row["status"] = "placed".into())
-            .skip_unknown_labels(),
-    ]
 }

@@ -1,5 +1,4 @@
-//! The data that e72e732 added: records of renamed and removed subscriptions, expired events and
-//! capture triggers.
+//! Records of renamed and removed subscriptions, expired events and capture triggers.
 
 use std::time::Duration;
 
@@ -8,10 +7,9 @@ use hare_seaorm::capture::triggers;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Subscription, outbox};
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DatabaseConnection};
-use sea_orm_migration::MigratorTrait;
 
 use crate::Outcome;
-use crate::fines::{Migrator, REMINDER_DUE_AT, fines_outbox};
+use crate::tables::{REMINDER_DUE_AT, fines_outbox};
 
 /// Leaves `fines_outbox` with the subscription `email`, which was called `mail`, and without `fax`,
 /// which was removed. It has these events:
@@ -23,7 +21,6 @@ use crate::fines::{Migrator, REMINDER_DUE_AT, fines_outbox};
 /// | `reminder 4` | Scheduled in `email` |
 /// | `library.fine.inserted` | Written by a trigger and not dispatched; only on PostgreSQL |
 pub async fn fill(db: &DatabaseConnection) -> Outcome {
-    Migrator::up(db, None).await?;
     let admin = OutboxAdmin::new(db.clone()).table("fines_outbox");
     let mail = admin.create_subscription("mail");
     mail.topics(["notice", "reminder"]).await?;
@@ -40,7 +37,7 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
     outbox::enqueue(db, message("notice", 1, "a")?).await?;
     outbox::enqueue(db, message("receipt", 2, "a")?).await?;
     relay.flush(100).await?;
-    assert_eq!(relay.cleanup_published(Duration::ZERO).await?, 1);
+    assert_eq!(admin.cleanup_published(Duration::ZERO).await?, 1);
 
     let due_at: DateTimeUtc = REMINDER_DUE_AT.parse()?;
     outbox::enqueue(db, message("receipt", 3, "b")?).await?;
@@ -52,11 +49,5 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
     triggers::install().run(db).await?;
     db.execute_unprepared("INSERT INTO fine (id, cents) VALUES (1, 50)")
         .await?;
-    Ok(())
-}
-
-pub async fn remove(db: &DatabaseConnection) -> Outcome {
-    let admin = OutboxAdmin::new(db.clone());
-    admin.remove_subscription("search").await?;
     Ok(())
 }

@@ -1,14 +1,14 @@
-//! The features that 31edf3e added: history, backfill, replay, pauses and contracts.
+//! History, a backfill, a replay and pauses.
 
 use std::time::Duration;
 
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{ContextHeaders, backfill, with_context};
 use hare_seaorm::history;
-use sea_orm::{ConnectionTrait, DatabaseConnection, IntoActiveModel, Schema, Set};
+use sea_orm::{ConnectionTrait, DatabaseConnection, IntoActiveModel, Set};
 
 use crate::Outcome;
-use crate::tables::{self, reader};
+use crate::tables::reader;
 
 /// Fills `hare_history` and `hare_operation`, and leaves `hare_outbox` unchanged.
 pub async fn fill(db: &DatabaseConnection) -> Outcome {
@@ -19,16 +19,13 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
     let admin = OutboxAdmin::new(db.clone()).operator("ada");
     admin.pause("later").await?;
     admin.resume("later").await?;
-    pause(db).await?;
+    admin.pause("mail.*").reason("the provider is down").await?;
     let fifty_years = Duration::from_secs(50 * 365 * 24 * 60 * 60);
     Ok(admin.pause("sms").lasting(fifty_years).await?)
 }
 
 /// Reader 1 is backfilled and updated. Reader 2 is inserted and deleted. Reader 3 is erased.
 async fn readers(db: &DatabaseConnection) -> Outcome {
-    let schema = Schema::new(db.get_database_backend());
-    db.execute(&schema.create_table_from_entity(reader::Entity))
-        .await?;
     db.execute_unprepared("INSERT INTO reader (id, name) VALUES (1, 'Zoe')")
         .await?;
     backfill::<reader::Entity>(db).await?;
@@ -45,21 +42,4 @@ async fn readers(db: &DatabaseConnection) -> Outcome {
     }
     let erased = history::of_id::<reader::Entity>(3, db).await?;
     Ok(history::erase(&erased.changes, db).await?)
-}
-
-pub async fn pause(db: &DatabaseConnection) -> Outcome {
-    let admin = OutboxAdmin::new(db.clone()).operator("ada");
-    Ok(admin.pause("mail.*").reason("the provider is down").await?)
-}
-
-pub async fn resume(db: &DatabaseConnection) -> Outcome {
-    let was_paused = OutboxAdmin::new(db.clone()).resume("mail.*").await?;
-    was_paused
-        .then_some(())
-        .ok_or("`mail.*` is not paused".into())
-}
-
-pub fn contract() -> Outcome {
-    println!("{:#}", tables::contract().async_api());
-    Ok(())
 }

@@ -8,11 +8,9 @@ use hare_seaorm::{
 };
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DatabaseConnection, TransactionTrait};
-use sea_orm_migration::MigratorTrait;
 
 use crate::Outcome;
-use crate::fines::REMINDER_DUE_AT;
-use crate::invoices::{Migrator, invoices_outbox};
+use crate::tables::{REMINDER_DUE_AT, invoices_outbox};
 
 type Event = invoices_outbox::Model;
 type Message = OutboxMessage<invoices_outbox::Entity>;
@@ -31,7 +29,6 @@ type Message = OutboxMessage<invoices_outbox::Entity>;
 ///
 /// `due 3` is scheduled and dispatched. The last transaction also wrote `paid 5`.
 pub async fn fill(db: &DatabaseConnection) -> Outcome {
-    Migrator::up(db, None).await?;
     let admin = OutboxAdmin::new(db.clone())
         .table("invoices_outbox")
         .operator("ada");
@@ -57,7 +54,10 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
 
     let txn = db.begin().await?;
     let changes = admin.in_transaction(&txn);
-    changes.create_subscription("customer").topics(topics).await?;
+    changes
+        .create_subscription("customer")
+        .topics(topics)
+        .await?;
     changes.set_subscription_topics("archive", topics).await?;
     assert!(changes.remove_subscription("former").await?);
     outbox::enqueue(&txn, message("paid", 5)?).await?;

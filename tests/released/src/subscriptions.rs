@@ -1,4 +1,4 @@
-//! The tables that e9e1b68 added: subscriptions with their queues, rate limits and horizons.
+//! Subscriptions with their queues, rate limits and horizons.
 //!
 //! An outbox has either subscriptions or plain relays, so these use an outbox of their own.
 
@@ -7,10 +7,9 @@ use std::time::Duration;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::{CallableDelivery, OutboxMessage, OutboxRelay, Start, Subscription, outbox};
 use sea_orm::{DatabaseConnection, IntoActiveModel, Set};
-use sea_orm_migration::MigratorTrait;
 
 use crate::Outcome;
-use crate::shipping::{Migrator, SMS_PERIOD, parcel, shipping_outbox};
+use crate::tables::{SMS_PERIOD, parcel, shipping_outbox};
 
 /// Leaves `shipping_outbox` with these subscriptions:
 ///
@@ -23,7 +22,9 @@ use crate::shipping::{Migrator, SMS_PERIOD, parcel, shipping_outbox};
 ///
 /// A cleanup has deleted the insert of parcel 1, and the last event is not dispatched yet.
 pub async fn fill(db: &DatabaseConnection) -> Outcome {
-    Migrator::up(db, None).await?;
+    let admin = OutboxAdmin::new(db.clone())
+        .table("shipping_outbox")
+        .operator("ada");
     let relay = relay(db);
     relay.register_subscriptions().await?;
 
@@ -33,7 +34,7 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
     };
     let mut parcel = new.insert(db).await?.into_active_model();
     relay.flush(100).await?;
-    assert_eq!(relay.cleanup_published(Duration::ZERO).await?, 1);
+    assert_eq!(admin.cleanup_published(Duration::ZERO).await?, 1);
     parcel.status = Set("sent".to_owned());
     parcel.update(db).await?;
 
@@ -44,9 +45,6 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
     outbox::enqueue(db, message("sms", 2, "c")?).await?;
     relay.flush(100).await?;
 
-    let admin = OutboxAdmin::new(db.clone())
-        .table("shipping_outbox")
-        .operator("ada");
     let tracking = admin.subscription("tracking").await?;
     tracking.pause("label").reason("moving").await?;
     let archive = admin.create_subscription("archive").topics(["sms"]);

@@ -1,8 +1,30 @@
-//! The application's captured tables, its custom outbox and its migrations.
+//! The captured tables and custom outboxes of the dumps. `tests/upgrade` uses them too.
 
+use std::time::Duration;
+
+use hare_seaorm::CustomEvent;
 use hare_seaorm_migration::OutboxTable;
-use sea_orm::Schema;
-use sea_orm_migration::prelude::*;
+use sea_orm::sea_query::ColumnDef;
+
+/// Returns the name and the definition of each custom outbox.
+pub fn custom_outboxes() -> [(&'static str, OutboxTable); 7] {
+    let plain = |name| (name, OutboxTable::new(name));
+    let tenant = || ColumnDef::new("tenant").string_len(40).not_null().take();
+    let billing = OutboxTable::new("billing_outbox")
+        .column(tenant())
+        .column(ColumnDef::new("answer").text())
+        .conflict(["tenant", "idempotency_key"]);
+    let invoices = OutboxTable::new("invoices_outbox").column(tenant());
+    [
+        ("billing_outbox", billing),
+        plain("shipping_outbox"),
+        plain("fines_outbox"),
+        plain("holds_outbox"),
+        plain("renewals_outbox"),
+        plain("recalls_outbox"),
+        ("invoices_outbox", invoices),
+    ]
+}
 
 pub mod loan {
     use hare_seaorm::ChangeCapture;
@@ -19,7 +41,6 @@ pub mod loan {
     }
 }
 
-#[cfg(not(feature = "before-31edf3e"))]
 pub mod reader {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -39,14 +60,6 @@ pub mod reader {
     }
 }
 
-#[cfg(not(feature = "before-31edf3e"))]
-pub fn contract() -> hare_seaorm::contract::Contract {
-    hare_seaorm::contract::Contract::new("library", "1.0.0")
-        .entity::<loan::Entity>()
-        .entity::<reader::Entity>()
-        .snapshots()
-}
-
 pub mod billing_outbox {
     #[hare_seaorm::outbox_event(table_name = "billing_outbox", conflict(tenant, idempotency_key))]
     pub struct Model {
@@ -55,37 +68,152 @@ pub mod billing_outbox {
     }
 }
 
-#[derive(DeriveMigrationName)]
-struct CreateTables;
+/// The subscription `sms` may send one event per period.
+pub const SMS_PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
 
-#[async_trait::async_trait]
-impl MigrationTrait for CreateTables {
-    async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
-        let schema = Schema::new(manager.get_database_backend());
-        manager
-            .create_table(schema.create_table_from_entity(loan::Entity))
-            .await?;
-        OutboxTable::new("billing_outbox")
-            .column(ColumnDef::new("tenant").string_len(40).not_null())
-            .column(ColumnDef::new("answer").text())
-            .conflict(["tenant", "idempotency_key"])
-            .create(manager)
-            .await
+pub mod parcel {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "parcel")]
+    #[hare(capture(
+        app = "library",
+        payload = "before_and_after",
+        outbox = super::shipping_outbox::Entity
+    ))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub id: i32,
+        pub status: String,
     }
 }
 
-pub struct Migrator;
+pub mod shipping_outbox {
+    #[hare_seaorm::outbox_event(table_name = "shipping_outbox")]
+    pub struct Model {}
+}
 
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::inbox_migrations());
-        migrations.push(Box::new(CreateTables));
-        #[cfg(not(feature = "before-31edf3e"))]
-        {
-            migrations.extend(hare_seaorm_migration::previous_event_migrations());
-            migrations.extend(hare_seaorm_migration::history_migrations());
-        }
-        migrations
+/// When the scheduled event is due.
+pub const REMINDER_DUE_AT: &str = "2100-01-01T00:00:00Z";
+
+pub mod fine {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "fine")]
+    #[hare(capture(
+        app = "library",
+        payload = "before_and_after",
+        outbox = super::fines_outbox::Entity,
+        triggers
+    ))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub id: i32,
+        pub cents: i32,
+    }
+}
+
+pub mod fines_outbox {
+    #[hare_seaorm::outbox_event(table_name = "fines_outbox")]
+    pub struct Model {}
+}
+
+pub mod hold {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "hold")]
+    #[hare(capture(
+        app = "library",
+        payload = "before_and_after",
+        outbox = super::holds_outbox::Entity,
+        history
+    ))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub id: i32,
+        pub status: String,
+    }
+}
+
+pub mod patron {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "patron")]
+    #[hare(capture(
+        app = "library",
+        payload = "before_and_after",
+        outbox = super::holds_outbox::Entity,
+        history
+    ))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub id: i32,
+        pub name: String,
+        /// Nullable, so that only its erasure keeps an undo from restoring a deleted row.
+        pub email: Option<String>,
+    }
+}
+
+pub mod holds_outbox {
+    #[hare_seaorm::outbox_event(table_name = "holds_outbox")]
+    pub struct Model {}
+}
+
+#[derive(serde::Serialize, serde::Deserialize)]
+pub struct Reminder {
+    pub text: String,
+}
+
+impl CustomEvent for Reminder {
+    const TOPIC: &'static str = "reminder";
+}
+
+/// The unit of the debounce's times. A stored burst must still be open when a test reads it.
+pub const DECADE: Duration = Duration::from_secs(3_650 * 24 * 60 * 60);
+
+pub mod renewal {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "renewal")]
+    #[hare(capture(
+        app = "library",
+        payload = "before_and_after",
+        outbox = super::renewals_outbox::Entity
+    ))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub id: i32,
+        pub days: i32,
+    }
+}
+
+pub mod renewals_outbox {
+    #[hare_seaorm::outbox_event(table_name = "renewals_outbox")]
+    pub struct Model {}
+}
+
+pub mod recalls_outbox {
+    #[hare_seaorm::outbox_event(table_name = "recalls_outbox")]
+    pub struct Model {}
+}
+
+pub mod invoices_outbox {
+    #[hare_seaorm::outbox_event(table_name = "invoices_outbox")]
+    pub struct Model {
+        pub tenant: String,
     }
 }

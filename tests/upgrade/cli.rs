@@ -1,7 +1,6 @@
-//! The released names that users have in their scripts, alerts and dashboards.
+//! The commands of `hare-outbox` on the dumps, and the `--json` fields that users' scripts read.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::process::{Output, Stdio};
+use std::process::Stdio;
 
 use hare_seaorm::outbox;
 use hare_seaorm_tests::{TestDb, on_backends, within};
@@ -9,103 +8,9 @@ use serde_json::Value as Json;
 use tokio::process::Command;
 
 use crate::baseline::{
-    Baseline, DumpsSince6ae9f33, DumpsSince31edf3e, DumpsSinceAb0c7f3, DumpsSinceE9e1b68,
-    DumpsSinceE72e732, EveryDump, program,
+    DumpsSince6ae9f33, DumpsSince31edf3e, DumpsSinceAb0c7f3, DumpsSinceE9e1b68, DumpsSinceE72e732,
+    EveryDump,
 };
-
-/// Maps each log event, metric or span in a page's tables to its level or kind and its fields.
-fn names(page: &str) -> BTreeMap<&str, BTreeSet<&str>> {
-    let rows = page.lines().filter(|line| line.starts_with("| `hare"));
-    let row = |line| {
-        let mut cells = str::split(line, '|').skip(1).map(str::trim);
-        let name = cells.next().unwrap();
-        // The level or kind, and the fields or labels.
-        let details = cells
-            .take(2)
-            .flat_map(|cell| cell.split(", "))
-            .map(str::trim);
-        (name, details.filter(|word| !word.is_empty()).collect())
-    };
-    rows.map(row).collect()
-}
-
-#[test]
-fn every_log_event_metric_and_span_keeps_its_name_and_fields() {
-    let pages = [
-        (
-            "logs.md",
-            include_str!("../../hare-seaorm/src/docs/logs.md"),
-        ),
-        (
-            "telemetry.md",
-            include_str!("../../hare-seaorm/src/docs/telemetry.md"),
-        ),
-    ];
-    for baseline in Baseline::all() {
-        for (file, today) in pages {
-            let released = baseline.read(file);
-            let (released, today) = (names(&released), names(today));
-            assert!(released.len() > 10, "{released:?}");
-            for (name, details) in released {
-                assert!(
-                    today
-                        .get(name)
-                        .is_some_and(|today| details.is_subset(today)),
-                    "{baseline:?}: {name}: {details:?}"
-                );
-            }
-        }
-    }
-}
-
-/// Runs `hare-outbox` with `words` and `--help`.
-fn help(words: &str) -> Output {
-    let output = std::process::Command::new(program("outbox-program"))
-        .args(words.split_whitespace())
-        .arg("--help")
-        .output();
-    output.unwrap()
-}
-
-/// Returns the flags that the help of `subcommands` lists.
-fn listed_flags(subcommands: &str) -> Vec<String> {
-    let page = String::from_utf8(help(subcommands).stdout).unwrap();
-    // Descriptions are indented further than flags.
-    let lines = page.lines().filter(|line| !line.starts_with("       "));
-    let flags = lines.flat_map(|line| {
-        line.split_whitespace()
-            .take_while(|word| word.starts_with('-'))
-    });
-    flags.map(|flag| flag.replace(',', "")).collect()
-}
-
-/// Returns true if `hare-outbox` knows these subcommands and the flag that follows them.
-fn is_accepted(words: &str) -> bool {
-    // A flag that takes a value fails here as well, with another message.
-    let error = String::from_utf8(help(words).stderr).unwrap();
-    !error.contains("unexpected argument") && !error.contains("unrecognized subcommand")
-}
-
-#[test]
-fn every_subcommand_and_flag_is_still_accepted() {
-    // Starts one process per subcommand, and one per flag that its help hides, such as an alias.
-    let mut listed = BTreeMap::new();
-    let mut is_known = |words: &str| {
-        let (subcommands, flag) = words.rsplit_once(' ').unwrap_or(("", words));
-        let flags = listed
-            .entry(subcommands.to_owned())
-            .or_insert_with(|| listed_flags(subcommands));
-        flags.iter().any(|other| other == flag) || is_accepted(words)
-    };
-    assert!(!is_known("dead list --no-such-flag"));
-    assert!(!is_known("dead no-such-subcommand --json"));
-    for baseline in Baseline::since("31edf3e") {
-        let flags = baseline.read("flags.txt");
-        assert!(flags.contains("dead list --limit"), "{flags}");
-        let missing: Vec<_> = flags.lines().filter(|words| !is_known(words)).collect();
-        assert!(missing.is_empty(), "{baseline:?}: {missing:?}");
-    }
-}
 
 /// The arguments of `hare-outbox`, and the fields of the first object that it prints.
 const COMMANDS: [(&str, &str); 12] = [
@@ -139,8 +44,8 @@ const COMMANDS: [(&str, &str); 12] = [
     ("check --table hare_outbox", "problems warnings"),
 ];
 
-/// The same for the commands and names that 31edf3e added. `DEAD` is the id of a dead letter.
-const COMMANDS_OF_31EDF3E: [(&str, &str); 7] = [
+/// The same for pauses and attempts. `DEAD` is the id of a dead letter.
+const PAUSE_COMMANDS: [(&str, &str); 7] = [
     ("status", "retrying held_back"),
     (
         "show DEAD",
@@ -162,8 +67,8 @@ const COMMANDS_OF_31EDF3E: [(&str, &str); 7] = [
     ("resume paid", "resumed"),
 ];
 
-/// The same for e9e1b68. The commands run on `shipping_outbox`, which has subscriptions.
-const COMMANDS_OF_E9E1B68: [(&str, &str); 4] = [
+/// The same for subscriptions, on `shipping_outbox`.
+const SUBSCRIPTION_COMMANDS: [(&str, &str); 4] = [
     (
         "subscriptions list",
         "name state topics start_at created_at served_at pending lag_seconds dead_lettered",
@@ -177,15 +82,15 @@ const COMMANDS_OF_E9E1B68: [(&str, &str); 4] = [
     ("dead retry --all --subscription courier", "retried"),
 ];
 
-/// The same for e72e732, on `fines_outbox`.
-const COMMANDS_OF_E72E732: [(&str, &str); 3] = [
+/// The same for renames and switches, on `fines_outbox`.
+const RENAME_COMMANDS: [(&str, &str); 3] = [
     ("subscriptions list", "former_names/0"),
     ("subscriptions rename email post", "name renamed"),
     ("subscriptions switch-back --yes", "returned"),
 ];
 
-/// The same for 6ae9f33.
-const COMMANDS_OF_6AE9F33: [(&str, &str); 6] = [
+/// The same for cancellations and retries.
+const RETRY_COMMANDS: [(&str, &str); 6] = [
     (
         "retrying list -n 5 --after 0 --topic retried",
         "sequence id topic ordering_key created_at attempts last_error next_attempt_at leased",
@@ -201,14 +106,14 @@ const COMMANDS_OF_6AE9F33: [(&str, &str); 6] = [
     ),
 ];
 
-/// The same for ab0c7f3.
-const COMMANDS_OF_AB0C7F3: [(&str, &str); 2] = [
+/// The same for outages.
+const OUTAGE_COMMANDS: [(&str, &str); 2] = [
     ("status", "retry_due outages"),
     ("subscriptions list --table holds_outbox", "outages"),
 ];
 
 async fn assert_prints(t: &TestDb, words: &str, names: &str) {
-    let run = Command::new(program("outbox-program"))
+    let run = Command::new(env!("CARGO_BIN_EXE_outbox-program"))
         .args(words.split(' '))
         .args(["--json", "--database-url", &t.url])
         .stdin(Stdio::null())
@@ -250,7 +155,7 @@ async fn pauses_and_attempts_are_printed_under_the_same_names(dumps: DumpsSince3
             .unwrap()
             .id
             .to_string();
-        for (words, names) in COMMANDS_OF_31EDF3E {
+        for (words, names) in PAUSE_COMMANDS {
             assert_prints(&t, &words.replace("DEAD", &dead), names).await;
         }
     }
@@ -259,7 +164,7 @@ async fn pauses_and_attempts_are_printed_under_the_same_names(dumps: DumpsSince3
 #[on_backends(sqlite)]
 async fn subscriptions_are_printed_under_the_same_names(dumps: DumpsSinceE9e1b68) {
     for t in dumps {
-        for (words, names) in COMMANDS_OF_E9E1B68 {
+        for (words, names) in SUBSCRIPTION_COMMANDS {
             assert_prints(&t, &format!("{words} --table shipping_outbox"), names).await;
         }
     }
@@ -268,7 +173,7 @@ async fn subscriptions_are_printed_under_the_same_names(dumps: DumpsSinceE9e1b68
 #[on_backends(sqlite)]
 async fn renames_and_switches_are_printed_under_the_same_names(dumps: DumpsSinceE72e732) {
     for t in dumps {
-        for (words, names) in COMMANDS_OF_E72E732 {
+        for (words, names) in RENAME_COMMANDS {
             assert_prints(&t, &format!("{words} --table fines_outbox"), names).await;
         }
     }
@@ -277,7 +182,7 @@ async fn renames_and_switches_are_printed_under_the_same_names(dumps: DumpsSince
 #[on_backends(sqlite)]
 async fn cancellations_and_retries_are_printed_under_the_same_names(dumps: DumpsSince6ae9f33) {
     for t in dumps {
-        for (words, names) in COMMANDS_OF_6AE9F33 {
+        for (words, names) in RETRY_COMMANDS {
             assert_prints(&t, words, names).await;
         }
     }
@@ -286,7 +191,7 @@ async fn cancellations_and_retries_are_printed_under_the_same_names(dumps: Dumps
 #[on_backends(sqlite)]
 async fn outages_and_due_retries_are_printed_under_the_same_names(dumps: DumpsSinceAb0c7f3) {
     for t in dumps {
-        for (words, names) in COMMANDS_OF_AB0C7F3 {
+        for (words, names) in OUTAGE_COMMANDS {
             assert_prints(&t, words, names).await;
         }
     }

@@ -1,18 +1,12 @@
-//! The data that ab0c7f3 added: the records of `install`, transaction ids and a debounced key.
+//! Transaction ids and a debounced key.
 
 use hare_seaorm::{OutboxMessage, outbox};
-use sea_orm::{ConnectionTrait, DatabaseConnection, Set};
-use sea_orm_migration::MigratorTrait;
+use sea_orm::{DatabaseConnection, Set};
 
 use crate::Outcome;
-use crate::renewals::{DECADE, Migrator, renewal, renewals_outbox};
+use crate::tables::{DECADE, renewal, renewals_outbox};
 
 pub async fn fill(db: &DatabaseConnection) -> Outcome {
-    // `install` does not record a migration that a `Migrator` has recorded.
-    db.execute_unprepared("DELETE FROM seaql_migrations WHERE version LIKE '%hare%'")
-        .await?;
-    hare_seaorm_migration::install(db).await?;
-    Migrator::up(db, None).await?;
     transaction_ids(db).await?;
     debounced_key(db).await
 }
