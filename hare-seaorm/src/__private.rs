@@ -2,17 +2,17 @@
 
 pub use async_trait::async_trait;
 pub use futures_util::future::BoxFuture;
+pub use inventory;
 pub use sea_orm;
 pub use uuid::Uuid;
 
-pub use crate::__register_captured as register_captured;
 #[cfg(feature = "dashboard")]
 pub use crate::admin::logins::without_logins;
 pub use crate::capture::declaration::template::{
     check_ordering_key, check_topic, ordering_key_pieces, topic_pieces,
 };
 pub use crate::capture::declaration::{
-    UndoFunction, json_form, name_of_module, ordering_key_of, outbox_column, topic_of,
+    json_form, name_of_module, ordering_key_of, outbox_column, topic_of,
 };
 #[cfg(feature = "testing")]
 pub use crate::capture::engine::set_chunk_rows;

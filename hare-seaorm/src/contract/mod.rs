@@ -370,8 +370,6 @@ mod tests {
     macro_rules! entity {
         ($module:ident, $table:tt, ($($capture:tt)*), $fields:tt) => {
             mod $module {
-                #![expect(unsafe_code, reason = "the attribute of `__run_before_main`, seen from inside of its crate")]
-
                 use sea_orm::entity::prelude::*;
 
                 #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, crate::ChangeCapture)]

@@ -96,18 +96,16 @@ impl CheckedEntity<'_> {
             method: handler_method,
         } = self.change_handler();
         let profile_checks = self.profile_checks();
-        let before_undo = self.attributes.before_undo.iter();
+        let before_undo = match &self.attributes.before_undo {
+            Some(function) => quote!(::core::option::Option::Some(#function)),
+            None => quote!(::core::option::Option::None),
+        };
         quote! {
             #profile_checks
 
             #[automatically_derived]
             impl #private::CapturedEntity for Entity {
                 type Outbox = #outbox;
-
-                const IGNORED_FIELDS: &'static [&'static str] = &[#(#ignored),*];
-
-                #(const BEFORE_UNDO: ::core::option::Option<#private::UndoFunction<Self>> =
-                    ::core::option::Option::Some(#before_undo);)*
 
                 fn declaration() -> #private::Declaration<Self> {
                     #private::Declaration {
@@ -125,6 +123,8 @@ impl CheckedEntity<'_> {
                         held: #selected,
                         json_with: #json_with,
                         compared: #compared,
+                        ignored: &[#(#ignored),*],
+                        before_undo: #before_undo,
                         outbox_columns: #outbox_columns,
                         sensitive: #sensitive,
                         coverage: #coverage,

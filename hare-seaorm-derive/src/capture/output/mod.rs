@@ -36,7 +36,7 @@ impl CheckedEntity<'_> {
                     );
                 };
                 #captured_entity
-                #private::register_captured! { Entity }
+                #private::inventory::submit! { #private::Registered::of::<Entity>() }
                 #active_model_behavior
                 #capture_behavior
                 #methods

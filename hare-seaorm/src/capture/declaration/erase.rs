@@ -19,7 +19,7 @@ use super::captured_change::CapturedChange;
 use super::extension::Extension;
 use super::restrictions::restrict;
 use super::undo_write::UndoWrite;
-use super::{CapturedEntity, JsonForm};
+use super::{CapturedEntity, JsonForm, UndoFunction};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_model::{AnyModel, EntityModel, expect_downcast};
 use crate::capture::data::any_outbox::AnyOutbox;
@@ -58,7 +58,7 @@ impl AnyEntity {
         }
         let stored = field_names(declaration.stored);
         columns.assign_fields(&stored, declaration.kinds, declaration.former_fields);
-        columns.mark_ignored(E::IGNORED_FIELDS);
+        columns.mark_ignored(declaration.ignored);
         for (field, function) in declaration.json_with {
             columns.assign_json_with(field, erase_json_with::<E>(*function));
         }
@@ -107,7 +107,7 @@ impl AnyEntity {
             ordering_key_with: erase_callback::<E, _>(declaration.ordering_key_with),
             ordering_key_may_change: declaration.ordering_key_may_change,
             key_change_warning: WarningLatch::new(),
-            before_undo: erase_before_undo::<E>(),
+            before_undo: declaration.before_undo.map(erase_before_undo),
             code: declaration.code,
             envelope: declaration.envelope,
             operation_format: declaration.operation_format,
@@ -307,14 +307,13 @@ fn erase_callback<E: CapturedEntity, T: 'static>(
     }))
 }
 
-/// Wraps the `before_undo` function of the entity `E`, if it has one.
-fn erase_before_undo<E: CapturedEntity>() -> Option<BeforeUndo> {
-    let function = E::BEFORE_UNDO?;
-    Some(Box::new(move |parts| {
+/// Wraps the `before_undo` function of the entity `E`.
+fn erase_before_undo<E: CapturedEntity>(function: UndoFunction<E>) -> BeforeUndo {
+    Box::new(move |parts| {
         let mut write = UndoWrite(parts, PhantomData);
         function(&mut write)?;
         Ok(write.0)
-    }))
+    })
 }
 
 /// Wraps a `json_with` function of the entity `E`, so that it takes an [`AnyModel`].

@@ -52,15 +52,6 @@ pub trait CapturedEntity: EntityTrait {
     /// The outbox that stores this entity's events.
     type Outbox: OutboxEntity;
 
-    /// The fields in `ignore(...)`. They are not in the [`Declaration`], because the code that
-    /// earlier versions of the derive generate would lack that field.
-    #[doc(hidden)]
-    const IGNORED_FIELDS: &'static [&'static str] = &[];
-
-    /// The function in `before_undo`, which is not in the [`Declaration`] for the same reason.
-    #[doc(hidden)]
-    const BEFORE_UNDO: Option<UndoFunction<Self>> = None;
-
     /// Returns the ordering key of the events of `row`, or `None` if they are unordered.
     ///
     /// Give a custom event this key to have it delivered in order with the row's captured events.
@@ -196,6 +187,10 @@ pub struct Declaration<E: EntityTrait> {
     /// The field name and column of each field that `skip_unchanged` compares in addition to the
     /// primary key, or `None` if every update produces an event.
     pub compared: Option<&'static [(&'static str, E::Column)]>,
+    /// The fields in `ignore(...)`.
+    pub ignored: &'static [&'static str],
+    /// The function in `before_undo`.
+    pub before_undo: Option<UndoFunction<E>>,
     /// The outbox's custom columns that are copied from the row.
     pub outbox_columns: Vec<OutboxColumn>,
     /// The fields that are marked `sensitive`, and their columns.
@@ -240,7 +235,7 @@ pub type Extensions<E> = Vec<Option<Extension<<E as CapturedEntity>::Outbox>>>;
 pub type JsonForm<E> = fn(&<E as EntityTrait>::Model) -> Result<JsonText, Error>;
 
 /// A function that refuses or extends a write of an undo.
-pub type UndoFunction<E> = fn(&mut UndoWrite<E>) -> Result<(), DbErr>;
+type UndoFunction<E> = fn(&mut UndoWrite<E>) -> Result<(), DbErr>;
 
 /// A function that returns the topic for a change.
 pub type TopicOf<E> = fn(&CapturedChange<E>) -> Result<String, Error>;

@@ -381,11 +381,6 @@ mod tests {
     use crate::outbox;
 
     mod loan {
-        #![expect(
-            unsafe_code,
-            reason = "the attribute of `__run_before_main`, seen from inside of its crate"
-        )]
-
         use sea_orm::entity::prelude::*;
 
         #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, crate::ChangeCapture)]
