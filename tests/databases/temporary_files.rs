@@ -9,7 +9,7 @@ use hare_seaorm::__private::set_chunk_rows;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{Report, check_only};
 use hare_seaorm::{Connection, Error, MemoryDelivery, OutboxMessage, OutboxRelay, history, outbox};
-use hare_seaorm_tests::{logs, own_process};
+use hare_seaorm_tests::own_process;
 use sea_orm::sea_query::Expr;
 use sea_orm::sqlx::sqlite::SqliteJournalMode;
 use sea_orm::{
@@ -181,15 +181,11 @@ async fn the_check_warns_and_leaves_a_transaction_usable() {
     }
 }
 
-/// Requires that a write of several chunks, its delivery and the check succeed.
+/// Requires that a bulk write, its delivery and the check succeed.
 async fn assert_works(db: DatabaseConnection) {
-    logs::listen();
-    set_chunk_rows(4);
     let report = check(&db).await;
     assert!(!report.warnings().iter().any(names_the_remedy), "{report}");
     assert_eq!(update_all(&db).await.unwrap(), ROWS);
-    // The library's own temporary file is in `TMPDIR`.
-    assert!(!logs::about(&"keeps its rows in memory").is_empty());
     let txn = hare_seaorm::begin(&db).await.unwrap();
     essay::Entity::delete_many().exec(&txn).await.unwrap();
     txn.commit().await.unwrap();
@@ -211,4 +207,30 @@ async fn temporary_files_in_memory_are_a_remedy() {
 async fn a_writable_directory_is_a_remedy() {
     let folder = read_only_file_system(WRITABLE);
     assert_works(open(&folder, "DEFAULT").await).await;
+}
+
+#[tokio::test]
+#[own_process]
+async fn a_write_of_several_chunks_needs_a_writable_tmpdir() {
+    let folder = read_only_file_system(WRITABLE);
+    let db = open(&folder, "DEFAULT").await;
+    set_chunk_rows(4);
+    let mut errors = vec![update_all(&db).await.unwrap_err()];
+    let txn = hare_seaorm::begin(&db).await.unwrap();
+    errors.push(update_all(&txn).await.unwrap_err());
+    errors.push(essay::Entity::delete_many().exec(&txn).await.unwrap_err());
+    txn.commit().await.unwrap();
+    let directory = folder.path().join("missing");
+    for error in errors {
+        let text = error.to_string();
+        assert!(text.contains("set `TMPDIR`"), "{text}");
+        assert!(text.contains(directory.to_str().unwrap()), "{text}");
+    }
+    let essays = essay::Entity::find().all(&db).await.unwrap();
+    assert_eq!(essays.iter().filter(|it| it.n == 0).count() as u64, ROWS);
+
+    std::fs::create_dir(directory).unwrap();
+    assert_eq!(update_all(&db).await.unwrap(), ROWS);
+    let events = outbox::Entity::find().all(&db).await.unwrap();
+    assert_eq!(events.len() as u64, ROWS);
 }

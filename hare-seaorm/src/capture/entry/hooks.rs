@@ -479,7 +479,7 @@ async fn would_delete_cascade(
         return Ok(false);
     }
     let mut rows = Spool::default();
-    rows.extend(lock_row(conn, entity, key).await?.map(RowOrKey::Row));
+    rows.extend(lock_row(conn, entity, key).await?.map(RowOrKey::Row))?;
     let cascade = cascades
         .find_dependent_rows(conn, entity, &mut rows)
         .await?;

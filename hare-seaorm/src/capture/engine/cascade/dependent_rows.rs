@@ -56,11 +56,11 @@ impl DependentRows {
     }
 
     /// Moves the rows of `batch` to the spool. The caller adds the result to `batches`.
-    pub(super) fn spool(&mut self, mut batch: ReachedBatch) -> SpooledBatch {
+    pub(super) fn spool(&mut self, mut batch: ReachedBatch) -> Result<SpooledBatch, DbErr> {
         let start = self.rows.len();
         let rows = std::mem::take(&mut batch.rows);
-        self.rows.extend(rows.into_iter().map(RowOrKey::Row));
-        SpooledBatch(batch, start..self.rows.len())
+        self.rows.extend(rows.into_iter().map(RowOrKey::Row))?;
+        Ok(SpooledBatch(batch, start..self.rows.len()))
     }
 
     pub(crate) fn is_empty(&self) -> bool {

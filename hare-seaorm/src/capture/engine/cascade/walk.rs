@@ -299,7 +299,7 @@ impl<'w> Walk<'w> {
                 .filter(|_| position == 0);
             let parents = Parents::of(entity, parents, keys, effect);
             if !batch.rows.is_empty() {
-                self.steps.push(Step::Finish(self.found.spool(batch)));
+                self.steps.push(Step::Finish(self.found.spool(batch)?));
             }
             let parents = self.values_of(entity, parents, effect).await?;
             self.push_children(table, &parents, effect);

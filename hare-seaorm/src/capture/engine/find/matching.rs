@@ -62,8 +62,7 @@ impl LockedRows {
 
     fn add(&mut self, target: &Target<'_>, row: &QueryResult) -> Result<(), DbErr> {
         let row = self.read(target, target.reader, row)?;
-        self.rows.push(row);
-        Ok(())
+        Ok(self.rows.push(row)?)
     }
 }
 
@@ -133,7 +132,7 @@ impl Target<'_> {
         let mut old = (conn.query_all_raw(sql.into_statement(DbBackend::Sqlite))).await?;
         let new = old.split_off(old.partition_point(|row| row.try_get::<i32>("", IS_OLD).is_ok()));
         let mut rows = Spool::default();
-        rows.extend(self.reader.read_all(&old)?);
+        rows.extend(self.reader.read_all(&old)?)?;
         Ok((rows, new))
     }
 
@@ -182,14 +181,14 @@ impl Target<'_> {
             first.clear();
         }
         let remaining = &keys[first.len()..];
-        locked.rows.extend(first);
+        locked.rows.extend(first)?;
         for keys in remaining.chunks(chunk_size) {
             let found = self.read_again(self.reader, keys).await?;
             // A restricted statement would silently skip the missing rows.
             if found.len() < keys.len() {
                 return Err(ambiguous_rows(&entity.table).into());
             }
-            locked.rows.extend(found);
+            locked.rows.extend(found)?;
         }
         Ok(())
     }

@@ -1,19 +1,16 @@
 //! An append-only store of records, which moves to a temporary file when it grows.
 //!
-//! The records may hold sensitive columns. The file is therefore unlinked as soon as it is created,
-//! and its content is masked with a random stream whose seed exists only in memory.
+//! The records may hold sensitive columns. They are therefore masked with a random stream whose
+//! seed exists only in memory.
 //!
 //! The I/O is synchronous. It normally reaches only the page cache, and takes less time than
 //! building the events of the same rows.
 
-use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use uuid::Uuid;
-
-use crate::logs::Chain;
+use tempfile::SpooledTempFile;
 
 /// The position of a record in a [`SpillFile`].
 #[derive(Debug, Clone, Copy)]
@@ -23,74 +20,34 @@ pub(super) struct Record {
 }
 
 pub(super) struct SpillFile {
-    /// Created when `buffer` is first full.
-    file: Option<File>,
-    file_length: u64,
-    /// The records after those in the file.
-    buffer: Vec<u8>,
-    max_buffer_bytes: usize,
+    file: SpooledTempFile,
     seed: [u8; 32],
 }
 
 impl SpillFile {
-    pub(super) fn new(max_buffer_bytes: usize) -> Self {
+    pub(super) fn new(max_bytes_in_memory: usize) -> Self {
         Self {
-            file: None,
-            file_length: 0,
-            buffer: Vec::new(),
-            max_buffer_bytes,
+            file: SpooledTempFile::new(max_bytes_in_memory),
             seed: rand::random(),
         }
     }
 
-    /// Appends a record. If the file cannot be written, all further records stay in memory.
-    pub(super) fn push(&mut self, mut bytes: Vec<u8>) -> Record {
+    pub(super) fn push(&mut self, mut bytes: Vec<u8>) -> io::Result<Record> {
         let record = Record {
-            offset: self.file_length + self.buffer.len() as u64,
+            offset: self.file.seek(SeekFrom::End(0))?,
             length: bytes.len(),
         };
         self.toggle_mask(record, &mut bytes);
-        self.buffer.append(&mut bytes);
-        if self.buffer.len() > self.max_buffer_bytes
-            && let Err(error) = self.flush()
-        {
-            tracing::warn!(
-                name: "hare.spill_failed",
-                directory = %std::env::temp_dir().display(), error = %Chain(&error),
-                "a large write keeps its rows in memory, because it cannot write a temporary file; \
-                 set `TMPDIR` to a writable directory with free space"
-            );
-            self.max_buffer_bytes = usize::MAX;
-        }
-        record
+        self.file.write_all(&bytes)?;
+        Ok(record)
     }
 
     pub(super) fn read(&mut self, record: Record) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; record.length];
-        match &mut self.file {
-            Some(file) if record.offset < self.file_length => {
-                file.seek(SeekFrom::Start(record.offset))?;
-                file.read_exact(&mut bytes)?;
-            }
-            _ => {
-                let start = (record.offset - self.file_length) as usize;
-                bytes.copy_from_slice(&self.buffer[start..start + record.length]);
-            }
-        }
+        self.file.seek(SeekFrom::Start(record.offset))?;
+        self.file.read_exact(&mut bytes)?;
         self.toggle_mask(record, &mut bytes);
         Ok(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        let file = match &mut self.file {
-            Some(file) => file,
-            None => self.file.insert(create_unlinked_file()?),
-        };
-        file.seek(SeekFrom::Start(self.file_length))?;
-        file.write_all(&self.buffer)?;
-        self.file_length += self.buffer.len() as u64;
-        self.buffer.clear();
-        Ok(())
     }
 
     /// Applies or removes the mask. Each record has its own stream.
@@ -105,52 +62,25 @@ impl SpillFile {
     }
 }
 
-fn create_unlinked_file() -> io::Result<File> {
-    let path = std::env::temp_dir().join(format!("hare-{}", Uuid::now_v7()));
-    let mut options = File::options();
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let file = options
-        .read(true)
-        .write(true)
-        .create_new(true)
-        .open(&path)?;
-    fs::remove_file(&path)?;
-    Ok(file)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Appends 20 records, and reads all earlier ones back after each.
-    fn fill(spill: &mut SpillFile) {
+    #[test]
+    fn records_move_to_a_file_that_does_not_show_them() {
+        let mut spill = SpillFile::new(30);
         let mut records = Vec::new();
         for number in 0..20 {
             let bytes = format!("secret {number}").into_bytes();
-            records.push((spill.push(bytes.clone()), bytes));
+            records.push((spill.push(bytes.clone()).unwrap(), bytes));
             for (record, bytes) in records.iter().rev() {
                 assert_eq!(spill.read(*record).unwrap(), *bytes);
             }
         }
-    }
-
-    #[test]
-    fn records_move_to_a_file_that_does_not_show_them() {
-        let mut spill = SpillFile::new(30);
-        fill(&mut spill);
-        assert!(spill.buffer.len() <= 30);
-        let (mut file, mut content) = (spill.file.unwrap(), Vec::new());
-        file.rewind().unwrap();
-        assert!(file.read_to_end(&mut content).unwrap() > 100);
+        assert!(spill.file.is_rolled());
+        let mut content = Vec::new();
+        spill.file.rewind().unwrap();
+        assert!(spill.file.read_to_end(&mut content).unwrap() > 100);
         assert!(!String::from_utf8_lossy(&content).contains("secret"));
-    }
-
-    #[test]
-    fn records_stay_in_memory_if_the_file_cannot_be_written() {
-        let mut spill = SpillFile::new(30);
-        spill.file = Some(File::open(std::env::current_exe().unwrap()).unwrap());
-        fill(&mut spill);
-        assert_eq!(spill.file_length, 0);
     }
 }

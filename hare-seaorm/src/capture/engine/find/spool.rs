@@ -16,7 +16,7 @@ use crate::capture::data::key::Key;
 use crate::capture::data::row::{Row, RowPacker};
 use crate::error::Error;
 
-/// The size of the spill file's buffer, for each row of a chunk.
+/// The bytes that the spill file may keep in memory, for each row of a chunk.
 const BUFFER_BYTES_PER_ROW: usize = 1024;
 
 /// A list of rows that needs little memory for each row beyond a chunk.
@@ -49,7 +49,7 @@ impl Spool {
         Vec::from_iter(starts.map(|start| start..self.len().min(start + size)))
     }
 
-    pub(crate) fn push(&mut self, row: RowOrKey) {
+    pub(crate) fn push(&mut self, row: RowOrKey) -> Result<(), Error> {
         self.has_stored_forms |= match &row {
             RowOrKey::Key(key) => !key.stored_forms().is_empty(),
             RowOrKey::Row(row) => row.has_stored_key(),
@@ -57,14 +57,15 @@ impl Spool {
         let slot = match row {
             RowOrKey::Key(key) => Slot::Key(Box::new(key)),
             RowOrKey::Row(row) => self
-                .pack(&row)
+                .pack(&row)?
                 .map_or_else(|| Slot::Row(Box::new(row)), Slot::Packed),
         };
         self.slots.push(slot);
+        Ok(())
     }
 
-    pub(crate) fn extend(&mut self, rows: impl IntoIterator<Item = RowOrKey>) {
-        rows.into_iter().for_each(|row| self.push(row));
+    pub(crate) fn extend(&mut self, rows: impl IntoIterator<Item = RowOrKey>) -> Result<(), Error> {
+        rows.into_iter().try_for_each(|row| self.push(row))
     }
 
     /// Returns the primary keys of the rows in `range`.
@@ -140,25 +141,30 @@ impl Spool {
         decode: fn(&RowPacker, &[u8]) -> Option<T>,
     ) -> Result<T, Error> {
         let bytes = self.spill.as_mut().map(|spill| spill.read(record));
-        let bytes = bytes.transpose().map_err(read_error)?;
+        let bytes = bytes.transpose().map_err(file_error)?;
         let decoded = bytes.and_then(|bytes| decode(&self.packer, &bytes));
-        decoded.ok_or_else(|| read_error("the file is corrupt"))
+        decoded.ok_or_else(|| file_error("the file is corrupt"))
     }
 
     /// Packs the next row, unless it belongs to the first chunk or cannot be packed.
-    fn pack(&mut self, row: &Row) -> Option<Record> {
+    fn pack(&mut self, row: &Row) -> Result<Option<Record>, Error> {
         if self.len() < chunk_rows() {
-            return None;
+            return Ok(None);
         }
         let create = || SpillFile::new(chunk_rows() * BUFFER_BYTES_PER_ROW);
-        let bytes = self.packer.pack(row)?;
-        Some(self.spill.get_or_insert_with(create).push(bytes))
+        let bytes = self.packer.pack(row);
+        let record = bytes.map(|bytes| self.spill.get_or_insert_with(create).push(bytes));
+        record.transpose().map_err(file_error)
     }
 }
 
-fn read_error(cause: impl std::fmt::Display) -> Error {
+fn file_error(cause: impl std::fmt::Display) -> Error {
+    let directory = tempfile::env::temp_dir();
     Error::cannot(
-        "read the rows of a large write from its temporary file",
-        format!("{cause}; check the disk of `TMPDIR`, or write fewer rows at a time"),
+        format!(
+            "keep the rows of a large write in `{}`",
+            directory.display()
+        ),
+        format!("{cause}; set `TMPDIR` to a writable directory with free space"),
     )
 }

@@ -61,7 +61,7 @@ pub(super) async fn read_if_changed(
         }
         let mut rows = reader.read_all(&results)?;
         sort_like(&mut rows, &keys);
-        found.extend(rows);
+        found.extend(rows)?;
     }
     Ok(Some(found))
 }

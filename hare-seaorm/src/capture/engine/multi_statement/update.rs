@@ -217,7 +217,7 @@ impl<'s> Update<'s> {
             before,
             ..Images::default()
         };
-        images.after.extend(writer.reader().read_all(&returned)?);
+        images.after.extend(writer.reader().read_all(&returned)?)?;
         let mut outcome = Outcome::from_rows(returned, writer.mode);
         outcome.result = writer.last_exec_result().await?;
         if images.after.len() > 0 {
@@ -253,7 +253,7 @@ impl<'s> Update<'s> {
         let mut after = Spool::default();
         if outcome.affected > 0 {
             let condition = clauses.filter.to_condition(writer.conn.backend());
-            after.extend(target.read_where(writer.reader(), condition).await?);
+            after.extend(target.read_where(writer.reader(), condition).await?)?;
             if after.len() == 0 {
                 return Err(updated_row_not_found(writer.entity).into());
             }
@@ -301,7 +301,7 @@ impl<'s> Update<'s> {
         for range in locked.rows.chunks(entity) {
             let old_keys = locked.rows.keys(range)?;
             let new_keys: Vec<Key> = old_keys.iter().map(|key| self.new_key(key)).collect();
-            after.extend(target.read_again(reader, &new_keys).await?);
+            after.extend(target.read_again(reader, &new_keys).await?)?;
         }
         if after.len() < locked.rows.len() {
             return Err(updated_row_not_found(entity).into());
@@ -401,7 +401,7 @@ impl<'s> Update<'s> {
                     current
                         .remove(key)
                         .map_or_else(|| returned.take(index), Ok)?,
-                );
+                )?;
             }
         }
         Ok(reloaded)

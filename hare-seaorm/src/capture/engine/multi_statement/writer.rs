@@ -199,10 +199,10 @@ impl<'w> Writer<'w> {
         let (mut rows, mut outcome) = (Spool::default(), Outcome::default());
         if is_buffered {
             let returned = conn.query_all_raw(statement).await?;
-            rows.extend(reader.read_all(&returned)?);
+            rows.extend(reader.read_all(&returned)?)?;
             outcome = Outcome::from_rows(returned, self.mode);
         } else {
-            let mut add = |row| reader.read(&row).map(|row| rows.push(row));
+            let mut add = |row| Ok(rows.push(reader.read(&row)?)?);
             conn.for_each_row(statement, &mut add).await?;
             outcome.affected = rows.len() as u64;
         }

@@ -12,7 +12,7 @@
 //!
 //! A write that takes several statements builds and inserts its events 5,000 at a time. Meanwhile,
 //! it keeps the keys of its rows in memory, and the rows beyond the first 5,000 in an unlinked
-//! temporary file. If `TMPDIR` is not writable, it logs `hare.spill_failed` and uses memory.
+//! temporary file. Such a write fails if `TMPDIR` is not writable.
 //!
 //! All rows are in memory at once in these cases:
 //!
