@@ -70,7 +70,7 @@ async fn cross_site_requests_are_rejected(t: TestDb) {
     assert_eq!(statuses(&t).await, [Status::DeadLettered]);
     assert_eq!(
         site.perform(&delete).await,
-        "?show=events&done=delete%2D1&state=dead"
+        "?show=events&done=delete-1&state=dead"
     );
     assert_eq!(statuses(&t).await, []);
 }

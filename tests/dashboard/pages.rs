@@ -131,7 +131,7 @@ async fn a_backlog_alert_links_to_the_oldest_event(t: TestDb) {
         ],
     );
     let link = between(&page, "</p><a class=\"button\" href=\"", "\"");
-    assert_eq!(link.replace("%2D", "-"), format!("?event={}", event.id));
+    assert_eq!(link, format!("?event={}", event.id));
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
@@ -293,8 +293,7 @@ async fn events_are_found_by_text_topic_key_state_and_id(t: TestDb) {
             "Blocking event: mail.sent</h3><p>Last error: <q>no such address",
         ],
     );
-    let blocker =
-        between(&page, "This event is blocked by <a href=\"?event=", "\"").replace("%2D", "-");
+    let blocker = between(&page, "This event is blocked by <a href=\"?event=", "\"");
     assert_eq!(blocker, dead.id.to_string());
     assert_eq!(
         site.get("?event=018f0000-0000-7000-8000-000000000001")
@@ -460,7 +459,7 @@ async fn each_outbox_has_its_own_pages(t: Shop) {
         other.contains("of.the.other") && !other.contains("of.the.first"),
         "{other}"
     );
-    assert_contains(&other, &["?outbox=audit%5Foutbox&amp;event="]);
+    assert_contains(&other, &["?outbox=audit_outbox&amp;event="]);
     let missing = site.get("?outbox=none").await;
     assert_eq!(missing.status(), StatusCode::INTERNAL_SERVER_ERROR);
     assert_contains(
@@ -524,10 +523,7 @@ async fn a_search_pages_through_a_large_table(t: TestDb) {
             between(&page, "<a class=\"button\" href=\"", "\" rel=\"next\"").replace("&amp;", "&");
         page = site.page(&link).await;
     }
-    assert!(
-        page.contains(&wanted.id.to_string().replace('-', "%2D")),
-        "{page}"
-    );
+    assert!(page.contains(&format!("event={}", wanted.id)), "{page}");
     // More events are pending than the overview counts, and the page says so.
     t.execute("UPDATE hare_outbox SET published_at = NULL WHERE sequence > 1")
         .await;
@@ -553,7 +549,7 @@ async fn cached_statistics_do_not_link_to_another_event_with_the_same_sequence(t
     t.execute("UPDATE hare_outbox SET created_at = '2020-01-01 00:00:00'")
         .await;
     let site = Site::of(Dashboard::new(t.db.clone())).await;
-    let link = |event: &outbox::Model| event.id.to_string().replace('-', "%2D");
+    let link = |event: &outbox::Model| format!("event={}", event.id);
     assert!(site.page("").await.contains(&link(&late)));
     t.execute("DELETE FROM hare_outbox").await;
     let new = write(&t, "other", "", "b").await;

@@ -112,7 +112,7 @@ async fn act_on_the_only_match(site: &Site, list: &str, button: &str) {
     );
     let confirmation = site.page(&link(&page, button)).await;
     let done = site.perform(&submit(&confirmation)).await;
-    assert!(done.contains("%2D1&"), "{list}: {done}");
+    assert!(done.contains("-1&"), "{list}: {done}");
 }
 
 async fn dead_letters(t: &TestDb) -> Vec<outbox::Model> {

@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use percent_encoding::percent_decode_str;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Map, Value as Json, json};
 
 use super::message::{Channel, Message};
-use super::reference::{
-    HEADERS_SCHEMA_ID, SharedSchemas, percent_decode, rewrite_refs, schema_ref, unique_id,
-};
+use super::reference::{HEADERS_SCHEMA_ID, SharedSchemas, rewrite_refs, schema_ref, unique_id};
 
 /// The custom events of a contract.
 ///
@@ -197,7 +196,7 @@ impl SchemaImporter<'_> {
 /// Returns the unescaped name in a `#/definitions/<name>` reference, or `None` for any other
 /// reference.
 fn definition_name(reference: &str) -> Option<String> {
-    let name = percent_decode(reference.strip_prefix("#/definitions/")?);
+    let name = percent_decode_str(reference.strip_prefix("#/definitions/")?).decode_utf8_lossy();
     // The escapes of a JSON Pointer: https://www.rfc-editor.org/rfc/rfc6901#section-4
     Some(name.replace("~1", "/").replace("~0", "~"))
 }

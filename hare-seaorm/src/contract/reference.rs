@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value as Json, json};
 
 /// The shared schemas of an AsyncAPI document (`components.schemas`), by id.
@@ -36,27 +37,6 @@ pub(super) fn unique_id(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
     candidates.find(|id| !is_taken(id.as_str())).unwrap_or(id)
 }
 
-/// Decodes the `%XX` escapes in the URI fragment of a `$ref`.
-///
-/// A `%` that does not start an escape is kept.
-pub(super) fn percent_decode(fragment: &str) -> String {
-    let mut parts = fragment.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        let escaped = part
-            .get(..2)
-            .and_then(|hex| u8::from_str_radix(hex, 16).ok());
-        if let Some(byte) = escaped {
-            bytes.push(byte);
-            bytes.extend_from_slice(&part.as_bytes()[2..]);
-        } else {
-            bytes.push(b'%');
-            bytes.extend_from_slice(part.as_bytes());
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
-}
-
 /// Follows `$ref`s within `document`, starting at `schema`, and returns the first value that is not
 /// a reference.
 ///
@@ -69,7 +49,7 @@ pub(super) fn resolve<'d>(document: &'d Json, mut schema: &'d Json) -> &'d Json 
         }
         schema = reference
             .strip_prefix('#')
-            .and_then(|pointer| document.pointer(&percent_decode(pointer)))
+            .and_then(|pointer| document.pointer(&percent_decode_str(pointer).decode_utf8_lossy()))
             .unwrap_or(&Json::Null);
     }
     schema

@@ -10,8 +10,6 @@
 
 use std::collections::HashSet;
 
-use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-
 use super::html::is_control;
 
 /// The name of the marker parameter. `quoted=q` means that the value of `q` is a JSON string. A
@@ -29,17 +27,8 @@ impl Params {
     /// Values are trimmed. If the text contains `quoted=<name>`, the value of `<name>` is then
     /// decoded as a JSON string.
     pub(super) fn parse(text: &str) -> Self {
-        let decode = |text: &str| {
-            let spaced = text.replace('+', " ");
-            percent_decode_str(&spaced).decode_utf8_lossy().into_owned()
-        };
-        let mut pairs: Vec<(String, String)> = text
-            .split('&')
-            .filter(|pair| !pair.is_empty())
-            .map(|pair| {
-                let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-                (decode(name), decode(value).trim().to_owned())
-            })
+        let mut pairs: Vec<(String, String)> = form_urlencoded::parse(text.as_bytes())
+            .map(|(name, value)| (name.into_owned(), value.trim().to_owned()))
             .collect();
         let quoted_names: HashSet<String> = pairs
             .iter()
@@ -117,11 +106,8 @@ pub(super) fn outgoing_params<'a>(
 
 /// Returns a relative link, `?name=value&...`, with these parameters. Omits empty values.
 pub(super) fn query_link<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
-    let encoded: Vec<_> = outgoing_params(pairs)
-        .into_iter()
-        .map(|(name, value)| format!("{name}={}", utf8_percent_encode(&value, NON_ALPHANUMERIC)))
-        .collect();
-    format!("?{}", encoded.join("&"))
+    let mut link = form_urlencoded::Serializer::for_suffix("?".to_owned(), 1);
+    link.extend_pairs(outgoing_params(pairs)).finish()
 }
 
 #[cfg(test)]

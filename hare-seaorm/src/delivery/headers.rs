@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+
 use super::DeliveryError;
 use super::header_filter::{HeaderFilter, LIBRARY_PREFIX, has_library_prefix, parse_headers};
 use crate::json::{Token, tokens};
@@ -128,7 +130,7 @@ impl HeaderNames {
         let key = event.ordering_key().filter(|key| !key.is_empty())?;
         // HTTP drops the whitespace around a value, and a server need not accept other bytes than
         // ASCII (<https://www.rfc-editor.org/rfc/rfc9110.html#name-field-values>).
-        let value = percent_encode(key, |byte| byte.is_ascii_graphic() && byte != b'%');
+        let value = percent_encode(key, const { &CONTROLS.add(b' ').add(b'%') });
         Some((self.ordering_key(), value))
     }
 
@@ -211,27 +213,27 @@ fn push_ascii(output: &mut String, character: char) {
     }
 }
 
-/// Percent-encodes each byte of `text` that `is_allowed` rejects.
-fn percent_encode(text: &str, is_allowed: impl Fn(u8) -> bool) -> String {
-    let mut encoded = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if is_allowed(byte) {
-            encoded.push(char::from(byte));
-        } else {
-            // Writing to a string cannot fail.
-            let _ = write!(encoded, "%{byte:02x}");
-        }
-    }
-    encoded
+/// Percent-encodes `text` with lower-case digits, which are part of the wire format: consumers
+/// compare ordering keys without decoding them. `encoded` must contain `%`.
+fn percent_encode(text: &str, encoded: &'static AsciiSet) -> String {
+    let parts = utf8_percent_encode(text, encoded);
+    parts.fold(String::new(), |text, part| match part.starts_with('%') {
+        true => text + &part.to_ascii_lowercase(),
+        false => text + part,
+    })
 }
 
 /// Percent-encodes each byte of `name` that is [not
 /// allowed](https://www.rfc-editor.org/rfc/rfc9110.html#name-tokens) in an HTTP header name.
 #[cfg(any(feature = "nats", feature = "webhook"))]
 pub(super) fn encoded_name(name: &str) -> String {
-    percent_encode(name, |byte| {
-        byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte)
-    })
+    #[rustfmt::skip]
+    const ENCODED: &AsciiSet = &CONTROLS
+        .add(b' ').add(b'"').add(b'%').add(b'(').add(b')').add(b',').add(b'/').add(b':').add(b';')
+        .add(b'<').add(b'=').add(b'>').add(b'?').add(b'@').add(b'[').add(b'\\').add(b']')
+        .add(b'{').add(b'}');
+    let parts = name.split('%').map(|part| percent_encode(part, ENCODED));
+    Vec::from_iter(parts).join("%")
 }
 
 /// Returns `value` in a form that is valid in an HTTP header.
@@ -299,6 +301,11 @@ mod tests {
             ("x-user_7", "x-user_7"),
             ("user name", "user%20name"),
             ("é:", "%c3%a9%3a"),
+            ("%AB!#$&'*+.^`|~", "%AB!#$&'*+.^`|~"),
+            (
+                r#""(),/;<=>?@[\]{}"#,
+                "%22%28%29%2c%2f%3b%3c%3d%3e%3f%40%5b%5c%5d%7b%7d",
+            ),
         ] {
             assert_eq!(encoded_name(name), encoded);
         }

@@ -4,6 +4,7 @@
 //! have different topics, and an update is refused unless its old and new rows have the same
 //! tenant. Tested in `tests/capture/tenants.rs`.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use sea_orm::{IdenStatic, ModelTrait, Value};
 
 use super::CapturedEntity;
@@ -180,16 +181,8 @@ pub(super) fn segment(tenant: &Value) -> Result<String, Error> {
     if *tenant == tenant.as_null() {
         return Ok(NO_TENANT.to_owned());
     }
-    let mut segment = String::new();
-    for byte in value_text(tenant, "the tenant")?.bytes() {
-        if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_') {
-            segment.push(char::from(byte));
-        } else {
-            segment.push('%');
-            segment.push_str(&hex::encode_upper([byte]));
-        }
-    }
-    Ok(segment)
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
+    Ok(utf8_percent_encode(&value_text(tenant, "the tenant")?, ENCODED).to_string())
 }
 
 #[cfg(test)]

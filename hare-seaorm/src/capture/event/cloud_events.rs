@@ -2,6 +2,7 @@
 //!
 //! [CloudEvent 1.0]: https://github.com/cloudevents/spec/blob/v1.0.2/cloudevents/formats/json-format.md
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use sea_orm::Value;
 use sea_orm::prelude::DateTimeUtc;
 
@@ -81,16 +82,12 @@ fn is_forbidden(character: char) -> bool {
 /// Percent-encodes all but the unreserved characters, so that `text` is a single URI path segment.
 /// See <https://www.rfc-editor.org/rfc/rfc3986#section-3.3>.
 fn encode_segment(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-                escaped.push(char::from(byte));
-            }
-            _ => escaped.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    escaped
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'.')
+        .remove(b'_')
+        .remove(b'~');
+    utf8_percent_encode(text, ENCODED).to_string()
 }
 
 #[cfg(test)]
@@ -99,7 +96,7 @@ mod tests {
 
     #[test]
     fn source_segments_are_percent_encoded() {
-        assert_eq!(encode_segment("library"), "library");
+        assert_eq!(encode_segment("a-1.b_c~"), "a-1.b_c~");
         assert_eq!(encode_segment("a b/ä?"), "a%20b%2F%C3%A4%3F");
     }
 }

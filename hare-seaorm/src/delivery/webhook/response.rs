@@ -1,9 +1,8 @@
 //! Reads a webhook's HTTP response and converts it to an error and a report.
 
 use std::error::Error as StdError;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
-use chrono::{DateTime, NaiveDateTime, Utc};
 use itertools::Itertools;
 use reqwest::header::{HeaderMap, RETRY_AFTER};
 use reqwest::{Response, StatusCode};
@@ -57,7 +56,7 @@ impl WebhookResponse {
     /// was delivered.
     pub(super) async fn read(mut response: Response, deadline: Instant) -> Self {
         let status = response.status();
-        let retry_after = parse_retry_after(response.headers(), Utc::now());
+        let retry_after = parse_retry_after(response.headers(), SystemTime::now());
         let mut body = Vec::new();
         let deadline = deadline.min(Instant::now() + READ_TIMEOUT);
         match timeout_at(deadline, read_body(&mut response, &mut body)).await {
@@ -234,7 +233,7 @@ fn report_text(text: &str) -> String {
 /// The value is a number of seconds, or a date in one of the
 /// [three HTTP formats](https://www.rfc-editor.org/rfc/rfc9110.html#name-date-time-formats).
 /// A date before `now` yields a delay of zero.
-fn parse_retry_after(headers: &HeaderMap, now: DateTime<Utc>) -> Option<Duration> {
+fn parse_retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
     let value = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
     if value.is_empty() {
         return None;
@@ -243,15 +242,8 @@ fn parse_retry_after(headers: &HeaderMap, now: DateTime<Utc>) -> Option<Duration
         // Parsing can fail only on overflow, so treat a failure as the longest possible delay.
         return Some(Duration::from_secs(value.parse().unwrap_or(u64::MAX)));
     }
-    let formats = [
-        "%a, %d %b %Y %H:%M:%S GMT",
-        "%A, %d-%b-%y %H:%M:%S GMT",
-        "%a %b %e %H:%M:%S %Y",
-    ];
-    let date = formats
-        .iter()
-        .find_map(|format| NaiveDateTime::parse_from_str(value, format).ok())?;
-    Some((date.and_utc() - now).to_std().unwrap_or_default())
+    let date = httpdate::parse_http_date(value).ok()?;
+    Some(date.duration_since(now).unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -260,9 +252,7 @@ mod tests {
 
     #[test]
     fn retry_after_is_in_seconds_or_a_date() {
-        let now = DateTime::parse_from_rfc3339("1994-11-06T08:49:07Z")
-            .unwrap()
-            .to_utc();
+        let now = httpdate::parse_http_date("Sun, 06 Nov 1994 08:49:07 GMT").unwrap();
         let wait = |value: &str| {
             let headers = HeaderMap::from_iter([(RETRY_AFTER, value.parse().unwrap())]);
             parse_retry_after(&headers, now).map(|wait| wait.as_secs())
