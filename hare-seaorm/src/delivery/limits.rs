@@ -161,13 +161,6 @@ impl BatchLimits {
         self.control.clone()
     }
 
-    /// Deprecated name of [`may_start`](Self::may_start).
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `may_start`")]
-    pub fn may_begin(&self, event: &impl OutboxEvent) -> bool {
-        self.may_start(event)
-    }
-
     /// Returns [`DeliveryError::not_started`] if [`may_start`](Self::may_start) is `false` for
     /// `event`.
     pub(crate) fn check_may_start(&self, event: &impl OutboxEvent) -> Result<(), DeliveryError> {

@@ -168,7 +168,6 @@ impl<M: OutboxEvent> Receiver<M> {
     ///   `hare_seaorm_migration::recommended_migrations()` creates.
     /// - The bucket is shared by name between all relays on that database. Give the receiver the
     ///   same name and limit in each of them.
-    /// - Relays of version 0.1.0 may ignore the limit. It holds once they have stopped.
     /// - A custom delivery that wraps this receiver, or a router that contains it, must forward
     ///   [`OutboxDelivery::receivers`]. Otherwise the relay does not see the limit.
     #[doc(alias = "throttle", alias = "token bucket", alias = "quota")]

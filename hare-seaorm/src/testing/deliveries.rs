@@ -121,21 +121,19 @@ pub trait TestedDelivery: Send + Sync {
 /// ```
 ///
 /// Each test is named after the function in [`deliveries`](crate::testing::deliveries) that it
-/// calls. If the function has a deprecated name, the test keeps that name, so that test filters
-/// still match.
+/// calls.
 #[macro_export]
 macro_rules! delivery_contract {
     ($name:ident, $make:expr) => {
         $crate::__contract! { $name, $make, deliveries:
-            a_payload_arrives_unchanged as a_payload_arrives_to_the_letter,
-            headers_arrive_and_cannot_override_reserved_ones
-                as headers_arrive_as_texts_and_the_librarys_win,
+            a_payload_arrives_unchanged,
+            headers_arrive_and_cannot_override_reserved_ones,
             an_ordering_key_arrives,
             events_sent_one_after_the_other_arrive_in_order,
-            a_batch_returns_one_result_per_event as a_batch_arrives_whole_and_is_answered_in_place,
+            a_batch_returns_one_result_per_event,
             a_refused_event_fails_alone,
             copies_arrive_and_retries_are_deduplicated,
-            a_closed_delivery_can_be_reused as closed_it_is_opened_by_its_next_use,
+            a_closed_delivery_can_be_reused,
         }
     };
 }
@@ -381,32 +379,4 @@ pub async fn a_closed_delivery_can_be_reused(tested: impl TestedDelivery) {
             assert!(closed.is_ok(), "`close` failed: {closed:?}");
         }
     }
-}
-
-/// Deprecated name of [`a_payload_arrives_unchanged`].
-#[doc(hidden)]
-#[deprecated(note = "renamed to `a_payload_arrives_unchanged`")]
-pub async fn a_payload_arrives_to_the_letter(tested: impl TestedDelivery) {
-    a_payload_arrives_unchanged(tested).await;
-}
-
-/// Deprecated name of [`headers_arrive_and_cannot_override_reserved_ones`].
-#[doc(hidden)]
-#[deprecated(note = "renamed to `headers_arrive_and_cannot_override_reserved_ones`")]
-pub async fn headers_arrive_as_texts_and_the_librarys_win(tested: impl TestedDelivery) {
-    headers_arrive_and_cannot_override_reserved_ones(tested).await;
-}
-
-/// Deprecated name of [`a_batch_returns_one_result_per_event`].
-#[doc(hidden)]
-#[deprecated(note = "renamed to `a_batch_returns_one_result_per_event`")]
-pub async fn a_batch_arrives_whole_and_is_answered_in_place(tested: impl TestedDelivery) {
-    a_batch_returns_one_result_per_event(tested).await;
-}
-
-/// Deprecated name of [`a_closed_delivery_can_be_reused`].
-#[doc(hidden)]
-#[deprecated(note = "renamed to `a_closed_delivery_can_be_reused`")]
-pub async fn closed_it_is_opened_by_its_next_use(tested: impl TestedDelivery) {
-    a_closed_delivery_can_be_reused(tested).await;
 }

@@ -101,25 +101,21 @@ fn to_json_text<T: Serialize + ?Sized>(value: &T) -> JsonText {
 
 /// Generates a module `$name` with one test for each listed function of `testing::$suite`.
 ///
-/// Each test calls `$make` to get a fresh value to test, and `as` gives it another name than its
-/// function. This macro implements `delivery_contract!` and `wakeup_contract!`.
+/// Each test calls `$make` to get a fresh value to test. This macro implements `delivery_contract!`
+/// and `wakeup_contract!`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __contract {
-    (@test $make:expr, $suite:ident, $function:ident) => {
-        $crate::__contract! { @test $make, $suite, $function as $function }
-    };
-    (@test $make:expr, $suite:ident, $function:ident as $test:ident) => {
-        #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-        async fn $test() {
-            $crate::testing::$suite::$function($make().await).await;
-        }
-    };
-    ($name:ident, $make:expr, $suite:ident: $($function:ident $(as $test:ident)?,)+) => {
+    ($name:ident, $make:expr, $suite:ident: $($function:ident,)+) => {
         mod $name {
             #[allow(unused_imports, reason = "the factory function may be named by its full path")]
             use super::*;
-            $($crate::__contract! { @test $make, $suite, $function $(as $test)? })+
+            $(
+                #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+                async fn $function() {
+                    $crate::testing::$suite::$function($make().await).await;
+                }
+            )+
         }
     };
 }

@@ -45,8 +45,7 @@ pub struct TestedWakeup {
 /// ```
 ///
 /// Each test is named after the function in [`wakeups`](crate::testing::wakeups) that it
-/// calls. If the function has a deprecated name, the test keeps that name, so that test filters
-/// still match.
+/// calls.
 #[macro_export]
 macro_rules! wakeup_contract {
     ($name:ident, $make:expr) => {
@@ -54,7 +53,7 @@ macro_rules! wakeup_contract {
             every_listener_hears_of_every_topic,
             a_signal_without_a_topic_is_for_everybody,
             a_listener_that_is_dropped_harms_no_other,
-            a_closed_wakeup_can_be_reused as closed_it_is_opened_by_its_next_use,
+            a_closed_wakeup_can_be_reused,
         }
     };
 }
@@ -169,11 +168,4 @@ pub async fn a_closed_wakeup_can_be_reused(tested: TestedWakeup) {
         wait_for("`close` to return", tested.here.close()).await;
         listener.wait_for_topics(&[topic]).await;
     }
-}
-
-/// Deprecated name of [`a_closed_wakeup_can_be_reused`].
-#[doc(hidden)]
-#[deprecated(note = "renamed to `a_closed_wakeup_can_be_reused`")]
-pub async fn closed_it_is_opened_by_its_next_use(tested: TestedWakeup) {
-    a_closed_wakeup_can_be_reused(tested).await;
 }

@@ -201,7 +201,6 @@ async fn a_request_times_out_before_the_relays_delivery_timeout() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "the former name must keep working")]
 async fn errors_show_no_more_of_a_url_than_its_host() {
     let receiver = Receiver::responding(|_| (500, "hidden")).await;
     let (closed, silent) = (ClosedPort::new(), Peer::new(hold_open).await);
@@ -222,7 +221,7 @@ async fn errors_show_no_more_of_a_url_than_its_host() {
             shown.contains(&address.to_string()) && !shown.contains("hidden"),
             "{shown}"
         );
-        let refused = delivery.allows_url(|_: Url| async { false });
+        let refused = delivery.url_policy(|_: Url| async { false });
         let error = error_of(&refused).await;
         assert!(
             !format!("{error} {error:?}").contains("hidden"),

@@ -534,12 +534,11 @@ async fn a_report_omits_secrets_that_the_receiver_echoes() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "the former name must keep working")]
 async fn the_report_of_a_success_keeps_the_plain_words_of_the_url() {
     for (path, stored) in [("/v1/orders", "/v1/orders"), ("/hooks/T0aB1", "[redacted]")] {
         let receiver = Receiver::responding(move |_| (201, format!("{path}/7 in 123456"))).await;
         let url = receiver.url(&format!("{path}?shop=123456"));
-        let delivery = WebhookDelivery::new(url).reports_to("result");
+        let delivery = WebhookDelivery::new(url).store_reports_in("result");
         let result = format!("{:?}", within(delivery.deliver(&event("a", &1))).await);
         assert!(
             result.contains(&format!("{stored}/7 in 123456")),

@@ -317,8 +317,6 @@ pub(crate) enum SubscriptionCommand {
         new_name: String,
     },
     /// Remove all subscriptions, returning their undelivered events to direct relays
-    ///
-    /// First stop or upgrade the relays of version 0.1.0.
     SwitchBack {
         /// Skip the confirmation prompt
         #[arg(short, long)]
@@ -474,7 +472,7 @@ pub(crate) struct ReplayOptions {
     #[arg(long, env = "RECEIVER_URL", hide_env_values = true, value_name = "URL")]
     pub(crate) to: String,
     /// RabbitMQ exchange, Kafka topic, NATS subject prefix or Redis stream to send to
-    #[arg(long, alias = "place", value_name = "NAME")]
+    #[arg(long, value_name = "NAME")]
     pub(crate) destination: Option<String>,
     /// Send only these event headers, separated by commas [default: all]
     ///
@@ -578,25 +576,6 @@ mod tests {
     #[test]
     fn the_argument_definitions_are_consistent() {
         Arguments::command().debug_assert();
-    }
-
-    #[test]
-    fn place_is_an_alias_of_destination() {
-        for flag in ["--destination", "--place"] {
-            let arguments = [
-                "hare-outbox",
-                "replay",
-                "--to",
-                "redis://localhost",
-                flag,
-                "events",
-            ];
-            let Command::Replay(options) = Arguments::try_parse_from(arguments).unwrap().command
-            else {
-                panic!("not a replay");
-            };
-            assert_eq!(options.destination.as_deref(), Some("events"));
-        }
     }
 
     #[test]

@@ -8,8 +8,7 @@
 //!
 //! Capturing one of those tables would make events emit more events. The derive rejects an outbox
 //! entity at compile time (`Probe` in `__private.rs`), and any other entity on such a table
-//! captures nothing. A refresh drops the triggers that an earlier version installed there
-//! (`capture/triggers/unwanted.rs`).
+//! captures nothing.
 
 use sea_orm::sea_query::ArrayType;
 

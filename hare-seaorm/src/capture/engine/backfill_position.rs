@@ -1,9 +1,8 @@
 //! The position from which a backfill resumes, and its stored form.
 //!
-//! Invariant: a key is only used in the sort order in which it was read. Older versions page in
-//! field order, and read `current` and `Progress::last` in that order. A key in index order is
-//! therefore stored in a separate field, which they ignore and drop. Tested in
-//! `tests/capture/bulk/key_order.rs`.
+//! Invariant: a key is only used in the sort order in which it was read. `current` and
+//! `Progress::last` hold keys in field order, so a key in index order has a separate field. Tested
+//! in `tests/capture/bulk/key_order.rs`.
 
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};

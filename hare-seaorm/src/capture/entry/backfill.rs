@@ -59,10 +59,7 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 /// order therefore ends up with the row's current state. This guarantee does not hold on a Galera
 /// cluster with several writing nodes, where the backfill logs `hare.backfill_unordered`.
 ///
-/// A consumer may already have the row, so it must handle a snapshot as an upsert. In older
-/// versions of this crate, [`ReceivedChange`](crate::inbox::ReceivedChange) has no `is_snapshot`
-/// and rejects snapshot events. Upgrade consumers on such a version first, or use a separate
-/// [`topic`](Backfill::topic).
+/// A consumer may already have the row, so it must handle a snapshot as an upsert.
 ///
 /// The backfill reads the table in primary key order and commits one batch of rows at a time, so
 /// `db` must be a pool, not a transaction. To resume an interrupted backfill, pass the last
@@ -227,13 +224,6 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     pub fn batch_size(mut self, rows: usize) -> Self {
         self.scan.batch_size = rows.clamp(1, MAX_CHUNK_ROWS);
         self
-    }
-
-    /// Deprecated name of [`batch_size`](Self::batch_size).
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `batch_size`")]
-    pub fn rows_at_once(self, rows: usize) -> Self {
-        self.batch_size(rows)
     }
 
     /// Sets the memory that one batch may use, in bytes. The default is 64 MiB, and the minimum

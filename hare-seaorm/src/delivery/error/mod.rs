@@ -177,13 +177,6 @@ impl DeliveryError {
         )
     }
 
-    /// Deprecated name of [`not_started`](Self::not_started).
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `not_started`")]
-    pub fn not_begun() -> Self {
-        Self::not_started()
-    }
-
     /// Creates the failure of an event whose call timed out, panicked or returned the wrong number
     /// of results.
     pub(super) fn aborted(message: String) -> Self {
@@ -367,14 +360,6 @@ impl DeliveryError {
         self
     }
 
-    /// Deprecated name of [`permanent`](Self::permanent).
-    #[must_use]
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `permanent`")]
-    pub fn for_good(self) -> Self {
-        self.permanent()
-    }
-
     /// Attaches the text of the receiver's response.
     ///
     /// The relay appends the text to the error message in the event's `last_error` and for
@@ -407,13 +392,6 @@ impl DeliveryError {
     /// Returns `true` if the error is marked as [`permanent`](Self::permanent).
     pub fn is_permanent(&self) -> bool {
         self.is_permanent
-    }
-
-    /// Deprecated name of [`is_permanent`](Self::is_permanent).
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `is_permanent`")]
-    pub fn is_for_good(&self) -> bool {
-        self.is_permanent()
     }
 
     /// Returns `true` if the error was created with [`unavailable`](Self::unavailable) or
@@ -470,13 +448,6 @@ impl DeliveryError {
     /// Returns `true` if the error was created with [`not_started`](Self::not_started).
     pub fn is_not_started(&self) -> bool {
         self.kind == Kind::NotStarted
-    }
-
-    /// Deprecated name of [`is_not_started`](Self::is_not_started).
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `is_not_started`")]
-    pub fn is_not_begun(&self) -> bool {
-        self.is_not_started()
     }
 
     /// Returns the delay that was set with [`retry_after`](Self::retry_after) or

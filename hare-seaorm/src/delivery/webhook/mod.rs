@@ -363,14 +363,6 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         self.update_options(|options| options.max_payload_size = bytes)
     }
 
-    /// Deprecated name of [`max_payload_size`](Self::max_payload_size).
-    #[must_use]
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `max_payload_size`")]
-    pub fn longest_payload(self, bytes: usize) -> Self {
-        self.max_payload_size(bytes)
-    }
-
     /// Sets the policy that checks the URL before each request.
     ///
     /// The policy can be an async function or a [`PublicUrlPolicy`]. If it rejects the URL, the
@@ -390,14 +382,6 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         self.update_connection_options(|options| options.policy = Some(Arc::new(policy)))
     }
 
-    /// Deprecated name of [`url_policy`](Self::url_policy).
-    #[must_use]
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `url_policy`")]
-    pub fn allows_url(self, policy: impl UrlPolicy) -> Self {
-        self.url_policy(policy)
-    }
-
     /// Stores the result of each event's last attempt in `column`, which must be a JSON column of a
     /// custom outbox.
     ///
@@ -412,14 +396,6 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     #[must_use]
     pub fn store_reports_in(self, column: impl Into<String>) -> Self {
         self.update_options(|options| options.report_column = Some(column.into()))
-    }
-
-    /// Deprecated name of [`store_reports_in`](Self::store_reports_in).
-    #[must_use]
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `store_reports_in`")]
-    pub fn reports_to(self, column: impl Into<String>) -> Self {
-        self.store_reports_in(column)
     }
 
     /// Sets the maximum number of concurrent requests to each endpoint. It applies only to a
@@ -469,14 +445,6 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             options.breaker_threshold = count;
             options.breaker_pause = pause;
         })
-    }
-
-    /// Deprecated name of [`circuit_breaker`](Self::circuit_breaker).
-    #[must_use]
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `circuit_breaker`")]
-    pub fn silences(self, count: u32, pause: Duration) -> Self {
-        self.circuit_breaker(count, pause)
     }
 
     /// Customises the HTTP client, for example to add a root certificate, a client certificate or a
