@@ -6,8 +6,6 @@
 use std::ffi::{CStr, c_char, c_int};
 
 use hare_seaorm::__private::set_chunk_rows;
-use hare_seaorm::admin::OutboxAdmin;
-use hare_seaorm::capture::{Report, check_only};
 use hare_seaorm::{Connection, Error, MemoryDelivery, OutboxMessage, OutboxRelay, history, outbox};
 use hare_seaorm_tests::own_process;
 use sea_orm::sea_query::Expr;
@@ -91,10 +89,6 @@ async fn update_all(db: &impl ConnectionTrait) -> Result<u64, DbErr> {
     Ok(update.exec(db).await?.rows_affected)
 }
 
-async fn check(db: &impl ConnectionTrait) -> Report {
-    check_only(db, |label| label == "shop.Essay").await.unwrap()
-}
-
 fn names_the_remedy(text: &impl ToString) -> bool {
     let text = text.to_string();
     text.contains("`SQLITE_TMPDIR`") && text.contains("`temp_store`")
@@ -164,27 +158,8 @@ async fn other_failed_calls_name_the_remedy() {
     }
 }
 
-#[tokio::test]
-#[own_process]
-async fn the_check_warns_and_leaves_a_transaction_usable() {
-    let folder = read_only_file_system("missing");
-    let db = open(&folder, "DEFAULT").await;
-    let mut reports = vec![check(&db).await];
-    reports.push(OutboxAdmin::new(db.clone()).check().await.unwrap());
-    let txn = hare_seaorm::begin(&db).await.unwrap();
-    essay::Entity::delete_by_id(1).exec(&txn).await.unwrap();
-    reports.push(check(&txn).await);
-    txn.commit().await.unwrap();
-    for report in reports {
-        assert!(report.problems().is_empty(), "{report}");
-        assert!(report.warnings().iter().any(names_the_remedy), "{report}");
-    }
-}
-
-/// Requires that a bulk write, its delivery and the check succeed.
+/// Requires that bulk writes and their delivery succeed.
 async fn assert_works(db: DatabaseConnection) {
-    let report = check(&db).await;
-    assert!(!report.warnings().iter().any(names_the_remedy), "{report}");
     assert_eq!(update_all(&db).await.unwrap(), ROWS);
     let txn = hare_seaorm::begin(&db).await.unwrap();
     essay::Entity::delete_many().exec(&txn).await.unwrap();

@@ -6,7 +6,7 @@
 //! costs no round trip, survives a rename, and has no effect on the next statement.
 //!
 //! Invariant: the names and values of these settings never change, because installed triggers
-//! outlive the version that created them. Tested in `tests/triggers/released.rs`.
+//! outlive the version that created them. Tested in `tests/upgrade/stored_triggers.rs`.
 //!
 //! `capture/triggers/function.sql` reads the settings. Change both files together, within the
 //! protocol of `docs/internals/triggers.md`.
