@@ -62,7 +62,7 @@ pub(crate) use schema::foreign_keys::{Action, ForeignKey, ParentChange};
 pub(crate) use schema::labels;
 pub(crate) use schema::registration::all as all_captured;
 
-pub use crate::check::{Report, check, check_only};
+pub use crate::check::{Finding, Report, check, check_only};
 pub use crate::context::{ContextHeaders, with_context};
 pub use bypass::{Bypass, BypassDetector};
 pub use data::coverage::{Entities, ProfileColumn, ProfileEntity};

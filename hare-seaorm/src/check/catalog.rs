@@ -3,104 +3,13 @@
 //!
 //! A table name without a schema means the table that an unqualified name in a statement refers to.
 
-use std::collections::BTreeMap;
-
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, TryGetableMany, Value};
 
-use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::{Operation, Operations};
-use crate::capture::data::table_name::{TableName, same_name};
+use crate::capture::data::table_name::TableName;
 use crate::capture::sql::definition::raising_trigger;
-use crate::capture::sql::{numbered_statement, quoted, regclass};
+use crate::capture::sql::{numbered_statement, quoted};
 use crate::connection::{CatalogScope, Conn};
-use crate::store::sql::layout::NeededIndex;
-
-/// An index that exists in the database.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Index {
-    /// The OID on PostgreSQL, and otherwise the name.
-    pub(super) id: String,
-    /// The key columns in order. `None` stands for an expression or a MySQL column prefix.
-    pub(super) columns: Vec<Option<String>>,
-    pub(super) is_unique: bool,
-    pub(super) is_partial: bool,
-}
-
-impl Index {
-    /// Returns true if the index enforces uniqueness across all rows of the table.
-    pub(super) fn is_unique_key(&self) -> bool {
-        self.is_unique && !self.is_partial
-    }
-
-    pub(super) fn has_column(&self, name: &str, backend: DbBackend) -> bool {
-        let mut columns = self.columns.iter().flatten();
-        columns.any(|column| same_name(column, name, backend))
-    }
-
-    /// Returns true if this index can serve as `needed`.
-    ///
-    /// If `needed` is unique, this index must be a unique key on exactly the needed columns, in any
-    /// order. A key with an additional column would allow duplicates in the needed columns.
-    ///
-    /// If `needed` is not unique, this index must start with the needed columns, in order. Either
-    /// both indexes are partial or neither is. The predicate of a partial index is not compared.
-    pub(super) fn satisfies(&self, needed: &NeededIndex, backend: DbBackend) -> bool {
-        if needed.is_unique {
-            let has_all_columns = needed
-                .columns
-                .iter()
-                .all(|name| self.has_column(name, backend));
-            return self.is_unique_key()
-                && has_all_columns
-                && self.columns.len() == needed.columns.len();
-        }
-        let mut columns = self.columns.iter();
-        let is_next_column = |name: &&str| match columns.next() {
-            Some(Some(column)) => same_name(column, name, backend),
-            _ => false,
-        };
-        self.is_partial == needed.is_partial && needed.columns.iter().all(is_next_column)
-    }
-}
-
-/// Returns the indexes of a table, including the primary key if the database lists it as an index.
-pub(super) async fn indexes(conn: Conn<'_>, table: &TableName) -> Result<Vec<Index>, DbErr> {
-    let sql = match conn.backend() {
-        DbBackend::Postgres => {
-            "SELECT i.indexrelid::bigint::text, a.attname::text, i.indisunique, i.indpred IS NOT NULL \
-             FROM pg_catalog.pg_index i JOIN pg_catalog.pg_class c ON c.oid = i.indrelid \
-             JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace \
-             CROSS JOIN LATERAL unnest(i.indkey::int2[]) WITH ORDINALITY k(attnum, place) \
-             LEFT JOIN pg_catalog.pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.attnum AND k.attnum > 0 \
-             WHERE c.relname = $1 AND i.indisvalid AND k.place <= i.indnkeyatts \
-             AND CASE WHEN $2::text IS NULL THEN pg_catalog.pg_table_is_visible(c.oid) ELSE n.nspname = $2 END \
-             ORDER BY i.indexrelid, k.place"
-        }
-        DbBackend::MySql => {
-            "SELECT index_name, CASE WHEN sub_part IS NULL THEN column_name END, non_unique = 0, FALSE \
-             FROM information_schema.statistics WHERE table_name = ? AND table_schema = COALESCE(?, DATABASE()) \
-             ORDER BY index_name, seq_in_index"
-        }
-        _ => {
-            "SELECT l.name, i.name, l.\"unique\", l.partial FROM pragma_index_list(?1, ?2) l \
-             JOIN pragma_index_info(l.name, ?2) i ORDER BY l.name, i.seqno"
-        }
-    };
-    let rows = conn
-        .query_catalog(table_query(conn, sql, table), CatalogScope::OneTable)
-        .await?;
-    // Each row is one column of one index.
-    let mut by_id: BTreeMap<String, Index> = BTreeMap::new();
-    for row in &rows {
-        let (id, column): (String, _) = row.try_get_many_by_index()?;
-        let index = by_id.entry(id.clone()).or_default();
-        index.id = id;
-        index.columns.push(column);
-        index.is_unique = read_bool(row, 2)?;
-        index.is_partial = read_bool(row, 3)?;
-    }
-    Ok(by_id.into_values().collect())
-}
 
 /// A trigger or rule that may divert a write: it can skip the row, and possibly write other rows
 /// instead.
@@ -113,6 +22,8 @@ pub(super) struct Diversion {
     pub(super) table: String,
     /// The operations that fire the trigger or rule.
     pub(super) operations: Operations,
+    /// The body of the trigger, or the definition of the rule.
+    pub(super) sql: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -154,22 +65,23 @@ async fn postgres_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Di
              SELECT oid, 0 AS level FROM named
              UNION SELECT p.relid::oid, p.level FROM named, pg_catalog.pg_partition_tree(named.oid::regclass) p WHERE p.level > 0
          ), triggers AS (
-             SELECT DISTINCT ON (t.tgname, t.tgfoid) t.tgname::text AS name, t.tgrelid::regclass::text AS place, t.tgtype::int4 AS type
+             SELECT DISTINCT ON (t.tgname, t.tgfoid) t.tgname::text AS name, t.tgrelid::regclass::text AS place, t.tgtype::int4 AS type, f.prosrc
              FROM parts JOIN pg_catalog.pg_trigger t ON t.tgrelid = parts.oid
              JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid JOIN pg_catalog.pg_language l ON l.oid = f.prolang
              WHERE NOT t.tgisinternal AND t.tgenabled <> 'D' AND t.tgtype & 1 <> 0 AND t.tgtype & 66 <> 0
              AND l.lanname = 'plpgsql' AND f.prosrc ~* '\mreturn\s+null\M'
              ORDER BY t.tgname, t.tgfoid, parts.level
          )
-         SELECT false, name, place, type & 4 <> 0, type & 16 <> 0, type & 8 <> 0 FROM triggers
+         SELECT false, name, place, type & 4 <> 0, type & 16 <> 0, type & 8 <> 0, prosrc FROM triggers
          UNION ALL
-         SELECT true, r.rulename::text, r.ev_class::regclass::text, r.ev_type = '3', r.ev_type = '2', r.ev_type = '4'
+         SELECT true, r.rulename::text, r.ev_class::regclass::text, r.ev_type = '3', r.ev_type = '2', r.ev_type = '4',
+             pg_catalog.pg_get_ruledef(r.oid)
          FROM named JOIN pg_catalog.pg_rewrite r ON r.ev_class = named.oid
          WHERE r.is_instead AND r.ev_enabled <> 'D' AND r.ev_type <> '1'
          AND NOT (r.ev_qual::text = '<>' AND pg_catalog.pg_get_ruledef(r.oid) ~* '\mreturning\M')
          ORDER BY 1, 2";
     let rows = table_rows(conn, sql, table).await?;
-    let diversion = |(is_rule, name, table, insert, update, delete)| {
+    let diversion = |(is_rule, name, table, insert, update, delete, sql)| {
         let kind = if is_rule {
             DiversionKind::InsteadRule
         } else {
@@ -184,6 +96,7 @@ async fn postgres_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Di
                 update,
                 delete,
             },
+            sql,
         }
     };
     Ok(rows.into_iter().map(diversion).collect())
@@ -213,6 +126,7 @@ async fn sqlite_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Dive
                     update: operation == Operation::Update,
                     delete: operation == Operation::Delete,
                 },
+                sql: definition,
             });
         }
     }
@@ -282,14 +196,6 @@ pub(super) async fn definitions(
     Ok(rows.into_iter().map(definition).collect())
 }
 
-/// Returns true if row-level security is enabled on the entity's PostgreSQL table.
-pub(super) async fn has_row_security(conn: Conn<'_>, entity: &AnyEntity) -> Result<bool, DbErr> {
-    let table = regclass(entity);
-    let sql = format!("SELECT FROM pg_catalog.pg_class WHERE oid = {table} AND relrowsecurity");
-    let query = Statement::from_string(DbBackend::Postgres, sql);
-    conn.catalog_has_row(query).await
-}
-
 /// Returns the SQL text of a view, or `None` if `name` is not a view. The text is empty if a
 /// MariaDB or MySQL role lacks `SHOW VIEW`.
 pub(super) async fn view_definition(
@@ -321,19 +227,6 @@ pub(super) async fn view_definition(
     Ok(rows.into_iter().next().flatten())
 }
 
-/// Returns the name of each MariaDB or MySQL column that the role can see, with its type if its
-/// collation is `NO PAD`.
-pub(super) async fn no_pad_types(
-    conn: Conn<'_>,
-    table: &TableName,
-) -> Result<Vec<(String, Option<String>)>, DbErr> {
-    let sql = "SELECT CAST(column_name AS CHAR), CAST(CASE WHEN collation_name LIKE '%nopad%' \
-            OR collation_name LIKE '%0900%' THEN data_type END AS CHAR) \
-        FROM information_schema.columns \
-        WHERE table_name = ? AND table_schema = COALESCE(?, DATABASE())";
-    table_rows(conn, sql, table).await
-}
-
 /// Returns true if an SQL condition holds.
 pub(super) async fn holds(conn: Conn<'_>, condition: &str) -> Result<bool, DbErr> {
     let query = Statement::from_string(conn.backend(), format!("SELECT {condition}"));
@@ -345,13 +238,6 @@ pub(super) async fn holds(conn: Conn<'_>, condition: &str) -> Result<bool, DbErr
 pub(super) fn read_bool(row: &QueryResult, index: usize) -> Result<bool, DbErr> {
     row.try_get_by_index::<bool>(index)
         .or_else(|_| Ok(row.try_get_by_index::<i64>(index)? != 0))
-}
-
-/// Returns true if this SQLite connection enforces foreign keys. The setting is per connection.
-pub(super) async fn sqlite_enforces_foreign_keys(conn: Conn<'_>) -> Result<bool, DbErr> {
-    let pragma = Statement::from_string(conn.backend(), "PRAGMA foreign_keys");
-    let row = conn.query_one_raw(pragma).await?;
-    row.map_or(Ok(true), |row| Ok(row.try_get_by_index::<i32>(0)? != 0))
 }
 
 /// Returns true if the MariaDB or MySQL binary log is enabled and this session's `binlog_format` is

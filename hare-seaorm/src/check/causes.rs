@@ -37,53 +37,55 @@ impl Case {
     }
 }
 
-/// The causes that a report already has a finding for.
+/// The findings of a check, in the order in which they were made.
 #[derive(Default)]
 pub(super) struct Causes(Vec<Cause>);
 
 struct Cause {
     level: Level,
-    key: String,
-    /// The description of `cases[0]`.
+    /// `None` for a finding that is never merged.
+    key: Option<String>,
+    /// The description of the first case.
     message: String,
     cases: Vec<Case>,
 }
 
 impl Causes {
-    /// Records `case`. Adds `message` to `report` if this is the first case of the cause `key`.
-    pub(super) fn add(
-        &mut self,
-        report: &mut Report,
-        level: Level,
-        key: &str,
-        case: Case,
-        message: String,
-    ) {
+    pub(super) fn add(&mut self, level: Level, message: String) {
+        self.0.push(Cause {
+            level,
+            key: None,
+            message,
+            cases: Vec::new(),
+        });
+    }
+
+    /// Records `case`. `message` is used only if this is the first case of the cause `key`.
+    pub(super) fn add_case(&mut self, level: Level, key: &str, case: Case, message: String) {
         let mut causes = self.0.iter_mut();
-        match causes.find(|cause| cause.level == level && cause.key == key) {
+        match causes.find(|cause| cause.level == level && cause.key.as_deref() == Some(key)) {
             Some(cause) if cause.cases.contains(&case) => {}
             Some(cause) => cause.cases.push(case),
-            None => {
-                report.findings_mut(level).push(message.clone());
-                self.0.push(Cause {
-                    level,
-                    key: key.to_owned(),
-                    message,
-                    cases: vec![case],
-                });
-            }
+            None => self.0.push(Cause {
+                level,
+                key: Some(key.to_owned()),
+                message,
+                cases: vec![case],
+            }),
         }
     }
 
-    /// Appends the further cases of each cause to its finding in `report`.
-    pub(super) fn list_other_cases(self, report: &mut Report) {
-        for cause in self.0.iter().filter(|cause| cause.cases.len() > 1) {
-            let mut findings = report.findings_mut(cause.level).iter_mut();
-            if let Some(finding) = findings.find(|finding| **finding == cause.message) {
-                finding.push_str("; the same applies to ");
-                finding.push_str(&format_cases(&cause.cases[1..]));
+    pub(super) fn into_report(self) -> Report {
+        let mut report = Report::default();
+        for mut cause in self.0 {
+            if let [_, others @ ..] = &cause.cases[..]
+                && !others.is_empty()
+            {
+                cause.message += &format!("; the same applies to {}", format_cases(others));
             }
+            report.add(cause.level, cause.message);
         }
+        report
     }
 }
 
@@ -107,8 +109,8 @@ mod tests {
 
     #[test]
     fn each_cause_has_one_finding_that_lists_each_case_once() {
-        let (mut causes, mut report) = (Causes::default(), Report::default());
-        report.add_warning("unrelated".to_owned());
+        let mut causes = Causes::default();
+        causes.add(Level::Warning, "unrelated".to_owned());
         for (level, key, name, part) in [
             (Level::Warning, "odd", "A", "x"),
             (Level::Warning, "old", "A", "x"),
@@ -119,9 +121,9 @@ mod tests {
             (Level::Warning, "odd", "B", "y"),
         ] {
             let message = format!("{name}.{part} is {key}");
-            causes.add(&mut report, level, key, Case::of(name).part(part), message);
+            causes.add_case(level, key, Case::of(name).part(part), message);
         }
-        causes.list_other_cases(&mut report);
+        let report = causes.into_report();
         let merged = "A.x is odd; the same applies to `B` (`x`, `y`), `C` (`x`)";
         assert_eq!(report.warnings(), ["unrelated", merged, "A.x is old"]);
         assert_eq!(report.notes(), ["B.x is odd"]);

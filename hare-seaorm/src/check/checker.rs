@@ -7,65 +7,76 @@ use sea_orm::DbErr;
 
 use super::causes::{Case, Causes};
 use super::report::{Level, Report};
+use super::tables::{Table, Tables};
 use crate::capture::data::table_name::{TableName, same_name, table_ref};
 use crate::connection::{Conn, Extension};
 use crate::outbox;
-use crate::store::catalog::{column_names, is_detached};
 use crate::store::sql::table::TableNames;
 
 /// Runs checks on one connection and collects their findings.
 ///
-/// The checks are methods, defined in the sibling modules. They add their findings to `report`, and
-/// only return an error if a query fails.
+/// The checks are methods, defined in the sibling modules. They only return an error if a query
+/// fails.
 pub(super) struct Checker<'a> {
     pub(super) conn: Conn<'a>,
-    pub(super) report: Report,
+    /// Whether a relay is starting. It then omits the checks that it repeats while it runs.
+    pub(super) is_relay: bool,
+    /// Whether the application may write through `conn`. Otherwise, the findings that depend on the
+    /// writer's role or kind of connection do not apply.
+    pub(super) is_writer: bool,
     causes: Causes,
-    /// `None` until a check asks for the [extensions](Self::extensions).
-    extensions: Option<Vec<Extension>>,
+    tables: Tables,
+    has_citus: Option<bool>,
 }
 
 impl<'a> Checker<'a> {
     pub(super) fn new(conn: Conn<'a>) -> Self {
         Self {
             conn,
-            report: Report::default(),
+            is_relay: false,
+            is_writer: true,
             causes: Causes::default(),
-            extensions: None,
+            tables: Tables::default(),
+            has_citus: None,
         }
     }
 
-    /// Returns the complete report. Until then, `report` has only the first case of each cause.
-    pub(super) fn finish(mut self) -> Report {
-        self.causes.list_other_cases(&mut self.report);
-        self.report
+    pub(super) fn finish(self) -> Report {
+        self.causes.into_report()
     }
 
-    /// Returns the installed PostgreSQL extensions. Only the first call queries the database.
-    pub(super) async fn extensions(&mut self) -> Result<Vec<Extension>, DbErr> {
-        if self.extensions.is_none() {
-            self.extensions = Some(Extension::installed(self.conn).await?);
-        }
-        Ok(self.extensions.clone().unwrap_or_default())
+    /// Returns true if the application writes through a plain SeaORM connection.
+    pub(super) fn is_plain_writer(&self) -> bool {
+        self.is_writer && !self.conn.captures_statements()
     }
 
+    /// Returns true if Citus is installed. Only the first call queries the database.
     pub(super) async fn has_citus(&mut self) -> Result<bool, DbErr> {
-        Ok(self.extensions().await?.contains(&Extension::Citus))
+        if self.has_citus.is_none() {
+            self.has_citus = Some(Extension::Citus.is_installed(self.conn).await?);
+        }
+        Ok(self.has_citus == Some(true))
+    }
+
+    pub(super) fn add(&mut self, level: Level, message: String) {
+        self.causes.add(level, message);
     }
 
     /// Reports a finding that can repeat for each entity, table or column. `message` describes this
     /// `case`. Cases with an equal `cause` share one finding, so they must have the same fix.
     pub(super) fn add_case(&mut self, level: Level, cause: &str, case: Case, message: String) {
-        self.causes
-            .add(&mut self.report, level, cause, case, message);
+        self.causes.add_case(level, cause, case, message);
     }
 
-    /// Returns the column names of a table. The list is empty if the table does not exist.
-    pub(super) async fn existing_columns(&self, table: &TableName) -> Result<Vec<String>, DbErr> {
-        if is_detached(self.conn, table.schema.as_deref()).await? {
-            return Ok(Vec::new());
-        }
-        column_names(self.conn, &self.names_of(table)).await
+    /// Reads the definitions of several tables at once, for later calls of [`table`](Self::table).
+    pub(super) async fn read_tables(&mut self, names: Vec<&TableName>) -> Result<(), DbErr> {
+        self.tables.read(self.conn, names).await
+    }
+
+    /// Returns the definition of a table. Only the first call for a table queries the database.
+    pub(super) async fn table(&mut self, name: &TableName) -> Result<Table, DbErr> {
+        self.read_tables(vec![name]).await?;
+        Ok(self.tables.get(name))
     }
 
     /// Returns the names with which the statements of `store` refer to `table`.

@@ -1,5 +1,8 @@
 //! Compares the entities with stored events and subscriptions, to find unfinished renames and
-//! misspelled topics. Relays and `hare-outbox check` share these findings with the startup check.
+//! misspelled topics. Relays and `hare-outbox check` share the latter with the startup check.
+//!
+//! Neither is a problem. Only a running relay can finish a rename, and a topic that looks
+//! misspelled may be that of a custom event which has not been written recently.
 
 use std::iter::zip;
 
@@ -58,13 +61,8 @@ impl Writers {
             .with_tenant_prefixes(tenant_prefixes.collect())
     }
 
-    /// Returns a warning for each former label whose undelivered events have other ordering keys
-    /// than new events. It runs no query unless a rename has changed the keys.
-    pub(crate) async fn rename_warnings(&self, survey: Survey<'_>) -> Result<Vec<String>, Error> {
-        let pending = self.pending_renames(survey).await?;
-        Ok(pending.into_iter().map(rename_warning).collect())
-    }
-
+    /// Returns each former label whose undelivered events have other ordering keys than new events.
+    /// It runs no query unless a rename has changed the keys.
     async fn pending_renames(&self, survey: Survey<'_>) -> Result<Vec<Rename>, Error> {
         let (renames, keys): (Vec<_>, Vec<_>) = self
             .renames()
@@ -214,7 +212,11 @@ impl Checker<'_> {
             TableNames::of::<outbox::Entity>(self.conn.backend()).in_table(table_ref(table));
         let survey = Survey::Caller(self.conn, &names);
         let renames = writers.pending_renames(survey).await;
-        let mistakes = Writers::of(table).topic_warnings(survey).await;
+        let mistakes = if self.is_relay {
+            Ok(Vec::new())
+        } else {
+            Writers::of(table).topic_warnings(survey).await
+        };
         match renames {
             Ok(renames) => {
                 for rename @ (entity, label) in renames {
@@ -227,7 +229,7 @@ impl Checker<'_> {
         match mistakes {
             Ok(warnings) => {
                 for warning in warnings {
-                    self.report.add_warning(warning);
+                    self.add(Level::Warning, warning);
                 }
             }
             Err(error) => self.note_unchecked(table, "misspelled topics", &error),
@@ -235,9 +237,9 @@ impl Checker<'_> {
     }
 
     fn note_unchecked(&mut self, table: &TableName, subject: &str, error: &Error) {
-        self.report.add_note(format!(
-            "`{table}` was not checked for {subject}: {}",
-            Chain(error)
-        ));
+        self.add(
+            Level::Note,
+            format!("`{table}` was not checked for {subject}: {}", Chain(error)),
+        );
     }
 }

@@ -1,7 +1,8 @@
-//! The result of a schema check.
+//! The result of the startup check.
 
 use std::fmt;
 
+use super::finding::Finding;
 use crate::error::{ConfigError, Error};
 
 /// The findings of [`check`](super::check()): problems, warnings and notes.
@@ -12,6 +13,8 @@ use crate::error::{ConfigError, Error};
 #[must_use = "a report has no effect unless you read it or call `into_result`"]
 pub struct Report {
     problems: Vec<String>,
+    /// The name of each problem, if it can be accepted.
+    names: Vec<Option<Finding>>,
     warnings: Vec<String>,
     notes: Vec<String>,
 }
@@ -19,28 +22,43 @@ pub struct Report {
 /// The severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Level {
+    /// A problem that cannot be accepted.
     Problem,
+    /// A problem that no error would reveal.
+    Silent(Finding),
     Warning,
     Note,
 }
 
 impl Report {
-    /// Returns the problems: findings that make captured writes fail, or cause events to be lost,
+    /// Returns the problems: findings that make writes or relays fail, or cause events to be lost,
     /// reordered or written twice.
     pub fn problems(&self) -> &[String] {
         &self.problems
     }
 
-    /// Returns the warnings: findings that do not make writes fail but are probably unintended.
+    /// Returns the warnings: findings that are probably mistakes, or that are normal only during a
+    /// deploy.
     pub fn warnings(&self) -> &[String] {
         &self.warnings
     }
 
     /// Returns the notes, which are informational. They list the limits that apply only if the
-    /// application runs certain writes or migrations, and the checks that were skipped because the
-    /// role lacks privileges.
+    /// application runs certain writes or migrations, the accepted problems, and the checks that
+    /// were skipped because the role lacks privileges.
     pub fn notes(&self) -> &[String] {
         &self.notes
+    }
+
+    /// Turns the problems of the kind `finding` into notes.
+    pub fn accept(mut self, finding: Finding) -> Self {
+        while let Some(index) = self.names.iter().position(|name| *name == Some(finding)) {
+            self.names.remove(index);
+            let problem = self.problems.remove(index);
+            let problem = problem.trim_end_matches(&how_to_accept(finding));
+            self.notes.push(format!("accepted: {problem}"));
+        }
+        self
     }
 
     /// Converts the report into a `Result`, so that an application can fail at startup.
@@ -53,34 +71,35 @@ impl Report {
         Ok(ConfigError::check(self.problems)?)
     }
 
-    /// Adds a problem unless it is already listed. Two entities with the same label and table
-    /// produce identical messages.
     pub(crate) fn add_problem(&mut self, problem: String) {
-        if !self.problems.contains(&problem) {
-            self.problems.push(problem);
-        }
+        self.add(Level::Problem, problem);
     }
 
-    /// Adds a warning unless it is already listed.
     pub(crate) fn add_warning(&mut self, warning: String) {
-        if !self.warnings.contains(&warning) {
-            self.warnings.push(warning);
-        }
+        self.add(Level::Warning, warning);
     }
 
-    pub(super) fn findings_mut(&mut self, level: Level) -> &mut Vec<String> {
-        match level {
-            Level::Problem => &mut self.problems,
-            Level::Warning => &mut self.warnings,
-            Level::Note => &mut self.notes,
+    /// Adds a finding unless it is already listed. Two entities with the same label and table
+    /// produce identical messages.
+    pub(super) fn add(&mut self, level: Level, mut message: String) {
+        let (findings, name) = match level {
+            Level::Problem => (&mut self.problems, Some(None)),
+            Level::Silent(finding) => {
+                message.push_str(&how_to_accept(finding));
+                (&mut self.problems, Some(Some(finding)))
+            }
+            Level::Warning => (&mut self.warnings, None),
+            Level::Note => (&mut self.notes, None),
+        };
+        if !findings.contains(&message) {
+            findings.push(message);
+            self.names.extend(name);
         }
     }
+}
 
-    pub(super) fn add_note(&mut self, note: String) {
-        if !self.notes.contains(&note) {
-            self.notes.push(note);
-        }
-    }
+fn how_to_accept(finding: Finding) -> String {
+    format!(" (to accept this risk, call `accept(capture::Finding::{finding:?})`)")
 }
 
 /// Prints one finding per line: problems, then warnings, then notes. If there are no problems or

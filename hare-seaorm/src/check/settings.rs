@@ -4,11 +4,9 @@ use sea_orm::{DbBackend, DbErr};
 
 use super::catalog;
 use super::checker::Checker;
-use crate::connection::reservation::{
-    IMMEDIATE_TRANSACTIONS, MAX_RESERVED_CONNECTIONS, sqlite_pool_size,
-};
-use crate::connection::{self, Kind};
-use crate::error::TEMP_DIRECTORY_HINT;
+use crate::check::finding::Finding;
+use crate::check::report::Level;
+use crate::connection;
 use crate::store::check::engines;
 use crate::store::run::primary;
 
@@ -16,23 +14,23 @@ impl Checker<'_> {
     /// Reports a problem if this crate's Cargo feature for the connection's database is disabled.
     pub(super) fn check_driver(&mut self) {
         if let Err(error) = connection::check_driver(self.conn.backend()) {
-            self.report.add_problem(error.to_string());
+            self.add(Level::Problem, error.to_string());
         }
     }
 
-    /// Warns and returns true if the database is an engine that the library is not tested on.
+    /// Reports an engine that the library is not tested on, and returns true if this is one.
     pub(super) async fn check_engine(&mut self) -> Result<bool, DbErr> {
-        let Some(warning) = engines::warning(self.conn).await? else {
+        let Some(problem) = engines::problem(self.conn).await? else {
             return Ok(false);
         };
-        self.report.add_warning(warning);
+        self.add(Level::Silent(Finding::UntestedEngine), problem);
         Ok(true)
     }
 
-    /// Warns if a replica answers the reads of this connection.
+    /// Warns if a replica answers the reads of this connection, as is normal during a failover.
     pub(super) async fn check_read_routing(&mut self) -> Result<(), DbErr> {
         if let Some(warning) = primary::replica_warning(self.conn).await? {
-            self.report.add_warning(warning);
+            self.add(Level::Warning, warning);
         }
         Ok(())
     }
@@ -46,7 +44,8 @@ impl Checker<'_> {
         if self.conn.backend() == DbBackend::MySql
             && catalog::uses_statement_binlog(self.conn).await?
         {
-            self.report.add_problem(
+            self.add(
+                Level::Problem,
                 "`binlog_format` is STATEMENT, so relays cannot claim events: set it to MIXED or \
                  ROW"
                 .to_owned(),
@@ -55,14 +54,15 @@ impl Checker<'_> {
         Ok(())
     }
 
-    /// Warns if a lock wait timeout ends a transaction, which only the library's own notices:
+    /// Reports that a lock wait timeout ends a transaction, which only the library's own notices:
     /// <https://dev.mysql.com/doc/refman/8.4/en/innodb-error-handling.html>.
     pub(super) async fn check_rollback_on_timeout(&mut self) -> Result<(), DbErr> {
         if self.conn.backend() == DbBackend::MySql
-            && !self.conn.captures_statements()
+            && self.is_plain_writer()
             && catalog::holds(self.conn, "@@innodb_rollback_on_timeout").await?
         {
-            self.report.add_warning(
+            self.add(
+                Level::Silent(Finding::RollbackOnTimeout),
                 "`innodb_rollback_on_timeout` is on, so a plain SeaORM transaction that continues \
                  after a lock wait timeout can commit a row without its event: turn it off, or \
                  write through a `hare_seaorm::Connection`"
@@ -84,65 +84,11 @@ impl Checker<'_> {
             _ => return Ok(()),
         };
         if catalog::holds(self.conn, condition).await? {
-            self.report.add_note(
+            self.add(
+                Level::Note,
                 "at the default isolation level, a transaction does not see foreign keys that are \
                  newer than its snapshot, so their cascades produce no events: use READ COMMITTED, \
                  or pause writers while a migration adds a cascading foreign key"
-                    .to_owned(),
-            );
-        }
-        Ok(())
-    }
-
-    /// Reports when a relay can fail the deferred transactions of a plain SQLite pool.
-    pub(super) fn check_deferred_transactions(&mut self) {
-        let size = match self.conn.kind() {
-            Kind::Pool(pool) if !self.conn.captures_statements() => sqlite_pool_size(pool),
-            _ => None,
-        };
-        let effect =
-            "a transaction that reads before it writes can fail with \"database is locked\"";
-        match size {
-            Some(size) if size > MAX_RESERVED_CONNECTIONS => self.report.add_warning(format!(
-                "a relay cannot reserve a SQLite pool of {size} connections, so {effect}: lower \
-                 `max_connections` to {MAX_RESERVED_CONNECTIONS}, or {IMMEDIATE_TRANSACTIONS}"
-            )),
-            Some(_) => self.report.add_note(format!(
-                "if a relay runs in another process or on another pool, or a connection stays in \
-                 use for seconds, {effect}: {IMMEDIATE_TRANSACTIONS}"
-            )),
-            None => {}
-        }
-    }
-
-    /// Warns if SQLite cannot write a temporary file.
-    ///
-    /// The query [materializes](https://www.sqlite.org/lang_with.html#materialization_hints) more
-    /// than the 2 MB that a transient table keeps in memory by default. It uses no table of the
-    /// database, so its failure does not roll a transaction back.
-    pub(super) async fn check_temporary_files(&mut self) {
-        const PROBE: &str = "(WITH filler AS MATERIALIZED (SELECT zeroblob(3000000) AS bytes) \
-            SELECT length(bytes) > 0 FROM filler)";
-        if self.conn.backend() == DbBackend::Sqlite
-            && !self.conn.is_mock()
-            && let Err(error) = catalog::holds(self.conn, PROBE).await
-        {
-            self.report.add_warning(format!(
-                "SQLite cannot write a temporary file ({error}), so a captured write, or a \
-                 statement in a transaction, can fail if it changes more than 64 KiB of pages: \
-                 {TEMP_DIRECTORY_HINT}"
-            ));
-        }
-    }
-
-    /// Warns if a SQLite connection does not enforce foreign keys.
-    pub(super) async fn check_foreign_key_enforcement(&mut self) -> Result<(), DbErr> {
-        if self.conn.backend() == DbBackend::Sqlite
-            && !catalog::sqlite_enforces_foreign_keys(self.conn).await?
-        {
-            self.report.add_warning(
-                "`PRAGMA foreign_keys` is off: the database does not enforce foreign keys, so \
-                 deletes do not cascade"
                     .to_owned(),
             );
         }

@@ -37,15 +37,17 @@ mod run;
 mod shared;
 mod subscription_api;
 mod subscriptions;
+mod verify;
 
 use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use sea_orm::{EntityTrait, IdenStatic, Iterable};
+use tokio::sync::OnceCell;
 
-use crate::capture::TableName;
 use crate::capture::labels;
+use crate::capture::{Finding, TableName};
 use crate::connection::AnyPool;
 use crate::context::with_capture;
 use crate::delivery::{OutboxDelivery, StopSignal};
@@ -96,12 +98,6 @@ const NOT_FOR_SUBSCRIPTIONS: &str = "this relay has a delivery instead of subscr
 /// its key, so consumers must deduplicate by event id. `docs/reference/guarantees.md` in the source
 /// repository lists every exception.
 ///
-/// At its first start, flush or poll, a relay logs `hare.rule_never_matches` for each rule that
-/// other rules shadow, or that lies outside the topics of its relay, subscription or outer route.
-/// It checks routes, `dead_letter_policy`, `topic_retention`, `topics`, `exclude_topics` and
-/// `serve_subscriptions`. The routes of a run-time subscription are checked at its first event. A
-/// direct relay also logs this for `abandon_topics`, which applies only to subscriptions.
-///
 /// ```no_run
 /// # use hare_seaorm::{CallableDelivery, OutboxRelay, outbox};
 /// # async fn start(db: hare_seaorm::Connection) -> Result<(), Box<dyn std::error::Error>> {
@@ -128,6 +124,10 @@ pub struct OutboxRelay<E: OutboxEntity = outbox::Entity> {
     /// Whether a subscription was added to a direct relay, which the relay reports when it starts.
     has_misplaced_subscription: bool,
     observer: Option<Arc<dyn RelayObserver>>,
+    /// The problems of the startup check that do not stop the relay.
+    accepted: Vec<Finding>,
+    /// Set once the relay has verified its setup.
+    verified: OnceCell<()>,
     state: Arc<RelayState>,
     last_run: Mutex<LastRun>,
     loops: Loops<E>,
@@ -215,12 +215,24 @@ impl<E: OutboxEntity> OutboxRelay<E> {
             mode,
             has_misplaced_subscription: false,
             observer: None,
+            accepted: Vec::new(),
+            verified: OnceCell::new(),
             last_run: Mutex::default(),
             loops,
         }
     }
 
-    /// Starts the relay in a task on the current tokio runtime.
+    /// Verifies the setup, stores the relay's subscriptions, and starts the relay in a task on the
+    /// current tokio runtime.
+    ///
+    /// The relay verifies its tables and privileges, and runs the
+    /// [startup check](crate::capture::check()) for the captured entities that write to its outbox
+    /// or only to `hare_history`. It logs the check's warnings and notes. It skips an entity whose
+    /// table or columns are missing, because that may belong to another database. A relay verifies
+    /// only once, however often it is started or polled.
+    ///
+    /// Once this method has returned, each subscription gets every later event of its topics, even
+    /// if the relay of another process dispatches it.
     ///
     /// The relay runs until you call [`RelayHandle::stop`] or drop its last handle. Functions and
     /// other deliveries that [send individually](OutboxDelivery::sends_individually) are called in
@@ -231,15 +243,21 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// # Errors
     ///
-    /// Returns a [`ConfigError`] that lists all of these problems:
+    /// Returns [`Error::Config`] in these cases, or if called outside a tokio runtime:
     ///
     /// - An option is out of range.
     /// - The delivery's [`check`](OutboxDelivery::check) failed.
     /// - The wakeup is misconfigured or does not support this database.
-    /// - Captured entities of different tables would write events with the same name to this
-    ///   outbox.
+    /// - A table or column of the library is missing, or the role lacks a privilege on it.
+    /// - The startup check found a problem that you have not [accepted](Self::accept).
+    /// - The first subscriptions leave out [topics of direct relays](Self::abandon_topics).
     ///
-    /// Also returns an error if called outside a tokio runtime.
+    /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. After any error,
+    /// the relay is not running, and you can call this method again.
+    ///
+    /// # Cancel safety
+    ///
+    /// If cancelled, the relay is not started. Its subscriptions may have been stored.
     #[doc(alias = "spawn")]
     pub async fn start(&self) -> Result<RelayHandle, Error> {
         let wakeups = self.checked_wakeups()?;
@@ -249,6 +267,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
                  `run_until`",
             )
         })?;
+        self.prepare_run().await?;
         let run = |stop| {
             let mut context = self.context();
             context.spawns_calls = true;
@@ -275,19 +294,25 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// # Errors
     ///
-    /// Returns a [`ConfigError`] for the same configuration problems as [`start`](Self::start).
+    /// Returns the same errors as [`start`](Self::start). Once the relay runs, it does not fail.
     ///
     /// # Cancel safety
     ///
     /// If the future is dropped, the relay stops immediately without releasing its leases. Events
     /// that were in flight are delivered again after the leases expire.
     #[doc(alias = "graceful shutdown", alias = "with_graceful_shutdown")]
-    pub async fn run_until(&self, shutdown: impl Future<Output = ()>) -> Result<(), ConfigError> {
+    pub async fn run_until(&self, shutdown: impl Future<Output = ()>) -> Result<(), Error> {
         let wakeups = self.checked_wakeups()?;
+        tokio::pin!(shutdown);
+        tokio::select! {
+            biased;
+            prepared = self.prepare_run() => prepared?,
+            () = &mut shutdown => return Ok(()),
+        }
         let stop = StopSignal::default();
         let running = (self.loops.run)(self.context(), self.mode.clone(), wakeups, stop.clone());
         let running = with_capture(running);
-        tokio::pin!(running, shutdown);
+        tokio::pin!(running);
         tokio::select! {
             () = &mut running => {}
             () = shutdown => {
@@ -314,10 +339,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// A failed delivery is not an error. It is counted in the [`PollOutcome`].
     ///
-    /// - [`Error::Config`] if the options are invalid or entity names conflict, as for
-    ///   [`start`](Self::start).
-    /// - [`Error::Config`] if the outbox table is missing, lacks a column or was created by an
-    ///   incompatible newer version.
+    /// - The errors of [`start`](Self::start). The first call verifies the setup in the same way.
     /// - [`Error::Database`] or [`Error::Retryable`] if the relay could not claim events or record
     ///   an outcome. Claimed events are then delivered again after their leases expire.
     ///
@@ -327,6 +349,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// delivered again after the leases expire.
     pub async fn poll_once(&self) -> Result<PollOutcome, Error> {
         self.check_for_delivery(self.run_problem())?;
+        self.verify().await?;
         telemetry::describe();
         let batch_size = self.outbox.options.batch_size;
         with_capture((self.loops.poll)(
@@ -361,6 +384,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     #[doc(alias = "drain", alias = "cron")]
     pub async fn flush(&self, limit: usize) -> Result<PollOutcome, Error> {
         self.check_for_delivery(self.run_problem())?;
+        self.verify().await?;
         telemetry::describe();
         let context = self.context();
         let mut total = PollOutcome::default();
@@ -423,6 +447,12 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         let problems = self.outbox.wakeup_problems();
         self.check_for_delivery(problems.into_iter().chain(self.run_problem()))?;
         Ok(self.outbox.wakeups())
+    }
+
+    /// Verifies the setup, and stores the subscriptions.
+    async fn prepare_run(&self) -> Result<(), Error> {
+        self.verify().await?;
+        (self.loops.register)(&self.context(), &self.mode).await
     }
 
     /// Returns a message if this value is only a handle for managing a subscription.

@@ -25,8 +25,7 @@ impl OutboxRelay {
     /// keeps it until every subscription has received it.
     ///
     /// While an outbox has a subscription, relays without subscriptions deliver none of its events,
-    /// and report an error. Version 0.1.0 of this crate may not notice subscriptions. Stop its
-    /// relays and cleanups before you create the first subscription.
+    /// and report an error.
     #[doc(alias = "fan-out")]
     pub fn with_subscriptions(db: impl Into<AnyPool>) -> Self {
         Self::for_subscriptions(db.into(), loops::BUILT_IN)
@@ -44,7 +43,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// Adds a subscription to a relay that was created by
     /// [`with_subscriptions`](OutboxRelay::with_subscriptions).
     ///
-    /// The relay stores the subscription in the database before it dispatches its first event.
+    /// The relay stores the subscription in the database when it [starts](Self::start).
     pub fn subscribe(self, subscription: Subscription<E::Model>) -> Self {
         self.declare(|declarations| declarations.add(subscription))
     }
@@ -93,8 +92,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// An outbox's first subscription stops all direct relays. A relay therefore refuses to store
     /// it, or to dispatch without one, if the outbox shows that direct relays deliver other topics
     /// too. The patterns have the same syntax as for [`topics`](Self::topics). They have no effect
-    /// once the outbox has a subscription. A direct relay ignores them, and logs
-    /// `hare.rule_never_matches`.
+    /// once the outbox has a subscription. A direct relay ignores them.
     ///
     /// Each call replaces the previous one.
     pub fn abandon_topics<T: Into<String>>(
@@ -109,31 +107,22 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         self
     }
 
-    /// Stores this relay's subscriptions in the database, unless they are already there.
+    /// Verifies the setup and stores this relay's subscriptions, without starting the relay.
     ///
-    /// [`start`](Self::start) does the same in the background. Call this method first to fail early
-    /// if a migration is missing, or to know that a new subscription gets every later event even if
-    /// the relay of another process dispatches it.
-    ///
-    /// The table `hare_rate_limit` is required if a subscription passed to
-    /// [`subscribe`](Self::subscribe) has a rate limit. This method does not call the functions of
-    /// [`serve_subscriptions`](Self::serve_subscriptions), so it does not know their limits.
+    /// [`start`](Self::start) does both. Use this method in a deployment job, or before you write
+    /// the events that a later [`flush`](Self::flush) is to deliver.
     ///
     /// # Errors
-    /// Returns [`Error::Config`] if the options are invalid, if the tables are missing, or if the
-    /// subscriptions leave out [topics of direct relays](Self::abandon_topics). Returns
-    /// [`Error::Database`] if a statement fails.
+    /// Returns the same errors as [`start`](Self::start), and [`Error::Config`] during a
+    /// [switch back](crate::admin::OutboxAdmin::switch_back).
     ///
     /// # Cancel safety
     /// If cancelled, the subscriptions may or may not be stored. Calling it again is harmless.
     pub async fn register_subscriptions(&self) -> Result<(), Error> {
         let declarations = self.checked_declarations()?;
-        let store = self.outbox.store();
-        // Check first, because a stored subscription stops the previous version's direct relays.
-        if let Some((receiver, limit)) = declarations.first_rate_limit() {
-            store.require_rate_limit_table(&receiver, limit).await?;
-        }
-        register(declarations, &store, &self.outbox.options).await
+        // Verify first, because a stored subscription stops the previous deploy's direct relays.
+        self.verify().await?;
+        register(declarations, &self.outbox.store(), &self.outbox.options).await
     }
 
     /// Returns a handle for one of the stored subscriptions that this relay serves.

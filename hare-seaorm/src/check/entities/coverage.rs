@@ -1,6 +1,6 @@
 //! Checks for tables and columns that are captured, or left out, by mistake.
 //!
-//! Tested in `tests/databases/captured_columns.rs` and `tests/triggers/library_tables.rs`.
+//! Tested in `tests/databases/captured_columns.rs`.
 
 use sea_orm::sea_query::ArrayType;
 
@@ -13,17 +13,6 @@ use crate::check::checker::{Checker, format_names};
 use crate::check::report::Level;
 
 impl Checker<'_> {
-    /// Warns about an entity that is declared on one of the library's tables.
-    pub(in crate::check) fn warn_of_library_table(&mut self, entity: &AnyEntity) {
-        let message = format!(
-            "`{}` is not captured, because `{}` is one of the library's tables: remove \
-             `ChangeCapture`, or add the table to `--ignore-tables` of `sea-orm-cli`",
-            entity.label, entity.table
-        );
-        let case = Case::of(&entity.label).part(&entity.table);
-        self.add_case(Level::Warning, "library table", case, message);
-    }
-
     /// Reports the entries of the profile of `entity` that fail to keep data of `entities` out of
     /// events, because the listed entity has another profile or none.
     pub(in crate::check) fn check_profile_lists(
@@ -106,7 +95,8 @@ impl Checker<'_> {
         }
     }
 
-    /// Warns about the `existing` columns of the table that `entity` has no field for.
+    /// Warns about the `existing` columns of the table that `entity` has no field for. They are
+    /// normal between a migration and its deploy.
     pub(super) fn check_uncaptured_columns(&mut self, entity: &AnyEntity, existing: &[String]) {
         let AnyEntity {
             label,
@@ -119,16 +109,6 @@ impl Checker<'_> {
             if owner.entity_id() == entity.id {
                 accepted.push(name);
             }
-        }
-        let unknown = self.missing_columns(existing, &accepted);
-        if !unknown.is_empty() {
-            let message = format!(
-                "the table `{table}` has no column {}, which `{label}` lists as uncaptured: \
-                 correct `uncaptured_columns(...)` or the profile's `UNCAPTURED_COLUMNS`",
-                format_names(&unknown)
-            );
-            let case = Case::of(label).detail(format_names(unknown));
-            self.add_case(Level::Problem, "unknown uncaptured column", case, message);
         }
         // These entities do not promise whole rows.
         if !entity.operations.any() || !entity.has_images() || coverage.lists_fields {

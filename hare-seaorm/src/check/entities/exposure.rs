@@ -11,8 +11,8 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::{TableName, table_ref};
 use crate::capture::sql::{literal, regclass};
-use crate::check::catalog;
 use crate::check::checker::{Checker, format_names};
+use crate::check::report::Level;
 use crate::error::library_tables;
 use crate::store::sql::table::quoted;
 
@@ -37,12 +37,9 @@ impl Checker<'_> {
         &mut self,
         entities: &[&'static AnyEntity],
     ) -> Result<(), DbErr> {
-        if self.conn.backend() != DbBackend::Postgres {
-            return Ok(());
-        }
         let mut found = Vec::new();
         for &entity in entities {
-            if catalog::has_row_security(self.conn, entity).await? {
+            if self.table(&entity.table).await?.has_row_security {
                 for row in self.conn.query_all_raw(open_grants_query(entity)).await? {
                     found.push((entity, OpenGrant::from_query_result(&row, "")?));
                 }
@@ -50,7 +47,7 @@ impl Checker<'_> {
         }
         found.sort_by(|(_, a), (_, b)| a.grantee.cmp(&b.grantee));
         for grants in found.chunk_by(|(_, a), (_, b)| a.grantee == b.grantee) {
-            self.report.add_warning(warning(grants));
+            self.add(Level::Warning, warning(grants));
         }
         Ok(())
     }

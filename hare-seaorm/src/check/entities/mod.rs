@@ -6,7 +6,6 @@
 mod coverage;
 mod exposure;
 mod extensions;
-mod field_types;
 mod mysql_keys;
 mod nested_writes;
 mod parent_keys;
@@ -18,20 +17,23 @@ mod triggers;
 
 use sea_orm::{DbBackend, DbErr};
 
-use super::catalog::{self, Diversion, DiversionKind, Index};
+use super::catalog::{self, Diversion, DiversionKind};
 use super::causes::{Case, format_cases};
 use super::checker::{Checker, format_names};
 use super::report::Level;
+use super::tables::Index;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{Delete, Insert, Update};
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys, ParentChange};
 use crate::capture::schema::labels;
+use crate::capture::sql::definition::tables_written_in_body;
+use crate::check::finding::Finding;
 
 impl Checker<'_> {
     /// Reports a problem if entities of different tables write to one outbox under the same label.
     pub(super) fn check_labels(&mut self, entities: &[&'static AnyEntity]) {
         for problem in labels::problems_of(entities.iter().copied()) {
-            self.report.add_problem(problem);
+            self.add(Level::Problem, problem);
         }
     }
 
@@ -93,7 +95,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Warns if the history of `entity` would include the events of another table.
+    /// Reports a problem if the history of `entity` would include the events of another table.
     ///
     /// The history of `entity` includes the events under its former labels (`renamed_from`).
     /// Suppose that `Loan` was once called `Lending`, and a new entity now has that name. If the
@@ -114,47 +116,86 @@ impl Checker<'_> {
                     entity.label, other.label, other.table
                 );
                 let case = Case::of(&entity.label).part(&other.label);
-                self.add_case(Level::Warning, "reused label", case, message);
+                self.add_case(
+                    Level::Silent(Finding::ReusedLabel),
+                    "reused label",
+                    case,
+                    message,
+                );
             }
         }
     }
 
-    /// Checks that the entity's table exists and has the entity's columns. Warns about any trigger
-    /// or rule that may *divert* a write: skip the row, and possibly write other rows instead.
-    async fn check_entity_table(&mut self, entity: &AnyEntity) -> Result<(), DbErr> {
-        let AnyEntity { label, table, .. } = entity;
-        let existing = self.existing_columns(table).await?;
-        if existing.is_empty() {
-            let message = format!(
-                "the table `{table}` of `{label}` is missing: run the application's migrations or, \
-                 if the table is in another database, exclude the entity with `capture::check_only`"
-            );
-            let case = Case::of(label).part(table);
-            self.add_case(Level::Problem, "missing table", case, message);
-            return Ok(());
-        }
-        let required: Vec<_> = entity.columns.iter().map(|column| column.name).collect();
-        let missing = self.missing_columns(&existing, &required);
-        if missing.is_empty() {
-            self.check_field_types(entity).await?;
+    /// Returns those of `entities` whose tables exist with all their columns, and reports the
+    /// others. A relay takes these for the entities of another database or version, because their
+    /// writes would fail with an error.
+    pub(super) async fn in_this_database(
+        &mut self,
+        entities: &[&'static AnyEntity],
+    ) -> Result<Vec<&'static AnyEntity>, DbErr> {
+        let tables = entities.iter().map(|entity| &entity.table);
+        self.read_tables(tables.collect()).await?;
+        let (table_level, column_level) = if self.is_relay {
+            (Level::Note, Level::Warning)
         } else {
-            let message = format!(
-                "the table `{table}` has no column {}, which `{label}` declares: run the \
-                 application's migrations",
-                format_names(&missing)
-            );
-            let case = Case::of(label).detail(format_names(missing));
-            self.add_case(Level::Problem, "missing column", case, message);
+            (Level::Problem, Level::Problem)
+        };
+        let mut found = Vec::new();
+        for &entity in entities {
+            let AnyEntity { label, table, .. } = entity;
+            let existing = self.table(table).await?.columns;
+            let required: Vec<_> = entity.columns.iter().map(|column| column.name).collect();
+            let missing = self.missing_columns(&existing, &required);
+            if existing.is_empty() {
+                let message = format!(
+                    "the table `{table}` of `{label}` is missing: unless it is in another database \
+                     or hidden from this role, run the application's migrations"
+                );
+                let case = Case::of(label).part(table);
+                self.add_case(table_level, "missing table", case, message);
+            } else if missing.is_empty() {
+                found.push(entity);
+            } else {
+                let message = format!(
+                    "the table `{table}` has no column {}, which `{label}` declares: run the \
+                     application's migrations",
+                    format_names(&missing)
+                );
+                let case = Case::of(label).detail(format_names(missing));
+                self.add_case(column_level, "missing column", case, message);
+            }
         }
-        self.check_uncaptured_columns(entity, &existing);
-        for diversion in catalog::diversions(self.conn, table).await? {
-            self.check_diversion(entity, &diversion);
+        Ok(found)
+    }
+
+    /// Returns true if the role may insert into the table of one of `entities`.
+    pub(super) async fn may_write_any(&mut self, entities: &[&AnyEntity]) -> Result<bool, DbErr> {
+        for entity in entities {
+            if self.table(&entity.table).await?.is_writable {
+                return Ok(true);
+            }
         }
-        let mut indexes = catalog::indexes(self.conn, table).await?;
+        Ok(false)
+    }
+
+    /// Checks the columns, keys and policies of the entity's table, and any trigger or rule that
+    /// may *divert* a write: skip the row, and possibly write other rows instead.
+    async fn check_entity_table(&mut self, entity: &AnyEntity) -> Result<(), DbErr> {
+        let table = self.table(&entity.table).await?;
+        self.check_uncaptured_columns(entity, &table.columns);
+        if table.may_divert {
+            for diversion in catalog::diversions(self.conn, &entity.table).await? {
+                self.check_diversion(entity, &diversion);
+            }
+        }
+        let mut indexes = table.indexes;
         indexes.retain(Index::is_unique_key);
         self.check_key_is_unique(entity, &indexes).await?;
         self.note_undeclared_unique_columns(entity, indexes);
-        self.note_write_only_rows(entity).await
+        if table.has_row_security {
+            self.note_write_only_rows(entity).await?;
+        }
+        Ok(())
     }
 
     /// Notes the unique columns of a PostgreSQL table that `entity` does not declare as such. A
@@ -184,8 +225,9 @@ impl Checker<'_> {
         }
     }
 
-    /// Warns if the trigger or rule `diversion` fires for an operation that `entity` captures. Such
-    /// a trigger or rule can skip the row and write other rows instead, which produce no events.
+    /// Reports the trigger or rule `diversion` if it fires for an operation that `entity` captures.
+    /// It is a problem if its SQL writes other rows, which produce no events. Otherwise it is a
+    /// warning, because a function or dynamic SQL may write them.
     fn check_diversion(&mut self, entity: &AnyEntity, diversion: &Diversion) {
         let mut affected_operations = Vec::new();
         for (operation, description) in [
@@ -231,7 +273,12 @@ impl Checker<'_> {
         let cause = format!("{effect} during {affected_operations:?}");
         let object = format!("`{}` on `{}`", diversion.name, diversion.table);
         let case = Case::of(&entity.label).detail(object);
-        self.add_case(Level::Warning, &cause, case, message);
+        let level = if tables_written_in_body(&diversion.sql, self.conn.backend()).is_empty() {
+            Level::Warning
+        } else {
+            Level::Silent(Finding::TriggerWrite)
+        };
+        self.add_case(level, &cause, case, message);
     }
 
     /// Reports the foreign keys through which a write to an uncaptured table cascades to the table
@@ -255,17 +302,18 @@ impl Checker<'_> {
             return;
         }
         let parents = format_cases(&cases);
-        if self.conn.captures_statements() {
-            self.report.add_note(format!(
+        if !self.is_plain_writer() {
+            self.add(Level::Note, format!(
                 "raw SQL on these uncaptured tables cascades to captured rows without an event: \
-                 {parents}; write to them with entities or sea-query statements on this connection"
+                 {parents}; write to them with entities or sea-query statements on a \
+                 `hare_seaorm::Connection`"
             ));
         } else {
-            self.report.add_warning(format!(
+            self.add(Level::Silent(Finding::UncapturedParent), format!(
                 "these uncaptured tables cascade to captured rows, which produces no events on a \
-                 plain connection: {parents}; write to them through a `hare_seaorm::Connection`, \
-                 or derive `ChangeCapture` on their entities (with an empty `operations()` if they \
-                 need no events of their own)"
+                 plain connection: {parents}; write to them through a `hare_seaorm::Connection` \
+                 and pass that to the relay, or derive `ChangeCapture` on their entities (with an \
+                 empty `operations()` if they need no events of their own)"
             ));
         }
     }

@@ -9,9 +9,9 @@ use sea_orm::{DbBackend, DbErr};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::same_name;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys};
-use crate::check::catalog::no_pad_types;
 use crate::check::causes::Case;
 use crate::check::checker::Checker;
+use crate::check::finding::Finding;
 use crate::check::report::Level;
 
 const MYSQL: DbBackend = DbBackend::MySql;
@@ -23,35 +23,47 @@ impl Checker<'_> {
         entities: &[&'static AnyEntity],
         keys: &ForeignKeys,
     ) -> Result<(), DbErr> {
-        if keys.backend != MYSQL {
+        if keys.backend != MYSQL || !self.is_writer {
             return Ok(());
         }
         let mut unchecked = Vec::from_iter(keys.all.iter());
         let mut tables = Vec::from_iter(entities.iter().map(|entity| &entity.table));
+        let mut reaching = Vec::new();
         while let Some(table) = tables.pop() {
-            let own = Vec::from_iter(unchecked.extract_if(.., |key| key.child.is(table, MYSQL)));
-            for key in own {
-                self.check_mysql_key(key).await?;
+            for key in unchecked.extract_if(.., |key| key.child.is(table, MYSQL)) {
                 tables.push(&key.parent.name);
+                reaching.push(key);
             }
+        }
+        let parents = reaching.iter().map(|key| &key.parent.name);
+        let children = reaching.iter().map(|key| &key.child.name);
+        self.read_tables(parents.chain(children).collect()).await?;
+        for key in reaching {
+            self.check_mysql_key(key).await?;
         }
         Ok(())
     }
 
     async fn check_mysql_key(&mut self, key: &ForeignKey) -> Result<(), DbErr> {
         let (parent, child) = (&key.parent.name.table, &key.child.name.table);
-        let parent_types = no_pad_types(self.conn, &key.parent.name).await?;
-        if parent_types.is_empty() {
+        let parent_table = self.table(&key.parent.name).await?;
+        if !parent_table.exists() {
             let message = format!(
                 "this role cannot see `{parent}` or its foreign keys, so a cascade through it to \
                  `{child}` produces no events: grant SELECT on `{parent}`"
             );
             let case = Case::of(parent).detail(format!("cascades to `{child}`"));
-            self.add_case(Level::Warning, "hidden parent", case, message);
+            self.add_case(
+                Level::Silent(Finding::HiddenParent),
+                "hidden parent",
+                case,
+                message,
+            );
             return Ok(());
         }
         // InnoDB's foreign keys compare a `CHAR` with its padding, but a query compares it without.
-        let child_types = no_pad_types(self.conn, &key.child.name).await?;
+        let child_types = self.table(&key.child.name).await?.no_pad_types;
+        let parent_types = parent_table.no_pad_types;
         for (column, referenced) in zip(&key.columns, &key.referenced) {
             let types = type_of(&child_types, column).zip(type_of(&parent_types, referenced));
             if matches!(types, Some(("char", "varchar") | ("varchar", "char"))) {
@@ -68,9 +80,9 @@ impl Checker<'_> {
     }
 }
 
-fn type_of<'t>(types: &'t [(String, Option<String>)], column: &str) -> Option<&'t str> {
+fn type_of<'t>(types: &'t [(String, String)], column: &str) -> Option<&'t str> {
     let (_, name) = types
         .iter()
         .find(|(name, _)| same_name(name, column, MYSQL))?;
-    name.as_deref()
+    Some(name)
 }

@@ -15,11 +15,12 @@ use crate::capture::sql::definition::tables_written_in_body;
 use crate::check::catalog::Definition;
 use crate::check::causes::Case;
 use crate::check::checker::{Checker, format_names};
+use crate::check::finding::Finding;
 use crate::check::report::Level;
 use crate::connection::Conn;
 
 impl Checker<'_> {
-    /// Warns if one statement can both change rows of a `covered` entity and fire one of the
+    /// Reports that one statement can both change rows of a `covered` entity and fire one of the
     /// application's triggers that changes them too. The second change can get its event first.
     ///
     /// Tables are compared by name, without their schemas.
@@ -65,7 +66,12 @@ impl Checker<'_> {
                         entity.label
                     );
                     let case = Case::of(&entity.label).detail(format!("`{name}` on `{table}`"));
-                    self.add_case(Level::Warning, "nested write", case, message);
+                    self.add_case(
+                        Level::Silent(Finding::NestedWrite),
+                        "nested write",
+                        case,
+                        message,
+                    );
                 }
             }
         }

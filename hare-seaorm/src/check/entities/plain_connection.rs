@@ -1,4 +1,4 @@
-//! Notes on the writes that a plain SeaORM connection rejects, or can run without an event.
+//! Notes on the writes that a plain SeaORM connection can run without an event.
 //!
 //! They are only notes, because the check cannot determine whether the application has such writes.
 
@@ -6,6 +6,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::options::OnPool;
 use crate::capture::schema::foreign_keys::{ForeignKeys, ParentChange};
 use crate::check::checker::{Checker, format_names};
+use crate::check::report::Level;
 
 const MAX_LISTED_LABELS: usize = 5;
 
@@ -16,23 +17,15 @@ impl Checker<'_> {
         entities: &[&AnyEntity],
         keys: &ForeignKeys,
     ) {
-        if entities.is_empty() || self.conn.captures_statements() {
+        if entities.is_empty() || !self.is_plain_writer() {
             return;
         }
-        let with_option = |on_pool| {
-            labels_where(entities, |entity| {
-                (entity.operations.insert || entity.operations.delete) && entity.on_pool == on_pool
-            })
+        let is_non_atomic = |entity: &AnyEntity| {
+            (entity.operations.insert || entity.operations.delete)
+                && entity.on_pool == OnPool::NonAtomic
         };
-        if let Some(labels) = with_option(OnPool::Refuse) {
-            self.report.add_note(format!(
-                "functions that are generic over `ActiveModelTrait` cannot insert or delete rows \
-                 of {labels} on a pool: such calls fail before anything is written; if the \
-                 application has any, pass them a `hare_seaorm::Connection` or a transaction"
-            ));
-        }
-        if let Some(labels) = with_option(OnPool::NonAtomic) {
-            self.report.add_note(format!(
+        if let Some(labels) = labels_where(entities, is_non_atomic) {
+            self.add(Level::Note, format!(
                 "with `on_pool = \"non_atomic\"`, a generic insert or delete of {labels} on a pool \
                  commits before its event, which a crash or an error can lose: write through a \
                  `hare_seaorm::Connection`"
@@ -43,13 +36,17 @@ impl Checker<'_> {
                 && keys.may_cascade_to_captured(&entity.table, &ParentChange::Delete)
         };
         if let Some(labels) = labels_where(entities, may_race) {
-            self.report.add_note(format!(
-                "a generic delete of {labels} on a pool cascades without an event if another \
+            self.add(
+                Level::Note,
+                format!(
+                    "a generic delete of {labels} on a pool cascades without an event if another \
                  session commits a new child row at that moment: write through a \
                  `hare_seaorm::Connection`"
-            ));
+                ),
+            );
         }
-        self.report.add_note(
+        self.add(
+            Level::Note,
             "on a plain connection, generic bulk writes, SeaORM's own builders and sea-query \
              statements produce no events, which includes Loco's seeding and Seaography's updates \
              and deletes: write through a `hare_seaorm::Connection`, or find them with a \
@@ -63,10 +60,10 @@ impl Checker<'_> {
     pub(in crate::check) fn note_unfinished_writes(&mut self, entities: &[&AnyEntity]) {
         let is_announced =
             |entity: &AnyEntity| entity.operations.insert || entity.operations.delete;
-        if !self.conn.captures_statements()
+        if self.is_plain_writer()
             && let Some(labels) = labels_where(entities, is_announced)
         {
-            self.report.add_note(format!(
+            self.add(Level::Note, format!(
                 "in a plain transaction, the triggers of {labels} can miss one ORM write after a \
                  generic write was cancelled, or after another trigger skipped a link's delete: \
                  roll back in these cases, or write through a `hare_seaorm::Connection`"

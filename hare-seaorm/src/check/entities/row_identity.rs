@@ -7,10 +7,12 @@ use sea_orm::{DbBackend, DbErr};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::same_name;
 use crate::capture::sql::regclass;
-use crate::check::catalog::{self, Index};
+use crate::check::catalog;
 use crate::check::causes::Case;
 use crate::check::checker::Checker;
+use crate::check::finding::Finding;
 use crate::check::report::Level;
+use crate::check::tables::Index;
 use crate::connection::MysqlIndex;
 
 impl Checker<'_> {
@@ -27,9 +29,7 @@ impl Checker<'_> {
              AND pg_get_expr(r.polqual, r.polrelid) IN ('true', pg_get_expr(w.polqual, w.polrelid))))",
             regclass(entity)
         );
-        if self.conn.backend() == DbBackend::Postgres
-            && catalog::holds(self.conn, &condition).await?
-        {
+        if catalog::holds(self.conn, &condition).await? {
             let message = format!(
                 "the policies of `{table}` may allow writing rows that cannot be selected, which \
                  an update or delete of `{label}` skips even without a filter: make a SELECT policy \
@@ -45,7 +45,7 @@ impl Checker<'_> {
         Ok(())
     }
 
-    /// Warns unless one of the unique `indexes` makes the key of `entity` unique.
+    /// Reports a problem unless one of the unique `indexes` makes the key of `entity` unique.
     pub(super) async fn check_key_is_unique(
         &mut self,
         entity: &AnyEntity,
@@ -98,7 +98,7 @@ impl Checker<'_> {
              table's key with `#[sea_orm(primary_key)]`"
         );
         self.add_case(
-            Level::Warning,
+            Level::Silent(Finding::PartialKey),
             "non-unique key",
             Case::of(label).part(table),
             message,

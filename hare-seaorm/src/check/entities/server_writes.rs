@@ -1,4 +1,4 @@
-//! Warns about the triggers, rules, constraints and views through which the database changes
+//! Reports the triggers, rules, constraints and views through which the database changes
 //! captured rows without an event.
 //!
 //! Tested in `tests/capture/blind_spots.rs`.
@@ -19,6 +19,7 @@ use crate::capture::sql::definition::{
 use crate::check::catalog::{self, Definition};
 use crate::check::causes::Case;
 use crate::check::checker::Checker;
+use crate::check::finding::Finding;
 use crate::check::report::Level;
 use crate::store::catalog::is_detached;
 
@@ -78,7 +79,7 @@ impl Checker<'_> {
         }))
     }
 
-    /// Warns if a trigger or rule writes captured rows, directly or through a foreign key. With
+    /// Reports a problem if a trigger or rule writes captured rows, directly or through a foreign key. With
     /// `uses_triggers`, a cascade must reach `entities`, because triggers may capture other rows.
     async fn check_trigger_writes(
         &mut self,
@@ -120,12 +121,12 @@ impl Checker<'_> {
                  events: {hint}"
             );
             let case = Case::of(table).detail(format!("`{name}` writes {rows}"));
-            self.add_case(Level::Warning, hint, case, message);
+            self.add_case(Level::Silent(Finding::TriggerWrite), hint, case, message);
         }
         Ok(())
     }
 
-    /// Warns if a SQLite trigger can fail a generic insert or delete without undoing it. SeaORM
+    /// Reports a problem if a SQLite trigger can fail a generic insert or delete without undoing it. SeaORM
     /// then skips the hook that writes the event.
     async fn check_raise_fail(
         &mut self,
@@ -136,7 +137,7 @@ impl Checker<'_> {
             name, table, sql, ..
         } = trigger;
         if self.conn.backend() == DbBackend::Sqlite
-            && !self.conn.captures_statements()
+            && self.is_plain_writer()
             && let Some((operation @ (Insert | Delete), true)) = raising_trigger(sql, "fail")
             && let Some(entity) = self.find_capturing(entities, table, &[operation]).await?
         {
@@ -148,7 +149,7 @@ impl Checker<'_> {
             );
             let case = Case::of(table).part(name);
             self.add_case(
-                Level::Warning,
+                Level::Silent(Finding::RaiseFail),
                 &format!("failed {operation}"),
                 case,
                 message,
@@ -157,7 +158,7 @@ impl Checker<'_> {
         Ok(())
     }
 
-    /// Warns if a constraint of a SQLite table deletes rows whose deletion should produce events.
+    /// Reports a problem if a constraint of a SQLite table deletes rows whose deletion should produce events.
     async fn check_replacing_constraint(
         &mut self,
         Definition { table, sql, .. }: &Definition,
@@ -177,12 +178,17 @@ impl Checker<'_> {
                  use an upsert"
             );
             let case = Case::of(table);
-            self.add_case(Level::Warning, "replacing constraint", case, message);
+            self.add_case(
+                Level::Silent(Finding::ReplacingConstraint),
+                "replacing constraint",
+                case,
+                message,
+            );
         }
         Ok(())
     }
 
-    /// Warns if `entity` is declared on a view, and capture misses the cascades of a table that the
+    /// Reports a problem if `entity` is declared on a view, and capture misses the cascades of a table that the
     /// view selects from, directly or through other views.
     pub(in crate::check) async fn check_view(
         &mut self,
@@ -192,7 +198,7 @@ impl Checker<'_> {
         let AnyEntity {
             label, table: view, ..
         } = entity;
-        if is_detached(self.conn, view.schema.as_deref()).await? {
+        if !self.table(view).await?.indexes.is_empty() {
             return Ok(());
         }
         let (mut pending, mut seen) = (vec![view.clone()], Vec::new());
@@ -220,7 +226,7 @@ impl Checker<'_> {
                          declare the entity on the table"
                     );
                     let case = Case::of(label).part(&table);
-                    self.add_case(Level::Warning, "view", case, message);
+                    self.add_case(Level::Silent(Finding::ViewCascade), "view", case, message);
                 }
                 None => {}
             }
@@ -236,9 +242,8 @@ impl Checker<'_> {
         entity: &AnyEntity,
         keys: &ForeignKeys,
     ) -> Result<(), DbErr> {
-        if keys.backend == DbBackend::Postgres
-            && !keys.child_columns(&entity.table).is_empty()
-            && catalog::has_row_security(self.conn, entity).await?
+        if !keys.child_columns(&entity.table).is_empty()
+            && self.table(&entity.table).await?.has_row_security
         {
             let message = format!(
                 "a cascade can lack the events of the rows of `{}` that row-level security hides: \

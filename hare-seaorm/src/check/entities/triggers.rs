@@ -9,6 +9,7 @@ use crate::capture::triggers::status::Status;
 use crate::capture::triggers::{duplicates, unwanted};
 use crate::check::causes::Case;
 use crate::check::checker::Checker;
+use crate::check::finding::Finding;
 use crate::check::report::Level;
 
 impl Checker<'_> {
@@ -32,7 +33,7 @@ impl Checker<'_> {
                 self.add_case(Level::Warning, &cause, Case::of(subject), warning);
             }
             for (entity, problem) in duplicates::unmarked_writers(self.conn, entities).await? {
-                self.add_trigger_finding(Level::Problem, entity, problem);
+                self.add_trigger_finding(Level::Silent(Finding::DuplicateEvents), entity, problem);
             }
         }
         Ok((covered, uncovered))
@@ -40,18 +41,22 @@ impl Checker<'_> {
 
     async fn has_working_triggers(&mut self, entity: &AnyEntity) -> Result<bool, DbErr> {
         match Status::read(self.conn, entity).await? {
-            Status::Absent(warning) => self.add_trigger_finding(Level::Warning, entity, warning),
-            Status::Stale(problem) | Status::Broken(problem) => {
-                self.add_trigger_finding(Level::Problem, entity, problem)
+            // Both are normal during a rolling deploy.
+            Status::Absent(warning) | Status::Stale(warning) => {
+                self.add_trigger_finding(Level::Warning, entity, warning);
+            }
+            Status::Broken(problem) => {
+                self.add_trigger_finding(Level::Silent(Finding::BrokenTriggers), entity, problem);
             }
             Status::Working { warnings } => {
-                let duplicates = duplicates::in_recent_events(self.conn, entity).await?;
                 for warning in warnings {
                     self.add_trigger_finding(Level::Warning, entity, warning);
                 }
-                if let Some(warning) = duplicates {
+                if !self.is_relay
+                    && let Some(warning) = duplicates::in_recent_events(self.conn, entity).await?
+                {
                     // Each warning names its own events, so it is not merged.
-                    self.report.add_warning(warning);
+                    self.add(Level::Warning, warning);
                 }
                 return Ok(true);
             }
@@ -61,7 +66,7 @@ impl Checker<'_> {
 
     /// Adds a message about `entity`.
     ///
-    /// Relays and errors use the same messages, so they arrive as text. Two of them have the same
+    /// Errors use the same messages, so they arrive as text. Two of them have the same
     /// cause if they differ only in the entity's label and table.
     fn add_trigger_finding(&mut self, level: Level, entity: &AnyEntity, message: String) {
         let cause = message

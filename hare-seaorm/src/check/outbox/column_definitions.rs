@@ -1,11 +1,9 @@
-//! Checks the defaults, types and collations of the library's columns.
+//! Checks the defaults, types and collations of an outbox's columns.
 //!
 //! The migrations define them correctly. A table that SeaORM created from an entity has all the
 //! column names, but no defaults, and on MariaDB and MySQL also the wrong types and collations.
 //!
 //! Tested in `tests/it/schema_sync.rs`.
-
-use std::collections::BTreeSet;
 
 use itertools::Itertools;
 use sea_orm::sea_query::IntoTableRef;
@@ -13,8 +11,11 @@ use sea_orm::{DbBackend, DbErr, QueryResult, Statement, Value};
 
 use crate::capture::data::table_name::{TableName, same_name, table_ref};
 use crate::capture::sql::literal;
-use crate::check::catalog::{self, Index};
+use crate::check::catalog;
 use crate::check::checker::{Checker, format_names};
+use crate::check::finding::Finding;
+use crate::check::report::Level;
+use crate::check::tables::Index;
 use crate::connection::{CatalogScope, Conn};
 use crate::store::sql::table::quoted;
 
@@ -26,28 +27,12 @@ enum Fill {
     Constant(&'static str),
 }
 
-type Defaults = &'static [(&'static str, Fill)];
-
-const OUTBOX_DEFAULTS: Defaults = &[
+const DEFAULTS: [(&str, Fill); 5] = [
     ("sequence", Fill::AutoIncrement),
     ("created_at", Fill::Now),
     ("attempts", Fill::Constant("0")),
     ("claims", Fill::Constant("0")),
     ("releases_key", Fill::Constant("FALSE")),
-];
-
-const DELIVERY_DEFAULTS: Defaults = &[
-    ("attempts", Fill::Constant("0")),
-    ("claims", Fill::Constant("0")),
-    ("releases_key", Fill::Constant("FALSE")),
-];
-
-/// The library's other tables that rely on defaults.
-const SIBLINGS: [(&str, Defaults); 4] = [
-    ("hare_history", OUTBOX_DEFAULTS),
-    ("hare_delivery", DELIVERY_DEFAULTS),
-    ("hare_inbox", &[("processed_at", Fill::Now)]),
-    ("hare_operation", &[("began_at", Fill::Now)]),
 ];
 
 const KEY_COLUMNS: [&str; 3] = ["topic", "ordering_key", "idempotency_key"];
@@ -77,22 +62,25 @@ struct Column {
 }
 
 impl Checker<'_> {
-    /// Reports a problem if an outbox table lacks a default, and warns of each type or collation
-    /// that breaks a guarantee. `indexes` are the table's indexes.
+    /// Reports a problem if an outbox table lacks a default, and for each type or collation that
+    /// breaks a guarantee. `indexes` are the table's indexes.
     pub(super) async fn check_column_definitions(
         &mut self,
         table: &TableName,
         indexes: &[Index],
     ) -> Result<(), DbErr> {
         let found = Definitions::read(self.conn, table).await?;
-        if let Some(finding) = found.missing_defaults(OUTBOX_DEFAULTS) {
+        if let Some(finding) = found.missing_defaults() {
             if found.may_have_hidden_trigger(self.conn).await {
-                self.report.add_warning(format!(
-                    "unless it has a trigger that is hidden from users without the `TRIGGER` \
+                self.add(
+                    Level::Warning,
+                    format!(
+                        "unless it has a trigger that is hidden from users without the `TRIGGER` \
                      privilege, {finding}"
-                ));
+                    ),
+                );
             } else {
-                self.report.add_problem(finding);
+                self.add(Level::Problem, finding);
             }
         }
         let keys = found.inexact_keys(indexes);
@@ -100,39 +88,13 @@ impl Checker<'_> {
         let is_mariadb = found.backend == DbBackend::MySql
             && !keys.is_empty()
             && catalog::holds(self.conn, "VERSION() LIKE '%MariaDB%'").await?;
-        let warnings = [
-            found.key_warning(&keys, is_mariadb),
-            found.json_warning(),
-            found.time_warning(),
+        let problems = [
+            found.key_problem(&keys, is_mariadb),
+            found.json_problem(),
+            found.time_problem(),
         ];
-        for warning in warnings.into_iter().flatten() {
-            self.report.add_warning(warning);
-        }
-        Ok(())
-    }
-
-    /// Warns of the library's other tables in the schemas of `outboxes` that lack a default. That
-    /// is not a problem, because the application may not use them. Skips the `outboxes` themselves,
-    /// which are checked in full.
-    pub(super) async fn check_sibling_defaults(
-        &mut self,
-        outboxes: &[&TableName],
-    ) -> Result<(), DbErr> {
-        let schemas = BTreeSet::from_iter(outboxes.iter().map(|outbox| &outbox.schema));
-        for schema in schemas {
-            for (name, defaults) in SIBLINGS {
-                let table = TableName {
-                    schema: schema.clone(),
-                    table: name.to_owned(),
-                };
-                if outboxes.contains(&&table) {
-                    continue;
-                }
-                let found = Definitions::read(self.conn, &table).await?;
-                if let Some(warning) = found.missing_defaults(defaults) {
-                    self.report.add_warning(warning);
-                }
-            }
+        for problem in problems.into_iter().flatten() {
+            self.add(Level::Silent(Finding::ColumnType), problem);
         }
         Ok(())
     }
@@ -188,9 +150,9 @@ impl<'a> Definitions<'a> {
         catalog::holds(conn, &has_row).await.unwrap_or(false)
     }
 
-    /// Returns the finding about the `defaults` that the table lacks, if there are any.
-    fn missing_defaults(&self, defaults: Defaults) -> Option<String> {
-        let missing = defaults
+    /// Returns the finding about the defaults that the table lacks, if there are any.
+    fn missing_defaults(&self) -> Option<String> {
+        let missing = DEFAULTS
             .iter()
             .filter(|(name, _)| self.find(name).is_some_and(|column| !column.is_filled))
             .collect_vec();
@@ -256,7 +218,7 @@ impl<'a> Definitions<'a> {
             .collect()
     }
 
-    fn key_warning(&self, keys: &[&Column], is_mariadb: bool) -> Option<String> {
+    fn key_problem(&self, keys: &[&Column], is_mariadb: bool) -> Option<String> {
         let collation = if is_mariadb {
             "utf8mb4_nopad_bin"
         } else {
@@ -277,7 +239,7 @@ impl<'a> Definitions<'a> {
         )
     }
 
-    fn json_warning(&self) -> Option<String> {
+    fn json_problem(&self) -> Option<String> {
         let (wrong, right) = match self.backend {
             DbBackend::Postgres => ("jsonb", "json"),
             _ => ("json", "longtext CHARACTER SET utf8mb4"),
@@ -290,7 +252,7 @@ impl<'a> Definitions<'a> {
         )
     }
 
-    fn time_warning(&self) -> Option<String> {
+    fn time_problem(&self) -> Option<String> {
         let right = match self.backend {
             DbBackend::Postgres => "timestamp with time zone",
             DbBackend::MySql => "datetime(6)",

@@ -5,87 +5,82 @@
 
 mod column_definitions;
 mod stored_values;
-mod unused_index;
 
 use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbErr};
 
-use super::catalog::{self, Index};
 use super::checker::{Checker, format_names};
+use super::finding::Finding;
+use super::tables::Index;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_outbox::{AnyOutbox, column_names};
 use crate::capture::data::table_name::TableName;
+use crate::check::report::Level;
 use crate::error::migration_hint;
 use crate::outbox;
 use crate::store::check::{citus, format, hidden, sequence};
-use crate::store::row_security::{self, Finding};
+use crate::store::row_security;
 use crate::store::sql::layout::{NeededIndex, PARTIAL_LANE_COLUMNS, needed_indexes};
 
 /// The suggested fix for an outbox table that is incomplete.
 const MIGRATE_HINT: &str = "run `hare_seaorm_migration::recommended_migrations()` (for a custom \
-                            outbox, its `OutboxTable` migration)";
-
-/// Whether a checked table exists. The remaining checks are skipped for a missing table.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum TablePresence {
-    Exists,
-    Missing,
-}
+                            outbox, `OutboxTable::upgrade`)";
 
 impl Checker<'_> {
-    /// Checks each outbox that at least one of `entities` writes to, and then the library's other
-    /// tables in their schemas.
-    pub(super) async fn check_outboxes(
-        &mut self,
-        entities: &[&'static AnyEntity],
-    ) -> Result<(), DbErr> {
-        let mut existing = Vec::new();
-        for outbox in distinct_outboxes(entities) {
-            if self.check_declared_outbox(outbox, entities).await? == TablePresence::Exists {
-                existing.push(&outbox.table);
-            }
-        }
-        self.check_sibling_defaults(&existing).await
-    }
-
-    /// Checks that an outbox's wakeup is configured correctly and that its table matches its
-    /// declaration. If the table is missing, the reported problem lists the entities that write to
-    /// it.
-    async fn check_declared_outbox(
+    /// Checks that an outbox's table matches its declaration. If one of `entities` writes to it,
+    /// also checks its wakeup, and compares its events and subscriptions with those entities.
+    pub(super) async fn check_declared_outbox(
         &mut self,
         outbox: &AnyOutbox,
         entities: &[&'static AnyEntity],
-    ) -> Result<TablePresence, DbErr> {
+    ) -> Result<(), DbErr> {
         let table = &outbox.table;
-        if let Some(wakeup) = (outbox.wakeup)()
-            && let Err(error) = wakeup.check(self.conn.backend())
-        {
-            self.report.add_problem(format!(
-                "the wakeup of the outbox `{table}` cannot be used with this database: {error}"
-            ));
-        }
         let writers = entities
             .iter()
             .filter(|entity| entity.outboxes().any(|used| used.id == outbox.id));
         let labels = format_names(writers.map(|entity| &entity.label).dedup());
-        let problems = self.report.problems().len();
-        let presence = self
-            .check_outbox_columns(table, &outbox.columns, Some(labels.as_str()))
-            .await?;
-        if presence == TablePresence::Missing {
-            return Ok(presence);
+        let used_by = Some(labels.as_str()).filter(|labels| !labels.is_empty());
+        if used_by.is_some()
+            && let Some(wakeup) = (outbox.wakeup)()
+            && let Err(error) = wakeup.check(self.conn.backend())
+        {
+            self.add(
+                Level::Problem,
+                format!(
+                    "the wakeup of the outbox `{table}` cannot be used with this database: {error}"
+                ),
+            );
         }
-        let is_complete = self.report.problems().len() == problems;
-        let indexes = self.check_indexes(table, &outbox.conflict_columns).await?;
-        self.check_column_definitions(table, &indexes).await?;
-        self.check_sequence(table).await?;
-        self.check_policies(table).await?;
-        self.check_hidden_tables(table).await?;
         // On PostgreSQL, a query on a missing column would abort the caller's transaction.
-        if is_complete {
+        if self
+            .check_outbox_columns(table, &outbox.columns, used_by)
+            .await?
+        {
+            self.check_definition(table, &outbox.conflict_columns)
+                .await?;
             self.check_deploys(table, entities).await;
         }
-        Ok(presence)
+        Ok(())
+    }
+
+    /// Checks everything about an outbox table but the names of its columns.
+    ///
+    /// `conflict_columns` are the columns of the unique key that deduplicates events. If the slice
+    /// is empty, that key is not required.
+    async fn check_definition(
+        &mut self,
+        table: &TableName,
+        conflict_columns: &[&'static str],
+    ) -> Result<(), DbErr> {
+        let indexes = self.table(table).await?.indexes;
+        self.check_indexes(table, &indexes, conflict_columns);
+        self.check_column_definitions(table, &indexes).await?;
+        self.check_sequence(table).await?;
+        self.check_citus_outbox(table).await?;
+        if !self.is_relay {
+            self.check_policies(table).await?;
+        }
+        self.check_hidden_tables(table).await
     }
 
     /// Checks an outbox table whose declaration is not available.
@@ -96,8 +91,8 @@ impl Checker<'_> {
     /// warning.
     pub(super) async fn check_outbox_by_name(&mut self, table: &TableName) -> Result<(), DbErr> {
         const KEY_COLUMN: &str = "idempotency_key";
-        let columns = required_columns(table);
-        if self.check_outbox_columns(table, &columns, None).await? == TablePresence::Missing {
+        let columns = required_columns();
+        if !self.check_outbox_columns(table, &columns, None).await? {
             return Ok(());
         }
         let is_built_in = is_built_in_outbox(table);
@@ -106,18 +101,14 @@ impl Checker<'_> {
         } else {
             &[]
         };
-        let indexes = self.check_indexes(table, conflict_columns).await?;
-        self.check_column_definitions(table, &indexes).await?;
-        self.check_sibling_defaults(&[table]).await?;
-        self.check_sequence(table).await?;
-        self.check_policies(table).await?;
-        self.check_hidden_tables(table).await?;
+        self.check_definition(table, conflict_columns).await?;
+        let indexes = self.table(table).await?.indexes;
         let backend = self.conn.backend();
         let has_unique_key = indexes
             .iter()
             .any(|index| index.is_unique_key() && index.has_column(KEY_COLUMN, backend));
         if !is_built_in && !has_unique_key {
-            self.report.add_warning(format!(
+            self.add(Level::Warning, format!(
                 "the outbox table `{table}` has no unique key that includes `{KEY_COLUMN}`: this \
                  is correct only if the outbox is declared with an empty `conflict()`"
             ));
@@ -125,7 +116,8 @@ impl Checker<'_> {
         Ok(())
     }
 
-    /// Checks that an outbox table exists, has the `required` columns and has a supported format.
+    /// Returns true if an outbox table exists, has the `required` columns and has a supported
+    /// format. Otherwise, reports a problem.
     ///
     /// `used_by` names the entities that write to the outbox, for the message about a missing
     /// table.
@@ -134,60 +126,38 @@ impl Checker<'_> {
         table: &TableName,
         required: &[&str],
         used_by: Option<&str>,
-    ) -> Result<TablePresence, DbErr> {
-        let existing = self.existing_columns(table).await?;
-        if existing.is_empty() {
-            self.report_missing_table(table, used_by);
-            return Ok(TablePresence::Missing);
-        }
-        let missing = self.missing_columns(&existing, required);
-        if !missing.is_empty() {
-            self.report.add_problem(format!(
-                "the outbox table `{table}` has no column {}: {MIGRATE_HINT}",
-                format_names(missing)
-            ));
-        }
-        self.check_format_version(table, format::of(&existing));
-        Ok(TablePresence::Exists)
-    }
-
-    fn report_missing_table(&mut self, table: &TableName, used_by: Option<&str>) {
-        let used_by = used_by.map_or_else(String::new, |labels| format!(", used by {labels},"));
-        let hint = migration_hint(&table.table);
-        self.report.add_problem(format!(
-            "the outbox table `{table}`{used_by} is missing: {hint}"
-        ));
-    }
-
-    /// Warns if the table is one format ahead of this version of the library, and reports a problem
-    /// if it is further ahead.
-    fn check_format_version(&mut self, table: &TableName, version: u32) {
-        match version {
-            0..=format::NEWEST => {}
-            format::NEXT => self.report.add_warning(format!(
-                "the outbox table `{table}` has format {}, from a newer version of `hare-seaorm`: \
-                 this version can use it during a rolling upgrade; finish upgrading every process",
+    ) -> Result<bool, DbErr> {
+        let existing = self.table(table).await?.columns;
+        let missing = format_names(self.missing_columns(&existing, required));
+        let version = format::of(&existing);
+        let problem = if existing.is_empty() {
+            let used_by = used_by.map_or_else(String::new, |labels| format!(", used by {labels},"));
+            format!("{used_by} is missing: {}", migration_hint(&table.table))
+        } else if version > format::NEXT {
+            format!(
+                " has format {version}, but this version of `hare-seaorm` supports formats up to \
+                 {}: upgrade `hare-seaorm`",
                 format::NEXT
-            )),
-            _ => self.report.add_problem(format!(
-                "the outbox table `{table}` has format {version}, but this version of \
-                 `hare-seaorm` supports formats up to {}: upgrade `hare-seaorm`",
-                format::NEXT
-            )),
-        }
+            )
+        } else if !missing.is_empty() {
+            format!(" has no column {missing}: {MIGRATE_HINT}")
+        } else {
+            return Ok(true);
+        };
+        self.add(
+            Level::Problem,
+            format!("the outbox table `{table}`{problem}"),
+        );
+        Ok(false)
     }
 
-    /// Reports each index that an outbox table needs and lacks, and notes an unused one. Returns
-    /// the table's existing indexes.
-    ///
-    /// `conflict_columns` are the columns of the unique key that deduplicates events. If the slice
-    /// is empty, that key is not required.
-    async fn check_indexes(
+    /// Reports each index that an outbox table needs and lacks.
+    fn check_indexes(
         &mut self,
         table: &TableName,
+        indexes: &[Index],
         conflict_columns: &[&'static str],
-    ) -> Result<Vec<Index>, DbErr> {
-        let indexes = catalog::indexes(self.conn, table).await?;
+    ) {
         let backend = self.conn.backend();
         for needed in needed_indexes(backend, conflict_columns) {
             // Only relays read the partial lane index, so a migration drops that of the history.
@@ -201,8 +171,6 @@ impl Checker<'_> {
                 self.report_missing_index(table, &needed);
             }
         }
-        self.note_unused_indexes(table, &indexes).await?;
-        Ok(indexes)
     }
 
     /// Reports a missing index. A missing unique key is a problem, because duplicate events can be
@@ -210,13 +178,16 @@ impl Checker<'_> {
     fn report_missing_index(&mut self, table: &TableName, needed: &NeededIndex) {
         let columns = format_names(&needed.columns);
         if needed.is_unique {
-            self.report.add_problem(format!(
-                "the outbox table `{table}` has no unique key on {columns}: {MIGRATE_HINT}"
-            ));
+            self.add(
+                Level::Silent(Finding::MissingUniqueKey),
+                format!(
+                    "the outbox table `{table}` has no unique key on {columns}: {MIGRATE_HINT}"
+                ),
+            );
             return;
         }
         let partial = if needed.is_partial { "partial " } else { "" };
-        self.report.add_warning(format!(
+        self.add(Level::Warning, format!(
             "the outbox table `{table}` has no {partial}index on {columns}, so relays and cleanups \
              scan more rows than necessary: {MIGRATE_HINT}"
         ));
@@ -228,61 +199,61 @@ impl Checker<'_> {
         let policies = row_security::policies(self.conn, &self.names_of(table)).await?;
         for finding in policies.findings(!table.is_history()) {
             match finding {
-                Finding::Warning(warning) => self.report.add_warning(warning),
-                Finding::Note(note) => self.report.add_note(note),
+                row_security::Finding::Warning(warning) => self.add(Level::Warning, warning),
+                row_security::Finding::Note(note) => self.add(Level::Note, note),
             }
         }
         Ok(())
     }
 
-    /// Warns if the table hides another with pending events. No relay delivers those of a history.
+    /// Warns if the table hides another with pending events, which only a running relay can clear.
+    /// No relay delivers the events of a history.
     async fn check_hidden_tables(&mut self, table: &TableName) -> Result<(), DbErr> {
         if table.is_history() {
             return Ok(());
         }
         let names = self.names_of(table);
         for warning in hidden::warnings(self.conn, &names).await? {
-            // All outboxes of a schema share `hare_delivery`.
-            if !self.report.warnings().contains(&warning) {
-                self.report.add_warning(warning);
-            }
+            self.add(Level::Warning, warning);
         }
         Ok(())
     }
 
-    /// Checks that the database assigns the table's `sequence` values in increasing order, and
-    /// its setup on Citus.
+    /// Checks that the database assigns the table's `sequence` values in increasing order.
     async fn check_sequence(&mut self, table: &TableName) -> Result<(), DbErr> {
         let conn = self.conn;
         let names = self.names_of(table);
         let query = |statement| async move { conn.query_all_raw(statement).await };
-        let mut findings = sequence::inspect(&names, query).await?;
+        let findings = sequence::inspect(&names, query).await?;
         for problem in findings.problems {
-            self.report.add_problem(problem);
-        }
-        if self.has_citus().await? {
-            let on_citus = citus::warnings(conn, &names).await?;
-            findings.warnings.extend(on_citus);
+            self.add(Level::Silent(Finding::UnorderedSequence), problem);
         }
         for warning in findings.warnings {
-            self.report.add_warning(warning);
+            self.add(Level::Warning, warning);
         }
         for note in findings.notes {
-            self.report.add_note(note);
+            self.add(Level::Note, note);
+        }
+        Ok(())
+    }
+
+    async fn check_citus_outbox(&mut self, table: &TableName) -> Result<(), DbErr> {
+        if self.has_citus().await? {
+            let problems = citus::problems(self.conn, &self.names_of(table)).await?;
+            for problem in problems.placement {
+                self.add(Level::Silent(Finding::CitusPlacement), problem);
+            }
+            if let Some(problem) = problems.one_phase_commit {
+                self.add(Level::Silent(Finding::CitusOnePhaseCommit), problem);
+            }
         }
         Ok(())
     }
 }
 
-/// Returns the columns that the library requires in the outbox table with this name.
-pub(super) fn required_columns(table: &TableName) -> Vec<&'static str> {
-    let mut columns = column_names::<outbox::Entity>();
-    if !is_built_in_outbox(table) {
-        // Do not require the `hare_` columns of a custom outbox. Its table may still have the first
-        // schema version (format 1), and those columns were added by later versions.
-        columns.retain(|column| !column.starts_with("hare_"));
-    }
-    columns
+/// Returns the columns that the library requires in every outbox table.
+pub(super) fn required_columns() -> Vec<&'static str> {
+    column_names::<outbox::Entity>()
 }
 
 fn is_built_in_outbox(table: &TableName) -> bool {
@@ -290,7 +261,7 @@ fn is_built_in_outbox(table: &TableName) -> bool {
 }
 
 /// Returns the outboxes that `entities` write events to, without duplicates.
-fn distinct_outboxes(entities: &[&'static AnyEntity]) -> Vec<&'static AnyOutbox> {
+pub(super) fn distinct_outboxes(entities: &[&'static AnyEntity]) -> Vec<&'static AnyOutbox> {
     entities
         .iter()
         .copied()

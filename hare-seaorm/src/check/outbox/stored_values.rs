@@ -39,8 +39,8 @@ impl Checker<'_> {
             }
         }
         for (table, entities) in writers {
-            let existing = self.existing_columns(table).await?;
-            let missing = self.missing_columns(&existing, &required_columns(table));
+            let existing = self.table(table).await?.columns;
+            let missing = self.missing_columns(&existing, &required_columns());
             // An incomplete table is already reported as a problem.
             if missing.is_empty()
                 && let Err(error) = self.sample_table(table, &entities).await

@@ -1,22 +1,13 @@
-//! Log messages about the state of the outbox: leases of other relays, a misconfigured sequence,
-//! an unsafe database, capture triggers that do not work, unfinished renames, misspelled topics,
-//! rules that can never match and unbounded growth.
+//! Log messages about the state of the outbox: leases of other relays, reads from a replica,
+//! misspelled topics and unbounded growth.
 //!
 //! Invariant: only a relay's first poll waits for a notice. It must wait, or the relay would report
 //! its own leases as those of other relays. A notice whose query fails is skipped.
 
-use std::any::TypeId;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use futures_util::FutureExt;
-use sea_orm::DbBackend;
-
-use super::monitor::log_failure;
-use crate::capture::triggers::{status, unwanted};
-use crate::capture::{TableName, all_captured};
 use crate::check::deploys::Writers;
-use crate::connection::Conn;
 use crate::event::topics::spelling::KnownTopics;
 use crate::relay::options::DAY;
 use crate::relay::shared::context::RunContext;
@@ -29,40 +20,16 @@ const GROWTH_WARNING_THRESHOLD: u64 = 1_000_000;
 /// The maximum number of relay names in one log message.
 const MAX_LOGGED_RELAYS: usize = 5;
 
-/// Logs the notices of a starting relay. `outbox` is the type of its outbox entity, and `table`
-/// its table.
+/// Logs the notices of a starting run.
 ///
 /// # Cancel safety
 /// If cancelled, the remaining notices are not logged.
-pub(in crate::relay) async fn log_startup_notices(
-    context: &RunContext,
-    outbox: TypeId,
-    table: TableName,
-) {
+pub(in crate::relay) async fn log_startup_notices(context: &RunContext) {
     let store = &context.store;
     // If the database is unavailable, the first poll reports that without further delay.
     if let Some(held) = store.ok_or_log(store.leases_by_relay(&context.topics).await) {
         log_leases(context, &held);
-        log_sequence_findings(context).await;
-        log_database_findings(context).await;
-        log_trigger_findings(context, outbox).await;
-        let writers = Writers::of(&table);
-        warn_of_renames(context, &writers).await;
-        if let Some(patterns) = &context.topics.included {
-            warn_of_topics(context, &writers, |known| known.misspellings(patterns)).await;
-        }
-    }
-}
-
-async fn warn_of_renames(context: &RunContext, writers: &Writers) {
-    let warnings = writers.rename_warnings(Survey::Store(&context.store)).await;
-    let warnings = warnings.inspect_err(|error| log_failure(context.store.outbox(), error));
-    for problem in warnings.unwrap_or_default() {
-        tracing::warn!(
-            name: "hare.former_label_pending",
-            outbox = context.store.outbox(), problem,
-            "the events of a renamed entity can be delivered out of order"
-        );
+        store.ok_or_log(store.detect_split_reads().await);
     }
 }
 
@@ -99,72 +66,6 @@ pub(in crate::relay) fn warn_of_rules(context: &RunContext, problems: Vec<String
                 name: "hare.rule_never_matches",
                 outbox = context.store.outbox(), problem,
                 "a rule of the relay can never match, so it has no effect"
-            );
-        }
-    }
-}
-
-/// Warns about a sequence that reorders events. The relay delivers regardless: events are
-/// numbered when they are written, so holding them back would not restore their order.
-async fn log_sequence_findings(context: &RunContext) {
-    let store = &context.store;
-    let Some(findings) = store.ok_or_log(store.inspect_sequence().await) else {
-        return;
-    };
-    let outbox = store.outbox();
-    for problem in findings.problems.iter().chain(&findings.warnings) {
-        tracing::warn!(
-            name: "hare.sequence_misconfigured",
-            outbox, problem,
-            "events can be delivered out of order"
-        );
-    }
-}
-
-/// Warns about reads from a replica, an untested engine, a hidden outbox, and a setup of Citus that
-/// can lose or reorder events.
-async fn log_database_findings(context: &RunContext) {
-    let store = &context.store;
-    store.ok_or_log(store.detect_split_reads().await);
-    let findings = store.ok_or_log(store.database_warnings().await);
-    let hidden = store.ok_or_log(store.hidden_table_warnings().await);
-    for problem in [findings, hidden].into_iter().flatten().flatten() {
-        tracing::warn!(
-            name: "hare.database_unsafe",
-            outbox = store.outbox(), problem,
-            "this database can lose or reorder events"
-        );
-    }
-}
-
-/// Warns about missing, disabled, stale or unwanted capture triggers.
-async fn log_trigger_findings(context: &RunContext, outbox: TypeId) {
-    let store = &context.store;
-    let backend = store.conn().backend();
-    if backend != DbBackend::Postgres {
-        return;
-    }
-    let db = store.db().clone();
-    let writers = Vec::from_iter(all_captured().filter(|entity| entity.outbox.id == outbox));
-    let unwanted_triggers = async move {
-        let found = unwanted::warnings(Conn::new(&db), &writers).await;
-        found.map(|found| Vec::from_iter(found.into_iter().map(|(_, warning)| warning)))
-    };
-    let mut queries = vec![unwanted_triggers.boxed()];
-    for entity in status::entities_of(outbox, backend) {
-        let db = store.db().clone();
-        queries.push(async move { status::findings(Conn::new(&db), entity).await }.boxed());
-    }
-    for query in queries {
-        let findings = store.run("reading capture triggers", query).await;
-        let Some(findings) = store.ok_or_log(findings) else {
-            return;
-        };
-        for problem in findings {
-            tracing::warn!(
-                name: "hare.triggers_misconfigured",
-                outbox = store.outbox(), problem,
-                "capture triggers need attention"
             );
         }
     }

@@ -4,7 +4,6 @@ pub(super) mod handle;
 pub(super) mod loops;
 mod scheduler;
 
-use std::any::TypeId;
 use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -23,7 +22,6 @@ use super::shared::context::RunContext;
 use super::shared::health::HealthSource;
 use super::shared::telemetry;
 use super::subscriptions;
-use crate::capture::TableName;
 use crate::delivery::StopSignal;
 use crate::outbox::OutboxEntity;
 use crate::wakeup::{OutboxWakeup, Signals};
@@ -85,8 +83,7 @@ impl<E: OutboxEntity> Run<E> {
 
     async fn deliver(&self, signals: &Signals, stop: &StopSignal) {
         let context = &self.context;
-        let notices =
-            notices::log_startup_notices(context, TypeId::of::<E>(), TableName::of::<E>());
+        let notices = notices::log_startup_notices(context);
         tokio::select! {
             biased;
             () = stop.requested() => {}

@@ -256,7 +256,7 @@ impl<M: OutboxEvent> Declarations<M> {
     }
 
     /// Fails if the inbox table of a declared `once` handler is missing.
-    pub(super) async fn require_inboxes(&self) -> Result<(), Error> {
+    pub(in crate::relay) async fn require_inboxes(&self) -> Result<(), Error> {
         for definition in &self.fixed {
             if let Some(inbox) = &definition.inbox {
                 inbox.require_table().await?;

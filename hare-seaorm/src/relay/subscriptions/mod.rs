@@ -20,7 +20,7 @@
 //! | `dispatcher` | A round of a running relay |
 //! | `tasks` | Runs the pipelines and starts that a round has begun |
 //! | `poll` | `poll_once` and `flush` |
-//! | `monitor` | Measures lag, and reports unserved subscriptions and bypassed events |
+//! | `monitor` | Measures lag, and reports unserved subscriptions |
 //! | `inboxes` | Cleans the inboxes of `once` handlers |
 
 mod batches;
@@ -46,5 +46,5 @@ pub(super) use dispatcher::Dispatcher;
 pub(super) use inboxes::clean_inboxes;
 pub(super) use monitor::monitor;
 pub(super) use poll::poll;
-pub(super) use served::{Subscriptions, register};
+pub(super) use served::{Subscriptions, register, register_for_run};
 pub use subscription::Subscription;

@@ -12,7 +12,6 @@ use futures_util::FutureExt;
 
 use super::declarations::Declarations;
 use crate::error::Error;
-use crate::event::rate_limit::RateLimit;
 use crate::event::subscription::{NewSubscription, StoredSubscription, SubscriptionSet};
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicPattern, parse_patterns, quote_list};
@@ -23,16 +22,6 @@ use crate::store::subscriptions::new_id;
 
 /// How often a relay reads the stored subscriptions while others keep changing them.
 const MAX_ROUNDS: usize = 10;
-
-impl<M: OutboxEvent> Declarations<M> {
-    /// Returns the name and limit of the first declared receiver that needs `hare_rate_limit`.
-    pub(in crate::relay) fn first_rate_limit(&self) -> Option<(String, RateLimit)> {
-        self.fixed
-            .iter()
-            .flat_map(|definition| definition.delivery.receivers().resolve())
-            .find_map(|receiver| Some((receiver.name, receiver.rate_limit?)))
-    }
-}
 
 /// Brings the stored subscriptions in line with a relay's declarations.
 pub(super) struct Registrar<'a, M> {
@@ -52,7 +41,6 @@ impl<M: OutboxEvent> Registrar<'_, M> {
         let set = if self.state.confirmed_at.is_some() {
             self.repair(known).await?
         } else {
-            self.store.require_subscription_tables().await?;
             let declared = self
                 .declarations
                 .fixed
@@ -207,7 +195,7 @@ fn lost_part(
     before: &StoredSubscription,
     set: &SubscriptionSet,
 ) -> Option<NewSubscription> {
-    // After a restore, an earlier release can give the id to another subscription.
+    // After a restore, an id from the table's counter can belong to another subscription.
     match set
         .get(before.id)
         .filter(|stored| stored.created_at == before.created_at)

@@ -12,7 +12,6 @@ use itertools::Itertools;
 use super::declarations::Declarations;
 use super::registration::Registrar;
 use crate::capture::TableName;
-use crate::check::check_format;
 use crate::check::deploys::{Writers, missing_tenant};
 use crate::error::Error;
 use crate::event::failure::unknown_names;
@@ -71,12 +70,6 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
     /// first dispatch, stores its subscriptions.
     pub(super) async fn dispatch(&self) -> Result<Dispatched, Error> {
         let store = &self.context.store;
-        let check = || check_format::<E>(store);
-        self.context
-            .state
-            .format_checked
-            .get_or_try_init(check)
-            .await?;
         self.context.require_rows().await?;
         // During a switch back, no dispatch runs that would notice a change.
         let mut is_current = self.states.registration.lock().await.confirmed_at.is_some()
@@ -376,13 +369,31 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
     }
 }
 
+/// Stores the subscriptions of a relay that is about to run.
+///
+/// It stores nothing during a switch back, which is a step of a rollback. The running relay reports
+/// that state until the operator has ended it.
+pub(in crate::relay) async fn register_for_run<E: OutboxEntity>(
+    context: &RunContext,
+    subscriptions: &Subscriptions<E::Model>,
+) -> Result<(), Error> {
+    let result = Served::<E>::new(context, subscriptions).reload().await;
+    if matches!(result, Err(Error::Config(_)))
+        && (context.store.subscriptions().await?)
+            .require_no_switch_back()
+            .is_err()
+    {
+        return Ok(());
+    }
+    result
+}
+
 /// Stores the subscriptions of `declarations`, outside a run.
 pub(in crate::relay) async fn register<M: OutboxEvent>(
     declarations: &Declarations<M>,
     store: &Store,
     options: &RelayOptions,
 ) -> Result<(), Error> {
-    declarations.require_inboxes().boxed().await?;
     let registrar = Registrar {
         declarations,
         store,

@@ -28,24 +28,31 @@ struct Setup {
     one_phase_tables: Option<String>,
 }
 
-/// Returns a warning for each part of the setup that can lose or reorder events. Citus must be
-/// installed.
-pub(crate) async fn warnings(conn: Conn<'_>, names: &TableNames) -> Result<Vec<String>, DbErr> {
-    let mut warnings = Vec::new();
+/// The parts of a setup that can lose or reorder events.
+#[derive(Default)]
+pub(crate) struct Problems {
+    /// Writes that reach a worker.
+    pub(crate) placement: Vec<String>,
+    pub(crate) one_phase_commit: Option<String>,
+}
+
+/// Inspects the setup of an outbox. Citus must be installed.
+pub(crate) async fn problems(conn: Conn<'_>, names: &TableNames) -> Result<Problems, DbErr> {
+    let mut problems = Problems::default();
     let Some(row) = conn.query_one_raw(setup_statement(names)).await? else {
-        return Ok(warnings);
+        return Ok(problems);
     };
     let setup: Setup = model(&row)?;
     let outbox = &names.name;
     if setup.is_on_worker {
-        warnings.push(format!(
+        problems.placement.push(format!(
             "this connection leads to a Citus worker, and each node numbers the events of \
              `{outbox}` independently, so events can be reordered: connect all writers and relays \
              to the coordinator"
         ));
     }
     if setup.is_managed {
-        warnings.push(format!(
+        problems.placement.push(format!(
             "Citus manages `{outbox}`, so relays cannot claim its events, and each node that writes \
              to it uses its own range of sequences, which reorders events: make it an ordinary \
              table on the coordinator with `undistribute_table`"
@@ -54,13 +61,13 @@ pub(crate) async fn warnings(conn: Conn<'_>, names: &TableNames) -> Result<Vec<S
     if let Some(tables) = setup.one_phase_tables
         && setup.has_remote_tables
     {
-        warnings.push(format!(
+        problems.one_phase_commit = Some(format!(
             "Citus can commit a write to one shard without the same transaction's write to \
              {tables}, so a crash can lose an event or repeat a handler: call \
              `hare_seaorm_migration::enable_two_phase_commit` in a migration"
         ));
     }
-    Ok(warnings)
+    Ok(problems)
 }
 
 /// Builds the query for the [`Setup`]. It covers the outbox, and the library's other tables in its

@@ -4,10 +4,7 @@
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
-use super::citus;
-use crate::connection::{Conn, Extension};
-use crate::error::Error;
-use crate::store::run::Store;
+use crate::connection::Conn;
 
 /// For each engine: a part of its `version()`, its name, and the risk that its documentation shows.
 const UNTESTED: [(&str, &str, &str); 4] = [
@@ -38,26 +35,8 @@ const UNTESTED: [(&str, &str, &str); 4] = [
     ),
 ];
 
-impl Store {
-    /// Returns the warning about an untested engine, or those about [Citus](citus::warnings).
-    pub(crate) async fn database_warnings(&self) -> Result<Vec<String>, Error> {
-        let (db, names) = (self.db().clone(), self.names.clone());
-        let query = async move {
-            let conn = Conn::new(&db);
-            if let Some(warning) = warning(conn).await? {
-                Ok(vec![warning])
-            } else if Extension::Citus.is_installed(conn).await? {
-                citus::warnings(conn, &names).await
-            } else {
-                Ok(Vec::new())
-            }
-        };
-        self.run("identifying the database", query).await
-    }
-}
-
-/// Returns a warning if the database is an untested engine.
-pub(crate) async fn warning(conn: Conn<'_>) -> Result<Option<String>, DbErr> {
+/// Returns a message if the database is an untested engine.
+pub(crate) async fn problem(conn: Conn<'_>) -> Result<Option<String>, DbErr> {
     if conn.backend() == DbBackend::Sqlite || conn.is_mock() {
         return Ok(None);
     }

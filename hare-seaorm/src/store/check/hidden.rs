@@ -8,8 +8,7 @@
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 
 use crate::connection::Conn;
-use crate::error::Error;
-use crate::store::run::{Store, model};
+use crate::store::run::model;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, statement};
 
@@ -21,15 +20,6 @@ struct HiddenTable {
     name: String,
     /// The hidden table as SQL, with its schema.
     quoted: String,
-}
-
-impl Store {
-    /// Returns the [`warnings`] about this outbox.
-    pub(crate) async fn hidden_table_warnings(&self) -> Result<Vec<String>, Error> {
-        let (db, names) = (self.db().clone(), self.names.clone());
-        let query = async move { warnings(Conn::new(&db), &names).await };
-        self.run("looking for hidden tables", query).await
-    }
 }
 
 /// Returns a warning for each hidden outbox or `hare_delivery` whose events are stranded.

@@ -32,7 +32,7 @@ pub(crate) struct Findings {
 }
 
 impl Store {
-    /// Runs [`inspect`] on the relay's pool.
+    /// Runs [`inspect`] on this store's pool.
     pub(crate) async fn inspect_sequence(&self) -> Result<Findings, Error> {
         const DURING: &str = "checking the sequence";
         let query =
@@ -183,7 +183,7 @@ impl Sequence {
             ));
         }
         if self.cycles {
-            findings.warnings.push(format!(
+            findings.problems.push(format!(
                 "the sequence of `{outbox}` has CYCLE, so events are reordered when it wraps around: run `ALTER SEQUENCE \
                  {name} NO CYCLE NO MAXVALUE`"
             ));

@@ -1,0 +1,51 @@
+//! The names of the problems that an application can accept.
+
+/// A kind of problem that loses, duplicates or reorders events without an error.
+///
+/// Such a problem keeps a relay from starting, and its message names the variant. If it cannot
+/// affect your application, pass that variant to [`OutboxRelay::accept`](crate::OutboxRelay::accept)
+/// or [`Report::accept`](super::Report::accept).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Finding {
+    /// On a plain connection, a foreign key cascades from an uncaptured table into a captured one.
+    UncapturedParent,
+    /// On MariaDB or MySQL, a cascade passes a table that this role cannot see.
+    HiddenParent,
+    /// An entity is declared on a view, through which capture cannot follow a cascade.
+    ViewCascade,
+    /// An entity's primary key is not unique in its table.
+    PartialKey,
+    /// A trigger or rule writes captured rows, or writes other rows instead of a captured one. The
+    /// check reads SQL text, so it misses hidden and dynamic SQL.
+    TriggerWrite,
+    /// A trigger or rule can write a table with capture triggers during another write to it.
+    NestedWrite,
+    /// On a plain SQLite connection, a trigger's `RAISE(FAIL)` can keep a change without its event.
+    RaiseFail,
+    /// A SQLite constraint with `ON CONFLICT REPLACE` deletes captured rows.
+    ReplacingConstraint,
+    /// [Capture triggers](crate::capture::triggers) are incomplete, disabled or switched off in
+    /// this session, or the entity cannot have any.
+    BrokenTriggers,
+    /// A table has capture triggers, but its entity lacks the `triggers` option.
+    DuplicateEvents,
+    /// An entity has the former label of another, so their histories are mixed.
+    ReusedLabel,
+    /// An outbox lacks the unique key on its ids or idempotency keys.
+    MissingUniqueKey,
+    /// The type or collation of an outbox's column does not preserve keys, payloads or times.
+    ColumnType,
+    /// An outbox's sequence is cached, descending or cyclic, or is behind its table.
+    UnorderedSequence,
+    /// `innodb_rollback_on_timeout` is on, and the connection is a plain one.
+    RollbackOnTimeout,
+    /// The database is an untested engine, such as CockroachDB.
+    UntestedEngine,
+    /// Citus does not commit an event in two phases with its row.
+    CitusOnePhaseCommit,
+    /// The connection leads to a Citus worker, or Citus manages the outbox.
+    CitusPlacement,
+    /// An entity is declared on a view of Citus tables, whose backfill can read outdated rows.
+    CitusView,
+}

@@ -1,0 +1,91 @@
+//! Verifies a relay's setup before it delivers its first event.
+//!
+//! Invariant: a relay whose check has found a problem stores no subscription and claims no event.
+//! A failure is not remembered, so the next call checks again. Tested in `tests/relay/start/`.
+
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+
+use super::OutboxRelay;
+use super::background::notices::warn_of_topics;
+use super::mode::Mode;
+use super::shared::context::RunContext;
+use crate::capture::Finding;
+use crate::capture::data::any_outbox::AnyOutbox;
+use crate::check::check_for_relay;
+use crate::check::deploys::Writers;
+use crate::error::Error;
+use crate::outbox::OutboxEntity;
+
+/// The check runs dozens of statements under one deadline, so a short `statement_timeout` does not
+/// apply to it.
+const MIN_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
+
+impl<E: OutboxEntity> OutboxRelay<E> {
+    /// Lets the relay start although the [startup check](crate::capture::check()) reports problems
+    /// of the kind `finding`. Use it only if that kind cannot affect your application, because it
+    /// also accepts the cases that later migrations add.
+    ///
+    /// ```no_run
+    /// use hare_seaorm::capture::Finding;
+    ///
+    /// # async fn start(relay: hare_seaorm::OutboxRelay) -> Result<(), hare_seaorm::Error> {
+    /// // This application never deletes a parent row.
+    /// let relay = relay.accept(Finding::UncapturedParent).start().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[doc(alias = "allow", alias = "ignore", alias = "skip check")]
+    pub fn accept(mut self, finding: Finding) -> Self {
+        self.accepted.push(finding);
+        self
+    }
+
+    /// Verifies the tables, privileges and entities, unless an earlier call has succeeded.
+    pub(super) async fn verify(&self) -> Result<(), Error> {
+        let verify = || (self.loops.verify)(self);
+        self.verified.get_or_try_init(verify).await.copied()
+    }
+}
+
+pub(super) fn verify<E: OutboxEntity>(relay: &OutboxRelay<E>) -> BoxFuture<'_, Result<(), Error>> {
+    async move {
+        relay.verify_schema().await?;
+        run_check(relay).await?;
+        let context = relay.context();
+        context.require_rows().await?;
+        match &relay.mode {
+            Mode::Subscriptions(all) => all.declarations.require_inboxes().await?,
+            Mode::Direct(_) => {
+                if let Some(patterns) = &context.topics.included {
+                    let writers = Writers::of(&AnyOutbox::of::<E>().table);
+                    warn_of_topics(&context, &writers, |known| known.misspellings(patterns)).await;
+                }
+            }
+        }
+        Ok(())
+    }
+    .boxed()
+}
+
+/// Logs the warnings and notes of the startup check, and fails on a problem.
+async fn run_check<E: OutboxEntity>(relay: &OutboxRelay<E>) -> Result<(), Error> {
+    let mut options = relay.outbox.options.clone();
+    options.statement_timeout = options.statement_timeout.max(MIN_CHECK_TIMEOUT);
+    let store = RunContext::new(relay.outbox.store(), options, relay.state.clone(), None).store;
+    let check = check_for_relay(relay.outbox.db.clone(), AnyOutbox::of::<E>());
+    let mut report = store.run("running the startup check", check).await?;
+    for &finding in &relay.accepted {
+        report = report.accept(finding);
+    }
+    let outbox = store.outbox();
+    for finding in report.warnings() {
+        tracing::warn!(name: "hare.check_warning", outbox, finding, "the startup check warns");
+    }
+    for finding in report.notes() {
+        tracing::info!(name: "hare.check_note", outbox, finding, "the startup check notes");
+    }
+    report.into_result()
+}
