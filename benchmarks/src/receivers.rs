@@ -79,7 +79,7 @@ impl Fault {
     }
 
     /// Adds the faulty route to `healthy`, and starts a relay with that router.
-    fn start_relay(
+    async fn start_relay(
         self,
         db: &DatabaseConnection,
         healthy: TopicRouter,
@@ -153,7 +153,7 @@ async fn time_per_healthy_event(db: &DatabaseConnection, fault: Fault) -> Result
     let router = TopicRouter::new()
         .route("mail.*", healthy_delivery(&mail))
         .route("search.*", healthy_delivery(&search));
-    let handle = fault.start_relay(db, router)?;
+    let handle = fault.start_relay(db, router).await?;
     let (mail_time, search_time) = tokio::join!(
         time_deliveries(&mail, MEASURED_EVENTS),
         time_deliveries(&search, MEASURED_EVENTS),
@@ -194,7 +194,7 @@ async fn measure_latencies(db: &DatabaseConnection, fault: Fault) -> Result<Vec<
     backlog::analyze(db, OUTBOX).await?;
     let delivery = TimestampingDelivery::default();
     let router = TopicRouter::new().route("instant.*", delivery.clone());
-    let handle = fault.start_relay(db, router)?;
+    let handle = fault.start_relay(db, router).await?;
     // Exclude the relay's startup.
     tokio::time::sleep(Duration::from_millis(500)).await;
 

@@ -269,21 +269,6 @@ async fn the_pool_is_not_held_while_another_process_has_the_write_lock(t: Club) 
     running.stop().await;
 }
 
-#[on_every_backend]
-async fn the_check_names_the_fix_on_a_plain_sqlite_pool(t: Club) {
-    async fn mentions(db: &impl ConnectionTrait) -> [bool; 2] {
-        let check = hare_seaorm::capture::check_only(db, |label| label.starts_with("club."));
-        let report = check.await.unwrap();
-        [report.notes(), report.warnings()].map(|lines| lines.concat().contains("Immediate"))
-    }
-    let is_sqlite = t.is(sea_orm::DbBackend::Sqlite);
-    assert_eq!(mentions(&t.db).await, [is_sqlite, false]);
-    let large = t.another_pool(100).await;
-    assert_eq!(mentions(&large).await, [false, is_sqlite]);
-    let capturing = hare_seaorm::Connection::new(large);
-    assert_eq!(mentions(&capturing).await, [false, false]);
-}
-
 #[on_backends(sqlite)]
 async fn a_relay_without_reservation_causes_a_retryable_error(t: Club) {
     logs::listen();

@@ -34,14 +34,14 @@ async fn check(db: &impl ConnectionTrait, label: &str) -> Report {
     check_only(db, |known| known == label).await.unwrap()
 }
 
-/// Asserts that the check finds no problem, and one warning with all of `expected`, if any.
-async fn assert_warnings(db: &impl ConnectionTrait, label: &str, expected: &[&str]) {
+/// Asserts that the check finds no warning, and one problem with all of `expected`, if any.
+async fn assert_problem(db: &impl ConnectionTrait, label: &str, expected: &[&str]) {
     let report = check(db, label).await;
     let counts = (report.problems().len(), report.warnings().len());
-    assert_eq!(counts, (0, expected.len().min(1)), "{report}");
+    assert_eq!(counts, (expected.len().min(1), 0), "{report}");
     for part in expected {
         assert!(
-            report.warnings().concat().contains(part),
+            report.problems().concat().contains(part),
             "{part}: {report}"
         );
     }
@@ -74,12 +74,12 @@ async fn replace_with_view(t: &TestDb, table: &str) {
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn a_trigger_that_writes_captured_rows_is_a_warning(t: Market) {
+async fn a_trigger_that_writes_captured_rows_is_a_problem(t: Market) {
     t.execute("CREATE TABLE log (id INT)").await;
     let harmless = "INSERT INTO log SELECT id FROM volume; /* DELETE FROM volume; */ \
                     UPDATE shelf SET room = 2";
     create_trigger(&t, "logs", "AFTER DELETE ON volume", harmless).await;
-    assert_warnings(&t.db, "shop.Volume", &[]).await;
+    assert_problem(&t.db, "shop.Volume", &[]).await;
 
     create_trigger(
         &t,
@@ -95,25 +95,25 @@ async fn a_trigger_that_writes_captured_rows_is_a_warning(t: Market) {
         "`adds` on `wagon` writes rows of `shop.Volume`",
         "`clears` writes `shelf`, which cascades",
     ];
-    assert_warnings(&t.db, "shop.Volume", &expected).await;
+    assert_problem(&t.db, "shop.Volume", &expected).await;
 }
 
 #[on_backends(postgres, sqlite)]
-async fn an_after_trigger_that_changes_the_row_is_a_warning(t: Market) {
+async fn an_after_trigger_that_changes_the_row_is_a_problem(t: Market) {
     let body = "UPDATE volume SET shelf_id = 2 WHERE id = NEW.id";
     create_trigger(&t, "moves", "AFTER INSERT ON volume", body).await;
-    assert_warnings(&t.db, "shop.Volume", &["`before_save`"]).await;
+    assert_problem(&t.db, "shop.Volume", &["`before_save`"]).await;
 }
 
 #[on_backends(postgres, postgres18)]
-async fn a_rule_that_writes_captured_rows_is_a_warning(t: Market) {
+async fn a_rule_that_writes_captured_rows_is_a_problem(t: Market) {
     t.execute("CREATE RULE moves AS ON UPDATE TO wagon DO ALSO UPDATE volume SET shelf_id = 2")
         .await;
-    assert_warnings(&t.db, "shop.Volume", &["rule `moves` on `wagon` writes"]).await;
+    assert_problem(&t.db, "shop.Volume", &["rule `moves` on `wagon` writes"]).await;
 }
 
 #[on_backends(sqlite)]
-async fn raise_fail_after_a_write_is_a_warning_on_a_plain_connection(t: Market) {
+async fn raise_fail_after_a_write_is_a_problem_on_a_plain_connection(t: Market) {
     let fail = "SELECT RAISE(FAIL, 'no')";
     create_trigger(&t, "early", "BEFORE DELETE ON volume", fail).await;
     create_trigger(&t, "late", "AFTER INSERT ON volume", fail).await;
@@ -125,17 +125,17 @@ async fn raise_fail_after_a_write_is_a_warning_on_a_plain_connection(t: Market) 
     ActiveModelTrait::insert(row, &txn).await.unwrap_err();
     txn.commit().await.unwrap();
     assert_eq!((t.count("volume").await, t.events().await.len()), (4, 0));
-    assert_warnings(
+    assert_problem(
         &t.db,
         "shop.Volume",
         &["`late` on `volume` uses `RAISE(FAIL)`"],
     )
     .await;
-    assert_warnings(&Connection::new(t.db.clone()), "shop.Volume", &[]).await;
+    assert_problem(&Connection::new(t.db.clone()), "shop.Volume", &[]).await;
 }
 
 #[on_backends(sqlite)]
-async fn a_constraint_that_replaces_rows_is_a_warning(t: TestDb) {
+async fn a_constraint_that_replaces_rows_is_a_problem(t: TestDb) {
     t.execute(
         "CREATE TABLE rack (id INT PRIMARY KEY ON CONFLICT REPLACE); \
          CREATE TABLE unrelated (id INT PRIMARY KEY ON CONFLICT REPLACE); \
@@ -158,23 +158,23 @@ async fn a_constraint_that_replaces_rows_is_a_warning(t: TestDb) {
         .unwrap();
     assert_eq!((t.count("volume").await, t.events().await.len()), (0, 0));
     let expected = ["REPLACE` constraint of", "`rack`", "`volume`"];
-    assert_warnings(&t.db, "shop.Volume", &expected).await;
+    assert_problem(&t.db, "shop.Volume", &expected).await;
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn a_cascade_into_the_table_of_a_view_is_a_warning(t: Market) {
+async fn a_cascade_into_the_table_of_a_view_is_a_problem(t: Market) {
     replace_with_view(&t, "volume").await;
     shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
     assert_eq!((t.count("kept").await, t.events().await.len()), (1, 0));
-    assert_warnings(&t.db, "shop.Volume", &["the view `volume`"]).await;
+    assert_problem(&t.db, "shop.Volume", &["the view `volume`"]).await;
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_cascade_from_the_table_of_a_view_is_a_warning(t: Market) {
+async fn a_cascade_from_the_table_of_a_view_is_a_problem(t: Market) {
     replace_with_view(&t, "shelf").await;
-    assert_warnings(&t.db, "shop.Shelf", &["the view `shelf`"]).await;
+    assert_problem(&t.db, "shop.Shelf", &["the view `shelf`"]).await;
     t.execute("DROP TABLE volume").await;
-    assert_warnings(&t.db, "shop.Shelf", &[]).await;
+    assert_problem(&t.db, "shop.Shelf", &[]).await;
 }
 
 #[on_backends(postgres)]
@@ -185,7 +185,7 @@ async fn a_view_whose_cascades_are_captured_is_no_warning(t: Market) {
     create_trigger(&t, "forwards", "INSTEAD OF DELETE ON shelf", body).await;
     shelf::Entity::delete_by_id(2).exec(&t.db).await.unwrap();
     assert_eq!(event_summaries(&t.take_events().await), ["delete Volume 3"]);
-    assert_warnings(&t.db, "shop.Shelf", &[]).await;
+    assert_problem(&t.db, "shop.Shelf", &[]).await;
 }
 
 #[on_backends(mariadb, mysql)]
@@ -199,9 +199,9 @@ async fn a_view_with_a_hidden_definition_is_a_note(t: Market) {
 }
 
 #[on_backends(sqlite)]
-async fn a_sensitive_field_that_fields_lists_is_a_warning(t: TestDb) {
+async fn a_sensitive_field_that_fields_lists_is_a_problem(t: TestDb) {
     t.create_table(login::Entity).await;
-    assert_warnings(&t.db, "blind.Login", &["contain `token`, although"]).await;
+    assert_problem(&t.db, "blind.Login", &["contain `token`, although"]).await;
 }
 
 #[on_backends(postgres)]
@@ -243,21 +243,21 @@ async fn the_limits_of_a_plain_connection_are_notes(t: Market) {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_parent_table_that_the_role_cannot_see_is_a_warning(t: Market) {
+async fn a_parent_table_that_the_role_cannot_see_is_a_problem(t: Market) {
     let role = Role::new(&t).await;
     let grants = [
         "SELECT ON hare_outbox",
         "SELECT, DELETE ON volume",
         "SELECT ON shelf",
     ];
-    let mut warned = Vec::new();
+    let mut reported = Vec::new();
     for count in [2, 3] {
         role.grant_only(&grants[..count]).await;
-        let warnings = check(&role.db, "shop.Volume").await.warnings().concat();
-        warned.push(warnings.contains("cannot see `shelf`"));
+        let problems = check(&role.db, "shop.Volume").await.problems().concat();
+        reported.push(problems.contains("cannot see `shelf`"));
     }
     role.drop().await;
-    assert_eq!(warned, [true, false]);
+    assert_eq!(reported, [true, false]);
 }
 
 #[on_backends(mariadb, mysql)]

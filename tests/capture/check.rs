@@ -100,11 +100,7 @@ async fn a_migrated_database_has_no_problems_or_warnings(t: Shop) {
         );
         let text = report.to_string();
         assert!(
-            text.starts_with("no problems found in the database\nnote: functions that are generic"),
-            "{text}"
-        );
-        assert!(
-            text.contains(&format!("rows of `{label}` on a pool")),
+            text.starts_with("no problems found in the database\nnote: on a plain connection"),
             "{text}"
         );
         report.into_result().unwrap();
@@ -132,11 +128,11 @@ async fn every_missing_table_is_reported_as_a_problem(t: Empty) {
     let report = report_for(&t, "shop.Customer").await;
     assert_eq!(report.problems().len(), 2, "{report}");
     assert!(
-        report.problems()[0].contains("`hare_outbox`, used by `shop.Customer`, is missing"),
+        report.problems()[1].contains("`hare_outbox`, used by `shop.Customer`, is missing"),
         "{report}"
     );
     assert!(
-        report.problems()[1].contains("the table `customer` of `shop.Customer` is missing"),
+        report.problems()[0].contains("the table `customer` of `shop.Customer` is missing"),
         "{report}"
     );
     let text = report.to_string();
@@ -175,11 +171,11 @@ async fn missing_columns_are_problems(t: Shop) {
     assert_eq!(report.warnings(), [] as [String; 0], "{report}");
     assert_eq!(report.problems().len(), 2, "{report}");
     assert!(
-        report.problems()[0].contains("`hare_outbox` has no column `last_error`, `claims`"),
+        report.problems()[1].contains("`hare_outbox` has no column `last_error`, `claims`"),
         "{report}"
     );
     assert!(
-        report.problems()[1]
+        report.problems()[0]
             .contains("the table `customer` has no column `name`, which `shop.Customer` declares"),
         "{report}"
     );
@@ -336,7 +332,7 @@ async fn missing_tables_are_one_problem(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn cascades_from_uncaptured_tables_are_one_warning_on_a_plain_connection(t: Shop) {
+async fn cascades_from_uncaptured_tables_are_one_problem_on_a_plain_connection(t: Shop) {
     t.execute("CREATE TABLE checked_parent (id INT PRIMARY KEY, code INT UNIQUE)")
         .await;
     t.execute(
@@ -352,15 +348,15 @@ async fn cascades_from_uncaptured_tables_are_one_warning_on_a_plain_connection(t
     let report = report_for(&t, "checked.Child").await;
     assert_eq!(
         (report.problems().len(), report.warnings().len()),
-        (0, 1),
+        (1, 0),
         "{report}"
     );
     let capturing = Connection::new(t.db.clone());
     let wrapped = check_only(&capturing, |label| label == "checked.Child");
     let wrapped = wrapped.await.unwrap();
-    assert!(wrapped.warnings().is_empty(), "{wrapped}");
+    assert!(wrapped.problems().is_empty(), "{wrapped}");
     // Raw SQL on the parent loses events on any connection.
-    for findings in [report.warnings().concat(), wrapped.notes().concat()] {
+    for findings in [report.problems().concat(), wrapped.notes().concat()] {
         for part in [
             "`checked_parent` (",
             "ON DELETE CASCADE to `checked.Child`",
@@ -370,9 +366,9 @@ async fn cascades_from_uncaptured_tables_are_one_warning_on_a_plain_connection(t
             assert_eq!(findings.matches(part).count(), 1, "{part}: {findings}");
         }
     }
-    // There is no warning about operations that the entity does not capture.
+    // There is no finding about operations that the entity does not capture.
     assert_eq!(
-        report_for(&t, "checked.Inserted").await.warnings(),
+        report_for(&t, "checked.Inserted").await.problems(),
         [] as [String; 0]
     );
 }
@@ -383,7 +379,7 @@ async fn a_table_is_looked_up_in_its_schema(t: Empty) {
     if t.backend.is_mysql_family() {
         let report = report_for(&t, "checked.Accounted").await;
         assert!(
-            report.problems()[0].contains("`accounts.outbox`"),
+            report.problems()[1].contains("`accounts.outbox`"),
             "{report}"
         );
         return;
@@ -408,28 +404,6 @@ async fn a_table_is_looked_up_in_its_schema(t: Empty) {
         .await
         .into_result()
         .unwrap();
-}
-
-#[on_backends(sqlite)]
-async fn foreign_keys_that_are_not_enforced_are_a_warning(t: Shop) {
-    let db = t.another_pool(1).await;
-    sea_orm::ConnectionTrait::execute_unprepared(&db, "PRAGMA foreign_keys = OFF")
-        .await
-        .unwrap();
-    let report = check_only(&db, |label| label == "shop.Order")
-        .await
-        .unwrap();
-    assert_eq!(
-        (report.problems().len(), report.warnings().len()),
-        (0, 1),
-        "{report}"
-    );
-    assert!(
-        report
-            .to_string()
-            .starts_with("warning: `PRAGMA foreign_keys` is off"),
-        "{report}"
-    );
 }
 
 #[on_backends(postgres)]

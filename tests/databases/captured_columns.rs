@@ -154,7 +154,6 @@ profile! {
 profile! {
     mistaken::Entity,
     const SENSITIVE: &[&dyn ProfileColumn] = &[&mistaken::Column::Id];
-    const UNCAPTURED_COLUMNS: &[(&dyn ProfileEntity, &str)] = &[(&mistaken::Entity, "emial")];
 }
 
 macro_rules! row {
@@ -205,7 +204,6 @@ async fn mistakes_in_a_profile_are_errors(t: TestDb) {
         "part of the primary key",
         "`outbox_columns` copies it",
         "part of the ordering key",
-        "no column `emial`",
         "`staff.StrayColumn` does not use the profile",
         "move the entry; the same applies to `staff.StrayEntity`",
     ] {

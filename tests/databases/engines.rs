@@ -1,25 +1,25 @@
-//! Warnings about untested engines. The servers only report those engines' versions.
+//! Untested engines are problems. The servers only report those engines' versions.
 
-use hare_seaorm::capture::check_only;
+use hare_seaorm::capture::{Finding, check_only};
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
-use hare_seaorm_tests::{Backend, Private, Server, TestDb, logs, on_backends};
+use hare_seaorm_tests::subscriptions::assert_error;
+use hare_seaorm_tests::{Backend, Private, Server, TestDb, on_backends};
 use sea_orm::DatabaseConnection;
 
 async fn assert_reported(db: &DatabaseConnection, text: &str) {
     let report = check_only(db, |_| false).await.unwrap();
-    assert_eq!(report.problems(), [""; 0]);
-    assert!(report.warnings().concat().contains(text), "{report}");
+    assert_error(report.into_result(), &[text]);
 
-    logs::listen();
     let relay = OutboxRelay::new(db.clone(), MemoryDelivery::new());
-    let _running = relay.start().await.unwrap();
-    logs::named("hare.database_unsafe", &text).await;
+    assert_error(relay.start().await, &["[Finding::UntestedEngine]", text]);
+    let accepting = relay.accept(Finding::UntestedEngine);
+    accepting.start().await.unwrap().stop().await;
 }
 
 #[on_backends(postgres)]
 async fn engines_that_speak_the_postgres_protocol_are_reported(t: TestDb) {
     assert_eq!(
-        check_only(&t.db, |_| false).await.unwrap().warnings(),
+        check_only(&t.db, |_| false).await.unwrap().problems(),
         [""; 0]
     );
     let (_, name) = t.url.rsplit_once('/').unwrap();

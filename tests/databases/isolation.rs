@@ -5,7 +5,7 @@ use hare_seaorm::outbox::enqueue;
 use hare_seaorm::{CallableDelivery, OutboxMessage, OutboxRelay, outbox};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::shop::widget::both::{ActiveModel, Column, Entity};
-use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends};
+use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, start_all};
 use sea_orm::sea_query::{Expr, OnConflict, Query};
 use sea_orm::{
     ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbBackend, QueryFilter, Set,
@@ -34,12 +34,7 @@ async fn a_relay_causes_no_write_failures_when_the_default_isolation_is_serializ
     let db = serializable_pool(&t).await;
     let deliver =
         || CallableDelivery::new(|_: outbox::Model| async { Ok::<_, std::io::Error>(()) });
-    let relays = [(); 2].map(|()| {
-        OutboxRelay::new(db.clone(), deliver())
-            .start()
-            .await
-            .unwrap()
-    });
+    let relays = start_all([(); 2].map(|()| OutboxRelay::new(db.clone(), deliver()))).await;
     let writer = async |writer: usize| {
         let mut failed = Vec::new();
         for number in 0..WRITES {

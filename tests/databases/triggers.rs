@@ -50,21 +50,20 @@ fn new(name: &str) -> ledger::ActiveModel {
     }
 }
 
-/// Asserts that the check finds no problem, and returns its warnings.
-async fn warnings(t: &TestDb) -> Vec<String> {
-    let report = check_only(&t.db, |label| label == "shop.Ledger")
-        .await
-        .unwrap();
-    assert_eq!(report.problems(), [] as [String; 0], "{report}");
-    report.warnings().to_vec()
+/// Returns the problems and warnings of the check, each after its level.
+async fn findings(t: &TestDb) -> Vec<String> {
+    let report = check_only(&t.db, |label| label == "shop.Ledger");
+    let report = report.await.unwrap().to_string();
+    let is_finding = |line: &&str| line.starts_with("problem") || line.starts_with("warning");
+    report.lines().filter(is_finding).map(Into::into).collect()
 }
 
-/// Asserts that there is exactly one warning, and that it contains all of `parts`.
-async fn assert_warns(t: &TestDb, parts: &[&str]) {
-    let warnings = warnings(t).await;
-    assert_eq!(warnings.len(), 1, "{warnings:#?}");
+/// Asserts that there is exactly one finding, and that it contains all of `parts`.
+async fn assert_finding(t: &TestDb, parts: &[&str]) {
+    let findings = findings(t).await;
+    assert_eq!(findings.len(), 1, "{findings:#?}");
     for part in parts {
-        assert!(warnings[0].contains(part), "{part}: {warnings:#?}");
+        assert!(findings[0].contains(part), "{part}: {findings:#?}");
     }
 }
 
@@ -76,10 +75,10 @@ async fn create_trigger_function(t: &TestDb, name: &str, body: &str) {
 }
 
 #[on_backends(postgres, postgres18)]
-async fn the_check_warns_about_a_trigger_that_diverts_the_row(t: TestDb) {
+async fn the_check_reports_a_trigger_that_diverts_the_row(t: TestDb) {
     t.create_table(ledger::Entity).await;
     t.execute("CREATE TABLE kept (name text)").await;
-    assert_eq!(warnings(&t).await, [] as [String; 0]);
+    assert_eq!(findings(&t).await, [] as [String; 0]);
     create_trigger_function(
         &t,
         "elsewhere",
@@ -95,7 +94,7 @@ async fn the_check_warns_about_a_trigger_that_diverts_the_row(t: TestDb) {
         .await
         .unwrap();
     assert_eq!((t.count("kept").await, t.events().await.len()), (1, 0));
-    assert_warns(
+    assert_finding(
         &t,
         &[
             "trigger `keeps`",
@@ -108,7 +107,7 @@ async fn the_check_warns_about_a_trigger_that_diverts_the_row(t: TestDb) {
     .await;
 
     t.execute("ALTER TABLE ledger DISABLE TRIGGER keeps").await;
-    assert_eq!(warnings(&t).await, [] as [String; 0]);
+    assert_eq!(findings(&t).await, [] as [String; 0]);
 }
 
 #[on_backends(postgres, postgres18)]
@@ -137,13 +136,13 @@ async fn the_check_ignores_triggers_that_cannot_skip_a_captured_write(t: TestDb)
     ] {
         t.execute(&format!("CREATE TRIGGER {name} {rest}")).await;
     }
-    assert_eq!(warnings(&t).await, [] as [String; 0]);
+    assert_eq!(findings(&t).await, [] as [String; 0]);
     t.execute(
         "CREATE TRIGGER e BEFORE DELETE OR UPDATE ON ledger FOR EACH ROW \
          EXECUTE FUNCTION nothing()",
     )
     .await;
-    assert_warns(&t, &["trigger `e`", "a delete"]).await;
+    assert_finding(&t, &["warning: ", "trigger `e`", "a delete"]).await;
 }
 
 #[on_backends(postgres, postgres18)]
@@ -162,19 +161,19 @@ async fn the_check_warns_once_about_a_trigger_on_partitions(t: TestDb) {
         "CREATE TRIGGER of_one BEFORE INSERT ON high FOR EACH ROW EXECUTE FUNCTION nothing()",
     )
     .await;
-    assert_warns(&t, &["trigger `of_one`", "`high`"]).await;
+    assert_finding(&t, &["trigger `of_one`", "`high`"]).await;
     t.execute("DROP TRIGGER of_one ON high").await;
     t.execute(
         "CREATE TRIGGER of_all BEFORE INSERT ON ledger FOR EACH ROW EXECUTE FUNCTION nothing()",
     )
     .await;
-    assert_warns(&t, &["trigger `of_all`", "`ledger`"]).await;
-    let warning = warnings(&t).await.concat();
+    assert_finding(&t, &["trigger `of_all`", "`ledger`"]).await;
+    let warning = findings(&t).await.concat();
     assert!(!warning.contains("the same applies"), "{warning}");
 }
 
 #[on_backends(postgres, postgres18)]
-async fn the_check_warns_about_a_do_instead_rule_on_a_table(t: TestDb) {
+async fn the_check_reports_a_do_instead_rule_on_a_table(t: TestDb) {
     t.create_table(ledger::Entity).await;
     t.execute("CREATE TABLE kept (id int, name text)").await;
     t.execute(
@@ -182,14 +181,23 @@ async fn the_check_warns_about_a_do_instead_rule_on_a_table(t: TestDb) {
          VALUES (NEW.id, NEW.name)",
     )
     .await;
-    assert_eq!(warnings(&t).await, [] as [String; 0]);
+    assert_eq!(findings(&t).await, [] as [String; 0]);
     t.execute("DROP RULE also ON ledger").await;
     t.execute(
         "CREATE RULE moves AS ON INSERT TO ledger DO INSTEAD INSERT INTO kept \
          VALUES (NEW.id, NEW.name)",
     )
     .await;
-    assert_warns(&t, &["rule `moves`", "`ledger`", "an insert"]).await;
+    assert_finding(
+        &t,
+        &[
+            "[Finding::TriggerWrite]",
+            "rule `moves`",
+            "`ledger`",
+            "an insert",
+        ],
+    )
+    .await;
     t.execute("DROP RULE moves ON ledger").await;
 
     t.execute("ALTER TABLE ledger RENAME TO entries").await;
@@ -200,7 +208,7 @@ async fn the_check_warns_about_a_do_instead_rule_on_a_table(t: TestDb) {
          VALUES (NEW.name) RETURNING *",
     )
     .await;
-    assert_eq!(warnings(&t).await, [] as [String; 0]);
+    assert_eq!(findings(&t).await, [] as [String; 0]);
 }
 
 #[on_backends(postgres, postgres18)]
@@ -359,7 +367,7 @@ async fn an_update_skipped_by_a_trigger_does_not_affect_the_event_of_the_next_ro
 }
 
 #[on_backends(sqlite)]
-async fn the_check_warns_about_a_trigger_that_raises_ignore(t: TestDb) {
+async fn the_check_reports_a_trigger_that_raises_ignore(t: TestDb) {
     t.create_table(ledger::Entity).await;
     t.execute("CREATE TABLE kept (name text)").await;
     t.execute("CREATE TRIGGER keeps BEFORE UPDATE ON ledger BEGIN SELECT RAISE(IGNORE); END")
@@ -369,7 +377,7 @@ async fn the_check_warns_about_a_trigger_that_raises_ignore(t: TestDb) {
          BEGIN SELECT RAISE(ABORT, 'ignore'); END",
     )
     .await;
-    assert_eq!(warnings(&t).await, [] as [String; 0]);
+    assert_eq!(findings(&t).await, [] as [String; 0]);
     t.execute(
         "CREATE TRIGGER \"it keeps\" BEFORE INSERT ON ledger WHEN NEW.name = 'nut' \
              BEGIN INSERT INTO kept VALUES (NEW.name); SELECT raise ( ignore ); END",
@@ -380,7 +388,7 @@ async fn the_check_warns_about_a_trigger_that_raises_ignore(t: TestDb) {
         .await
         .unwrap();
     assert_eq!((t.count("kept").await, t.events().await.len()), (1, 0));
-    assert_warns(
+    assert_finding(
         &t,
         &[
             "trigger `it keeps`",
@@ -406,7 +414,7 @@ async fn a_view_with_instead_of_triggers_is_captured(t: TestDb) {
          COMMIT",
     )
     .await;
-    assert_eq!(warnings(&t).await, [] as [String; 0]);
+    assert_eq!(findings(&t).await, [] as [String; 0]);
     ledger::ActiveModel {
         id: Set(7),
         ..new("nut")

@@ -1,19 +1,18 @@
-//! `check` names the generated fields that SeaORM cannot decode, and its fixes work.
+//! A generated field that SeaORM cannot decode fails a captured write, and the manual's fixes work.
 
-use hare_seaorm::capture::check_only;
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::prelude::*;
-use sea_orm::{IntoActiveModel, QuerySelect};
+use sea_orm::{IntoActiveModel, QuerySelect, Set, TransactionTrait};
 
 use crate::entities::entity;
 
 /// Declares a test of one table. Each column has its generated type, its SQL type and a value. An
-/// undecodable column also has a part of the expected advice, and the field that follows it.
+/// undecodable column also has the field that decodes it.
 macro_rules! table {
     ($module:ident, $table:literal, $name:literal, $fixed_name:literal, [$($backend:tt)*],
         decodable { $($good:ident: [$($good_type:tt)*] $good_sql:literal $good_value:literal,)* }
         undecodable { $($bad:ident: [$($bad_type:tt)*] $sql:literal $value:literal
-            => $advice:literal $(#[$($cast:tt)*])? [$($fixed_type:tt)*],)* }
+            => $(#[$($cast:tt)*])? [$($fixed_type:tt)*],)* }
     ) => {
         mod $module {
             use super::*;
@@ -32,15 +31,12 @@ macro_rules! table {
             });
 
             #[on_backends($($backend)*)]
-            async fn check_names_each_column_and_a_fix_that_works(t: TestDb) {
+            async fn a_write_fails_until_the_fields_are_fixed(t: TestDb) {
                 t.execute(concat!(
                     "CREATE TABLE ", $table, " (id int PRIMARY KEY",
                     $(", ", stringify!($good), " ", $good_sql,)*
                     $(", ", stringify!($bad), " ", $sql,)* ")"
                 )).await;
-                assert_warnings(&t, $name, &[$((stringify!($bad), $advice)),*]).await;
-                assert_warnings(&t, $fixed_name, &[]).await;
-
                 t.execute(concat!(
                     "INSERT INTO ", $table, " VALUES (1",
                     $(", ", $good_value,)* $(", ", $value,)* ")"
@@ -50,6 +46,13 @@ macro_rules! table {
                     let select = select.expr(Expr::col(stringify!($bad)));
                     select.into_tuple::<$($bad_type)*>().one(&t.db).await.unwrap_err();
                 )*
+                let change = generated::ActiveModel { id: Set(1), ..Default::default() };
+                let change = generated::ActiveModel { $($good: Set(None),)* ..change };
+                let transaction = t.db.begin().await.unwrap();
+                let error = change.update(&transaction).await.unwrap_err();
+                assert!(error.to_string().contains("decod"), "{error}");
+                transaction.rollback().await.unwrap();
+
                 let row = fixed::Entity::find().one(&t.db).await.unwrap().unwrap();
                 let change = row.clone().into_active_model().reset_all();
                 assert_eq!(change.update(&t.db).await.unwrap(), row);
@@ -58,22 +61,6 @@ macro_rules! table {
             }
         }
     };
-}
-
-async fn assert_warnings(t: &TestDb, name: &str, expected: &[(&str, &str)]) {
-    let report = check_only(&t.db, |label| label == format!("shop.{name}"));
-    let report = report.await.unwrap();
-    let mut warnings = report.warnings().to_vec();
-    warnings.retain(|warning| warning.contains("cannot decode"));
-    // Columns with the same type and the same fix share a warning.
-    let causes = Vec::from_iter(expected.chunk_by(|a, b| a.1 == b.1));
-    assert_eq!(warnings.len(), causes.len(), "{report}");
-    for (warning, cases) in warnings.iter().zip(causes) {
-        for &(column, advice) in cases {
-            assert!(warning.contains(&format!("`{column}`")), "{warning}");
-            assert!(warning.contains(advice), "{warning}");
-        }
-    }
 }
 
 table! {
@@ -86,17 +73,17 @@ table! {
         in_domain: [i32] "information_schema.cardinal_number" "1",
     }
     undecodable {
-        price: [Decimal] "money" "1.5" => r#"select_as = "numeric", save_as = "money""#
+        price: [Decimal] "money" "1.5" =>
             #[sea_orm(select_as = "numeric", save_as = "money")] [Decimal],
-        prices: [Vec<Decimal>] "money[]" "'{1}'" => r#""numeric[]", save_as = "money[]""#
+        prices: [Vec<Decimal>] "money[]" "'{1}'" =>
             #[sea_orm(select_as = "numeric[]", save_as = "money[]")] [Vec<Decimal>],
-        span: [String] "interval" "'1 day'" => r#"select_as = "text", save_as = "interval""#
+        span: [String] "interval" "'1 day'" =>
             #[sea_orm(select_as = "text", save_as = "interval")] [String],
-        opens: [Time] "timetz" "'01:02+03'" => r#"save_as = "timetz""#
+        opens: [Time] "timetz" "'01:02+03'" =>
             #[sea_orm(select_as = "text", save_as = "timetz")] [String],
-        flag: [bool] "bit" "'1'" => r#"save_as = "varbit""#
+        flag: [bool] "bit" "'1'" =>
             #[sea_orm(select_as = "text", save_as = "varbit")] [String],
-        flags: [Vec<u8>] "bit(3)" "'101'" => r#"save_as = "varbit""#
+        flags: [Vec<u8>] "bit(3)" "'101'" =>
             #[sea_orm(select_as = "text", save_as = "varbit")] [String],
     }
 }
@@ -110,9 +97,9 @@ table! {
         seen: [DateTimeUtc] "timestamp NULL" "'2020-01-02'",
     }
     undecodable {
-        built: [i32] "year" "2020" => "`u16`" [u16],
-        flags: [Vec<u8>] "bit(9)" "257" => "`u64`" [u64],
-        sold: [TimeDateTime] "timestamp NULL" "'2020-01-02'" => r#"select_as = "datetime""#
+        built: [i32] "year" "2020" => [u16],
+        flags: [Vec<u8>] "bit(9)" "257" => [u64],
+        sold: [TimeDateTime] "timestamp NULL" "'2020-01-02'" =>
             #[sea_orm(select_as = "datetime")] [TimeDateTime],
     }
 }
@@ -123,9 +110,9 @@ table! {
         rate: [Decimal] "real(5, 2)" "1.5",
     }
     undecodable {
-        price: [Decimal] "money" "2.0" => r#"select_as = "real""#
+        price: [Decimal] "money" "2.0" =>
             #[sea_orm(select_as = "real")] [Decimal],
-        total: [Decimal] "DECIMAL(5, 2)" "2.0" => r#"select_as = "real""#
+        total: [Decimal] "DECIMAL(5, 2)" "2.0" =>
             #[sea_orm(select_as = "real")] [Decimal],
     }
 }

@@ -60,9 +60,6 @@ async fn the_default_strategy_is_reported_and_its_failure_names_the_option() {
     let words = ["TimescaleDB hypertable", "strategy = \"portable\""];
     assert_refused(visit::Entity::delete_many().exec(&t.db).await, &words);
     assert_eq!(assert_mirrored(&t, "visit").await, 6);
-    let report = check(&t, &["Visit"]).await;
-    let warnings = report.warnings().concat();
-    assert!(words.iter().all(|word| warnings.contains(word)), "{report}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -54,7 +54,7 @@ async fn a_second_outbox_that_hides_pending_events_is_reported(t: Empty) {
     let warnings = check_warnings(&db).await;
     assert!(warnings.contains(&both), "{warnings}");
     let running = relay(&db, MemoryDelivery::new()).start().await.unwrap();
-    logs::named("hare.database_unsafe", &both).await;
+    logs::named("hare.check_warning", &both).await;
     running.stop().await;
 }
 

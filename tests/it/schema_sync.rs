@@ -60,7 +60,9 @@ async fn an_outbox_created_from_its_entity_is_rejected_until_it_is_fixed(t: Shop
     let error = migrate(&t).await.unwrap_err().to_string();
     assert!(error.contains(MISSING), "{error}");
     let report = check(&t).await;
-    assert_findings(report.problems(), &[MISSING]);
+    let is_missing = |problem: &&String| problem.contains(MISSING);
+    let missing = Vec::from_iter(report.problems().iter().filter(is_missing).cloned());
+    assert_findings(&missing, &[MISSING]);
 
     let is_mysql = t.backend.is_mysql_family();
     if is_mysql {
@@ -73,14 +75,14 @@ async fn an_outbox_created_from_its_entity_is_rejected_until_it_is_fixed(t: Shop
         .await;
         migrate(&t).await.unwrap();
         let report = check(&t).await;
-        assert_findings(report.problems(), &[]);
+        assert!(!report.problems().concat().contains(MISSING), "{report}");
         assert!(report.warnings().iter().any(|text| text.contains(MISSING)));
     }
 
     if t.backend == Backend::Sqlite {
         t.execute("DROP TABLE hare_outbox").await;
     } else {
-        apply_fixes(&t, report.problems()).await;
+        apply_fixes(&t, &missing).await;
     }
     // The table can be written now, so the migration accepts it whatever its types.
     let inexact = inexact_columns(&t).await;
@@ -91,28 +93,23 @@ async fn an_outbox_created_from_its_entity_is_rejected_until_it_is_fixed(t: Shop
         Backend::MariaDb => &["byte for byte", "other than `datetime(6)`"],
         _ => &[],
     };
-    assert_findings(report.problems(), &[]);
-    assert_findings(report.warnings(), expected);
+    assert_findings(report.problems(), expected);
+    assert_findings(report.warnings(), &[]);
 
-    apply_fixes(&t, report.warnings()).await;
-    assert_findings(check(&t).await.warnings(), &[]);
+    apply_fixes(&t, report.problems()).await;
+    assert_findings(check(&t).await.problems(), &[]);
     assert_eq!(inexact_columns(&t).await, "");
     let message = OutboxMessage::new("a", &1).unwrap();
     outbox::enqueue(&t.db, message).await.unwrap();
 }
 
 #[on_backends(postgres)]
-async fn lossy_types_and_an_unused_table_without_defaults_are_warnings(t: Shop) {
-    t.insert_event("hare_history", &[]).await.unwrap();
+async fn lossy_types_and_a_missing_identity_are_problems(t: Shop) {
+    t.insert_event("hare_outbox", &[]).await.unwrap();
     t.execute(
         "CREATE COLLATION lax (provider = icu, locale = 'und-u-ks-level2', deterministic = false); \
          ALTER TABLE hare_outbox ALTER ordering_key TYPE text COLLATE lax, \
-             ALTER payload TYPE jsonb, ALTER lease_until TYPE timestamptz(0); \
-         ALTER TABLE hare_history ALTER sequence DROP IDENTITY; \
-         ALTER TABLE hare_inbox ALTER processed_at DROP DEFAULT; \
-         CREATE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'; \
-         CREATE TRIGGER fill BEFORE INSERT ON hare_inbox FOR EACH ROW EXECUTE FUNCTION fill(); \
-         ALTER TABLE hare_inbox DISABLE TRIGGER fill",
+             ALTER payload TYPE jsonb, ALTER lease_until TYPE timestamptz(0)",
     )
     .await;
     let inexact = inexact_columns(&t).await;
@@ -120,20 +117,20 @@ async fn lossy_types_and_an_unused_table_without_defaults_are_warnings(t: Shop) 
         inexact,
         "payload json, ordering_key varchar(255), lease_until timestamp with time zone"
     );
+    t.execute("ALTER TABLE hare_outbox ALTER sequence DROP IDENTITY")
+        .await;
     let report = check(&t).await;
-    assert_findings(report.problems(), &[]);
     assert_findings(
-        report.warnings(),
+        report.problems(),
         &[
+            "has no default or auto-increment for `sequence`",
             "`ordering_key` without comparing byte for byte",
             "`payload` as `jsonb`",
             "`lease_until` in a type other than",
-            "`hare_history` has no default or auto-increment for `sequence`",
-            "`hare_inbox` has no default or auto-increment for `processed_at`",
         ],
     );
-    apply_fixes(&t, report.warnings()).await;
-    assert_findings(check(&t).await.warnings(), &[]);
+    apply_fixes(&t, report.problems()).await;
+    assert_findings(check(&t).await.problems(), &[]);
     // The new identity continues after the existing row.
-    t.insert_event("hare_history", &[]).await.unwrap();
+    t.insert_event("hare_outbox", &[]).await.unwrap();
 }

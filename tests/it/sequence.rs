@@ -2,10 +2,9 @@
 
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{Report, check_only};
-use hare_seaorm::{MemoryDelivery, OutboxRelay};
 use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::bench::{set, write};
-use hare_seaorm_tests::{Backend, Shop, TestDb, logs, on_backends, unique_name, within};
+use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends};
 use sea_orm::{ConnectionTrait, DatabaseConnection, TransactionTrait};
 use sea_orm_migration::SchemaManager;
 
@@ -108,12 +107,12 @@ async fn a_sequence_behind_its_table_is_a_problem(t: TestDb) {
 }
 
 #[on_backends(postgres)]
-async fn a_cycling_sequence_is_a_warning(t: TestDb) {
+async fn a_cycling_sequence_is_a_problem(t: TestDb) {
     t.execute("ALTER TABLE hare_outbox ALTER sequence SET MAXVALUE 2 SET CYCLE")
         .await;
     let report = check(&t.db, "hare_outbox").await;
     assert!(
-        matches!(report.warnings(), [warning] if warning.contains("CYCLE")),
+        matches!(report.problems(), [problem] if problem.contains("CYCLE")),
         "{report}"
     );
     apply_fixes(&t, &report).await;
@@ -183,39 +182,6 @@ async fn concurrent_inserts_raise_no_false_alarm(t: TestDb) {
         () = inserts => {}
     }
     uncommitted.rollback().await.unwrap();
-}
-
-#[on_backends(postgres)]
-async fn a_starting_relay_logs_the_fix_and_delivers(t: TestDb) {
-    logs::listen();
-    let name = unique_name();
-    set(&t, write(&t, "a", None).await, "sequence = 5000").await;
-    t.execute(&format!(
-        "ALTER SEQUENCE hare_outbox_sequence_seq RENAME TO {name}_seq"
-    ))
-    .await;
-    t.execute("ALTER TABLE hare_outbox ALTER sequence SET CACHE 100 RESTART WITH 1")
-        .await;
-    let receiver = MemoryDelivery::new();
-    let relay = OutboxRelay::new(t.db.clone(), receiver.clone())
-        .start()
-        .await
-        .unwrap();
-    within(receiver.wait_for(1)).await;
-    relay.stop().await;
-    let lines = logs::about(&format!("{name}_seq"));
-    assert!(
-        lines
-            .iter()
-            .all(|line| line.name == "hare.sequence_misconfigured"),
-        "{lines:?}"
-    );
-    let logged: Vec<_> = lines
-        .iter()
-        .map(|line| line.fields["problem"].clone())
-        .collect();
-    assert_eq!(logged.len(), 2);
-    assert_eq!(logged, check(&t.db, "hare_outbox").await.problems());
 }
 
 #[on_backends(mariadb, mysql, sqlite)]

@@ -17,7 +17,7 @@ use hare_seaorm_tests::shop::outbox::Notifying;
 use hare_seaorm_tests::shop::widget::notified;
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::wakeup::RecordingWakeup;
-use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, within};
+use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, start_all, within};
 use sea_orm::sqlx::postgres::PgListener;
 use sea_orm::{DatabaseConnection, DbErr, Set, TransactionTrait};
 
@@ -498,7 +498,7 @@ async fn a_stopped_or_dropped_relay_closes_its_listener_connection(t: TestDb) {
     drop(dropped);
     until_listening(&t, BTreeSet::is_empty).await;
     // Stopping one relay does not affect the other.
-    let [first, second] = [0, 1].map(|_| relay(&t.db, &wakeup, &receiver).start().await.unwrap());
+    let [first, second] = start_all([0, 1].map(|_| relay(&t.db, &wakeup, &receiver))).await;
     until_listening(&t, |now| now.len() == 2).await;
     within(first.stop()).await;
     until_listening(&t, |now| now.len() == 1).await;

@@ -64,7 +64,6 @@ async fn one_change_reaches_three_subscriptions() -> Result<(), Box<dyn std::err
         )
         .subscribe(Subscription::new("mail", mailer).rate_limit(5, Duration::from_secs(1)))
         .subscribe(Subscription::new("partner", webhook).forward_headers(["traceparent"]));
-    relay.register_subscriptions().await?;
     let running = relay.start().await?;
 
     received[0].wait_for(1).await;

@@ -2,8 +2,8 @@
 //! because the duplicates prevent relays from starting.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
-use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, capture};
-use hare_seaorm_tests::{Backend, TestDb};
+use hare_seaorm::{MemoryDelivery, OutboxRelay, capture};
+use hare_seaorm_tests::{Backend, TestDb, config_problems};
 
 /// Declares an entity in a module named `item`, so that every use gets the same label.
 macro_rules! item {
@@ -58,13 +58,6 @@ const PROBLEM: &str = "`names::a::item` (table `item_a`) and `names::b::item` \
     (table `item_b`) are called `shop.Item`, so their events have the same topics and ordering \
     keys: give each a unique name with `#[hare(capture(name = \"...\"))]`";
 
-fn config_problems(error: Error) -> Vec<String> {
-    let Error::Config(error) = error else {
-        panic!("{error}")
-    };
-    error.problems
-}
-
 #[tokio::test]
 async fn the_check_names_both_entities_and_the_fix() {
     let t = TestDb::new(Backend::Sqlite).await;
@@ -82,13 +75,9 @@ async fn the_check_names_both_entities_and_the_fix() {
 async fn a_relay_of_the_affected_outbox_does_not_start_but_reports_its_backlog() {
     let t = TestDb::new(Backend::Sqlite).await;
     let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::default());
-    assert_eq!(relay.start().await.unwrap_err().problems, [PROBLEM]);
+    assert_eq!(config_problems(relay.start().await.unwrap_err()), [PROBLEM]);
     assert_eq!(
-        relay
-            .run_until(std::future::ready(()))
-            .await
-            .unwrap_err()
-            .problems,
+        config_problems(relay.run_until(std::future::ready(())).await.unwrap_err()),
         [PROBLEM]
     );
     assert_eq!(

@@ -4,15 +4,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use hare_seaorm::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use hare_seaorm::outbox::{self, Model};
 use hare_seaorm::wakeup::{InProcessWakeup, OutboxWakeup, Signals, WakeupError};
-use hare_seaorm::{ConfigError, Error, MemoryDelivery, OutboxMessage, OutboxRelay};
+use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::bench::{
     MINUTE, manual_delivery, relay, relay_with_clock, row, sequences, write_keys,
 };
 use hare_seaorm_tests::wakeup::RecordingWakeup;
-use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, config_problems, on_backends, on_every_backend, within};
 use sea_orm::DatabaseConnection;
 use tokio::sync::{Semaphore, oneshot};
 
@@ -445,6 +446,7 @@ async fn bad_options_fail_every_way_of_starting() {
         relay(&t.db, MemoryDelivery::new())
             .topics(none)
             .start()
+            .await
             .is_err()
     );
 }
@@ -461,7 +463,7 @@ async fn a_wakeup_that_rejects_the_database_fails_the_start() {
         .start()
         .await
         .unwrap_err();
-    assert_eq!(error, ConfigError::new("this database is refused"));
+    assert_eq!(config_problems(error), ["this database is refused"]);
 }
 
 #[test]
@@ -473,7 +475,8 @@ fn starting_outside_a_runtime_is_an_error() {
     let t = runtime.block_on(TestDb::new(Backend::Sqlite));
     let error = OutboxRelay::new(t.db.clone(), MemoryDelivery::new())
         .start()
-        .await
+        .now_or_never()
+        .unwrap()
         .unwrap_err();
     assert!(error.to_string().contains("tokio runtime"), "{error}");
     drop(runtime);

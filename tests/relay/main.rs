@@ -47,6 +47,7 @@ mod router;
 mod routes;
 mod rules;
 mod settle;
+mod start;
 mod steady;
 mod suspects;
 mod telemetry;

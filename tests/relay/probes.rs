@@ -10,7 +10,7 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription, TopicRouter};
 use hare_seaorm_tests::bench::{MINUTE, relay, write, write_keys};
 use hare_seaorm_tests::cli::{objects, run};
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, start_all, within};
 use serde_json::json;
 
 /// Returns a delivery whose outage starts a backoff of an hour.
@@ -57,7 +57,7 @@ async fn a_retry_makes_each_relay_probe_once_and_then_deliver_the_backlog(t: Tes
             assert_eq!(claimed(relay).await, 0, "the backoff continues");
         }
 
-        let running = relays.map(|relay| relay.start().await.unwrap());
+        let running = start_all(relays).await;
         receiver.recover();
         admin.retry_waiting().await.unwrap();
         within(receiver.wait_for(3)).await;

@@ -15,7 +15,9 @@ use hare_seaorm_tests::bench::{
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::shop::outbox::{RecordedSignals, recording};
 use hare_seaorm_tests::wakeup::RecordingWakeup;
-use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{
+    Backend, TestDb, config_problems, logs, on_backends, on_every_backend, within,
+};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
@@ -317,5 +319,6 @@ async fn start_reports_invalid_retentions_together_with_other_problems() {
         .topic_retention("a*b", Retention::new())
         .topic_retention("c", Retention::new().dead_lettered(Duration::ZERO));
     let error = relay.start().await.unwrap_err();
-    assert_eq!(error.problems.len(), 3, "{error}");
+    let problems = config_problems(error);
+    assert_eq!(problems.len(), 3, "{problems:?}");
 }

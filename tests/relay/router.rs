@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use hare_seaorm::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use hare_seaorm::outbox::Model;
-use hare_seaorm::{CallableDelivery, ConfigError, Error, MemoryDelivery, TopicRouter};
+use hare_seaorm::{CallableDelivery, Error, MemoryDelivery, TopicRouter};
 use hare_seaorm_tests::bench::{
     Batches, Layout, MINUTE, manual_delivery, manual_handler, relay, relay_with_clock, row,
     sequences, write,
 };
-use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, config_problems, on_backends, on_every_backend, within};
 
 /// Returns the topics that each receiver gets, in the order of `routes`. The last entry is for the
 /// default route.
@@ -316,11 +316,12 @@ async fn bad_routes_fail_every_way_of_starting() {
             .route("a", MemoryDelivery::new())
             .default_route(MemoryDelivery::new())
     };
-    let ConfigError { problems, .. } = relay(&t.db, router().route("inner", inner))
+    let error = relay(&t.db, router().route("inner", inner))
         .batch_size(0)
         .start()
         .await
         .unwrap_err();
+    let problems = config_problems(error);
     for part in [
         "`batch_size`",
         "the route `` ",

@@ -16,7 +16,8 @@ use hare_seaorm_tests::subscriptions::{
     write_bulk,
 };
 use hare_seaorm_tests::{
-    Backend, Private, Server, TestDb, logs, on_backends, on_every_backend, unique_name, within,
+    Backend, Private, Server, TestDb, logs, on_backends, on_every_backend, start_all, unique_name,
+    within,
 };
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection};
 
@@ -149,7 +150,7 @@ async fn retained_events_come_before_those_that_are_written_during_the_start(t: 
         other,
         retained_relay(&t.another_pool(4).await, &name, &mail),
     ];
-    let handles = relays.map(|relay| relay.wakeup(wakeup.clone()).start().await.unwrap());
+    let handles = start_all(relays.map(|relay| relay.wakeup(wakeup.clone()))).await;
     for _ in 0..30 {
         written.extend(write_and_wake(&t, [message("mail").ordering_key("k")], &wakeup).await);
     }

@@ -971,7 +971,7 @@ async fn relays_of_two_processes_are_woken_through_any_partition() {
     let topic = unique_name();
     create(&brokers(), &topic, 3).await;
     let wakeup = || Arc::new(KafkaWakeup::new(brokers()).topic(&topic));
-    let start = |topics: &str, receiver: &MemoryDelivery| {
+    let start = async |topics: &str, receiver: &MemoryDelivery| {
         OutboxRelay::new(t.db.clone(), receiver.clone())
             .topics([topics])
             .poll_interval(Duration::from_secs(3600))
@@ -981,7 +981,10 @@ async fn relays_of_two_processes_are_woken_through_any_partition() {
             .unwrap()
     };
     let receivers = [MemoryDelivery::new(), MemoryDelivery::new()];
-    let relays = [start("a", &receivers[0]), start("b", &receivers[1])];
+    let relays = [
+        start("a", &receivers[0]).await,
+        start("b", &receivers[1]).await,
+    ];
     let producer: FutureProducer = config(&brokers()).create().unwrap();
     for round in 0..4 {
         // Wait for the polls that happen without a signal: after the start and after a delivery.

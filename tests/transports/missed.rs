@@ -8,7 +8,7 @@ use hare_seaorm::inbox::Inbox;
 use hare_seaorm::outbox::{self, Model};
 use hare_seaorm::relay::PREVIOUS_HEADER;
 use hare_seaorm::{DeadLetterPolicy, Error, MemoryDelivery, OutboxMessage, OutboxRelay};
-use hare_seaorm_tests::{Backend, Migrator, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, Migrator, TestDb, on_every_backend, start_all, within};
 use sea_orm::{DbErr, TransactionTrait};
 use sea_orm_migration::MigratorTrait;
 use uuid::Uuid;
@@ -146,14 +146,12 @@ async fn a_skipped_dead_letter_counts_as_missed(t: TestDb) {
 #[on_every_backend]
 async fn the_previous_event_is_always_delivered_first(t: TestDb) {
     let receiver = MemoryDelivery::new();
-    let relays = [1, 2].map(|_| {
+    let relays = start_all([1, 2].map(|_| {
         relay(&t, &receiver)
             .batch_size(7)
             .poll_interval(Duration::from_millis(20))
-            .start()
-            .await
-            .unwrap()
-    });
+    }))
+    .await;
     let writers = (0..3).map(|writer| {
         let db = t.db.clone();
         async move {

@@ -61,7 +61,7 @@ impl Client for RiverClient {
         Ok(())
     }
 
-    fn start(&self, handlers: &[Handler], polling: Polling) -> Result<Running, BoxError> {
+    async fn start(&self, handlers: &[Handler], polling: Polling) -> Result<Running, BoxError> {
         let mut builder =
             riverqueue::Client::builder(self.pool.clone()).fetch_cooldown(FETCH_COOLDOWN);
         let mut by_queue = HashMap::new();
@@ -81,7 +81,7 @@ impl Client for RiverClient {
                 Ok::<_, BoxError>(WorkOutcome::Complete)
             }
         })?;
-        Ok(Box::new(builder.workers(workers).build()?.start().await?))
+        Ok(Box::new(builder.workers(workers).build()?.start()?))
     }
 
     async fn count_recorded(&self) -> Result<i64, BoxError> {

@@ -22,7 +22,7 @@ pub async fn crash(library: &dyn Library, url: &str) -> Result<Vec<Metric>, BoxE
     let client = library.connect(url).await?;
     client.reset(handlers).await?;
     client.enqueue(TOPIC, 0..MAILS).await?;
-    let relay = client.start(handlers, Polling::Default)?;
+    let relay = client.start(handlers, Polling::Default).await?;
     let repeats = repeats_after_crash(&*client, relay, handler, 90).await?;
     Ok(vec![Metric::new(
         "crash: finished but not recorded",
@@ -38,7 +38,7 @@ pub async fn crash_one_key(library: &dyn Library, url: &str) -> Result<Vec<Metri
     for _ in 0..MAILS {
         client.enqueue(TOPIC, 0..1).await?;
     }
-    let relay = client.start(handlers, Polling::Default)?;
+    let relay = client.start(handlers, Polling::Default).await?;
     let repeats = repeats_after_crash(&*client, relay, handler, 5).await?;
     Ok(vec![Metric::new(
         "crash-one-key: finished but not recorded",
@@ -76,7 +76,11 @@ pub async fn sharing(library: &dyn Library, url: &str) -> Result<Vec<Metric>, Bo
     let start = Instant::now();
     let mut relays = Vec::new();
     for client in &clients {
-        relays.push(client.start(handlers, Polling::Every(POLL_INTERVAL))?);
+        relays.push(
+            client
+                .start(handlers, Polling::Every(POLL_INTERVAL))
+                .await?,
+        );
     }
     handler.wait_for(MAILS).await?;
     let new = Metric::millis("sharing: time with new relays", start.elapsed());
@@ -103,7 +107,7 @@ pub async fn slow_call(library: &dyn Library, url: &str) -> Result<Vec<Metric>, 
     let client = library.connect(url).await?;
     client.reset(handlers).await?;
     client.enqueue(TOPIC, 0..100).await?;
-    let _relay = client.start(handlers, Polling::Default)?;
+    let _relay = client.start(handlers, Polling::Default).await?;
     counted.wait_for(99).await?;
     client.enqueue(TOPIC, 1..100).await?;
     let start = Instant::now();
@@ -122,7 +126,7 @@ pub async fn compute(library: &dyn Library, url: &str) -> Result<Vec<Metric>, Bo
     client.enqueue(TOPIC, 0..CALLS).await?;
     let clock = CpuClock::start()?;
     let start = Instant::now();
-    let _relay = client.start(handlers, Polling::Default)?;
+    let _relay = client.start(handlers, Polling::Default).await?;
     handler.wait_for(CALLS).await?;
     Ok(vec![
         Metric::millis("compute: time", start.elapsed()),
@@ -154,7 +158,7 @@ pub async fn blocking(library: &dyn Library, url: &str) -> Result<Vec<Metric>, B
     let handlers = &[blocker, probe.handler.clone()];
     let client = library.connect(url).await?;
     client.reset(handlers).await?;
-    let _relay = client.start(handlers, Polling::Default)?;
+    let _relay = client.start(handlers, Polling::Default).await?;
     probe.measure(&client, LOAD.warm_up()).await?;
     let before = probe.measure(&client, LOAD).await?;
     client.enqueue(TOPIC, 0..300).await?;

@@ -111,7 +111,7 @@ impl Client for HareClient {
         Ok(())
     }
 
-    fn start(&self, handlers: &[Handler], polling: Polling) -> Result<Running, BoxError> {
+    async fn start(&self, handlers: &[Handler], polling: Polling) -> Result<Running, BoxError> {
         let mut relay = self.relay(handlers);
         if let Polling::Every(interval) = polling {
             relay = relay.without_wakeup().poll_interval(interval);

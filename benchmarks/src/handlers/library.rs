@@ -31,7 +31,7 @@ pub trait Client: Send + Sync {
     async fn enqueue(&self, topic: &str, keys: Range<i32>) -> Result<(), BoxError>;
 
     /// Starts a relay that runs up to ten calls of each handler at once.
-    fn start(&self, handlers: &[Handler], polling: Polling) -> Result<Running, BoxError>;
+    async fn start(&self, handlers: &[Handler], polling: Polling) -> Result<Running, BoxError>;
 
     /// Counts the calls that the database records as successful.
     async fn count_recorded(&self) -> Result<i64, BoxError>;

@@ -39,7 +39,7 @@ pub async fn run(
     let handlers = &[probe.handler.clone()];
     let client = mode.connect(url).await?;
     client.reset(handlers).await?;
-    let _relay = client.start(handlers, Polling::Default)?;
+    let _relay = client.start(handlers, Polling::Default).await?;
     probe.measure(&client, LOAD.warm_up()).await?;
     let before = probe.measure(&client, LOAD).await?;
 

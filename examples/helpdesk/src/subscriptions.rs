@@ -28,8 +28,7 @@ pub async fn start(db: &Connection, partner_url: String) -> Result<RelayHandle, 
         .subscribe(search)
         .subscribe(mail)
         .subscribe(partner);
-    relay.register_subscriptions().await?;
-    Ok(relay.start().await?)
+    relay.start().await
 }
 
 /// Prints a mail instead of sending it.

@@ -69,7 +69,6 @@ async fn serve(db: Connection) -> Result<(), Box<dyn Error>> {
         .subscribe(Subscription::typed("console", print_change))
         // This shows that delivery does not wait for a poll. Keep the default in production.
         .poll_interval(Duration::from_secs(3600));
-    relay.register_subscriptions().await?;
     let relay = relay.start().await?;
 
     let new_loan = loan::ActiveModel {

@@ -80,7 +80,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         account.user.name, account.password
     );
     tokio::select! {
-        result = axum::serve(listener, app(db.plain().clone(), account)) => result?,
+        result = axum::serve(listener, app(db.clone(), account)) => result?,
         result = shop::place_orders(&db) => result?,
         result = tokio::signal::ctrl_c() => result?,
     }

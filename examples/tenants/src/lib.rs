@@ -9,7 +9,7 @@
 use std::collections::HashMap;
 use std::path::PathBuf;
 
-use hare_seaorm::{ConfigError, Connection, OutboxDelivery, OutboxRelay, RelayHandle, outbox};
+use hare_seaorm::{Connection, OutboxDelivery, OutboxRelay, RelayHandle, outbox};
 use sea_orm::sqlx::sqlite::SqliteJournalMode;
 use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbErr};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
@@ -131,9 +131,9 @@ pub enum TenantError {
     /// Connecting to, migrating or closing the tenant's database failed.
     #[error("failed to open or close the tenant's database")]
     Database(#[from] DbErr),
-    /// The relay's options or its delivery are invalid.
+    /// The relay's options or its delivery are invalid, or its startup check failed.
     #[error("failed to start the tenant's relay")]
-    Relay(#[from] ConfigError),
+    Relay(#[from] hare_seaorm::Error),
 }
 
 /// Creates a tenant's tables. Append your application's migrations.

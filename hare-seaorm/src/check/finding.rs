@@ -2,9 +2,9 @@
 
 /// A kind of problem that loses, duplicates or reorders events without an error.
 ///
-/// Such a problem keeps a relay from starting, and its message names the variant. If it cannot
-/// affect your application, pass that variant to [`OutboxRelay::accept`](crate::OutboxRelay::accept)
-/// or [`Report::accept`](super::Report::accept).
+/// Such a problem keeps a relay from starting, and its message starts with the variant. If it
+/// cannot affect your application, pass that variant to
+/// [`OutboxRelay::accept`](crate::OutboxRelay::accept) or [`Report::accept`](super::Report::accept).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Finding {

@@ -55,7 +55,6 @@ impl Report {
         while let Some(index) = self.names.iter().position(|name| *name == Some(finding)) {
             self.names.remove(index);
             let problem = self.problems.remove(index);
-            let problem = problem.trim_end_matches(&how_to_accept(finding));
             self.notes.push(format!("accepted: {problem}"));
         }
         self
@@ -69,6 +68,11 @@ impl Report {
     /// Returns [`Error::Config`] with all problems if there is at least one.
     pub fn into_result(self) -> Result<(), Error> {
         Ok(ConfigError::check(self.problems)?)
+    }
+
+    /// Returns true if [`accept`](Self::accept) applies to one of the problems.
+    pub(crate) fn has_named_problem(&self) -> bool {
+        self.names.iter().any(Option::is_some)
     }
 
     pub(crate) fn add_problem(&mut self, problem: String) {
@@ -85,7 +89,7 @@ impl Report {
         let (findings, name) = match level {
             Level::Problem => (&mut self.problems, Some(None)),
             Level::Silent(finding) => {
-                message.push_str(&how_to_accept(finding));
+                message = format!("[Finding::{finding:?}] {message}");
                 (&mut self.problems, Some(Some(finding)))
             }
             Level::Warning => (&mut self.warnings, None),
@@ -96,10 +100,6 @@ impl Report {
             self.names.extend(name);
         }
     }
-}
-
-fn how_to_accept(finding: Finding) -> String {
-    format!(" (to accept this risk, call `accept(capture::Finding::{finding:?})`)")
 }
 
 /// Prints one finding per line: problems, then warnings, then notes. If there are no problems or

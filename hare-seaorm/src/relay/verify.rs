@@ -23,6 +23,9 @@ use crate::outbox::OutboxEntity;
 /// apply to it.
 const MIN_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
+const HOW_TO_ACCEPT: &str = "if a `capture::Finding` cannot affect this application, pass it to \
+    `OutboxRelay::accept`";
+
 impl<E: OutboxEntity> OutboxRelay<E> {
     /// Lets the relay start although the [startup check](crate::capture::check()) reports problems
     /// of the kind `finding`. Use it only if that kind cannot affect your application, because it
@@ -86,6 +89,9 @@ async fn run_check<E: OutboxEntity>(relay: &OutboxRelay<E>) -> Result<(), Error>
     }
     for finding in report.notes() {
         tracing::info!(name: "hare.check_note", outbox, finding, "the startup check notes");
+    }
+    if report.has_named_problem() {
+        report.add_problem(HOW_TO_ACCEPT.to_owned());
     }
     report.into_result()
 }

@@ -104,19 +104,18 @@ async fn a_delete_of_whole_trees_may_include_rows_with_the_same_key(t: TestDb) {
     assert_eq!((t.count("lot").await, t.count("hare_outbox").await), (0, 3));
 }
 
-async fn warns(t: &TestDb, entity: &str) -> bool {
+async fn is_reported(t: &TestDb, entity: &str) -> bool {
     let report = check_only(&t.db, |label| label == entity).await.unwrap();
-    assert_eq!(report.problems(), [""; 0]);
-    report.warnings().concat().contains("is not unique")
+    report.problems().concat().contains("is not unique")
 }
 
 #[on_every_backend]
-async fn the_check_warns_unless_a_unique_index_covers_the_declared_key(t: TestDb) {
+async fn the_check_fails_unless_a_unique_index_covers_the_declared_key(t: TestDb) {
     Schema::Flat.create(&t, Table::Default).await;
-    assert!(!warns(&t, "shop.Lot").await);
+    assert!(!is_reported(&t, "shop.Lot").await);
 
     Schema::Tenants.create(&t, Table::Default).await;
-    assert!(warns(&t, "shop.Lot").await);
+    assert!(is_reported(&t, "shop.Lot").await);
     let mut insufficient = vec![
         "CREATE INDEX lot_id ON lot (id)",
         "CREATE UNIQUE INDEX lot_wider ON lot (id, n)",
@@ -129,10 +128,10 @@ async fn the_check_warns_unless_a_unique_index_covers_the_declared_key(t: TestDb
     }
     for index in insufficient {
         t.execute(index).await;
-        assert!(warns(&t, "shop.Lot").await, "{index}");
+        assert!(is_reported(&t, "shop.Lot").await, "{index}");
     }
     t.execute("CREATE UNIQUE INDEX lot_key ON lot (id)").await;
-    assert!(!warns(&t, "shop.Lot").await);
+    assert!(!is_reported(&t, "shop.Lot").await);
 }
 
 crate::entities::entity!(lot_pair, "lot_pair", [], {
@@ -146,8 +145,8 @@ crate::entities::entity!(lot_pair, "lot_pair", [], {
 async fn the_check_accepts_a_unique_index_on_a_part_of_the_declared_key(t: TestDb) {
     t.execute("CREATE TABLE lot_pair (tenant integer NOT NULL, id integer NOT NULL)")
         .await;
-    assert!(warns(&t, "shop.LotPair").await);
+    assert!(is_reported(&t, "shop.LotPair").await);
     t.execute("CREATE UNIQUE INDEX lot_key ON lot_pair (id)")
         .await;
-    assert!(!warns(&t, "shop.LotPair").await);
+    assert!(!is_reported(&t, "shop.LotPair").await);
 }

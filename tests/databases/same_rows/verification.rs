@@ -308,6 +308,7 @@ async fn a_generic_delete_needs_no_update_policy(t: TestDb) {
 #[on_backends(postgres)]
 async fn the_check_notes_a_write_policy_that_no_select_policy_covers(t: TestDb) {
     Schema::Flat.create(&t, Table::Default).await;
+    t.execute("ALTER TABLE lot ENABLE ROW LEVEL SECURITY").await;
     for (policy, is_noted) in [
         ("deletes ON lot FOR DELETE", true),
         ("reads ON lot FOR SELECT", false),

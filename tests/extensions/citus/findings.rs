@@ -2,8 +2,9 @@
 
 use hare_seaorm::capture::triggers;
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::Migrator;
 use hare_seaorm_tests::citus::{connect, enable_two_phase_commit};
-use hare_seaorm_tests::{Migrator, logs};
+use hare_seaorm_tests::subscriptions::assert_error;
 use sea_orm::{ColumnTrait, DatabaseConnection, QueryFilter};
 use sea_orm_migration::{MigratorTrait, SchemaManager};
 
@@ -11,25 +12,19 @@ use super::Citus;
 use crate::entities::{COLUMNS, row, set_text, upsert, visit};
 use crate::{assert_mirrored, assert_refused, check};
 
-/// Waits until a starting relay has logged `text` as `hare.database_unsafe`.
-async fn assert_relay_warns(db: &DatabaseConnection, text: &str) {
-    logs::listen();
+async fn assert_relay_fails(db: &DatabaseConnection, text: &str) {
     let relay = OutboxRelay::new(db.clone(), MemoryDelivery::new());
-    let running = relay.start().await.unwrap();
-    logs::named("hare.database_unsafe", &text).await;
-    drop(running);
+    assert_error(relay.start().await, &["[Finding::Citus", text]);
 }
 
-async fn assert_warns(t: &Citus, text: &str) {
-    let report = check(t, &["Sale"]).await;
-    assert_eq!(report.problems(), [""; 0]);
-    assert!(report.warnings().concat().contains(text), "{report}");
-    assert_relay_warns(&t.db, text).await;
+async fn assert_problem(t: &Citus, text: &str) {
+    assert_error(check(t, &["Sale"]).await.into_result(), &[text]);
+    assert_relay_fails(&t.db, text).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run by `scripts/soak citus`"]
-async fn the_default_strategy_is_reported_and_its_failures_name_the_option() {
+async fn the_failures_of_the_default_strategy_name_the_option() {
     let t = Citus::start().await;
     t.distribute("visit", "").await;
     let rows = (1..=9).map(|tenant| row!(visit, tenant, 1, "new"));
@@ -49,16 +44,6 @@ async fn the_default_strategy_is_reported_and_its_failures_name_the_option() {
     );
     assert_refused(visit::Entity::delete_many().exec(&t.db).await, &words);
     assert_eq!(assert_mirrored(&t, "visit").await, 9);
-
-    let report = check(&t, &["Sale", "Visit"]).await;
-    let [warning] = report.warnings() else {
-        panic!("{report}")
-    };
-    assert!(
-        warning.contains("`store.Visit` is a Citus table"),
-        "{warning}"
-    );
-    assert!(warning.contains(words[1]), "{warning}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -69,25 +54,25 @@ async fn a_one_phase_commit_is_reported_until_it_is_fixed() {
     hare_seaorm_migration::disable_two_phase_commit(&manager)
         .await
         .unwrap();
-    assert_warns(&t, "`hare_inbox`, `hare_outbox`, `hare_schedule`").await;
+    assert_problem(&t, "`hare_inbox`, `hare_outbox`, `hare_schedule`").await;
     for damage in [
         "ALTER TABLE hare_history DISABLE TRIGGER hare_two_phase_commit",
         "SELECT undistribute_table('hare_two_phase_commit')",
     ] {
         enable_two_phase_commit(&t).await;
-        assert_eq!(check(&t, &["Sale"]).await.warnings(), [""; 0]);
+        assert_eq!(check(&t, &["Sale"]).await.problems(), [""; 0]);
         t.execute(damage).await;
         let report = check(&t, &["Sale"]).await;
         assert!(
             report
-                .warnings()
+                .problems()
                 .concat()
                 .contains("enable_two_phase_commit"),
             "{report}"
         );
     }
     enable_two_phase_commit(&t).await;
-    assert_eq!(check(&t, &["Sale"]).await.warnings(), [""; 0]);
+    assert_eq!(check(&t, &["Sale"]).await.problems(), [""; 0]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -100,7 +85,7 @@ async fn an_outbox_that_citus_manages_is_reported() {
         .unwrap();
     t.execute("SELECT create_reference_table('hare_outbox')")
         .await;
-    assert_warns(&t, "Citus manages `hare_outbox`").await;
+    assert_problem(&t, "Citus manages `hare_outbox`").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -111,8 +96,8 @@ async fn an_outbox_on_a_worker_is_reported() {
     Migrator::up(&worker, None).await.unwrap();
     let report = hare_seaorm::capture::check_only(&worker, |label| label == "store.Sale").await;
     let text = "leads to a Citus worker";
-    assert!(report.unwrap().warnings().concat().contains(text));
-    assert_relay_warns(&worker, text).await;
+    assert!(report.unwrap().problems().concat().contains(text));
+    assert_relay_fails(&worker, text).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -156,5 +141,5 @@ async fn an_outbox_in_a_distributed_schema_is_reported() {
     let db = sea_orm::Database::connect(options).await.unwrap();
     Migrator::up(&db, None).await.unwrap();
     t.execute("SELECT citus_schema_distribute('tenant')").await;
-    assert_relay_warns(&db, "Citus manages `hare_outbox`").await;
+    assert_relay_fails(&db, "Citus manages `hare_outbox`").await;
 }

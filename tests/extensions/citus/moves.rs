@@ -186,6 +186,6 @@ async fn the_first_cascade_of_a_process_pins_its_uncaptured_parent() {
 async fn a_view_of_a_distributed_table_is_reported() {
     let t = Citus::start().await;
     t.execute("CREATE VIEW label AS SELECT * FROM sale").await;
-    let warnings = check(&t, &["Label"]).await.warnings().concat();
-    assert!(warnings.contains("can emit outdated rows"), "{warnings}");
+    let problems = check(&t, &["Label"]).await.problems().concat();
+    assert!(problems.contains("can emit outdated rows"), "{problems}");
 }

@@ -257,11 +257,6 @@ async fn a_reference_table_is_captured_but_does_not_cascade_to_shards() {
         delete,
         &["`public.region` to `public.line`", "Citus", "RESTRICT"],
     );
-    let report = check(&t, &["Region", "Line"]).await;
-    assert!(
-        report.warnings().concat().contains("is rejected: Citus"),
-        "{report}"
-    );
 
     let rows = [
         row!(region, 1, 1, "upserted"),

@@ -9,7 +9,7 @@ use hare_seaorm_tests::bench::{SECOND, message, write, write_messages};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::subscriptions::{admin, empty_relay, flush};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, logs, on_backends, within};
+use hare_seaorm_tests::{TestDb, logs, on_backends, start_all, within};
 use sea_orm::{
     ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr, Statement,
     TransactionTrait,
@@ -213,7 +213,7 @@ async fn all_handlers_of_a_pool_leave_half_of_it_free(t: TestDb) {
     write_events(&t, 30).await;
     // Either relay can dispatch the events, and the other finds them at its next poll.
     let running =
-        [declared, run_time].map(|relay| relay.poll_interval(SECOND / 20).start().await.unwrap());
+        start_all([declared, run_time].map(|relay| relay.poll_interval(SECOND / 20))).await;
     door.until(|state| state.running >= 5).await;
     until_claimed(&t, 6).await;
     pool.execute_unprepared("SELECT 1").await.unwrap();
