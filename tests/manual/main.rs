@@ -11,6 +11,7 @@
 
 mod capturing;
 mod causes;
+mod check;
 mod citus;
 mod custom_events;
 mod deliveries;

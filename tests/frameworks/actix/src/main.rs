@@ -29,9 +29,6 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     db.get_schema_registry("library_service::*")
         .sync(&db)
         .await?;
-    let report = hare_seaorm::capture::check(&db).await?;
-    println!("{report}");
-    report.into_result()?;
 
     let relay = OutboxRelay::new(db.clone(), CallableDelivery::new(print))
         .poll_interval(poll_interval)
