@@ -23,7 +23,7 @@ use axum::response::Redirect;
 use axum::routing::get;
 use hare_seaorm::Connection;
 use hare_seaorm::dashboard::Dashboard;
-use sea_orm::{ConnectionTrait, Database, DatabaseConnection, DbErr, Schema};
+use sea_orm::{ConnectionTrait, Database, DbErr, Schema};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use tokio::net::TcpListener;
 
@@ -45,7 +45,7 @@ async fn create_tables(db: &Connection) -> Result<(), DbErr> {
 }
 
 /// Builds the router, which serves the dashboard at `/outbox` and requires a login.
-fn app(db: DatabaseConnection, account: Account) -> Router {
+fn app(db: Connection, account: Account) -> Router {
     let dashboard = Dashboard::new(db)
         .allowed_hosts(["localhost", "127.0.0.1", "[::1]"])
         .operator(|request| {
