@@ -5,7 +5,6 @@
 //! if it lacks the tenant that the events of its entity have in their topics.
 
 use std::collections::BTreeSet;
-use std::iter::zip;
 
 use super::{MAX_NAMED, TopicPattern, quote};
 
@@ -24,7 +23,7 @@ const MIN_LENGTH_FOR_TYPO: usize = 8;
 pub(crate) struct KnownTopics {
     topics: BTreeSet<String>,
     /// Each topic and each of its prefixes up to a dot, with its [`normalize`]d form.
-    suggestions: Vec<(TopicPattern, Vec<char>)>,
+    suggestions: Vec<(TopicPattern, String)>,
     /// The prefixes, such as `shop.invoice.`, of the entities that may have tenant topics. Only
     /// events show whether they do, because a function computes their topics.
     tenant_prefixes: Vec<String>,
@@ -147,30 +146,24 @@ fn is_operation(word: &str) -> bool {
 }
 
 /// Removes the differences in case, in separators and between [`SYNONYMS`].
-pub(crate) fn normalize(topic: &str) -> Vec<char> {
+pub(crate) fn normalize(topic: &str) -> String {
     let topic = topic.to_lowercase();
     let words = topic.split(|character: char| !character.is_alphanumeric());
     let words = words.map(|word| {
         let synonyms = SYNONYMS.iter().find(|(_, words)| words.contains(&word));
         synonyms.map_or(word, |(operation, _)| operation)
     });
-    words.flat_map(str::chars).collect()
+    words.collect()
 }
 
 /// Returns whether two texts are equal, or differ by one letter or by a swap of two. A different
 /// digit means another tenant or version.
-pub(crate) fn resembles(a: &[char], b: &[char]) -> bool {
-    if a.len() < MIN_LENGTH_FOR_TYPO {
-        return a == b;
-    }
-    let start = zip(a, b).take_while(|(a, b)| a == b).count();
-    let (a, b) = (&a[start..], &b[start..]);
-    let end = zip(a.iter().rev(), b.iter().rev())
-        .take_while(|(a, b)| a == b)
-        .count();
-    let (a, b) = (&a[..a.len() - end], &b[..b.len() - end]);
-    let is_swap = a.len() == 2 && a.iter().eq(b.iter().rev());
-    (is_swap || a.len().max(b.len()) <= 1) && !a.iter().chain(b).any(char::is_ascii_digit)
+pub(crate) fn resembles(a: &str, b: &str) -> bool {
+    let digits = |text: &str| text.replace(|it: char| !it.is_ascii_digit(), "");
+    a == b
+        || (a.chars().count() >= MIN_LENGTH_FOR_TYPO
+            && strsim::osa_distance(a, b) == 1
+            && digits(a) == digits(b))
 }
 
 #[cfg(test)]
