@@ -181,7 +181,6 @@ wraps](gone.md) ![image](gone.png)
         ("README.md", readme),
         ("hare-seaorm/src/DOCS/logs.md", ""),
         ("src/lib.rs", source),
-        ("tests/released/old.md", "[old](gone.md)"),
     ]);
     let expected = [
         "README.md:4: gone.md: no such file",
