@@ -21,8 +21,8 @@ pub(crate) enum Status {
     /// The triggers are enabled, and write an event for every change.
     Working { warnings: Vec<String> },
     /// The table has no triggers for this version of the entity yet, so a write may get no event
-    /// from them. That is normal during a rollout, on another database, and in a rolling deploy that
-    /// changes the entity's operations or its table's name or owner.
+    /// from them. That is normal during a rollout, on another database, and in a rolling deploy
+    /// that changes the entity's operations or its table's name or owner.
     Absent(String),
     /// The triggers were generated for another version of the entity, the table or the library, as
     /// during a rolling deploy. A write still gets an event or fails.
