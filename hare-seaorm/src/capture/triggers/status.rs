@@ -1,7 +1,5 @@
 //! Compares the installed triggers with those that an entity needs.
 
-use std::any::TypeId;
-
 use sea_orm::{DbBackend, DbErr};
 
 use super::catalog::{Table, ViewedTable};
@@ -11,7 +9,6 @@ use super::function::{
 use super::script::{covers_operations, is_complete};
 use super::session::SWITCH;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::schema::registry;
 use crate::connection::Conn;
 
 const REFRESH: &str = "run `capture::triggers::refresh`";
@@ -174,21 +171,4 @@ pub(super) fn behind_view(entity: &AnyEntity, viewed: &ViewedTable) -> String {
 pub(super) fn refusal(entity: &AnyEntity, reason: &str) -> String {
     let label = &entity.label;
     format!("`{label}` cannot have capture triggers, because {reason}")
-}
-
-/// Returns the entities that set the option and write to the outbox entity `outbox`.
-pub(crate) fn entities_of(outbox: TypeId, backend: DbBackend) -> Vec<&'static AnyEntity> {
-    registry::all()
-        .filter(|entity| entity.outbox.id == outbox && entity.uses_triggers(backend))
-        .collect()
-}
-
-/// Returns the findings for a starting relay. It skips an entity whose table is in another
-/// database.
-pub(crate) async fn findings(conn: Conn<'_>, entity: &AnyEntity) -> Result<Vec<String>, DbErr> {
-    Ok(match Status::read(conn, entity).await? {
-        Status::Working { warnings } => warnings,
-        _ if Table::read(conn, entity).await?.is_none() => Vec::new(),
-        Status::Absent(message) | Status::Stale(message) | Status::Broken(message) => vec![message],
-    })
 }
