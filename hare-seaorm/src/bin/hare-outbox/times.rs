@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Utc};
+use chrono::{DateTime, Utc};
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::Offset;
+use jiff::{Span, Timestamp};
 
 use crate::text::format_time;
 
@@ -17,10 +20,7 @@ pub(crate) fn parse_since(text: &str) -> Result<DateTime<Utc>, String> {
     match parse_date(text) {
         Some(date) if date > now => Err(wrong_side("future", now)),
         Some(date) => Ok(date),
-        None => TimeDelta::from_std(parse_duration(text, DURATION_OR_DATE)?)
-            .ok()
-            .and_then(|age| now.checked_sub_signed(age))
-            .ok_or_else(|| "the duration is too long".to_owned()),
+        None => Ok(now - length_of(-parse_span(text, DURATION_OR_DATE)?)?),
     }
 }
 
@@ -29,7 +29,7 @@ pub(crate) fn parse_until(text: &str) -> Result<Duration, String> {
     let now = Utc::now();
     match parse_date(text) {
         Some(date) => (date - now).to_std().map_err(|_| wrong_side("past", now)),
-        None => parse_duration(text, DURATION_OR_DATE),
+        None => length_of(parse_span(text, DURATION_OR_DATE)?),
     }
 }
 
@@ -37,7 +37,7 @@ pub(crate) fn parse_until(text: &str) -> Result<Duration, String> {
 /// cleanup or a prompt would move the limit past the date, and delete newer events.
 pub(crate) fn parse_age(text: &str) -> Result<Duration, String> {
     if parse_date(text).is_none() {
-        return parse_duration(text, DURATION);
+        return length_of(-parse_span(text, DURATION)?);
     }
     let hours = (Utc::now() - parse_since(text)?).num_hours() + 1;
     Err(format!(
@@ -55,57 +55,47 @@ fn wrong_side(side: &str, now: DateTime<Utc>) -> String {
 }
 
 /// Parses a duration, ignoring case. `expected` is the error for text that is no duration.
-fn parse_duration(text: &str, expected: &str) -> Result<Duration, String> {
+fn parse_span(text: &str, expected: &str) -> Result<Span, String> {
     let units = Vec::from_iter(text.split(|character: char| !character.is_alphabetic()));
     let has_years = units.iter().any(|unit| unit.starts_with(['y', 'Y']));
     if units.contains(&"M") || (has_years && units.contains(&"m")) {
         return Err("the unit could mean minutes or months; write `min` or `months`".to_owned());
     }
-    // humantime would read `1 30m` as 130 minutes.
-    let words = Vec::from_iter(text.split_whitespace());
-    let lacks_unit = |pair: &[&str]| {
-        !pair[0].ends_with(char::is_alphabetic) && !pair[1].starts_with(char::is_alphabetic)
-    };
-    if words.windows(2).any(lacks_unit) {
-        return Err(expected.to_owned());
-    }
-    humantime::parse_duration(&text.to_lowercase()).map_err(|error| match error {
-        humantime::DurationError::NumberOverflow => {
-            "the duration is too long or too precise".to_owned()
-        }
-        _ => expected.to_owned(),
-    })
+    let span = text.trim().to_lowercase().parse::<Span>().ok();
+    span.filter(|span| !span.is_negative())
+        .ok_or_else(|| expected.to_owned())
 }
 
-/// Parses RFC 3339, in which the offset, its minutes, the seconds or the whole time may be missing.
-/// The default is UTC, in which this program and the dashboard print their dates.
+/// Returns the length of `span`, measured from now. A negative span reaches into the past, whose
+/// months have other lengths.
+fn length_of(span: Span) -> Result<Duration, String> {
+    let length = span.to_duration(Offset::UTC.to_datetime(Timestamp::now()));
+    length
+        .map(|length| length.unsigned_abs())
+        .map_err(|_| "the duration is too long".to_owned())
+}
+
+/// Parses ISO 8601, in which the offset, the seconds or the whole time may be missing. The default
+/// is UTC, in which this program and the dashboard print their dates.
 fn parse_date(text: &str) -> Option<DateTime<Utc>> {
-    let text = text.trim().to_ascii_uppercase();
-    // chrono would read `27-01-31` as a date in the year 27.
-    if text.find('-') != Some(4) {
+    let text = text
+        .to_ascii_uppercase()
+        .replace(" +", "+")
+        .replace(" -", "-");
+    let pieces = Pieces::parse(text.trim().trim_end_matches("UTC").trim_end()).ok()?;
+    // Without a time zone database, `[Europe/Paris]` would be silently ignored.
+    if pieces.time_zone_annotation().is_some() {
         return None;
     }
-    if let Ok(date) = text.parse() {
-        return Some(date);
-    }
-    // `%#z` also accepts an offset without minutes, which psql prints.
-    for format in ["%Y-%m-%d %H:%M:%S%.f%#z", "%Y-%m-%d %H:%M%#z"] {
-        if let Ok(date) = DateTime::parse_from_str(&text.replacen('T', " ", 1), format) {
-            return Some(date.to_utc());
-        }
-    }
-    let text = text.trim_end_matches("UTC").trim_end().replace(' ', "T");
-    let text = text.trim_end_matches('Z');
-    let midnight = |date: NaiveDate| date.and_time(NaiveTime::MIN);
-    let date = text
-        .parse()
-        .or_else(|_| NaiveDateTime::parse_from_str(text, "%Y-%m-%dT%H:%M"))
-        .or_else(|_| text.parse().map(midnight));
-    Some(date.ok()?.and_utc())
+    let time = pieces.date().to_datetime(pieces.time().unwrap_or_default());
+    let offset = pieces.to_numeric_offset().unwrap_or(Offset::UTC);
+    DateTime::from_timestamp_micros(offset.to_timestamp(time).ok()?.as_microsecond())
 }
 
 #[cfg(test)]
 mod tests {
+    use chrono::{Months, TimeDelta};
+
     use super::*;
 
     #[test]
@@ -126,12 +116,18 @@ mod tests {
             ("1.5h", 5400),
             ("1d 1h", DAY + 3600),
             ("2 h 5 min", 7500),
-            ("1Month", 2_630_016),
         ] {
             let expected = Ok(Duration::from_secs(seconds));
             assert_eq!(parse_age(text), expected, "{text}");
             assert_eq!(parse_until(text), expected, "{text}");
         }
+    }
+
+    #[test]
+    fn a_month_is_a_calendar_month() {
+        let (now, month) = (Utc::now(), Months::new(1));
+        assert_eq!(now - parse_age("1Month").unwrap(), now - month);
+        assert_eq!(now + parse_until("1Month").unwrap(), now + month);
     }
 
     #[test]
@@ -168,19 +164,20 @@ mod tests {
             ("20-01-31", "expected"),
             ("2020-02-30", "expected"),
             ("2020-01-31 12:30 CET", "expected"),
-            ("2020-01-31 12:30+25", "expected"),
+            ("2020-01-31 12:30+26", "expected"),
             ("2020-01-31 12:30+2", "expected"),
+            ("2020-01-31T12:30[Europe/Paris]", "expected"),
             ("1M", "minutes or months"),
             ("1H30M", "minutes or months"),
             ("1y6m", "minutes or months"),
-            ("9999999999999999999w", "too long"),
+            ("9999999999999999999w", "expected"),
+            ("19000y", "too long"),
             ("9999-01-01", "in the future"),
         ] {
             for error in [parse_since(text).unwrap_err(), parse_age(text).unwrap_err()] {
                 assert!(error.contains(expected), "{text}: {error}");
             }
         }
-        assert!(parse_since("99999999w").unwrap_err().contains("too long"));
         assert!(
             parse_until("2020-01-31")
                 .unwrap_err()
