@@ -98,7 +98,7 @@ pub(super) struct JsonImage {
 /// The pattern matches UTF-8 bytes in hex, so it depends on neither the database's encoding nor the
 /// key's collation. Its branches are U+0000 to U+001F, U+007F, U+0080 to U+009F, U+FDD0 to U+FDEF,
 /// and the last two code points of each plane.
-pub(crate) const CLOUD_EVENT_PAYLOAD: &str = "CASE WHEN \"hare_key_text\".\"subject\" = '' \
+const CLOUD_EVENT_PAYLOAD: &str = "CASE WHEN \"hare_key_text\".\"subject\" = '' \
     OR encode(convert_to(\"hare_key_text\".\"subject\", 'UTF8'), 'hex') \
     ~ '^(..)*([01].|7f|c2[89].|efb7[9a].|(ef|f..f)bfb[ef])' \
     THEN row_to_json(\"hare_without_subject\") ELSE row_to_json(\"hare_cloud_event\") END";

@@ -4,7 +4,6 @@
 use itertools::{Itertools, izip};
 
 use super::cached_statement::insert_events;
-pub(crate) use super::event::CLOUD_EVENT_PAYLOAD;
 use super::event::{Changed, EventSpec, select_events};
 use super::key_change::fingerprints;
 use super::returned::{ReturnedColumns, RowVersion};
