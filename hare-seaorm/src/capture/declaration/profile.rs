@@ -163,8 +163,6 @@ pub trait CaptureProfile {
 
     /// The columns that [`check`](crate::capture::check()) accepts although their entity has no
     /// field for them or ignores it, such as `&[(&film::Entity, "fulltext")]`.
-    ///
-    /// The check reports a problem if the table has no such column.
     const UNCAPTURED_COLUMNS: &'static [(&'static dyn ProfileEntity, &'static str)] = &[];
 
     /// The four lists as one value, which keeps the generated code small.

@@ -88,4 +88,4 @@ pub(super) mod zero_key;
 
 #[cfg(feature = "testing")]
 pub use find::keys::set_chunk_rows;
-pub(crate) use single_statement::{PORTABLE_HINT, supports_single_statement, trigger_event};
+pub(crate) use single_statement::trigger_event;

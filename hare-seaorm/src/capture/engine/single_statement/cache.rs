@@ -147,7 +147,7 @@ impl StatementCache {
 ///
 /// The entity must use the automatic strategy and have no Rust code that sees its changes. Each
 /// column of its before and after images must have a JSON form that SQL can produce.
-pub(crate) fn supports_single_statement(entity: &AnyEntity) -> bool {
+fn supports_single_statement(entity: &AnyEntity) -> bool {
     entity.strategy == Strategy::Auto
         && !entity.has_callbacks()
         && entity.image_columns().all(is_encodable)

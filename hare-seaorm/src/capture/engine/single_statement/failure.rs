@@ -18,7 +18,7 @@ use crate::error::{
 };
 
 /// The fix for a table that an extension manages.
-pub(crate) const PORTABLE_HINT: &str = "set `strategy = \"portable\"` in `#[hare(capture(...))]`, \
+const PORTABLE_HINT: &str = "set `strategy = \"portable\"` in `#[hare(capture(...))]`, \
     or `STRATEGY` in the entity's profile";
 
 /// Handles the `error` of the statement `sql`.

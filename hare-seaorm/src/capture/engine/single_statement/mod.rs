@@ -60,8 +60,6 @@ use crate::capture::schema::lookup::upsert_may_cascade;
 use crate::connection::Conn;
 use crate::transaction::{Written, in_one_statement};
 
-pub(crate) use self::cache::supports_single_statement;
-pub(crate) use self::failure::PORTABLE_HINT;
 pub(super) use self::request::{Attempt, Fallback, Request};
 
 /// Runs a captured write and inserts its events in a single statement.
