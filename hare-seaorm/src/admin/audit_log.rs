@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::{OutboxAdmin, RecordedChanges};
 use crate::error::Error;
+use crate::store::verify::Needs;
 
 /// A summary of an audit log, returned by [`OutboxAdmin::audit_log_status`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -38,6 +39,7 @@ impl OutboxAdmin {
     /// This method is cancel safe. It only reads.
     pub async fn audit_log_status(&self) -> Result<AuditLogStatus, Error> {
         let (store, topics) = self.outbox.checked_store()?;
+        store.verify(Needs::EVENTS).await?;
         store.require_queue(&[]).await?;
         let topics = store.recorded_by_topic(&topics).await?;
         let mut total = RecordedChanges::default();

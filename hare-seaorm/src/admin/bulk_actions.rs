@@ -14,6 +14,7 @@ use crate::relay::{Retried, Scope};
 use crate::store::inspect::search::{QueuedEvent, SearchFilter, SearchScope, State};
 use crate::store::operate::dead_letters::{FailedEventFilter, FailureState};
 use crate::store::operate::operations::Action;
+use crate::store::verify::Needs;
 
 /// The maximum number of events that one [`BulkAction`] applies to.
 pub(crate) const MAX_EVENTS_PER_ACTION: usize = 10_000;
@@ -136,6 +137,11 @@ impl OutboxAdmin {
         if queues.is_empty() {
             return Ok(BulkOutcome::Changed(0));
         }
+        let needs = match action {
+            BulkAction::Delete => Needs::DELETE,
+            BulkAction::Retry | BulkAction::DeadLetter => Needs::RETRY,
+        };
+        self.outbox.verified_for_action(needs).await?;
         let recorded_action = match action {
             BulkAction::Delete => Action::Delete,
             BulkAction::DeadLetter => Action::DeadLetter,
@@ -149,10 +155,9 @@ impl OutboxAdmin {
         let result = self
             .change_queues(action, state, queues, &mut affected)
             .await;
-        recorder
-            .record_operation(recorded_action, description, affected)
-            .await;
-        result.map(|()| BulkOutcome::Changed(affected))
+        let recorded = recorder.record_operation(recorded_action, description, affected);
+        result.and(recorded.await)?;
+        Ok(BulkOutcome::Changed(affected))
     }
 
     /// Retries the events of `queues`. Several queues get one record for the whole outbox.

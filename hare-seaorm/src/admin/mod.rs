@@ -82,6 +82,7 @@ use crate::relay::{Cleanup, DeadLetters, OutboxHandle, OutboxRelay, Scope};
 use crate::store::Store;
 use crate::store::operate::cleanup::FinalState;
 use crate::store::sql::table::table_ref;
+use crate::store::verify::Needs;
 use crate::wakeup::OutboxWakeup;
 
 pub use crate::event::RecordedChanges;
@@ -107,6 +108,15 @@ pub use tail::Tail;
 /// A handle for inspecting and managing one outbox.
 ///
 /// See the [module documentation](crate::admin) for an example.
+///
+/// # Errors
+///
+/// Each method first verifies the tables and privileges that it needs. It returns an
+/// [`Error::Config`] that lists the missing ones with their fixes. A handle and its clones remember
+/// a success.
+///
+/// Most actions are recorded in `hare_operation` after they have taken effect. A call that fails to
+/// record one returns that error.
 #[doc(alias = "management", alias = "monitoring")]
 #[derive(Debug, Clone)]
 #[must_use]
@@ -213,6 +223,7 @@ impl OutboxAdmin {
     #[doc(alias = "lag", alias = "queue depth", alias = "health check")]
     pub async fn status(&self) -> Result<OutboxStatus, Error> {
         let (store, topics) = self.outbox.checked_store()?;
+        store.verify(Needs::STATUS).await?;
         store.require_queue(&[]).await?;
         let backlogs = store.backlog_by_topic(&topics).await?;
         self.outbox.warn_about_subscriptions().await;
@@ -327,9 +338,9 @@ impl OutboxAdmin {
     /// sequence numbers in increasing order. To check captured entities as well, call
     /// [`capture::check`](crate::capture::check()) from the application that defines them.
     ///
-    /// If the outbox has subscriptions, the check also reports retained events that a direct
-    /// relay took from them. That reads all events since the oldest subscription. It warns of a
-    /// subscription's topic that looks like a misspelling of a recent one.
+    /// Run it with the relay's role. It reports each table, column and privilege that any relay of
+    /// this outbox needs and lacks. It warns of a subscription's topic that looks like a
+    /// misspelling of a recent one.
     ///
     /// The check also reports an unfinished [switch back](Self::switch_back), statement-based
     /// binary logging, an untested engine, row-level security that hides events from this role, and
@@ -344,8 +355,8 @@ impl OutboxAdmin {
     /// This method is cancel safe. It only reads.
     pub async fn check(&self) -> Result<Report, Error> {
         let mut report = check_outbox(&self.db, &self.table).await?;
-        if report.problems().is_empty() {
-            self.check_subscriptions(&mut report).await?;
+        if report.problems().is_empty() && !self.is_audit_log() {
+            self.check_relay(&mut report).await?;
         }
         Ok(report)
     }
@@ -362,6 +373,13 @@ impl OutboxAdmin {
     /// Fails with [`Error::Config`] unless the table exists and has the columns of an outbox.
     pub(crate) async fn require_table(&self) -> Result<(), Error> {
         require_outbox(&self.store()?, &self.table).await
+    }
+
+    /// Like [`store`](Self::store), but also [verifies](Store::verify) `needs`.
+    pub(crate) async fn verified(&self, needs: Needs) -> Result<Store, Error> {
+        let store = self.store()?;
+        store.verify(needs).await?;
+        Ok(store)
     }
 
     /// Returns the store that runs statements on this outbox's table.

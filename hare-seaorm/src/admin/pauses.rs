@@ -15,6 +15,7 @@ use crate::outbox::topics::{MAX_TOPIC_CHARS, TopicPattern, parse_patterns};
 use crate::relay::require_outbox_name;
 use crate::store::operate::operations::{Action, Hold, NewHold};
 use crate::store::row_security::{Command, Table};
+use crate::store::verify::Needs;
 
 /// An active pause, returned by [`OutboxAdmin::pauses`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,10 +85,8 @@ impl OutboxAdmin {
     /// ```
     ///
     /// # Errors
-    /// Awaiting the pause returns [`Error::Config`] if the pattern is invalid, the duration is
-    /// zero, or the outbox table or `hare_operation` is missing. It returns [`Error::Database`] if
-    /// a statement fails. On MariaDB and MySQL, a table counts as missing if the database user has
-    /// no privilege on it.
+    /// Awaiting the pause returns [`Error::Config`] if the pattern is invalid or the duration is
+    /// zero, and [`Error::Database`] if a statement fails.
     #[doc(alias = "suspend")]
     pub fn pause(&self, topic: impl Into<String>) -> Pause<'_> {
         Pause {
@@ -106,8 +105,7 @@ impl OutboxAdmin {
     /// poll.
     ///
     /// # Errors
-    /// Returns [`Error::Config`] if the outbox table or `hare_operation` is missing, and
-    /// [`Error::Database`] if a statement fails.
+    /// Returns [`Error::Database`] if a statement fails.
     ///
     /// # Cancel safety
     /// If cancelled, the pauses may or may not have ended. Calling it again is harmless.
@@ -142,8 +140,7 @@ impl OutboxAdmin {
     /// include their pauses, use [`all_subscriptions`](Self::all_subscriptions).
     ///
     /// # Errors
-    /// Returns [`Error::Config`] if the outbox table is missing, and [`Error::Database`] if a query
-    /// fails.
+    /// Returns [`Error::Database`] if a query fails.
     ///
     /// # Cancel safety
     /// This method is cancel safe. It only reads.
@@ -154,20 +151,16 @@ impl OutboxAdmin {
         Ok(pauses)
     }
 
-    /// Like [`pauses`](Self::pauses), but does not check that the outbox table exists. Use this
-    /// method if a query on the outbox table has already succeeded.
-    ///
-    /// The result is empty if `hare_operation` is missing, or if the database user lacks the
-    /// privilege to read it.
+    /// Like [`pauses`](Self::pauses), but does not check the columns of the outbox table, and
+    /// does not warn.
     pub(crate) async fn stored_pauses(&self) -> Result<Vec<TopicPause>, Error> {
-        let store = self.store()?;
+        let store = self.verified(Needs::PAUSES).await?;
         store
             .require_rows(&[(Table::Operation, Command::Select)])
             .await?;
-        let holds = match store.name_in_operations().await? {
-            Some(outbox_name) => store.active_holds(&outbox_name).await?,
-            None => Vec::new(),
-        };
+        let holds = store
+            .active_holds(&store.name_in_operations().await?)
+            .await?;
         Ok(holds.into_iter().map(TopicPause::from).collect())
     }
 }

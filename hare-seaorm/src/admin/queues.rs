@@ -4,6 +4,7 @@ use super::OutboxAdmin;
 use crate::error::Error;
 use crate::relay::{DeadLetterFilter, Scope};
 use crate::store::operate::dead_letters::FailureState;
+use crate::store::verify::Needs;
 
 impl OutboxAdmin {
     /// Returns a handle for the selected subscription. If none is selected, returns one for the
@@ -18,7 +19,7 @@ impl OutboxAdmin {
         Ok(queues)
     }
 
-    /// Returns a handle that reads the rows of all subscriptions at once. Their tables must exist.
+    /// Returns a handle that reads the rows of all subscriptions at once.
     pub(crate) fn across_subscriptions(&self) -> Self {
         self.with_scope(Scope::AcrossSubscriptions)
     }
@@ -28,9 +29,9 @@ impl OutboxAdmin {
         if self.subscription_name().is_some() {
             return Ok(vec![self.clone()]);
         }
-        let store = self.store()?;
+        let store = self.verified(Needs::STATUS).await?;
         let mut readers = vec![self.with_scope(Scope::Undispatched)];
-        if store.has_subscription_tables().await? && store.has_subscriptions().await? {
+        if store.has_subscriptions().await? {
             readers.push(self.across_subscriptions());
         }
         Ok(readers)

@@ -8,6 +8,7 @@ use crate::store::operate::operations::{Action, SINGLE_EVENT_PREFIX};
 use crate::store::queue::publish::EventRef;
 use crate::store::row_security::Command;
 use crate::store::subscriptions::Resend;
+use crate::store::verify::Needs;
 
 impl OutboxAdmin {
     /// Queues a delivered event again for the [selected subscription](Self::subscription).
@@ -43,6 +44,7 @@ impl OutboxAdmin {
             return Err(ConfigError::new(problem).into());
         }
         let (store, topics) = self.outbox.checked_store()?;
+        store.verify(Needs::RETRY | Needs::SHOW).await?;
         store.require_queue(&[Command::Update]).await?;
         let event = self.show(id).await?.map(|shown| shown.event);
         let Some(event) = event.filter(|event| topics.includes(&event.topic)) else {
@@ -58,8 +60,8 @@ impl OutboxAdmin {
         }
         let description = format!("{SINGLE_EVENT_PREFIX}{id} (topic {})", event.topic);
         let outbox = &self.outbox;
-        outbox.record(Action::Resend, None, description, 1).await;
         outbox.wake_relays().await;
+        outbox.record(Action::Resend, None, description, 1).await?;
         Ok(queued)
     }
 }

@@ -9,6 +9,7 @@ use crate::outbox::{Cancellation, check_key};
 use crate::relay::Scope;
 use crate::store::operate::operations::{Action, SINGLE_EVENT_PREFIX};
 use crate::store::schedule::Outcome;
+use crate::store::verify::Needs;
 
 impl OutboxAdmin {
     /// Cancels the event with this [schedule key](crate::OutboxMessage::schedule_key), like
@@ -33,6 +34,7 @@ impl OutboxAdmin {
         let is_postgres = self.db.get_database_backend() == DbBackend::Postgres;
         check_key("the schedule key", key, is_postgres)?;
         let (store, topics) = self.outbox.checked_store()?;
+        self.outbox.verified_for_action(Needs::CANCEL).await?;
         // The application may replace the event between the lookup and the cancellation.
         while let Some(event) = store.scheduled_event(key).await? {
             let topic = event.topic.as_deref();
@@ -55,16 +57,16 @@ impl OutboxAdmin {
         topic: Option<&str>,
     ) -> Result<Outcome, Error> {
         let outbox = self.outbox.with_scope(Scope::Outbox);
-        let (store, _) = outbox.checked_store()?;
+        let store = outbox.verified_for_action(Needs::CANCEL).await?;
         let result = store.cancel_scheduled(key, id).await?;
         if result.has_effect {
             let topic = topic.unwrap_or_default();
             let description =
                 format!("{SINGLE_EVENT_PREFIX}{id} (topic {topic}, schedule key {key})");
+            outbox.wake_relays().await;
             outbox
                 .record_operation(Action::Cancel, description, result.has_deleted.into())
-                .await;
-            outbox.wake_relays().await;
+                .await?;
         }
         Ok(result)
     }

@@ -216,15 +216,10 @@ impl OutboxAdmin {
     }
 
     /// Returns the latest operator actions on this outbox, newest first.
-    ///
-    /// Returns `None` if the table `hare_operation` is missing, or if the database user lacks the
-    /// privilege to read it.
-    pub(crate) async fn recent_operations(&self) -> Result<Option<Vec<Operation>>, Error> {
+    pub(crate) async fn recent_operations(&self) -> Result<Vec<Operation>, Error> {
         let store = self.store()?;
-        let Some(outbox_name) = store.name_in_operations().await? else {
-            return Ok(None);
-        };
-        store.recent_operations(&outbox_name).await.map(Some)
+        let outbox_name = store.name_in_operations().await?;
+        store.recent_operations(&outbox_name).await
     }
 }
 

@@ -10,6 +10,7 @@ use crate::outbox::listed::ListedEvent;
 use crate::outbox::{self, Status};
 use crate::store::queue::attempts::FailedAttempt;
 use crate::store::sql::conventions::parked::is_parked_until;
+use crate::store::verify::Needs;
 
 /// An event with its delivery state, returned by [`OutboxAdmin::show`].
 #[derive(Debug, Clone, PartialEq)]
@@ -26,8 +27,7 @@ pub struct ShownEvent {
     pub waits_for: Option<WaitsFor>,
     /// The event's failed delivery attempts, oldest first.
     ///
-    /// Attempts are kept for 30 days, or until their event is deleted. The list is empty if the
-    /// table `hare_attempt` is missing.
+    /// Attempts are kept for 30 days, or until their event is deleted.
     pub failed_attempts: Vec<FailedAttempt>,
     /// The event's state in each subscription to which it has been dispatched, ordered by name.
     ///
@@ -108,7 +108,7 @@ impl OutboxAdmin {
     /// This method is cancel safe. It only reads.
     #[doc(alias = "describe", alias = "inspect", alias = "stuck")]
     pub async fn show(&self, id: Uuid) -> Result<Option<ShownEvent>, Error> {
-        let store = self.store()?;
+        let store = self.verified(Needs::SHOW).await?;
         store.require_queue(&[]).await?;
         let Some((event, now)) = store.find_event::<outbox::Model>(id).await? else {
             return Ok(None);
@@ -132,11 +132,7 @@ impl OutboxAdmin {
                 _ => WaitsFor::for_event(&event, now, &pauses),
             })
         };
-        let subscriptions = if store.has_subscription_tables().await? {
-            store.subscriptions_of_event(id).await?
-        } else {
-            Vec::new()
-        };
+        let subscriptions = store.subscriptions_of_event(id).await?;
         Ok(Some(ShownEvent {
             event,
             status,

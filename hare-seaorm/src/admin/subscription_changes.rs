@@ -17,6 +17,7 @@ use crate::store::Store;
 use crate::store::operate::operations::Action;
 use crate::store::row_security::{Command, Table};
 use crate::store::subscriptions::InFlight;
+use crate::store::verify::Needs;
 
 /// How long a transaction that dispatches events may be idle before the server ends it.
 pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -64,7 +65,7 @@ impl OutboxAdmin {
         self.record_change(format!(
             "Set the topics of the subscription {name} to {list}"
         ))
-        .await;
+        .await?;
         let excluded = parse_patterns("topics", &topics).unwrap_or_default();
         if excluded.iter().any(TopicPattern::is_every_topic) {
             return Ok(0);
@@ -82,7 +83,7 @@ impl OutboxAdmin {
             format!("Other topics of the subscription {name}"),
             discarded,
         )
-        .await;
+        .await?;
         Ok(discarded)
     }
 
@@ -109,14 +110,14 @@ impl OutboxAdmin {
         let stored = set.require(name)?;
         store.remove_subscription(&set, stored).await?;
         self.record_change(format!("Removed the subscription {name}"))
-            .await;
+            .await?;
         self.outbox.wake_relays().await;
         let queue = store.for_subscription(stored.reference());
         let discarded = queue
             .discard_undelivered(&TopicFilter::default(), in_flight())
             .await?;
         self.finish_discarding(format!("The subscription {name}"), discarded)
-            .await;
+            .await?;
         Ok(discarded)
     }
 
@@ -157,7 +158,7 @@ impl OutboxAdmin {
         }
         store.rename_subscription(stored, to).await?;
         self.record_change(format!("Renamed the subscription {from} to {to}"))
-            .await;
+            .await?;
         self.outbox.wake_relays().await;
         Ok(true)
     }
@@ -166,8 +167,7 @@ impl OutboxAdmin {
     /// relays. Returns the number of those events.
     ///
     /// Dead letters stay dead letters, and scheduled events keep their due time. The call waits
-    /// for the events in flight. Direct relays then resume by themselves. First stop or upgrade
-    /// the relays of version 0.1.0, which may keep dispatching.
+    /// for the events in flight. Direct relays then resume by themselves.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if two subscriptions share a topic, or if one is paused or still
@@ -191,7 +191,7 @@ impl OutboxAdmin {
         self.record_change(
             "Removed all subscriptions, and switched back to direct relays".to_owned(),
         )
-        .await;
+        .await?;
         self.outbox.wake_relays().await;
         Ok(returned)
     }
@@ -199,7 +199,9 @@ impl OutboxAdmin {
     /// Returns the store of the whole outbox, and its subscriptions.
     pub(super) async fn stored_subscriptions(&self) -> Result<(Store, SubscriptionSet), Error> {
         let store = self.store()?.for_outbox();
-        store.require_subscription_tables().await?;
+        self.outbox
+            .verified_for_action(Needs::SUBSCRIPTIONS)
+            .await?;
         let set = store.subscriptions().await?;
         let needs = [Table::Outbox, Table::Subscription, Table::Delivery];
         store
@@ -218,20 +220,21 @@ impl OutboxAdmin {
         Ok((store, set))
     }
 
-    async fn finish_discarding(&self, description: String, events: u64) {
+    async fn finish_discarding(&self, description: String, events: u64) -> Result<(), Error> {
         let outbox = self.outbox.with_scope(Scope::Outbox);
+        outbox.wake_relays().await;
         outbox
             .record_operation(Action::Delete, description, events)
-            .await;
-        outbox.wake_relays().await;
+            .await
     }
 
     /// Records a change of the subscriptions in the audit log of the whole outbox.
-    pub(super) async fn record_change(&self, description: String) {
+    pub(super) async fn record_change(&self, description: String) -> Result<(), Error> {
         let outbox = self.outbox.with_scope(Scope::Outbox);
         outbox
             .record(Action::Subscription, None, description, 0)
-            .await;
+            .await
+            .map(drop)
     }
 }
 
@@ -262,16 +265,16 @@ async fn check_switch_back(store: &Store, set: &SubscriptionSet) -> Result<(), E
             return Err(refusal(&one.name, &problem));
         }
     }
+    store.verify(Needs::PAUSES).await?;
     let outbox = store.name_in_operations().await?;
     for stored in &set.list {
         if !stored.has_initial_events() {
             let problem = "it is still getting its initial events: wait for that, or remove it";
             return Err(refusal(&stored.name, problem));
         }
-        let Some(outbox) = &outbox else { continue };
         let holds = store
             .for_subscription(stored.reference())
-            .active_holds(outbox)
+            .active_holds(&outbox)
             .await?;
         if holds.iter().any(|hold| hold.subscription.is_some()) {
             let problem = "it has a pause, which direct relays would not obey: pause the topic in \

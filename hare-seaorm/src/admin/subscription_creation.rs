@@ -183,7 +183,7 @@ impl CreateSubscription<'_> {
                 .record_change(format!(
                     "Created the subscription {name} with the topics {topics}"
                 ))
-                .await;
+                .await?;
         }
         set.missing(&all)?;
         Ok(ids.contains(&set.require(&all[0].name)?.id))

@@ -9,10 +9,11 @@ use crate::capture::Report;
 use crate::check::deploys::Writers;
 use crate::error::Error;
 use crate::event::subscription::{Start, StoredSubscription, SubscriptionSet};
-use crate::event::topics::quote_list;
 use crate::relay::Scope;
+use crate::store::Store;
 use crate::store::check::survey::Survey;
 use crate::store::row_security::READ_SUBSCRIPTIONS;
+use crate::store::verify::Needs;
 
 /// A stored subscription and its backlog, returned by [`OutboxAdmin::subscriptions`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,8 +47,8 @@ pub struct SubscriptionStatus {
 impl OutboxAdmin {
     /// Returns the outbox's [subscriptions](crate::Subscription), ordered by name.
     ///
-    /// The list is empty if their tables do not exist. The method reads every undelivered event of
-    /// every subscription, so its cost grows with their backlogs.
+    /// The method reads every undelivered event of every subscription, so its cost grows with their
+    /// backlogs.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if a topic pattern is invalid, and [`Error::Database`] if a query
@@ -64,10 +65,7 @@ impl OutboxAdmin {
     pub(super) async fn read_subscriptions(
         &self,
     ) -> Result<(SubscriptionSet, Vec<SubscriptionStatus>), Error> {
-        let store = self.store()?;
-        if !store.has_subscription_tables().await? {
-            return Ok((SubscriptionSet::default(), Vec::new()));
-        }
+        let store = self.verified(Needs::STATUS).await?;
         let set = store.subscriptions().await?;
         let backlogs = store.subscription_backlogs().await?;
         store.require_rows(&READ_SUBSCRIPTIONS).await?;
@@ -118,16 +116,14 @@ impl OutboxAdmin {
     /// # Cancel safety
     /// This method is cancel safe. It only reads.
     pub async fn subscription(&self, name: &str) -> Result<Self, Error> {
-        let stored = self.store()?.require_subscription(name).await?;
+        let store = self.verified(Needs::STATUS).await?;
+        let stored = store.require_subscription(name).await?;
         Ok(self.with_scope(Scope::Subscription(stored.reference())))
     }
 
     /// Returns a handle for each subscription, ordered by name. It reads no backlog.
     pub(crate) async fn each_subscription(&self) -> Result<Vec<Self>, Error> {
-        let store = self.store()?;
-        if !store.has_subscription_tables().await? {
-            return Ok(Vec::new());
-        }
+        let store = self.verified(Needs::STATUS).await?;
         let mut stored = store.subscriptions().await?.list;
         stored.sort_unstable_by(|one, other| one.name.cmp(&other.name));
         let handle =
@@ -141,13 +137,11 @@ impl OutboxAdmin {
         self.outbox.subscription_name()
     }
 
-    /// Reports misspelled topics, an unfinished switch back, and the events that a relay has
-    /// delivered without dispatching them. Those are a problem for a day, and then a warning,
-    /// because they stay in the outbox after the fault has been fixed.
-    pub(super) async fn check_subscriptions(&self, report: &mut Report) -> Result<(), Error> {
-        const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+    /// Reports the tables and privileges that a relay lacks, misspelled topics, and an unfinished
+    /// switch back.
+    pub(super) async fn check_relay(&self, report: &mut Report) -> Result<(), Error> {
         let store = self.store()?;
-        if !store.has_subscription_tables().await? {
+        if !has_needs(&store, Needs::RELAY, report).await? {
             return Ok(());
         }
         // The report already has a warning about hidden subscriptions.
@@ -156,6 +150,9 @@ impl OutboxAdmin {
             return Ok(());
         }
         let set = store.subscriptions().await?;
+        if !set.list.is_empty() && !has_needs(&store, Needs::SUBSCRIPTIONS, report).await? {
+            return Ok(());
+        }
         if let Err(error) = set.require_no_switch_back() {
             report.add_problem(error.problems.concat());
         }
@@ -165,28 +162,19 @@ impl OutboxAdmin {
         {
             report.add_warning(warning);
         }
-        let topics = store.bypassed_topics(&set).await?;
-        if !topics.is_empty() {
-            report.add_problem(format!(
-                "a relay that runs version 0.1.0 or cannot see `hare_subscription` is \
-                 delivering and deleting events of {}, which no subscription receives: stop that \
-                 relay, and run a backfill",
-                quote_list(&topics)
-            ));
-        }
-        let Some(bypassed) = store.bypassed_events(None).await? else {
-            return Ok(());
-        };
-        let finding = format!(
-            "{} events between the sequences {} and {} were delivered by a relay that runs \
-             version 0.1.0 or cannot see `hare_subscription`, so no subscription received them: \
-             stop that relay, and replay this range from the outbox to each consumer",
-            bypassed.events, bypassed.first_sequence, bypassed.last_sequence
-        );
-        match store.bypassed_events(Some(DAY)).await? {
-            Some(_) => report.add_problem(finding),
-            None => report.add_warning(finding),
-        }
         Ok(())
+    }
+}
+
+/// Verifies `needs`, and adds the problems to `report`. Returns true if there is none.
+async fn has_needs(store: &Store, needs: Needs, report: &mut Report) -> Result<bool, Error> {
+    match store.verify(needs).await {
+        Err(Error::Config(error)) => {
+            for problem in error.problems {
+                report.add_problem(problem);
+            }
+            Ok(false)
+        }
+        result => result.map(|()| true),
     }
 }

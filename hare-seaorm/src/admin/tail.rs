@@ -18,6 +18,7 @@ use crate::relay::OutboxHandle;
 use crate::store::Store;
 use crate::store::feed::ScannedRow;
 use crate::store::inspect::events::ListOptions;
+use crate::store::verify::Needs;
 
 /// The maximum number of events that one query scans.
 const SCAN_BATCH_SIZE: usize = 512;
@@ -124,6 +125,7 @@ impl<'r> Tail<'r> {
         // events.
         let (cursor, events) = match &self.cursor {
             None => {
+                store.verify(Needs::FEED).await?;
                 store.require_queue(&[]).await?;
                 self.watches_deletions_since = Some(store.current_time().await?);
                 read_initial_events(&store, &options, self.initial_events).await?
@@ -132,11 +134,8 @@ impl<'r> Tail<'r> {
                 let read = read_new_events(&store, &options, cursor, &mut self.pager).await?;
                 if let Some(since) = self.watches_deletions_since {
                     let since = since.max(cursor.newest_created_at().unwrap_or(since));
-                    let is_deleted = is_deleted_after(&store, &options.topics, since).await?;
-                    if is_deleted != Some(false) {
+                    if is_deleted_after(&store, &options.topics, since).await? {
                         self.watches_deletions_since = None;
-                    }
-                    if is_deleted == Some(true) {
                         warn_of_miss(&store, MissedReason::Deleted);
                     }
                 }

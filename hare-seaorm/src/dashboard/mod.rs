@@ -31,9 +31,8 @@
 //!
 //! # Alerts
 //!
-//! The overview shows an alert for each unavailable receiver, and if a relay has bypassed the
-//! subscriptions in the last 10 minutes. It also shows these conditions of a subscription, with the
-//! most urgent first:
+//! The overview shows an alert for each unavailable receiver. It also shows these conditions of a
+//! subscription, with the most urgent first:
 //!
 //! | Condition | Meaning |
 //! |---|---|
@@ -118,7 +117,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use sea_orm::DatabaseConnection;
 
-use crate::admin::OutboxAdmin;
 use crate::connection::AnyPool;
 use crate::logs::WarningLatch;
 use outbox::Outbox;
@@ -183,9 +181,10 @@ impl fmt::Debug for Dashboard {
 impl Dashboard {
     /// Creates a read-only dashboard for the built-in outbox, `hare_outbox`.
     pub fn new(db: impl Into<AnyPool>) -> Self {
+        let db = db.into().plain().clone();
         Self {
-            db: db.into().plain().clone(),
-            outboxes: vec![Outbox::new("hare_outbox")],
+            outboxes: vec![Outbox::new(&db, "hare_outbox")],
+            db,
             authorizer: None,
             allowed_hosts: None,
             login_warning: WarningLatch::new(),
@@ -194,13 +193,16 @@ impl Dashboard {
 
     /// Sets the outbox tables to show. The default is `hare_outbox`.
     ///
-    /// Names have the same form as in [`OutboxAdmin::table`]. The dashboard opens on the first
+    /// Names have the same form as in [`table`](crate::admin::OutboxAdmin::table). The dashboard opens on the first
     /// table. An empty list is ignored.
     ///
-    /// `hare_history` is shown as an [audit log](OutboxAdmin::is_audit_log), without a backlog,
+    /// `hare_history` is shown as an [audit log](crate::admin::OutboxAdmin::is_audit_log), without a backlog,
     /// alerts or actions.
     pub fn tables<T: Into<String>>(mut self, names: impl IntoIterator<Item = T>) -> Self {
-        let outboxes: Vec<_> = names.into_iter().map(Outbox::new).collect();
+        let outboxes: Vec<_> = names
+            .into_iter()
+            .map(|table| Outbox::new(&self.db, table))
+            .collect();
         if !outboxes.is_empty() {
             self.outboxes = outboxes;
         }
@@ -308,7 +310,7 @@ impl Dashboard {
             .iter()
             .find(|outbox| params.get("outbox") == Some(outbox.table.as_str()))
             .unwrap_or(&self.outboxes[0]);
-        let mut admin = OutboxAdmin::new(self.db.clone()).table(&outbox.table);
+        let mut admin = outbox.admin.clone();
         if let Some(name) = &operator {
             admin = admin.operator(name);
         }

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use sea_orm::DatabaseConnection;
 
 use super::cache::Cache;
 use super::stats::OutboxStats;
@@ -17,6 +18,8 @@ const MAX_CACHED_QUEUES: usize = 32;
 /// An outbox table and its cached statistics, which all requests share.
 pub(super) struct Outbox {
     pub(super) table: String,
+    /// Requests use clones of it, so the tables and privileges are verified once.
+    pub(super) admin: OutboxAdmin,
     /// The statistics of the outbox (`None`) and of its subscriptions. The key is the id, because a
     /// new subscription can have the name of a removed one.
     stats_caches: Mutex<HashMap<Option<i64>, Arc<Cache<OutboxStats>>>>,
@@ -26,9 +29,11 @@ pub(super) struct Outbox {
 }
 
 impl Outbox {
-    pub(super) fn new(table: impl Into<String>) -> Self {
+    pub(super) fn new(db: &DatabaseConnection, table: impl Into<String>) -> Self {
+        let table = table.into();
         Self {
-            table: table.into(),
+            admin: OutboxAdmin::new(db.clone()).table(&table),
+            table,
             stats_caches: Mutex::default(),
             subscriptions_cache: Cache::default(),
             audit_log_cache: Cache::default(),

@@ -5,7 +5,6 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use super::stats::{MAX_OUTAGES, OVERDUE_AFTER, load_outages};
 use crate::admin::OutboxAdmin;
@@ -17,9 +16,6 @@ use crate::event::topics::TopicFilter;
 use crate::store::check::survey::Survey;
 use crate::store::subscriptions::SubscriptionBacklog;
 use crate::store::subscriptions::summary::SubscriptionFailures;
-
-/// How far back the search for bypassed events reaches.
-pub(super) const BYPASS_WINDOW: Duration = Duration::from_secs(10 * 60);
 
 /// A state of a subscription that an operator should know about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,15 +96,12 @@ pub(super) struct SubscriptionStats {
     pub(super) subscriptions: Vec<SubscriptionState>,
     /// The outbox's events that have not been dispatched.
     pub(super) undispatched: Backlog,
-    /// The number of events that a relay delivered within [`BYPASS_WINDOW`] without dispatching
-    /// them.
-    pub(super) bypassed: u64,
     /// The topics of recent events that no subscription has, with their numbers of events.
     pub(super) unsubscribed_topics: BTreeMap<String, u64>,
 }
 
 impl SubscriptionStats {
-    /// Queries the subscriptions of the outbox of `admin`. Their tables must exist.
+    /// Queries the subscriptions of the outbox of `admin`.
     pub(super) async fn load(admin: &OutboxAdmin) -> Result<Self, Error> {
         let store = admin.store()?.for_outbox();
         let set = store.subscriptions().await?;
@@ -116,7 +109,6 @@ impl SubscriptionStats {
         let pauses = admin.across_subscriptions().stored_pauses().await?;
         let paused = BTreeSet::from_iter(pauses.into_iter().filter_map(|pause| pause.subscription));
         let undispatched = store.backlog(&TopicFilter::default()).await?;
-        let bypassed = store.bypassed_events(Some(BYPASS_WINDOW)).await?;
         let unsubscribed_topics = Survey::Store(&store).unsubscribed_topics(&set).await?;
         let mut subscriptions = Vec::from_iter(set.list.into_iter().filter_map(|stored| {
             // A subscription that was removed between the queries has no backlog.
@@ -144,7 +136,6 @@ impl SubscriptionStats {
         Ok(Self {
             subscriptions,
             undispatched,
-            bypassed: bypassed.map_or(0, |bypassed| bypassed.events),
             unsubscribed_topics,
         })
     }

@@ -13,6 +13,7 @@ use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionRef;
 use crate::logs::Chain;
 use crate::store::row_security::READ_SUBSCRIPTIONS;
+use crate::store::verify::Needs;
 
 /// The parameter that selects a subscription by name.
 const SUBSCRIPTION: &str = "subscription";
@@ -76,6 +77,11 @@ impl View<'_> {
     /// Sets `scope` and `admin` from the `subscription` parameter and the outbox's subscriptions.
     /// Returns an error page if the requested subscription does not exist, or if a query fails.
     pub(super) async fn select_scope(&mut self) -> Option<Reply> {
+        match self.admin.verified(Needs::DASHBOARD).await {
+            Ok(_) => {}
+            Err(Error::Config(problem)) => return Some(self.unreadable_page(&problem)),
+            Err(error) => return Some(self.failure_page(&error).await),
+        }
         match self.try_select_scope().await {
             Ok(()) => None,
             Err(Error::Config(_)) if self.params.get(SUBSCRIPTION).is_some() => {
@@ -102,10 +108,7 @@ impl View<'_> {
                 return Err(ConfigError::new("the name belongs to another subscription").into());
             }
             self.scope = Scope::Subscription(subscription.clone());
-        } else if !self.admin.is_audit_log()
-            && store.has_subscription_tables().await?
-            && store.has_subscriptions().await?
-        {
+        } else if !self.admin.is_audit_log() && store.has_subscriptions().await? {
             store.require_rows(&READ_SUBSCRIPTIONS).await?;
             self.scope = Scope::AllSubscriptions;
         } else {
@@ -384,8 +387,7 @@ impl View<'_> {
                 pluralize(count, "event", "events")
             ),
             "unrecorded_probe" => format!(
-                "Queued {} for retry. No probe was requested: either the outage has ended, or the \
-                 table hare_operation is missing or not writable",
+                "Queued {} for retry. No probe was requested, because the outage has ended",
                 pluralize(count, "event", "events")
             ),
             "dead_letter" if count == 0 => {
@@ -449,13 +451,17 @@ impl View<'_> {
             let text = problems.to_string();
             return self.error_page(StatusCode::BAD_REQUEST, "Invalid request", &text);
         }
-        let status = StatusCode::INTERNAL_SERVER_ERROR;
         // If the table is missing or is not an outbox, report that problem instead of `error`,
         // which is less specific.
         if let Err(Error::Config(problem)) = self.admin.require_table().await {
-            return self.error_page(status, "Cannot read the outbox", &problem.to_string());
+            return self.unreadable_page(&problem);
         }
         let text = without_logins(&Chain(error).to_string());
-        self.error_page(status, "Database error", &text)
+        self.error_page(StatusCode::INTERNAL_SERVER_ERROR, "Database error", &text)
+    }
+
+    fn unreadable_page(&self, problem: &ConfigError) -> Reply {
+        let status = StatusCode::INTERNAL_SERVER_ERROR;
+        self.error_page(status, "Cannot read the outbox", &problem.to_string())
     }
 }

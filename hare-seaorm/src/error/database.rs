@@ -112,10 +112,12 @@ pub(crate) fn is_rejected_write(error: &DbErr) -> bool {
     let details = driver_details(error);
     let state = details.code.filter(|code| code.len() == 5);
     let classes = ["0A", "22", "42", "44", "45", "P0"];
-    // MySQL has only `HY000` for a signal, a missing default and a violated `CHECK`.
-    let is_listed = matches!(details.mysql_number, Some(1364 | 1644 | 3819));
+    // MySQL has only `HY000` for a signal, a missing default, a violated `CHECK` and a string
+    // outside the column's character set.
+    let numbers = [1364, 1366, 1644, 3819, 3854, 3988];
+    let is_listed = details.mysql_number.is_some_and(|it| numbers.contains(&it));
     let has_class = state.is_some_and(|state| classes.iter().any(|it| state.starts_with(it)));
-    (is_listed || has_class) && !is_outside_charset(error)
+    is_listed || has_class
 }
 
 /// Returns true if a row violated a unique constraint.
@@ -211,11 +213,6 @@ pub(crate) fn is_denied(error: &DbErr) -> bool {
     driver_details(error).mysql_number == Some(1142)
 }
 
-/// Returns true if the MySQL user lacks a privilege on a column (`ER_COLUMNACCESS_DENIED_ERROR`).
-pub(crate) fn is_column_denied(error: &DbErr) -> bool {
-    driver_details(error).mysql_number == Some(1143)
-}
-
 /// Returns true if the PostgreSQL role lacks a privilege on the relation `name`
 /// (`insufficient_privilege`). Only the message has the name.
 pub(crate) fn is_denied_on(error: &DbErr, name: &str) -> bool {
@@ -275,15 +272,12 @@ pub(crate) fn is_unknown_or_denied(error: &DbErr) -> bool {
         .is_some_and(|code| code.starts_with("42"))
 }
 
-/// Returns true if a column does not exist on MySQL (`ER_BAD_FIELD_ERROR`) or SQLite.
-pub(crate) fn is_unknown_column(error: &DbErr) -> bool {
-    let details = driver_details(error);
-    details.mysql_number == Some(1054) || details.message.starts_with("no such column: ")
-}
-
-/// Like [`is_unknown_column`], but also for PostgreSQL's `undefined_column`.
+/// Returns true if a column does not exist: `undefined_column`, or MySQL's `ER_BAD_FIELD_ERROR`.
 pub(crate) fn is_missing_column(error: &DbErr) -> bool {
-    is_unknown_column(error) || driver_details(error).postgres_code == "42703"
+    let details = driver_details(error);
+    details.postgres_code == "42703"
+        || details.mysql_number == Some(1054)
+        || details.message.starts_with("no such column: ")
 }
 
 /// Returns true if MySQL does not know a setting (`ER_UNKNOWN_SYSTEM_VARIABLE`).
@@ -299,12 +293,6 @@ pub(crate) fn is_serialization_failure(error: &DbErr) -> bool {
 /// Returns true if the result of a MySQL function exceeded `max_allowed_packet`.
 pub(crate) fn is_too_large(error: &DbErr) -> bool {
     driver_details(error).mysql_number == Some(1301)
-}
-
-/// Returns true if a string cannot be stored in a MySQL column's character set: error 1366, or
-/// 3854 or 3988 for a bound parameter.
-pub(crate) fn is_outside_charset(error: &DbErr) -> bool {
-    matches!(driver_details(error).mysql_number, Some(1366 | 3854 | 3988))
 }
 
 /// Returns true if PostgreSQL found no unique key that matches an `ON CONFLICT` target

@@ -21,14 +21,13 @@ use uuid::Uuid;
 
 pub(crate) use self::database::{
     CitusLimit, DEADLOCK_ROLLBACK_REASON, ErrorClass, ErrorLocation, error_location, is_aborted,
-    is_column_denied, is_denied, is_denied_on, is_duplicate, is_invisible_conflict,
-    is_missing_column, is_missing_unique_key, is_newer_than_snapshot, is_outside_charset,
-    is_query_canceled, is_read_only, is_rejected_by_extension, is_rejected_by_rule,
-    is_rejected_write, is_serialization_failure, is_sqlite_read_only, is_too_large, is_undecodable,
-    is_unknown_column, is_unknown_index, is_unknown_or_denied, is_unknown_setting,
-    is_unknown_table, is_unknown_variable, is_unlockable_catalog, is_unlockable_relation,
-    is_unmatched_sqlite_conflict_target, lacks_rowid, may_be_citus_rejection,
-    violated_key_ends_with,
+    is_denied, is_denied_on, is_duplicate, is_invisible_conflict, is_missing_column,
+    is_missing_unique_key, is_newer_than_snapshot, is_query_canceled, is_read_only,
+    is_rejected_by_extension, is_rejected_by_rule, is_rejected_write, is_serialization_failure,
+    is_sqlite_read_only, is_too_large, is_undecodable, is_unknown_index, is_unknown_or_denied,
+    is_unknown_setting, is_unknown_table, is_unknown_variable, is_unlockable_catalog,
+    is_unlockable_relation, is_unmatched_sqlite_conflict_target, lacks_rowid,
+    may_be_citus_rejection, violated_key_ends_with,
 };
 use self::database::{is_lock_timeout, lacks_temp_directory, retry_reason, unknown_table_message};
 pub(crate) use self::missing_table::{SEARCH_PATH_HINT, library_tables, migration_hint};
@@ -89,7 +88,7 @@ pub enum Error {
         #[source]
         source: Option<Cause>,
     },
-    /// The options or declarations are invalid, or a required table is missing.
+    /// The options or declarations are invalid, or a table, column or privilege is missing.
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// The operation is not possible on this connection or database, or with the current data.

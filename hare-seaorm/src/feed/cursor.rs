@@ -231,7 +231,6 @@ impl Cursor {
         let horizon = store.horizon_of_topics(&TopicFilter::default()).await?;
         Ok(match horizon {
             Horizon::At(time) => Some(time) >= self.newest_created_at(),
-            Horizon::Unreadable => true,
             Horizon::None => false,
         })
     }

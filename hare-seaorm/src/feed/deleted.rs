@@ -16,7 +16,6 @@ use super::cursor::{Cursor, Page};
 use super::position::Progress;
 use super::sequences::Sequences;
 use crate::error::Error;
-use crate::logs::WarningLatch;
 use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::feed::{Columns, Scan, Visibility};
@@ -75,34 +74,17 @@ pub(super) async fn may_be_deleted(
         Horizon::At(horizon) => {
             Some(horizon) > since.horizon && !is_clear_of(since.previous, horizon)
         }
-        Horizon::Unreadable => true,
     })
 }
 
-/// Returns whether an event of `topics` that was created after `time` may have been deleted. Warns
-/// and returns `None` if the role may not read the horizon.
+/// Returns whether an event of `topics` that was created after `time` may have been deleted.
 pub(crate) async fn is_deleted_after(
     store: &Store,
     topics: &TopicFilter,
     time: DateTimeUtc,
-) -> Result<Option<bool>, Error> {
-    Ok(match store.horizon_of_topics(topics).await? {
-        Horizon::At(horizon) => Some(horizon - time > ROUNDING),
-        Horizon::None => Some(false),
-        Horizon::Unreadable => {
-            warn_of_unreadable_horizon(store);
-            None
-        }
-    })
-}
-
-fn warn_of_unreadable_horizon(store: &Store) {
-    tracing::warn!(
-        name: "hare.feed_horizon_unreadable",
-        outbox = store.outbox(),
-        "a live feed or tail cannot detect events that are deleted before it reads them, and \
-         every resume causes a notice; grant its role `SELECT` on `hare_horizon`"
-    );
+) -> Result<bool, Error> {
+    let horizon = store.horizon_of_topics(topics).await?;
+    Ok(matches!(horizon, Horizon::At(horizon) if horizon - time > ROUNDING))
 }
 
 /// Returns the next value of [`Progress::horizon`]. It is valid once a read that starts after this
@@ -139,21 +121,7 @@ pub(super) async fn next_horizon(
 }
 
 /// The topics of which a feed may have missed deleted events.
-pub(super) enum Losses {
-    Topics(BTreeSet<String>),
-    AnyTopic,
-}
-
-impl Losses {
-    const NONE: Self = Self::Topics(BTreeSet::new());
-
-    pub(super) fn affect(&self, filter: &TopicFilter) -> bool {
-        match self {
-            Self::Topics(topics) => topics.iter().any(|topic| filter.includes(topic)),
-            Self::AnyTopic => true,
-        }
-    }
-}
+pub(super) type Losses = BTreeSet<String>;
 
 /// Detects that events were deleted between two reads of a running feed.
 ///
@@ -180,8 +148,6 @@ pub(super) struct DeletionWatch {
     /// The topics whose horizon has been in the future since `repeated_at`.
     ahead: BTreeSet<String>,
     repeated_at: Instant,
-    /// Limits the warning that the feed may not read the horizons.
-    unreadable_warning: WarningLatch,
 }
 
 impl DeletionWatch {
@@ -196,7 +162,6 @@ impl DeletionWatch {
             checkpoints: VecDeque::new(),
             ahead: BTreeSet::new(),
             repeated_at: Instant::now(),
-            unreadable_warning: WarningLatch::new(),
         }
     }
 
@@ -216,7 +181,7 @@ impl DeletionWatch {
         self.first_closed = self.first_closed.into_iter().chain(page.first_closed).min();
         let now = Instant::now();
         if !is_delayed && self.checked_at.is_some_and(|at| now - at < CHECK_INTERVAL) {
-            return Ok(Losses::NONE);
+            return Ok(Losses::new());
         }
         let newest_read = cursor.newest_created_at();
         self.passed_until = self.passed_until.max(newest_read.unwrap_or_default());
@@ -232,14 +197,7 @@ impl DeletionWatch {
         if !page.is_full {
             self.caught_up_at = now;
         }
-        if recent.is_none() && self.unreadable_warning.allows() {
-            warn_of_unreadable_horizon(store);
-        }
-        let losses = match recent {
-            Some(recent) => Losses::Topics(self.update(recent, newest_read, before_gap, now)),
-            None if is_delayed => Losses::AnyTopic,
-            None => Losses::NONE,
-        };
+        let losses = self.update(recent, newest_read, before_gap, now);
         self.add_checkpoint(cursor.unread());
         Ok(losses)
     }
@@ -276,7 +234,7 @@ impl DeletionWatch {
         newest_read: Option<DateTimeUtc>,
         before_gap: Option<DateTimeUtc>,
         now: Instant,
-    ) -> BTreeSet<String> {
+    ) -> Losses {
         let mut lost = BTreeSet::new();
         if self.ahead.is_empty() || now - self.repeated_at >= REPEAT_INTERVAL {
             lost = std::mem::take(&mut self.ahead);

@@ -22,6 +22,7 @@ use crate::outbox::{self, OutboxEntity};
 use crate::store::Store;
 use crate::store::run::deadline::Deadline;
 use crate::store::sql::clock::Clock;
+use crate::store::verify::Needs;
 use crate::wakeup::OutboxWakeup;
 
 const MAX_DURATION: Duration = Duration::from_secs(24 * 60 * 60);
@@ -43,6 +44,7 @@ pub struct LiveFeed<E: OutboxEntity = outbox::Entity> {
     /// wakeup.
     wakeup: Option<Option<Arc<dyn OutboxWakeup>>>,
     task: Arc<Mutex<Weak<TaskHandle<E::Model>>>>,
+    verified: Arc<Mutex<Needs>>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -69,6 +71,7 @@ impl LiveFeed {
             },
             wakeup: None,
             task: Arc::default(),
+            verified: Arc::default(),
         }
     }
 }
@@ -170,7 +173,9 @@ impl<E: OutboxEntity> LiveFeed<E> {
             last_round_trip: Arc::default(),
         };
         Settings {
-            store: Store::new::<E>(self.db.clone(), None, Clock::default()).with_deadline(deadline),
+            store: Store::new::<E>(self.db.clone(), None, Clock::default())
+                .with_deadline(deadline)
+                .with_verified(Arc::clone(&self.verified)),
             wakeup,
             poll_interval,
             buffer,
@@ -275,7 +280,7 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
     /// # Errors
     ///
     /// - [`Error::Config`] if an option, a topic pattern or the wakeup is invalid, if an entity
-    ///   does not write to this outbox, or if the outbox table is missing.
+    ///   does not write to this outbox, or if a table or a privilege is missing.
     /// - [`Error::Unsupported`] if the database is a read-only replica.
     /// - [`Error::Database`] or [`Error::Retryable`] if the database is unavailable.
     ///

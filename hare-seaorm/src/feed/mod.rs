@@ -62,8 +62,7 @@
 //! Connect the feed to the server that the writers use. Other servers cannot see their open
 //! transactions.
 //!
-//! The feed needs `SELECT` on the outbox and on `hare_horizon`. Without the second privilege, it
-//! logs `hare.feed_horizon_unreadable`, and every resume causes [`MissedReason::Deleted`].
+//! The feed needs `SELECT` on the outbox and on `hare_horizon`.
 //!
 //! # Exceptions
 //!
@@ -75,7 +74,7 @@
 //! - The event is deleted before the next poll, and the deletion is not recorded in `hare_horizon`
 //!   or the event's transaction is older than the feed.
 //! - A failover loses hundreds of events, the new server's clock is behind, and a relay deletes
-//!   events on delivery or the feed may not read `hare_horizon`.
+//!   events on delivery.
 //! - The database does not allocate sequences in order. The feed logs
 //!   `hare.sequence_misconfigured`.
 

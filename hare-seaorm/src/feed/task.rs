@@ -28,6 +28,7 @@ use crate::outbox::OutboxEvent;
 use crate::relay::listen::listen;
 use crate::store::Store;
 use crate::store::feed::ScannedRow;
+use crate::store::verify::Needs;
 use crate::wakeup::{OutboxWakeup, Signals};
 
 /// The maximum size of the payloads in a page of several events.
@@ -307,14 +308,9 @@ async fn start(store: &Store) -> Result<Cursor, Error> {
     if store.is_replica().await? {
         return Err(replica_error());
     }
+    store.verify(Needs::FEED).await?;
     store.require_queue(&[]).await?;
-    match Cursor::start(store, GRACE).await {
-        // Name the migrations if the table is missing.
-        Err(Error::Database { during, source }) => {
-            Err(Error::writing_to(store.outbox(), during, source))
-        }
-        started => started,
-    }
+    Cursor::start(store, GRACE).await
 }
 
 fn replica_error() -> Error {
@@ -350,7 +346,8 @@ impl<M: OutboxEvent> Queues<M> {
         let candidates = Vec::from_iter(rows.map(decode));
         for queue in self.0.iter().filter_map(Weak::upgrade) {
             let deleted = losses
-                .affect(&queue.filter.topics)
+                .iter()
+                .any(|topic| queue.filter.topics.includes(topic))
                 .then_some(MissedReason::Deleted);
             if let Some(reason) = page.missed.or(deleted) {
                 queue.push(FeedItem::Missed(reason));

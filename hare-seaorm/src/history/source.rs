@@ -75,14 +75,8 @@ pub(super) async fn check_erasable(conn: Conn<'_>, table: &TableName) -> Result<
     if !is_history {
         policies.require(&READ_SUBSCRIPTIONS)?;
         policies.require_updatable(Table::Delivery)?;
-        if let Err(problem) = policies.require(&[(Table::Attempt, Command::Delete)]) {
-            tracing::warn!(
-                name: "hare.attempts_not_erased",
-                "the erased events' delivery errors remain until you fix this and repeat the \
-                 erasure: {problem}"
-            );
-        }
     }
+    policies.require(&[(Table::Attempt, Command::Delete)])?;
     Ok(())
 }
 

@@ -18,6 +18,7 @@ use crate::event::subscription::{StoredSubscription, definition_problems};
 use crate::event::topics::{TopicPattern, parse_patterns, quote};
 use crate::relay::{Scope, is_inside_delivery, while_held};
 use crate::store::operate::operations::Action;
+use crate::store::verify::Needs;
 
 impl OutboxAdmin {
     /// Adds the retained events of `topics` that a subscription has not received to its queue.
@@ -49,9 +50,8 @@ impl OutboxAdmin {
     ///
     /// # Errors
     /// Returns [`Error::Config`] if a pattern is invalid or matches none of the subscription's
-    /// topics, if the subscription does not exist or is still starting, if the role may not read
-    /// `hare_horizon`, or if a delivery makes the call. Returns [`Error::Database`] or
-    /// [`Error::Retryable`] if a statement fails.
+    /// topics, if the subscription does not exist or is still starting, or if a delivery makes the
+    /// call. Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails.
     ///
     /// # Cancel safety
     /// If cancelled, only the newer events may have been queued, and the pause ends within a
@@ -124,6 +124,7 @@ impl CatchUp<'_> {
         if let Some(problem) = problem(stored, &patterns) {
             return Err(refusal(&self.name, &problem));
         }
+        store.verify(Needs::RECORD).await?;
         // A dispatch that has read the former topics may still be in flight.
         store.dispatch_existing(IDLE_TIMEOUT).await?;
         let mut queue = self
@@ -156,10 +157,9 @@ impl CatchUp<'_> {
             "Missed events (catch-up). Topic: {}",
             self.topics.join(", ")
         );
-        queue
-            .record_operation(Action::Retry, description, counts.queued + counts.repeated)
-            .await;
-        result.map(|()| counts)
+        let events = counts.queued + counts.repeated;
+        let recorded = queue.record_operation(Action::Retry, description, events);
+        result.and(recorded.await).map(|()| counts)
     }
 }
 

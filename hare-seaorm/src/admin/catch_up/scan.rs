@@ -102,10 +102,6 @@ impl<'a> Scan<'a> {
             let deleted_until = match store.horizon_of_topics(&stored.topic_filter()).await? {
                 Horizon::None => None,
                 Horizon::At(time) => Some(time),
-                Horizon::Unreadable => {
-                    let problem = "a catch-up needs `SELECT` on `hare_horizon`: grant it";
-                    return Err(refusal(&stored.name, problem));
-                }
             };
             let plan = self.plan(page, deleted_until);
             if store

@@ -25,14 +25,9 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     };
     let operations = admin.recent_operations().await?;
     let now = Utc::now();
-    let list = match operations.as_deref() {
-        None => html!(
-            "<p class=\"none\">The audit log is unavailable: the table <code>hare_operation</code> is \
-             missing or not readable. Run <code>recommended_migrations()</code> and check the \
-             database user's privileges.</p>"
-        ),
-        Some([]) => html!("<p class=\"none\">No operator actions have been recorded.</p>"),
-        Some(operations) => {
+    let list = match &operations[..] {
+        [] => html!("<p class=\"none\">No operator actions have been recorded.</p>"),
+        operations => {
             let rows = operations
                 .iter()
                 .map(|operation| operation_row(view, subscriptions.as_ref(), operation, now));
@@ -46,7 +41,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
             )
         }
     };
-    let count = operations.as_ref().map_or(0, Vec::len);
+    let count = operations.len();
     let limit_note = (count >= MAX_LISTED_OPERATIONS).then(|| {
         html!(
             "<p class=\"soft\">Showing the latest {} actions.</p>",

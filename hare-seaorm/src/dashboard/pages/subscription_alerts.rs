@@ -6,7 +6,7 @@ use super::outages;
 use crate::dashboard::format::{format_duration, format_number, pluralize};
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::stats::OVERDUE_AFTER;
-use crate::dashboard::subscription_stats::{BYPASS_WINDOW, Condition, SubscriptionStats};
+use crate::dashboard::subscription_stats::{Condition, SubscriptionStats};
 use crate::dashboard::view::View;
 use crate::dashboard::widgets::link_button;
 use crate::event::subscription::Start;
@@ -100,7 +100,7 @@ pub(super) fn overview_alerts(
 ) -> Html {
     let Some(selected) = view.subscription() else {
         // That page has its own alerts for undispatched events.
-        let mut alerts = bypass_alert(stats).unwrap_or_default();
+        let mut alerts = Html::default();
         for condition in Condition::ALL {
             if condition == Condition::Unavailable {
                 alerts.push(outage_alerts(view, stats, now));
@@ -148,7 +148,7 @@ pub(super) fn overview_alerts(
 
 /// Renders the `<li>` elements for events that do not reach any subscription.
 pub(super) fn dispatch_alerts(view: &View<'_>, stats: &SubscriptionStats) -> Html {
-    let mut alerts = bypass_alert(stats).unwrap_or_default();
+    let mut alerts = Html::default();
     let backlog = &stats.undispatched;
     if let Some(age) = backlog
         .oldest_pending_age
@@ -180,18 +180,6 @@ fn outage_alerts(view: &View<'_>, stats: &SubscriptionStats, now: DateTimeUtc) -
         }
     }
     alerts
-}
-
-fn bypass_alert(stats: &SubscriptionStats) -> Option<Html> {
-    (stats.bypassed > 0).then(|| {
-        html!(
-            "<li class=\"bad\"><p><b>{} bypassed the subscriptions</b> in the last {}. Stop the relay \
-             that runs version 0.1.0 or cannot see <code>hare_subscription</code>, then \
-             run <code>hare-outbox check</code>.</p></li>",
-            pluralize(stats.bypassed, "event", "events"),
-            format_duration(BYPASS_WINDOW)
-        )
-    })
 }
 
 /// Renders the alert for all subscriptions in `condition`, or returns `None` if there are none.

@@ -178,7 +178,7 @@ fn parse_value(column: &Column, json: &RawValue, may_be_sql_null: bool) -> Optio
 fn is_equal_value(column: &Column, a: &RawValue, b: &RawValue) -> bool {
     let kind = column.kind.as_ref();
     if kind.is_some_and(|kind| kind.is_document && kind.is_list) {
-        // Events of earlier releases can contain a `Vec<Json>` in its parsed form.
+        // A stored event can contain a `Vec<Json>` in its parsed form.
         return is_parsed_form(column, a, b) || is_parsed_form(column, b, a);
     }
     if kind.is_none_or(|kind| kind.element == ArrayType::Json) {

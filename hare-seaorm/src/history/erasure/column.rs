@@ -232,8 +232,8 @@ async fn erase_in_table(
     column: &ErasedColumn,
     report: &mut ColumnErasureReport,
 ) -> Result<(), Error> {
-    let mut target = ErasedTable::new(conn, table);
-    target.find_deliveries(conn).await.map_err(erase_error)?;
+    let target = ErasedTable::new(conn, table);
+    target.check_snapshot(conn).await.map_err(erase_error)?;
     let search = EventSearch {
         filter: EventFilter::Text {
             labels: column.labels.clone(),
@@ -250,9 +250,6 @@ async fn erase_in_table(
             keep_delivered(conn, &target, &mut events, report)
                 .await
                 .map_err(erase_error)?;
-            if !target.has_deliveries {
-                deliveries::require_no_hidden_tables(conn, &target.names, &events).await?;
-            }
         }
         attempts::remove(conn, &erased).await.map_err(erase_error)?;
         if events.is_empty() {
@@ -314,15 +311,13 @@ async fn keep_delivered(
     // A dispatch or a copy adds its rows before it ends, so those rows must be read last.
     let mut unpublished = store::unpublished(conn, names, events).await?;
     let mut is_dead_by_id: HashMap<Uuid, bool> = HashMap::new();
-    if target.has_deliveries {
-        if deliveries::copying_subscription(conn, names)
-            .await?
-            .is_some()
-        {
-            is_dead_by_id.extend(events.iter().map(|event| (event.id, false)));
-        }
-        unpublished.extend(deliveries::unpublished(conn, names, events, ReadMode::Snapshot).await?);
+    if deliveries::copying_subscription(conn, names)
+        .await?
+        .is_some()
+    {
+        is_dead_by_id.extend(events.iter().map(|event| (event.id, false)));
     }
+    unpublished.extend(deliveries::unpublished(conn, names, events, ReadMode::Snapshot).await?);
     for event in unpublished {
         *is_dead_by_id.entry(event.id).or_default() |= event.is_dead;
     }
@@ -350,7 +345,7 @@ async fn rewrite(
     let locked = target.lock(conn, &events).await?;
     events.retain(|event| !locked.awaited.contains(&event.id));
     // The errors go first, because a repeated call skips the events that lack the column.
-    if target.has_deliveries {
+    if target.is_outbox {
         deliveries::clear(conn, names, "last_error", &events).await?;
     }
     attempts::remove(conn, &events.iter().map(|event| event.id).collect_vec()).await?;

@@ -30,8 +30,6 @@ pub(super) struct ErasedTable {
     pub(super) names: TableNames,
     /// False for `hare_history`, whose events are never delivered.
     pub(super) is_outbox: bool,
-    /// Whether the events may have rows in `hare_delivery`.
-    pub(super) has_deliveries: bool,
 }
 
 /// The result of [`ErasedTable::lock`].
@@ -43,19 +41,16 @@ pub(super) struct LockedEvents {
 }
 
 impl ErasedTable {
-    /// Returns the table as if it had no subscriptions. See [`Self::find_deliveries`].
     pub(super) fn new(conn: Conn<'_>, table: &TableName) -> Self {
         Self {
             names: table_names(conn, table),
             is_outbox: *table != TableName::of::<Entity>(),
-            has_deliveries: false,
         }
     }
 
-    /// Sets `has_deliveries`, and warns if `conn` cannot see the latest deliveries.
-    pub(super) async fn find_deliveries(&mut self, conn: Conn<'_>) -> Result<(), DbErr> {
-        self.has_deliveries = self.is_outbox && deliveries::has_tables(conn, &self.names).await?;
-        if self.has_deliveries
+    /// Warns if `conn` cannot see the latest deliveries.
+    pub(super) async fn check_snapshot(&self, conn: Conn<'_>) -> Result<(), DbErr> {
+        if self.is_outbox
             && !matches!(conn.kind(), Kind::Pool(_))
             && deliveries::misses_later_commits(conn).await?
         {
@@ -79,7 +74,7 @@ impl ErasedTable {
             return work(conn, table).await;
         };
         // A snapshot would predate the commit of a transaction whose lock `work` waits for.
-        let needs_level = self.has_deliveries && session_defaults(pool).await.is_strict;
+        let needs_level = self.is_outbox && session_defaults(pool).await.is_strict;
         atomic(conn, move |conn| {
             Box::pin(async move {
                 if needs_level {
@@ -104,7 +99,7 @@ impl ErasedTable {
             .filter(|event| self.is_outbox && event.published_at.is_none())
             .map(|event| event.id)
             .collect();
-        if self.has_deliveries {
+        if self.is_outbox {
             let mode = ReadMode::LatestCommitted;
             let queued = deliveries::unpublished(conn, &self.names, events, mode).await?;
             awaited.extend(queued.into_iter().map(|event| event.id));

@@ -195,21 +195,18 @@ impl<'t> TableErasure<'t> {
         #[cfg(feature = "rbac")]
         check_permission(conn, &table_ref(table), Operation::Update).map_err(erase_error)?;
         check_erasable(conn, table).await?;
-        let mut target = ErasedTable::new(conn, table);
+        let target = ErasedTable::new(conn, table);
         let mut events = store::read_payloads(conn, &target.names, ids)
             .await
             .map_err(erase_error)?;
         events.sort_by_key(|event| event.sequence);
         check_delivered(table, &events)?;
-        if !events.is_empty() {
-            target.find_deliveries(conn).await.map_err(erase_error)?;
-        }
-        let references = events.iter().map(reference).collect_vec();
-        // A dispatch adds an event's rows before it publishes the event, so they are visible.
-        if target.has_deliveries {
+        // A mock has no results for these queries.
+        if target.is_outbox && !events.is_empty() && !conn.is_mock() {
+            target.check_snapshot(conn).await.map_err(erase_error)?;
+            // A dispatch adds an event's rows before it publishes the event, so they are visible.
+            let references = events.iter().map(reference).collect_vec();
             check_received(conn, &target.names, &references).await?;
-        } else if target.is_outbox {
-            deliveries::require_no_hidden_tables(conn, &target.names, &references).await?;
         }
         Ok(Self {
             table,
@@ -268,10 +265,7 @@ impl<'t> TableErasure<'t> {
         let references = self.events.iter().map(reference).collect_vec();
         // A mock has no result for a second read.
         if conn.is_mock() {
-            let result = async {
-                erase_copies(conn, self.table, &self.target, &references, options).await?;
-                store_erased(conn, &self.target, &self.events, options).await
-            };
+            let result = store_erased(conn, &self.target, &self.events, options);
             return result.await.map_err(erase_error);
         }
         for chunk in references.chunks(store::MAX_LOCKED_EVENTS) {
@@ -311,7 +305,7 @@ async fn erase_copies(
     events: &[EventRef],
     options: &EraseOptions,
 ) -> Result<(), DbErr> {
-    if target.has_deliveries {
+    if target.is_outbox {
         deliveries::clear(conn, &target.names, "last_error", events).await?;
         if options.erases_keys {
             deliveries::clear(conn, &target.names, "ordering_key", events).await?;

@@ -77,7 +77,7 @@ async fn snapshots_of(
 ) -> Result<Vec<Change>, DbErr> {
     let outbox = &entity.outbox.table;
     let names = table_names(conn, outbox);
-    if !store::has_tables(conn, &names).await? {
+    if conn.is_mock() {
         return Ok(Vec::new());
     }
     let rows: HashSet<String> = changes

@@ -52,7 +52,6 @@ impl<E: CapturedEntity> History<E> {
         let never_existed = first.is_none() && matches!(self.current, RowState::Absent);
         match self.horizon {
             Horizon::At(horizon) => Some(self.complete_from(horizon).min(self.loaded_at)),
-            Horizon::Unreadable => Some(self.loaded_at),
             Horizon::None if never_existed || first.is_some_and(Change::creates_row) => None,
             Horizon::None => Some(first.map_or(self.loaded_at, |first| first.occurred_at)),
         }
@@ -234,7 +233,6 @@ impl<E: CapturedEntity> History<E> {
     fn is_after_horizon(&self, change: &Change) -> bool {
         match self.horizon {
             Horizon::At(horizon) => change.occurred_at > horizon,
-            Horizon::Unreadable => false,
             Horizon::None => true,
         }
     }
@@ -254,10 +252,6 @@ impl<E: CapturedEntity> History<E> {
         let cause = match self.horizon {
             Horizon::At(_) => {
                 "earlier events were deleted; `capture(history)` keeps them after delivery"
-            }
-            Horizon::Unreadable => {
-                "this role cannot check for deleted events; grant it SELECT on `hare_horizon`, \
-                 and a policy if the table has row-level security"
             }
             Horizon::None => {
                 "the row has no earlier events; they were deleted, or the row predates its \

@@ -63,7 +63,6 @@ async fn load(conn: Conn<'_>, id: Uuid) -> Result<Vec<Change>, Error> {
         let may_be_incomplete = match horizon.map_err(read_error)? {
             Horizon::None => false,
             Horizon::At(deleted_until) => first_at - deleted_until <= MAX_LEAD,
-            Horizon::Unreadable => true,
         };
         if may_be_incomplete {
             tracing::warn!(

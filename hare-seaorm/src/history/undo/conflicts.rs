@@ -391,8 +391,8 @@ impl<'r> CurrentRows<'r> {
     /// values](RecordedRow::exact) differ. These are the values that an image cannot represent,
     /// such as times with nanoseconds.
     ///
-    /// Events written by older releases have no exact values, so this can return true for an
-    /// unchanged row. Treat the result as a conflict only if the row also has a later event.
+    /// A stored event may have no exact values, so this can return true for an unchanged
+    /// row. Treat the result as a conflict only if the row also has a later event.
     fn exact_values_differ_from(&self, expected: &ExpectedRow) -> bool {
         match (self.rows.get(&expected.id()), &expected.row) {
             (Some(Some(current)), Some(row)) => !current.has_same_exact_values(row),

@@ -139,8 +139,7 @@ use crate::transaction::{Written, atomic};
 /// - A referenced key changed only in case. All references get the old spelling.
 /// - On SQLite, a time column has a default, or a type name that is not SeaORM's. The time is
 ///   restored in SeaORM's text format.
-/// - On SQLite, every `select_as` field of a delete event is `null`. If a version before 0.1.2
-///   wrote the event, the row may have had values.
+/// - On SQLite, every `select_as` field of a delete event is `null`. The row may have had values.
 ///
 /// # Errors
 ///

@@ -97,8 +97,8 @@ impl UndoWarnings {
 
 /// Returns true if `step` restores a `NULL` that may stand for a value of a `select_as` field.
 ///
-/// Events do not record the library's version. One value in such a field shows that the event is
-/// correct, because the earlier versions lost all of them.
+/// A stored delete event can have `null` in all such fields, whatever the row had. One value shows
+/// that the event is correct.
 fn may_be_lost_cast(step: &Step, column: &Column, backend: DbBackend) -> bool {
     let is_null = |column: &Column| step.to.json(column).map(|json| json.get() == "null");
     backend == DbBackend::Sqlite

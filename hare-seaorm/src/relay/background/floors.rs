@@ -213,7 +213,6 @@ impl<'r> FloorTracker<'r> {
         let store = &self.context.store;
         // A switch back would return events that the floor of a direct relay has passed.
         if matches!(self.context.state.queues, QueueStates::Direct(_))
-            && store.has_subscription_tables().await?
             && store.has_subscriptions().await?
         {
             return Err(Reset::Outdated);

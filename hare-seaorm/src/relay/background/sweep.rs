@@ -45,7 +45,13 @@ pub(in crate::relay) async fn prune_attempts(context: &RunContext) -> Infallible
         clock
             .wait_until(clock.monotonic() + ATTEMPTS_INTERVAL)
             .await;
-        store.ok_or_log(store.prune_attempts().await);
+        if let Err(error) = store.prune_attempts().await {
+            tracing::warn!(
+                name: "hare.retention_failed",
+                outbox = store.outbox(), error = %Chain(&error),
+                "failed to delete old failed attempts; retrying in {ATTEMPTS_INTERVAL:?}"
+            );
+        }
     }
 }
 

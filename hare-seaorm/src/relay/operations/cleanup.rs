@@ -13,6 +13,7 @@ use crate::relay::options::check;
 use crate::store::Store;
 use crate::store::operate::cleanup::{BatchStart, CleanupFilter, FinalState};
 use crate::store::operate::operations::Action;
+use crate::store::verify::Needs;
 
 /// The default for the maximum number of events that one statement deletes.
 pub(in crate::relay) const DEFAULT_BATCH_SIZE: u64 = 1000;
@@ -97,7 +98,7 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
     #[doc(alias = "dry run")]
     pub async fn count(&self) -> Result<u64, Error> {
         let filter = self.filter()?;
-        let store = self.outbox.store();
+        let store = self.outbox.verified(Needs::STATUS).await?;
         let mut old = store.count_old(&filter).await?;
         for subscription in store.subscriptions_to_clean(&filter).await? {
             old += subscription.count_old(&filter).await?;
@@ -131,8 +132,12 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
 
     async fn run(mut self) -> Result<u64, Error> {
         let filter = self.filter()?;
+        match self.state {
+            FinalState::Published => self.outbox.verified(Needs::CLEANUP).await?,
+            FinalState::DeadLettered => self.outbox.verified_for_action(Needs::DELETE).await?,
+        };
         let mut deleted = 0;
-        let result = self.clean_all(&filter, &mut deleted).await;
+        let mut result = self.clean_all(&filter, &mut deleted).await;
         // Deleting published events is routine, and a cron job would flood the audit log.
         if matches!(self.state, FinalState::DeadLettered) {
             let outbox = self.outbox;
@@ -141,9 +146,8 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
                 describe_age(self.older_than),
                 describe_topics(&outbox.options.topics.filter())
             );
-            outbox
-                .record_operation(Action::Delete, description, deleted)
-                .await;
+            let recorded = outbox.record_operation(Action::Delete, description, deleted);
+            result = result.and(recorded.await);
         }
         result.map(|()| deleted)
     }
@@ -154,8 +158,7 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
         for subscription in store.subscriptions_to_clean(filter).await? {
             self.clean(&subscription, filter, deleted).await?;
         }
-        store.ok_or_log(store.prune_attempts().await);
-        Ok(())
+        store.prune_attempts().await
     }
 
     /// Cleans up one queue, and adds the number of deleted rows to `deleted`.

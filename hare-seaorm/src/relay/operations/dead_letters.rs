@@ -16,7 +16,8 @@ use crate::relay::options::check;
 use crate::store::Store;
 use crate::store::operate::dead_letters::{FailedEvent, FailedEventFilter, FailureState};
 use crate::store::operate::operations::Action;
-use crate::store::row_security::Command;
+use crate::store::row_security::{Command, Table};
+use crate::store::verify::Needs;
 use crate::wakeup::SignalBatch;
 
 /// The maximum number of events that one statement retries or deletes.
@@ -141,7 +142,8 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             topics: vec![self.options.topics.filter()],
             ids: None,
         };
-        let description = describe_selection(&self.store(), &selection).await?;
+        let description =
+            describe_selection(&self.verified(Needs::RETRY).await?, &selection).await?;
         let retried = self.retry(selection, description).await?;
         self.warn_about_subscriptions().await;
         Ok(retried)
@@ -178,6 +180,9 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         store
             .require_queue(&[Command::Update, Command::Delete])
             .await?;
+        store
+            .require_rows(&[(Table::Attempt, Command::Delete)])
+            .await?;
         let mut removed = 0;
         let remove =
             |events: Vec<FailedEvent>| async move { store.remove_dead_letters(&events).await };
@@ -197,7 +202,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         let problem = check("`limit`", limit, 1..=MAX_PAGE_SIZE);
         let selection = self.selection(FailureState::Retrying, filter, problem)?;
         let after = after.unwrap_or(i64::MIN);
-        let store = self.store();
+        let store = self.verified(Needs::STATUS).await?;
         store.require_queue(&[]).await?;
         store.list_retrying(&selection, after, limit).await
     }
@@ -209,7 +214,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         filter: &DeadLetterFilter,
     ) -> Result<Vec<SubscriptionRef>, Error> {
         let selection = self.selection(state, filter, None)?;
-        let store = self.store();
+        let store = self.verified(Needs::STATUS).await?;
         store.require_queue(&[]).await?;
         store.failed_subscriptions(&selection).await
     }
@@ -220,12 +225,12 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         filter: &DeadLetterFilter,
     ) -> Result<u64, Error> {
         let selection = self.selection(FailureState::Retrying, filter, None)?;
-        let description = describe_selection(&self.store(), &selection).await?;
+        let description =
+            describe_selection(&self.verified(Needs::RETRY).await?, &selection).await?;
         let mut total = 0;
         let result = self.dead_letter_failed(selection, &mut total).await;
-        self.record_operation(Action::DeadLetter, description, total)
-            .await;
-        result.map(|()| total)
+        let recorded = self.record_operation(Action::DeadLetter, description, total);
+        result.and(recorded.await).map(|()| total)
     }
 
     /// Turns the selected events into dead letters in batches, unless they are leased. Adds their
@@ -313,7 +318,7 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
             .outbox
             .selection(FailureState::DeadLettered, filter, problem)?;
         let after = after.unwrap_or(i64::MIN);
-        let store = self.outbox.store();
+        let store = self.outbox.verified(Needs::STATUS).await?;
         store.require_queue(&[]).await?;
         let page = store.list_dead_letters(&selection, after, limit).await?;
         self.outbox.warn_about_subscriptions().await;
@@ -337,7 +342,7 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
             &DeadLetterFilter::all().ids([id]),
             None,
         )?;
-        let store = self.outbox.store();
+        let store = self.outbox.verified(Needs::STATUS).await?;
         store.require_queue(&[]).await?;
         let letter: Option<E::Model> = store.find_dead_letter(&selection).await?;
         self.outbox.warn_about_subscriptions().await;
@@ -373,7 +378,8 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
         let selection = self
             .outbox
             .selection(FailureState::DeadLettered, filter, None)?;
-        let description = describe_selection(&self.outbox.store(), &selection).await?;
+        let store = self.outbox.verified(Needs::RETRY).await?;
+        let description = describe_selection(&store, &selection).await?;
         let retried = self.outbox.retry(selection, description).await?;
         self.outbox.warn_about_subscriptions().await;
         Ok(retried.events)
@@ -400,13 +406,14 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
         let selection = self
             .outbox
             .selection(FailureState::DeadLettered, filter, None)?;
-        let description = describe_selection(&self.outbox.store(), &selection).await?;
+        let store = self.outbox.verified_for_action(Needs::DELETE).await?;
+        let description = describe_selection(&store, &selection).await?;
         let mut removed = 0;
         let result = self.outbox.remove_failed(selection, &mut removed).await;
-        self.outbox
-            .record_operation(Action::Delete, description, removed)
-            .await;
-        result?;
+        let recorded = self
+            .outbox
+            .record_operation(Action::Delete, description, removed);
+        result.and(recorded.await)?;
         self.outbox.warn_about_subscriptions().await;
         Ok(removed)
     }

@@ -167,11 +167,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         if !matches!(self.scope, Scope::Outbox) || self.subscriptions_warning.is_closed() {
             return;
         }
-        let store = self.store();
-        let has_subscriptions = match store.has_subscription_tables().await {
-            Ok(true) => store.has_subscriptions().await,
-            other => other,
-        };
+        let has_subscriptions = self.store().has_subscriptions().await;
         if matches!(has_subscriptions, Ok(false)) || !self.subscriptions_warning.allows() {
             return;
         }
@@ -222,6 +218,21 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         Ok((self.store(), self.options.topics.filter()))
     }
 
+    /// Returns the store, once it has [verified](Store::verify) `needs`.
+    pub(crate) async fn verified(&self, needs: Needs) -> Result<Store, Error> {
+        let store = self.store();
+        store.verify(needs).await?;
+        Ok(store)
+    }
+
+    /// Like [`verified`](Self::verified), for an action that is recorded if there is an operator.
+    pub(crate) async fn verified_for_action(&self, mut needs: Needs) -> Result<Store, Error> {
+        if self.operator.is_some() {
+            needs |= Needs::RECORD;
+        }
+        self.verified(needs).await
+    }
+
     /// Returns the wakeups that a relay listens to and that this handle signals.
     pub(crate) fn wakeups(&self) -> Vec<Arc<dyn OutboxWakeup>> {
         let shared = match &self.wakeup {
@@ -267,10 +278,16 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     }
 
     /// Records an operator's action on events in `hare_operation`, unless it has changed none.
-    pub(crate) async fn record_operation(&self, action: Action, description: String, events: u64) {
+    pub(crate) async fn record_operation(
+        &self,
+        action: Action,
+        description: String,
+        events: u64,
+    ) -> Result<(), Error> {
         if events > 0 {
-            self.record(action, None, description, events).await;
+            self.record(action, None, description, events).await?;
         }
+        Ok(())
     }
 
     /// Records an action in `hare_operation`, and returns the record's id. Without an operator,
@@ -281,11 +298,11 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         topic: Option<String>,
         description: String,
         events: u64,
-    ) -> Option<Uuid> {
+    ) -> Result<Option<Uuid>, Error> {
         if self.operator.is_none()
             && !matches!(action, Action::DeadLetter | Action::Retry | Action::Resend)
         {
-            return None;
+            return Ok(None);
         }
         let store = self.store();
         let operation = FinishedOperation {
@@ -295,26 +312,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             description,
             events,
         };
-        // The action takes effect in any case, so a failure to record it must not fail the call.
-        let recorded = match store.name_in_operations().await {
-            Ok(Some(outbox)) => store.record_operation(&outbox, &operation).await,
-            Ok(None) if action == Action::DeadLetter => {
-                Err(ConfigError::new("the table is missing, or this role may not read it").into())
-            }
-            Ok(None) => return None,
-            Err(error) => Err(error),
-        };
-        recorded
-            .inspect_err(|error| self.warn_not_recorded(error))
-            .ok()
-    }
-
-    pub(super) fn warn_not_recorded(&self, error: &Error) {
-        tracing::warn!(
-            name: "hare.operation_not_recorded",
-            outbox = self.table_name(),
-            error = %Chain(error),
-            "the action has taken effect, but could not be recorded in `hare_operation`"
-        );
+        let outbox = store.name_in_operations().await?;
+        store.record_operation(&outbox, &operation).await.map(Some)
     }
 }

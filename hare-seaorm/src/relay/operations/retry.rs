@@ -10,6 +10,7 @@ use crate::outbox::OutboxEntity;
 use crate::store::operate::dead_letters::{FailedEventFilter, FailureState};
 use crate::store::operate::operations::Action;
 use crate::store::row_security::Command;
+use crate::store::verify::Needs;
 
 /// The result of a retry.
 #[derive(Debug, Clone, Copy, Default)]
@@ -21,10 +22,11 @@ pub(crate) struct Retried {
 }
 
 impl<E: OutboxEntity> OutboxHandle<E> {
-    /// Checks the options, the wakeups and the row-level security policies that a retry needs.
+    /// Checks the options, the wakeups, the privileges and the policies that a retry needs.
     pub(crate) async fn check_retry(&self) -> Result<(), Error> {
         self.options.check(self.wakeup_problems())?;
-        self.store().require_queue(&[Command::Update]).await
+        let store = self.verified(Needs::RETRY).await?;
+        store.require_queue(&[Command::Update]).await
     }
 
     /// Makes the selected events due, and records the retry with `description`.
@@ -74,13 +76,10 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     ) -> Result<Retried, Error> {
         let id = self
             .record(Action::Retry, topic, description, expected)
-            .await;
+            .await?;
         let events = work.await?;
         if let Some(id) = id.filter(|_| events != expected) {
-            let corrected = self.store().set_operation_events(id, events).await;
-            if let Err(error) = corrected {
-                self.warn_not_recorded(&error);
-            }
+            self.store().set_operation_events(id, events).await?;
         }
         Ok(Retried {
             events,

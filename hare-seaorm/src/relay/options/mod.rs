@@ -352,13 +352,6 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         self.with(|options| options.retry_jitter = fraction)
     }
 
-    /// Deprecated name of [`retry_jitter`](Self::retry_jitter).
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `retry_jitter`")]
-    pub fn retry_spread(self, fraction: f64) -> Self {
-        self.retry_jitter(fraction)
-    }
-
     /// Sets how long claimed events stay reserved for this relay without a renewal.
     ///
     /// The relay renews the lease three times per lease period while it delivers the events. The

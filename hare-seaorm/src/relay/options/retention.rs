@@ -24,9 +24,7 @@ use crate::store::operate::cleanup::{CleanupFilter, FinalState};
 /// time, so point-in-time queries for earlier times return an error. Cleanups and deleting dead
 /// letters are recorded too. The table keeps one row per topic permanently.
 ///
-/// If the table is missing or the role lacks privileges on it, the library deletes the events
-/// anyway and logs `hare.horizon_not_recorded`. Any other failure to write the record prevents the
-/// deletion.
+/// A failure to write the record prevents the deletion.
 ///
 /// An outbox uses the `hare_horizon` in its own schema or database. If there is none, it uses the
 /// one in the connection's default schema. All relays and readers of the outbox must then have the

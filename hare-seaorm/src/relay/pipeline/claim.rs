@@ -9,8 +9,7 @@ use uuid::Uuid;
 use super::batch::ProbeGuard;
 use super::in_flight::{BatchKind, InFlightBatches};
 use super::{Driver, Pipeline};
-use crate::check::check_format;
-use crate::error::{Error, is_read_only, is_unknown_table};
+use crate::error::{Error, is_read_only};
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::TopicFilter;
 use crate::relay::batch::suspects::{ISOLATED_AT_CLAIM, Isolation};
@@ -60,14 +59,6 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             return Ok(ClaimStep::IDLE);
         };
         self.unpark_freed_keys_if_due(batches).await;
-        let check = || check_format::<E>(&self.queue.store);
-        let format_checked = self
-            .queue
-            .context
-            .state
-            .format_checked
-            .get_or_try_init(check);
-        batches.drive_during(format_checked).await?;
         batches
             .drive_during(self.queue.context.require_rows())
             .await?;
@@ -268,10 +259,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             .queue
             .state
             .pauses
-            .paused_topics(
-                &self.queue.store,
-                &self.queue.context.state.pause_access_checked,
-            )
+            .paused_topics(&self.queue.store)
             .await?;
         Ok(self.topics.clone().without(&paused))
     }
@@ -302,7 +290,6 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             },
             // However many events the claim returns, their payloads fit into the capacity.
             max_payload_bytes: capacity.bytes / scan.limit,
-            reads_subscriptions: self.claim_reads_subscriptions(),
         }
     }
 
@@ -368,9 +355,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
     }
 
     /// Runs a claim. Unless the relay is stopping, retries after a conflict with another session,
-    /// after an error for which the store has replaced the pool's connections, and after the table
-    /// of subscriptions has been dropped.
-    async fn execute_with_retries(&self, mut request: ClaimRequest) -> Result<Claim, Error> {
+    /// and after an error for which the store has replaced the pool's connections.
+    async fn execute_with_retries(&self, request: ClaimRequest) -> Result<Claim, Error> {
         let mut delays = RETRY_DELAYS.into_iter();
         loop {
             let lock = self.queue.context.turns.lock_claims().await;
@@ -392,14 +378,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
                 }
                 Err(error) => error,
             };
-            let read_subscriptions = std::mem::take(&mut request.reads_subscriptions);
-            if read_subscriptions {
-                self.forget_subscription_tables();
-            }
-            let is_avoidable =
-                |source| is_read_only(source) || (read_subscriptions && is_unknown_table(source));
             let may_succeed = error.is_retryable()
-                || matches!(&error, Error::Database { source, .. } if is_avoidable(source));
+                || matches!(&error, Error::Database { source, .. } if is_read_only(source));
             let may_retry = may_succeed && !self.stop.is_requested();
             match delays.next() {
                 Some(delay) if may_retry => tokio::time::sleep(delay).await,

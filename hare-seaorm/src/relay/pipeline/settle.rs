@@ -12,7 +12,6 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::mem::take;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::{FutureExt, TryFutureExt};
@@ -369,15 +368,9 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         if failed.is_empty() {
             return;
         }
-        match self.queue.store.discard_corrected(failed).await {
-            Ok(keys) => self.freed_keys.extend(keys),
-            // The failure has been logged, and the next attempt or the next value tries again.
-            Err(error) => tracing::debug!(
-                name: "hare.outcome_not_recorded",
-                outbox = self.queue.store.outbox(), error = %Chain(&error),
-                "failed to delete a debounced value that has been replaced"
-            ),
-        }
+        let keys = self.queue.store.discard_corrected(failed).await;
+        let keys = self.keep_lasting_error(keys);
+        self.freed_keys.extend(keys.unwrap_or_default());
     }
 
     async fn settle_deferred(&mut self, mut deferrals: Vec<Deferral>) {
@@ -445,19 +438,23 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         }
     }
 
-    /// Writes failed attempts to `hare_attempt`, if that table exists. An error is only logged,
-    /// because the outcomes are already recorded and each event has its `last_error`.
-    async fn write_attempts(&self, attempts: &[NewAttempt]) {
+    /// Writes failed attempts to `hare_attempt`.
+    async fn write_attempts(&mut self, attempts: &[NewAttempt]) {
         let queue = self.queue;
-        let store = &queue.store;
-        let has_table = &queue.context.state.has_attempts_table;
-        if !attempts.is_empty()
-            && (has_table.load(Ordering::Relaxed)
-                || store.ok_or_log(store.has_attempts_table("INSERT").await) == Some(true))
-        {
-            has_table.store(true, Ordering::Relaxed);
-            store.ok_or_log(store.add_attempts(&queue.options.name, attempts).await);
+        let written = queue
+            .store
+            .add_attempts(&queue.options.name, attempts)
+            .await;
+        self.keep_lasting_error(written);
+    }
+
+    /// Fails the poll for an error after the outcomes are recorded, such as a revoked privilege. A
+    /// conflict or a timeout is only logged, because no delivery depends on the statement.
+    fn keep_lasting_error<T>(&mut self, result: Result<T, Error>) -> Option<T> {
+        if result.as_ref().is_err_and(Error::is_retryable) {
+            return self.queue.store.ok_or_log(result);
         }
+        self.settled.keep_error(result)
     }
 
     /// Returns the time that has passed since `time`, which is by the database's clock.

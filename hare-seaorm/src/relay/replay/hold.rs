@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::error::{ConfigError, Error, migration_hint};
+use crate::error::{ConfigError, Error};
 use crate::outbox::OutboxEntity;
 use crate::relay::limits::pauses::MAX_CACHE_AGE;
 use crate::relay::operations::outbox_handle::OutboxHandle;
 use crate::store::Store;
 use crate::store::operate::operations::{Action, NewHold, OutboxName};
 use crate::store::row_security::{Command, Table};
+use crate::store::verify::Needs;
 
 /// How long a hold lasts unless the replay renews it.
 const HOLD_DURATION: Duration = Duration::from_secs(60);
@@ -21,19 +22,13 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(HOLD_DURATION.as_secs() /
 /// Returns the name under which `hare_operation` refers to this outbox.
 ///
 /// # Errors
-/// Returns [`Error::Config`] if that table is missing or cannot be read by this role.
+/// Returns [`Error::Config`] if this role cannot pause topics.
 pub(crate) async fn require_outbox_name(store: &Store) -> Result<OutboxName, Error> {
+    store.verify(Needs::RECORD).await?;
     store
         .require_rows(&[(Table::Operation, Command::Update)])
         .await?;
-    let name = store.name_in_operations().await?;
-    name.ok_or_else(|| {
-        ConfigError::new(format!(
-            "the table `hare_operation`, which stores pauses, was not found on this connection: {}",
-            migration_hint("hare_operation")
-        ))
-        .into()
-    })
+    store.name_in_operations().await
 }
 
 /// Awaits `work` while no relay delivers the topics of `handle`, and then wakes the relays.
@@ -69,10 +64,7 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
     async fn begin(handle: &'r OutboxHandle<E>) -> Result<Self, Error> {
         let store = handle.store();
         // The hold would not wait for the events that subscriptions have in flight.
-        if store.subscription().is_none()
-            && store.has_subscription_tables().await?
-            && store.has_subscriptions().await?
-        {
+        if store.subscription().is_none() && store.has_subscriptions().await? {
             let problem = "`hold_new_events` cannot hold all subscriptions of an outbox at once: \
                            replay one subscription, or pause it during this replay";
             return Err(ConfigError::new(problem).into());

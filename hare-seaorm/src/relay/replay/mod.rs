@@ -40,6 +40,7 @@ use crate::store::sql::conventions::dispatched::has_marker;
 use crate::store::sql::conventions::erased::is_erased;
 use crate::store::sql::conventions::last_error::has_been_postponed;
 use crate::store::sql::conventions::parked::is_parked_until;
+use crate::store::verify::Needs;
 use hold::while_held;
 use resend::Resender;
 
@@ -212,7 +213,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
     ///
     /// With this option, the replay can also fail with:
     ///
-    /// - [`Error::Config`] if the table `hare_operation` is missing, or if the outbox has
+    /// - [`Error::Config`] if this role cannot write `hare_operation`, or if the outbox has
     ///   subscriptions and the replay is not for one of them.
     /// - [`Error::Retryable`] if the database was unreachable for so long (a minute) that the hold
     ///   may have expired. Relays may then have delivered new events during the replay.
@@ -232,6 +233,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
         let Mode::Direct(consumer) = &self.relay.mode else {
             return Err(ConfigError::new(NEEDS_ONE_QUEUE).into());
         };
+        self.relay.outbox.verified_for_action(Needs::REPLAY).await?;
         if !self.holds_new_events {
             return self.deliver(consumer).await;
         }
@@ -248,12 +250,11 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
         let outbox = &self.relay.outbox;
         let topics = outbox.options.topics.filter();
         let description = describe_replay(&topics, &self.filter);
-        let result = self.deliver_batches(consumer, &mut progress).await;
+        let mut result = self.deliver_batches(consumer, &mut progress).await;
         if progress.events > 0 {
             let topic = only_pattern(&topics);
-            outbox
-                .record(Action::Replay, topic, description, progress.events)
-                .await;
+            let recorded = outbox.record(Action::Replay, topic, description, progress.events);
+            result = result.and(recorded.await.map(drop));
         }
         if progress.skipped > 0 {
             tracing::info!(

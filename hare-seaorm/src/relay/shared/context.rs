@@ -97,7 +97,8 @@ impl RunContext {
         }
     }
 
-    /// Fails if row-level security keeps the relay from claiming or settling events.
+    /// Fails if row-level security keeps the relay from claiming or settling events, or hides its
+    /// pauses.
     pub(in crate::relay) async fn require_rows(&self) -> Result<(), Error> {
         let needs: &[_] = match self.state.queues {
             QueueStates::Subscriptions(_) => &[
@@ -111,7 +112,12 @@ impl RunContext {
             ],
             QueueStates::Direct(_) => &[(Table::Outbox, Command::Update)],
         };
-        self.state.policy_check.require(&self.store, needs).await
+        let logs = [
+            (Table::Operation, Command::Select),
+            (Table::Attempt, Command::Delete),
+        ];
+        let needs = [needs, &logs].concat();
+        self.state.policy_check.require(&self.store, &needs).await
     }
 
     /// Makes a graceful shutdown wait for sends with this timeout.

@@ -21,8 +21,7 @@ use crate::store::sql::conventions::future_horizon::LEAD;
 /// How long before it is reached a horizon is renewed.
 const RENEWAL: Duration = Duration::from_secs(5);
 
-/// The horizons that this relay has recently recorded, by topic. A horizon that was skipped for a
-/// missing table or privilege is remembered too, so that the relay does not retry for each batch.
+/// The horizons that this relay has recently recorded, by topic.
 #[derive(Debug, Default)]
 pub(in crate::relay) struct HorizonCache(Mutex<HashMap<String, DateTimeUtc>>);
 

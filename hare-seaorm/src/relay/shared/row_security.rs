@@ -10,8 +10,8 @@ use crate::logs::KeyedWarningLatch;
 use crate::store::Store;
 use crate::store::row_security::{Finding, Need};
 
-/// How long a relay trusts a successful check. Hidden rows only delay events in that time, because
-/// each step that could lose one makes its own check.
+/// How long a relay trusts a successful check. A new policy can delay events or hide a pause for
+/// that long. Each step that could lose an event makes its own check.
 const MAX_CHECK_AGE: Duration = Duration::from_secs(30);
 
 /// The last check of a relay's policies, which all its pipelines share.

@@ -38,13 +38,7 @@ pub(in crate::relay) struct RelayState {
     pub(in crate::relay) queues: QueueStates,
     /// The number of runs that have started and not ended.
     pub(in crate::relay) runs: AtomicUsize,
-    /// Set once the outbox table is known to have a supported format.
-    pub(in crate::relay) format_checked: OnceCell<()>,
     pub(super) policy_check: PolicyCheck,
-    /// Whether `hare_attempt` is known to exist. Until then, each batch with a failure looks it up.
-    pub(in crate::relay) has_attempts_table: AtomicBool,
-    /// Set once the relay has checked whether it lacks the privilege to read pauses.
-    pub(in crate::relay) pause_access_checked: OnceCell<()>,
     /// Set once the relay has looked for the index of previous events.
     pub(in crate::relay) previous_index_checked: OnceCell<()>,
     /// Closed once the relay has searched its options for rules that can never match.
@@ -64,10 +58,7 @@ impl RelayState {
         Self {
             queues,
             runs: AtomicUsize::default(),
-            format_checked: OnceCell::new(),
             policy_check: PolicyCheck::default(),
-            has_attempts_table: AtomicBool::default(),
-            pause_access_checked: OnceCell::new(),
             previous_index_checked: OnceCell::new(),
             rule_check: WarningLatch::new(),
             reported_rules: KeyedWarningLatch::new(),
@@ -95,8 +86,8 @@ pub(in crate::relay) struct QueueState {
     pub(in crate::relay) pipelines: Vec<Arc<PipelineState>>,
     /// The index of the pipeline with which `poll_once` starts, so that receivers take turns.
     pub(in crate::relay) first_to_poll: AtomicUsize,
-    /// Only for the queue of a direct relay.
-    pub(in crate::relay) subscription_check: Mutex<SubscriptionCheck>,
+    /// Whether a direct relay's last check found subscriptions.
+    pub(in crate::relay) has_subscriptions: AtomicBool,
     pub(in crate::relay) pauses: PauseCache,
     /// Limits the warnings that a handler of this queue may be in a loop.
     pub(in crate::relay) loop_warnings: WarningLimit,
@@ -112,18 +103,6 @@ impl QueueState {
             ..Self::default()
         }
     }
-}
-
-/// The result of a direct relay's last check for subscriptions.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(in crate::relay) enum SubscriptionCheck {
-    /// Their tables are not known to exist.
-    #[default]
-    NoTables,
-    /// Their tables exist and are readable, and the outbox has no subscription.
-    NoSubscriptions,
-    /// The outbox has subscriptions, or may have.
-    Found,
 }
 
 /// What a relay knows about the subscriptions of its outbox.

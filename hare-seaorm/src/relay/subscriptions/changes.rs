@@ -1,13 +1,11 @@
-//! The options for decoding events, and the deprecated `Subscription::for_changes`.
+//! The options for decoding events.
 
 use std::sync::Arc;
 
-use sea_orm::{ColumnTrait, EntityTrait, TryIntoModel, Value};
+use sea_orm::{ColumnTrait, Value};
 
 use super::subscription::{CHANGE_TYPES, Subscription};
-use crate::capture::CapturedEntity;
 use crate::handler::delivery::Filter;
-use crate::inbox::{ChangeDelivery, ChangeHandler};
 use crate::outbox::OutboxEvent;
 
 impl<M: OutboxEvent> Subscription<M> {
@@ -20,18 +18,9 @@ impl<M: OutboxEvent> Subscription<M> {
                 entity; use `Subscription::typed`, and add `skip_unknown_labels()` only if another \
                 service writes changes to the same topics"
     )]
-    pub fn for_changes<E>(name: impl Into<String>, handler: impl ChangeHandler<E>) -> Self
-    where
-        E: CapturedEntity,
-        E::Outbox: EntityTrait<Model = M>,
-        E::ActiveModel: TryIntoModel<E::Model>,
-    {
-        let delivery = ChangeDelivery::<M>::new::<E>(handler);
-        Self::with_handler(name.into(), delivery.inner)
-    }
 
     /// Fails each change whose label, such as `shop.Order`, no entity of this process declares.
-    /// This is the default for every handler except that of the deprecated `for_changes`.
+    /// This is the default.
     ///
     /// Another version of the application may have written the change under an earlier or later
     /// name of the entity. The event is retried, so that a process that can read it gets it. This

@@ -19,8 +19,8 @@ impl<M: OutboxEvent> Subscription<M> {
     /// If the outbox rejects the insert, a relay records only the dead letter and logs
     /// `hare.failure_event_rejected`. An operator gets the error, and the event stays pending.
     ///
-    /// Every relay of version 0.1.10 or later writes failure events from its first dispatch after
-    /// this subscription was stored. Earlier dead letters get none.
+    /// Every relay writes failure events from its first dispatch after this subscription was
+    /// stored. Earlier dead letters get none.
     ///
     /// | Part | Value |
     /// |---|---|

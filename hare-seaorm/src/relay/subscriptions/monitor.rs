@@ -1,5 +1,5 @@
 //! Measures the subscriptions in the background, records which of them this relay serves, and
-//! reports those that no relay serves and events that bypassed them.
+//! reports those that no relay serves.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -7,19 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::error::Error;
-use crate::outbox::topics::{TopicFilter, quote_list};
+use crate::outbox::topics::TopicFilter;
 use crate::relay::background::monitor::{HEALTH_INTERVAL, log_failure, measurement_interval};
 use crate::relay::shared::context::RunContext;
 use crate::relay::shared::state::SubscriptionStates;
 use crate::relay::shared::telemetry;
 use crate::store::Store;
 use crate::store::subscriptions::{SERVED_INTERVAL, SubscriptionBacklog};
-
-/// The interval between searches for bypassed events.
-const BYPASS_INTERVAL: Duration = Duration::from_secs(60);
-
-/// How far back each of those searches reaches.
-const BYPASS_WINDOW: Duration = Duration::from_secs(2 * BYPASS_INTERVAL.as_secs());
 
 /// Runs forever. Its statements also keep the relay's last round trip current.
 pub(in crate::relay) async fn monitor(
@@ -49,22 +43,15 @@ async fn record_serving(store: &Store, states: &SubscriptionStates) -> Infallibl
 }
 
 async fn measure(context: &RunContext, states: &SubscriptionStates) -> Infallible {
-    let store = &context.store.for_background();
+    let store = &context.store;
     let clock = store.clock();
-    let mut next_search_at = clock.monotonic();
-    let mut next_measurement_at = next_search_at + HEALTH_INTERVAL;
-    let mut last_bypassed = None;
+    let mut next_measurement_at = clock.monotonic() + HEALTH_INTERVAL;
     loop {
         clock.wait_until(next_measurement_at).await;
         let now = clock.monotonic();
         let started_at = std::time::Instant::now();
-        let mut result = update_backlogs(context, states).await;
+        let result = update_backlogs(context, states).await;
         next_measurement_at = now + HEALTH_INTERVAL.max(measurement_interval(started_at.elapsed()));
-        if result.is_ok() && now >= next_search_at {
-            next_search_at = now + BYPASS_INTERVAL;
-            result = report_bypassed(store, &mut last_bypassed).await;
-            result = result.and(report_bypassed_topics(store, states).await);
-        }
         if let Err(error) = result {
             log_failure(store.outbox(), &error);
         }
@@ -109,35 +96,4 @@ async fn update_backlogs(context: &RunContext, states: &SubscriptionStates) -> R
         }
     }
     backlogs.map(drop)
-}
-
-/// Logs the recently bypassed events, unless their last sequence is `reported`.
-async fn report_bypassed(store: &Store, reported: &mut Option<i64>) -> Result<(), Error> {
-    let Some(bypassed) = store.bypassed_events(Some(BYPASS_WINDOW)).await? else {
-        return Ok(());
-    };
-    if reported.replace(bypassed.last_sequence) != Some(bypassed.last_sequence) {
-        tracing::error!(
-            name: "hare.subscriptions_bypassed",
-            outbox = store.outbox(), events = bypassed.events, sequence = bypassed.first_sequence,
-            "a relay that runs version 0.1.0 or cannot see `hare_subscription` has delivered \
-             events, which no subscription received; stop that relay"
-        );
-    }
-    Ok(())
-}
-
-/// Logs the topics whose bypassed events are deleted on delivery, and so cannot be counted.
-async fn report_bypassed_topics(store: &Store, states: &SubscriptionStates) -> Result<(), Error> {
-    let set = Arc::clone(&states.set.lock());
-    let topics = store.bypassed_topics(&set).await?;
-    if !topics.is_empty() {
-        tracing::error!(
-            name: "hare.bypassed_events_deleted",
-            outbox = store.outbox(), topics = quote_list(&topics),
-            "a relay that runs version 0.1.0 or cannot see `hare_subscription` is delivering \
-             and deleting events, which no subscription receives; stop that relay"
-        );
-    }
-    Ok(())
 }

@@ -1,8 +1,8 @@
 //! Shared catalog queries: whether a table exists, which columns it has, and whether the role may
 //! use it.
 //!
-//! A table that the role cannot see counts as missing on MariaDB and MySQL. On PostgreSQL, check
-//! before using an optional table, because a failed statement aborts the caller's transaction.
+//! They serve the checks, and the tables of the application. A table that the role cannot see
+//! counts as missing on MariaDB and MySQL.
 
 use sea_orm::{DbBackend, DbErr, Statement};
 
@@ -45,24 +45,6 @@ pub(crate) async fn is_detached(conn: Conn<'_>, schema: Option<&str>) -> Result<
     Ok(!conn.catalog_has_row(query).await?)
 }
 
-/// Returns the clauses to put after a select list so that the query yields a row only if `table`
-/// exists. On PostgreSQL the current role must also have `privilege` on the table.
-pub(super) fn if_usable(
-    backend: DbBackend,
-    table: &'static str,
-    privilege: &'static str,
-) -> Fragment {
-    Fragment::text(match backend {
-        DbBackend::Postgres => {
-            format!("WHERE has_table_privilege(to_regclass('{table}'), '{privilege}')")
-        }
-        DbBackend::MySql => format!(
-            "FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = '{table}'"
-        ),
-        _ => format!("FROM sqlite_master WHERE type = 'table' AND name = '{table}'"),
-    })
-}
-
 impl TableNames {
     /// Returns an expression that is 1 if the outbox's schema has `table`, and otherwise 0.
     ///
@@ -102,17 +84,16 @@ pub(crate) async fn would_be_denied(
     if names.backend != DbBackend::Postgres {
         return Ok(false);
     }
-    let query = denied_statement(&names.sibling_name(table), "SELECT");
+    let query = denied_statement(&names.sibling_name(table));
     conn.catalog_has_row(query).await
 }
 
-/// Builds a PostgreSQL query that returns a row if the table exists and the role lacks `privilege`
-/// on it. `table` is the name as SQL would write it.
-pub(super) fn denied_statement(table: &str, privilege: &'static str) -> Statement {
+/// Builds a PostgreSQL query that returns a row if the table exists and the role lacks `SELECT` on
+/// it. `table` is the name as SQL would write it.
+fn denied_statement(table: &str) -> Statement {
     sql!(
-        "SELECT 1 AS denied WHERE NOT has_table_privilege(to_regclass({table}), '{privilege}')",
+        "SELECT 1 AS denied WHERE NOT has_table_privilege(to_regclass({table}), 'SELECT')",
         table,
-        privilege = Fragment::text(privilege),
     )
     .into_statement(DbBackend::Postgres)
 }
@@ -195,7 +176,7 @@ mod tests {
             generated_columns_statement(names),
         ];
         if names.backend == DbBackend::Postgres {
-            statements.push(denied_statement(&names.name, "SELECT"));
+            statements.push(denied_statement(&names.name));
         }
         statements
     }

@@ -17,7 +17,6 @@ use crate::event::topics::{TopicPattern, quote_list};
 use crate::store::history::horizon::{self, TopicHorizon};
 use crate::store::run::{Store, all, model};
 use crate::store::sql::conventions::dispatched;
-use crate::store::sql::conventions::future_horizon::was_raised_after;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{inline_number, statement};
 
@@ -73,25 +72,6 @@ impl Store {
             quote_list(&left_out.iter().sorted().dedup().collect_vec())
         ))
         .into())
-    }
-
-    /// Returns the topics whose events a direct relay has deleted on delivery in the last minute,
-    /// although the outbox had the subscriptions `set`. Without access to the horizon, finds none.
-    pub(crate) async fn bypassed_topics(
-        &self,
-        set: &SubscriptionSet,
-    ) -> Result<Vec<String>, Error> {
-        let Some(switched_at) = set.list.iter().map(|stored| stored.created_at).min() else {
-            return Ok(Vec::new());
-        };
-        let mut horizons = self
-            .recent_horizons(Duration::ZERO)
-            .await?
-            .unwrap_or_default();
-        horizons.retain(|horizon| {
-            horizon.is_ahead && was_raised_after(horizon.deleted_until, switched_at)
-        });
-        Ok(topics_of(horizons))
     }
 }
 
@@ -181,13 +161,9 @@ impl Survey<'_> {
         covered: &[TopicPattern],
         has_direct_relay: bool,
     ) -> Result<Vec<String>, Error> {
-        let horizons = match self {
+        let mut horizons = match self {
             Self::Store(store) => store.recent_horizons(MAX_TOPIC_IDLE_TIME).await?,
             Self::Caller(conn, names) => horizon::recent(conn, names, MAX_TOPIC_IDLE_TIME).await?,
-        };
-        let Some(mut horizons) = horizons else {
-            self.warn_of_switch("this role lacks `SELECT` on `hare_horizon`");
-            return Ok(Vec::new());
         };
         let has_direct_relay = has_direct_relay || horizons.iter().any(|horizon| horizon.is_ahead);
         horizons.retain(|horizon| is_left_out(&horizon.topic, covered));

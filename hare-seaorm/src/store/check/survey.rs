@@ -14,7 +14,7 @@ use crate::store::catalog::would_be_denied;
 use crate::store::run::{Store, count};
 use crate::store::sql::table::{DELIVERY_TABLE, SUBSCRIPTION_TABLE, TableNames};
 use crate::store::sql::{Fragment, inline_number, sql, statement, table_sql};
-use crate::store::subscriptions::{decode_set, list_statement, subscription_table_marker};
+use crate::store::subscriptions::{decode_set, list_statement};
 
 const DURING: &str = "inspecting topics and ordering keys";
 
@@ -51,15 +51,13 @@ impl FormerKeys {
 }
 
 impl<'a> Survey<'a> {
-    /// Returns the outbox's subscriptions. The set is empty if their tables do not exist.
+    /// Returns the outbox's subscriptions. On the application's connection, the set is empty if
+    /// their table is not visible, because the check of a writer must work without it.
     pub(crate) async fn subscriptions(self) -> Result<SubscriptionSet, Error> {
         let names = self.names();
-        let query = tables_statement(names);
-        let has_tables = match self {
-            Self::Caller(conn, _) => conn.catalog_has_row(query).await.map_err(database_error)?,
-            Self::Store(store) => !store.rows(DURING, query).await?.is_empty(),
-        };
-        if !has_tables {
+        if let Self::Caller(conn, _) = self
+            && !(conn.catalog_has_row(tables_statement(names)).await).map_err(database_error)?
+        {
             return Ok(SubscriptionSet::default());
         }
         let rows = self.read(SUBSCRIPTION_TABLE, list_statement(names)).await?;
@@ -153,7 +151,7 @@ fn database_error(source: DbErr) -> Error {
 }
 
 fn tables_statement(names: &TableNames) -> Statement {
-    let marker = subscription_table_marker(names);
+    let marker = names.sibling_marker(SUBSCRIPTION_TABLE);
     statement!(names, "SELECT 1 AS one WHERE {marker} = 1", marker)
 }
 

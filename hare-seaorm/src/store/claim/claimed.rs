@@ -35,26 +35,19 @@ pub(crate) struct Claimed {
 pub(crate) enum Ownership {
     #[default]
     Certain,
-    /// They are from an outbox that has a `hare_subscription` table. If the claim has read that
-    /// table, the outbox also has a subscription, or row-level security may hide one.
-    TablesExist,
-    /// They are from an outbox that has had subscriptions, whose tables may be hidden or dropped,
-    /// or MariaDB may have omitted `hare_subscription` because DDL has locked it.
-    TablesMayExist,
+    /// They are from an outbox that has a subscription, or in which row-level security may hide one.
+    Contested,
     /// Their subscription has been removed or renamed, is switching back or has a pending copy.
     Withdrawn,
 }
 
 impl Ownership {
     fn decode(row: &QueryResult) -> Result<Self, DbErr> {
-        Ok(
-            match row.try_get::<i32>("", "hare_has_subscription_table")? {
-                0 if matches!(row.try_get::<i64>("", "hare_revision"), Ok(0)) => Self::Withdrawn,
-                0 => Self::Certain,
-                1 => Self::TablesExist,
-                _ => Self::TablesMayExist,
-            },
-        )
+        Ok(match row.try_get::<i32>("", "hare_has_subscriptions")? {
+            0 if matches!(row.try_get::<i64>("", "hare_revision"), Ok(0)) => Self::Withdrawn,
+            0 => Self::Certain,
+            _ => Self::Contested,
+        })
     }
 }
 

@@ -70,7 +70,6 @@ use sea_orm::{DbBackend, Statement};
 use uuid::Uuid;
 
 use super::run::Store;
-use super::sql::charset::Charset;
 use super::sql::table::TableNames;
 use super::sql::{in_sequences, max_list_len, statement};
 use crate::connection::Conn;
@@ -111,9 +110,11 @@ impl Store {
                 postgres::read(rows).map_err(|error| Error::database(DURING, error))
             }
             DbBackend::MySql => {
-                let last_charset = *self.name_charset.lock();
-                let claim = |charset| self.claim_on_mysql(request.clone(), charset);
-                last_charset.with_fallback(claim).await
+                let (names, request) = (self.names_with_floor().into_owned(), request.clone());
+                self.in_transaction(DURING, move |db| {
+                    Box::pin(async move { steps::claim(&Conn::new(db), &names, &request).await })
+                })
+                .await
             }
             _ => {
                 let db = self.pool();
@@ -123,21 +124,6 @@ impl Store {
                 self.run(DURING, claim).await
             }
         }
-    }
-
-    /// Claims in a transaction, with the relay's name escaped for `charset`.
-    async fn claim_on_mysql(
-        &self,
-        mut request: ClaimRequest,
-        charset: Charset,
-    ) -> Result<Claimed, Error> {
-        *self.name_charset.lock() = charset;
-        request.lease.holder = charset.name(&request.lease.holder);
-        let names = self.names_with_floor().into_owned();
-        self.in_transaction(DURING, move |transaction| {
-            Box::pin(async move { steps::claim(&Conn::new(transaction), &names, &request).await })
-        })
-        .await
     }
 
     /// Reloads the rows whose payloads the claim `token` omitted, because they exceed

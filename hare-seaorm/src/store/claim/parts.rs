@@ -9,7 +9,7 @@ use crate::store::sql::topics::{and_topics, unindexed_topic};
 use crate::store::sql::{
     Fragment, and_from_sequence, in_batch, inline_number, padded, sql, table_sql, unindexed,
 };
-use crate::store::subscriptions::{claim_columns, may_have_subscriptions, subscription_marker};
+use crate::store::subscriptions::{claim_columns, subscription_marker};
 
 /// Builds the shared SQL fragments for one claim request.
 pub(super) struct Parts<'a> {
@@ -220,15 +220,12 @@ impl<'a> Parts<'a> {
 
     /// Returns the select list from which [`Claimed`](super::Claimed) is decoded.
     ///
-    /// A claim on an outbox also reports whether `hare_subscription` exists. A relay thus needs no
-    /// further query to rule out subscriptions, and never relies on an outdated answer.
+    /// A claim on an outbox also reports whether it has subscriptions. A relay thus needs no
+    /// further query to rule them out, and never relies on an outdated answer.
     pub(super) fn claimed_columns(&self) -> Fragment {
         let names = self.names;
-        let (has_table, of_subscription) = match &names.subscription {
-            None if self.request.reads_subscriptions => {
-                (subscription_marker(names), Fragment::default())
-            }
-            None => (may_have_subscriptions(names), Fragment::default()),
+        let (has_subscriptions, of_subscription) = match &names.subscription {
+            None => (subscription_marker(names), Fragment::default()),
             Some(subscription) => (
                 inline_number(0),
                 sql!(
@@ -239,9 +236,9 @@ impl<'a> Parts<'a> {
         };
         table_sql!(
             names,
-            "{columns}, {now} AS hare_claimed_at,\n  {has_table} AS hare_has_subscription_table{of_subscription}",
+            "{columns}, {now} AS hare_claimed_at,\n  {has_subscriptions} AS hare_has_subscriptions{of_subscription}",
             columns = names.columns_with_small_payload(self.request.max_payload_bytes),
-            has_table,
+            has_subscriptions,
             of_subscription,
         )
     }
@@ -300,7 +297,6 @@ pub(super) mod tests {
                 max_claims: 3,
             },
             max_payload_bytes: 1_000,
-            reads_subscriptions: false,
         }
     }
 

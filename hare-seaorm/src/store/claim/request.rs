@@ -14,8 +14,6 @@ pub(crate) struct ClaimRequest {
     pub(crate) lease: NewLease,
     /// The claim returns larger payloads as null. They must be read separately.
     pub(crate) max_payload_bytes: usize,
-    /// Whether a claim on an outbox looks for subscriptions itself. Their table must be readable.
-    pub(crate) reads_subscriptions: bool,
 }
 
 /// Selects the events that a claim may take. An event that it leaves out still blocks its key.

@@ -16,20 +16,20 @@
 //!
 //! Horizons are stored in a table named `hare_horizon`. An outbox uses the one in its own schema
 //! (on MySQL, its database), under its bare table name. Programs therefore agree whether or not
-//! they qualify the name, and a dump can be restored under another name. If that `hare_horizon` is
-//! missing or not writable, the outbox uses the one that the connection finds by default, under the
-//! name `schema.table`. Readers consult both tables.
+//! they qualify the name, and a dump can be restored under another name. If that schema has no
+//! `hare_horizon`, the outbox uses the one that the connection finds by default, under the name
+//! `schema.table`. Readers consult both tables.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
+use itertools::Itertools;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use crate::connection::Conn;
-use crate::error::{Error, is_denied, is_unknown_table, migration_hint};
+use crate::error::{Error, is_denied, is_unknown_table};
 use crate::event::topics::TopicFilter;
-use crate::logs::KeyedWarningLatch;
 use crate::store::row_security::{self, Command, Table};
 use crate::store::run::Store;
 use crate::store::sql::clock::time_value;
@@ -46,13 +46,11 @@ const DURING: &str = "accessing the horizon";
 /// How far the library has deleted the events of some topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Horizon {
-    /// No deletion is recorded, or the table is missing.
+    /// No deletion is recorded.
     None,
     /// Events created up to and including this time may have been deleted. The time can be in the
     /// future, because a relay that deletes events on delivery raises the horizon in advance.
     At(DateTimeUtc),
-    /// The role may not read the table, or row-level security hides its rows.
-    Unreadable,
 }
 
 /// The horizon of one topic.
@@ -74,8 +72,7 @@ pub(crate) type TopicTimes = BTreeMap<String, DateTimeUtc>;
 ///
 /// A caller that also reads events must read them before the horizon, unless both reads share a
 /// snapshot. In the opposite order, a cleanup between the two reads could delete events that the
-/// returned horizon does not cover. A missing table or privilege does not abort the caller's
-/// transaction.
+/// returned horizon does not cover.
 pub(crate) async fn read(
     conn: Conn<'_>,
     names: &TableNames,
@@ -96,13 +93,11 @@ pub(in crate::store) async fn recent(
     conn: Conn<'_>,
     names: &TableNames,
     age: Duration,
-) -> Result<Option<Vec<TopicHorizon>>, Error> {
+) -> Result<Vec<TopicHorizon>, Error> {
     Executor::Caller(conn).recent(names, age, None).await
 }
 
 /// Raises the horizon to cover these events. Call it before deleting the events.
-///
-/// Only logs a warning if `hare_horizon` is missing or the role may not write it.
 pub(crate) async fn record(
     conn: Conn<'_>,
     names: &TableNames,
@@ -139,11 +134,8 @@ impl Store {
         Executor::Store(self).read(&self.names, &is_old).await
     }
 
-    /// Returns the horizons that are less than `age` old, or `None` if the role may not read them.
-    pub(crate) async fn recent_horizons(
-        &self,
-        age: Duration,
-    ) -> Result<Option<Vec<TopicHorizon>>, Error> {
+    /// Returns the horizons that are less than `age` old.
+    pub(crate) async fn recent_horizons(&self, age: Duration) -> Result<Vec<TopicHorizon>, Error> {
         self.horizons_since(age, None).await
     }
 
@@ -152,7 +144,7 @@ impl Store {
         &self,
         age: Duration,
         since: Option<DateTimeUtc>,
-    ) -> Result<Option<Vec<TopicHorizon>>, Error> {
+    ) -> Result<Vec<TopicHorizon>, Error> {
         Executor::Store(self).recent(&self.names, age, since).await
     }
 
@@ -219,11 +211,6 @@ struct Location {
     table: Fragment,
     /// The outbox's value in the `outbox` column.
     outbox: String,
-    /// Whether the role may read the table. Privileges are checked in advance only on PostgreSQL,
-    /// where a denied statement would abort the transaction. On other backends `can_read` and
-    /// `can_write` are true, and the statement is attempted.
-    can_read: bool,
-    can_write: bool,
     /// Whether row-level security applies to the role.
     is_protected: bool,
 }
@@ -241,8 +228,6 @@ impl Location {
             } else {
                 outbox.to_lowercase()
             },
-            can_read: true,
-            can_write: true,
             is_protected: false,
         }
     }
@@ -252,8 +237,6 @@ impl Location {
         let schema: String = row.try_get("", "horizon_schema")?;
         let outbox: String = row.try_get("", "outbox")?;
         Ok(Self {
-            can_read: row.try_get("", "can_read")?,
-            can_write: row.try_get("", "can_write")?,
             is_protected: row.try_get("", "is_protected")?,
             ..Self::new(DbBackend::Postgres, Some(schema), &outbox)
         })
@@ -272,11 +255,8 @@ impl Executor<'_> {
     /// conditions that start with `AND`.
     async fn read(self, names: &TableNames, topics: &Fragment) -> Result<Horizon, Error> {
         let statement = |location: &Location| read_statement(names.backend, location, topics);
-        let Some(rows) = self.query(names, statement).await? else {
-            return Ok(Horizon::Unreadable);
-        };
         let mut latest: Option<DateTimeUtc> = None;
-        for row in rows {
+        for row in self.query(names, statement).await? {
             latest = latest.max(row.try_get("", "deleted_until").map_err(database_error)?);
         }
         Ok(latest.map_or(Horizon::None, Horizon::At))
@@ -288,55 +268,41 @@ impl Executor<'_> {
         names: &TableNames,
         age: Duration,
         since: Option<DateTimeUtc>,
-    ) -> Result<Option<Vec<TopicHorizon>>, Error> {
+    ) -> Result<Vec<TopicHorizon>, Error> {
         let statement = |location: &Location| recent_statement(names, location, age, since);
-        let read = |rows: Vec<_>| {
-            rows.iter()
-                .map(|row| read_topic_horizon(row, age))
-                .collect()
-        };
         let rows = self.query(names, statement).await?;
-        rows.map(read).transpose().map_err(database_error)
+        let horizons = rows.iter().map(|row| read_topic_horizon(row, age));
+        horizons.try_collect().map_err(database_error)
     }
 
-    /// Returns the rows of `statement` at all locations, or `None` if the role may not read them.
+    /// Returns the rows of `statement` at all locations. Fails if none exists.
     async fn query(
         self,
         names: &TableNames,
         statement: impl Fn(&Location) -> Statement,
-    ) -> Result<Option<Vec<QueryResult>>, Error> {
-        let mut found = Vec::new();
-        let mut was_read = false;
-        let mut was_denied = false;
+    ) -> Result<Vec<QueryResult>, Error> {
+        let (mut found, mut absence) = (None::<Vec<_>>, None);
         for location in self.locations(names).await? {
-            if !location.can_read || location.is_protected && self.is_hidden(names).await? {
-                return Ok(None);
+            if location.is_protected {
+                self.require_rows(names).await?;
             }
             match self.rows(statement(&location)).await {
-                Ok(rows) => {
-                    was_read = true;
-                    found.extend(rows);
-                }
-                // Go on to the next location. The table may just be missing here, because MySQL
-                // checks privileges before it checks that a table exists.
-                Err(Error::Database { source, .. }) if is_denied(&source) => was_denied = true,
-                Err(Error::Database { source, .. }) if is_unknown_table(&source) => {}
-                Err(error) => return Err(error),
+                Err(error) if is_absent(names, &error) => absence = Some(error),
+                rows => found.get_or_insert_default().extend(rows?),
             }
         }
-        Ok((was_read || !was_denied).then_some(found))
+        match (found, absence) {
+            (None, Some(error)) => Err(error),
+            (found, _) => Ok(found.unwrap_or_default()),
+        }
     }
 
-    /// Returns whether row-level security hides horizons from the role.
-    async fn is_hidden(self, names: &TableNames) -> Result<bool, Error> {
+    /// Fails if row-level security hides horizons from the role.
+    async fn require_rows(self, names: &TableNames) -> Result<(), Error> {
         let needs = [(Table::Horizon, Command::Select)];
-        let required = match self {
+        match self {
             Self::Store(store) => store.require_rows(&needs).await,
             Self::Caller(conn) => row_security::require_rows(conn, names, &needs).await,
-        };
-        match required {
-            Err(Error::Config(_)) => Ok(true),
-            result => result.map(|()| false),
         }
     }
 
@@ -350,27 +316,19 @@ impl Executor<'_> {
         self.raise(names, &times).await
     }
 
-    /// Writes `times` to the first location that exists and is writable.
-    ///
-    /// Logs a warning and succeeds if no location is usable.
+    /// Writes `times` to the first location that exists.
     async fn raise(self, names: &TableNames, times: &TopicTimes) -> Result<(), Error> {
+        let mut result = Ok(());
         if times.is_empty() {
-            return Ok(());
+            return result;
         }
-        let mut was_denied = false;
         for location in self.locations(names).await? {
-            if !(location.can_read && location.can_write) {
-                was_denied = true;
-                continue;
-            }
-            match self.write(names.backend, &location, times).await {
-                Err(Error::Database { source, .. }) if is_denied(&source) => was_denied = true,
-                Err(Error::Database { source, .. }) if is_unknown_table(&source) => {}
-                result => return result,
+            result = self.write(names.backend, &location, times).await;
+            if !result.as_ref().is_err_and(|error| is_absent(names, error)) {
+                break;
             }
         }
-        warn_once(&names.name, was_denied);
-        Ok(())
+        result
     }
 
     /// Upserts `times` into the table at `location`.
@@ -380,12 +338,6 @@ impl Executor<'_> {
         location: &Location,
         times: &TopicTimes,
     ) -> Result<(), Error> {
-        // Probe the table first, so that a missing `SELECT` privilege gives a table-level error.
-        // The caller recognises that error with `is_denied`, and tries the next location. The
-        // upsert would fail with a column-level error, which `is_denied` does not recognise.
-        if backend == DbBackend::MySql {
-            self.rows(probe_statement(backend, location)).await?;
-        }
         let times = Vec::from_iter(times);
         for chunk in times.chunks(MAX_CHUNK_ROWS) {
             self.execute(raise_statement(backend, location, chunk))
@@ -395,6 +347,7 @@ impl Executor<'_> {
     }
 
     /// Returns the `hare_horizon` tables to try, starting with the one in the outbox's own schema.
+    /// The list is never empty, so that a statement reports a missing table.
     async fn locations(self, names: &TableNames) -> Result<Vec<Location>, Error> {
         let backend = names.backend;
         let schema = &names.schema;
@@ -402,9 +355,11 @@ impl Executor<'_> {
         match (backend, schema) {
             (DbBackend::Postgres, _) => {
                 let rows = self.rows(locations_statement(names)).await?;
-                let locations: Result<Vec<_>, DbErr> =
-                    rows.iter().map(Location::from_catalog).collect();
-                locations.map_err(database_error)
+                if rows.is_empty() {
+                    return Ok(vec![Location::new(backend, None, table)]);
+                }
+                let locations = rows.iter().map(Location::from_catalog);
+                locations.try_collect().map_err(database_error)
             }
             (DbBackend::MySql, Some(schema)) => {
                 let mut locations = vec![Location::new(backend, Some(schema.clone()), table)];
@@ -452,37 +407,22 @@ fn into_db_error(error: Error) -> DbErr {
     }
 }
 
-/// Logs a missing table or missing privileges, once per process and outbox.
-fn warn_once(outbox: &str, was_denied: bool) {
-    static LATCH: KeyedWarningLatch<String> = KeyedWarningLatch::new();
-    if LATCH.allows(outbox.to_owned()) {
-        let fix = if was_denied {
-            "grant SELECT, INSERT and UPDATE on `hare_horizon`".to_owned()
-        } else {
-            format!(
-                "`hare_horizon` is missing: {}",
-                migration_hint("hare_horizon")
-            )
-        };
-        tracing::warn!(
-            name: "hare.horizon_not_recorded",
-            outbox,
-            "deleting events without recording it, so `history` and live feeds may not detect the \
-             gap; {fix}"
-        );
-    }
+/// Returns whether a location has no table. Only MariaDB and MySQL try one that may not exist, and
+/// they check the privileges first.
+fn is_absent(names: &TableNames, error: &Error) -> bool {
+    names.backend == DbBackend::MySql
+        && matches!(error, Error::Database { source, .. } if is_denied(source) || is_unknown_table(source))
 }
 
 /// Builds the PostgreSQL query for the existing `hare_horizon` tables, with the outbox's name in
-/// each and the role's privileges.
+/// each.
 fn locations_statement(names: &TableNames) -> Statement {
     statement!(
         names,
         "SELECT hn.nspname::text AS horizon_schema,\
          \n  CASE WHEN h.relnamespace = o.relnamespace THEN o.relname::text\
          \n    ELSE n.nspname || '.' || o.relname END AS outbox,\
-         \n  has_table_privilege(h.oid, 'SELECT') AS can_read, row_security_active(h.oid) AS is_protected,\
-         \n  has_table_privilege(h.oid, 'INSERT') AND has_table_privilege(h.oid, 'UPDATE') AS can_write\
+         \n  row_security_active(h.oid) AS is_protected\
          \nFROM pg_catalog.pg_class AS o JOIN pg_catalog.pg_namespace AS n ON n.oid = o.relnamespace\
          \nJOIN pg_catalog.pg_class AS h\
          \n  ON h.oid IN (to_regclass(quote_ident(n.nspname) || '.hare_horizon'), to_regclass('hare_horizon'))\
@@ -498,15 +438,6 @@ fn other_database_statement(names: &TableNames) -> Statement {
         names,
         "SELECT 1 AS one FROM DUAL WHERE DATABASE() <> {schema_name}"
     )
-}
-
-/// Builds a query that fails if the table is missing or the role may not read it.
-fn probe_statement(backend: DbBackend, location: &Location) -> Statement {
-    sql!(
-        "SELECT 1 AS one FROM {horizon} LIMIT 1",
-        horizon = location.table
-    )
-    .into_statement(backend)
 }
 
 /// Builds the query for the topic and `created_at` of each of these events.
@@ -611,12 +542,7 @@ mod tests {
         ];
         match backend {
             DbBackend::Postgres => statements.push(locations_statement(names)),
-            DbBackend::MySql => {
-                statements.extend([
-                    other_database_statement(names),
-                    probe_statement(backend, &location),
-                ]);
-            }
+            DbBackend::MySql => statements.push(other_database_statement(names)),
             _ => {}
         }
         statements

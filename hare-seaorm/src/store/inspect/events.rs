@@ -150,10 +150,6 @@ impl Store {
         if filter.after <= 0 && filter.since.is_none() {
             return Ok(Vec::new());
         }
-        // The query scans the earlier events, and only a dispatch publishes an event early.
-        if self.ok_or_log(self.has_subscription_tables().await) == Some(false) {
-            return Ok(Vec::new());
-        }
         let statement = waiting_keys_statement(&self.names, filter);
         let read = |row: &QueryResult| row.try_get("", "ordering_key");
         self.all("looking for scheduled events", statement, read)

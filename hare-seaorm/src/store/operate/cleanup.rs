@@ -22,16 +22,14 @@ use sea_orm::{DbBackend, DbErr, Statement};
 
 use super::expiry::{Batch, DURING, OldEvent};
 use crate::connection::Conn;
-use crate::error::{Error, is_unknown_table};
+use crate::error::Error;
 use crate::event::topics::TopicFilter;
-use crate::logs::Chain;
 use crate::store::history::horizon::{TopicTimes, add_events, event_columns};
 use crate::store::row_security::{Command, Need, READ_SUBSCRIPTIONS, Table};
 use crate::store::run::idle::DEFAULT_IDLE_TIMEOUT;
 use crate::store::run::{Store, count};
-use crate::store::schedule::may_have_keys;
 use crate::store::sql::clock::time_value;
-use crate::store::sql::conventions::{dispatched, expired};
+use crate::store::sql::conventions::expired;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::topics::{and_all_filters, and_topics};
 use crate::store::sql::{Fragment, in_sequences, number, sql, statement, unindexed};
@@ -86,16 +84,6 @@ enum Protection {
     Subscriptions,
 }
 
-impl Protection {
-    fn new(may_be_needed: bool) -> Self {
-        if may_be_needed {
-            Self::Subscriptions
-        } else {
-            Self::None
-        }
-    }
-}
-
 /// The result of deleting one batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct BatchOutcome {
@@ -117,26 +105,10 @@ impl Store {
         start: BatchStart,
         limit: u64,
     ) -> Result<BatchOutcome, Error> {
-        if start != BatchStart::Oldest || !self.deletes_published_events(filter) {
-            let protection = self.protection(filter).await?;
-            return self.delete_batch(filter, protection, start, limit).await;
-        }
-        let probe = self.has_subscription_tables_and(may_have_keys(&self.names));
-        let (has_tables, has_keys) = match probe.await {
-            // An empty SQLite database lacks `sqlite_sequence`. The batch then names the outbox.
-            Err(Error::Database { source, .. }) if is_unknown_table(&source) => {
-                (self.has_subscription_tables().await?, false)
-            }
-            result => result?,
-        };
-        let protection = Protection::new(has_tables);
+        let protection = self.protection(filter);
         let outcome = self.delete_batch(filter, protection, start, limit).await?;
-        if has_keys && let Err(error) = self.prune_schedule_keys().await {
-            tracing::warn!(
-                name: "hare.schedule_keys_not_pruned",
-                outbox = self.outbox(), error = %Chain(&error),
-                "failed to remove the schedule keys of deleted events, so `hare_schedule` grows"
-            );
+        if start == BatchStart::Oldest && protection == Protection::Subscriptions {
+            self.prune_schedule_keys().await?;
         }
         Ok(outcome)
     }
@@ -178,22 +150,13 @@ impl Store {
         if events.is_empty() || outcome.is_blocked {
             return Ok(outcome);
         }
-        // A dispatched event shows that there are subscriptions, even if the role cannot see them.
-        if !has_deliveries
-            && events.iter().any(|event| event.may_be_needed)
-            && self.still_has_subscription_tables().await?
-        {
-            // The tables have just been created.
-            outcome.next = Some(start);
-            return Ok(outcome);
-        }
         let sequences = Vec::from_iter(events.iter().map(|it| it.sequence).sorted().dedup());
         if has_deliveries {
             self.require_no_hidden_subscriber(&policies, &sequences)
                 .await?;
         }
         let (rows, deletable): (Vec<_>, Vec<_>) = zip(rows, events)
-            .filter(|(_, event)| !(has_deliveries && event.may_be_needed))
+            .filter(|(_, event)| !event.may_be_needed)
             .unzip();
         let mut times = TopicTimes::new();
         add_events(&mut times, &rows);
@@ -231,10 +194,7 @@ impl Store {
         &self,
         filter: &CleanupFilter,
     ) -> Result<Vec<Self>, Error> {
-        if filter.state == FinalState::Published
-            || self.subscription().is_some()
-            || !self.has_subscription_tables().await?
-        {
+        if filter.state == FinalState::Published || self.subscription().is_some() {
             return Ok(Vec::new());
         }
         let subscriptions = self
@@ -245,19 +205,18 @@ impl Store {
         Ok(subscriptions.into_iter().map(to_store).collect())
     }
 
-    async fn protection(&self, filter: &CleanupFilter) -> Result<Protection, Error> {
-        Ok(Protection::new(
-            self.deletes_published_events(filter) && self.has_subscription_tables().await?,
-        ))
-    }
-
-    fn deletes_published_events(&self, filter: &CleanupFilter) -> bool {
-        filter.state == FinalState::Published && self.subscription().is_none()
+    fn protection(&self, filter: &CleanupFilter) -> Protection {
+        if filter.state == FinalState::Published && self.subscription().is_none() {
+            Protection::Subscriptions
+        } else {
+            Protection::None
+        }
     }
 
     fn cleanup_needs(&self, protection: Protection) -> Vec<Need> {
         // `FOR UPDATE` applies the policies for `UPDATE`.
         let mut needs = self.queue_needs(&[Command::Update, Command::Delete]);
+        needs.push((Table::Attempt, Command::Delete));
         if protection == Protection::Subscriptions {
             needs.extend([
                 (Table::Subscription, Command::Select),
@@ -269,7 +228,7 @@ impl Store {
 
     /// Counts the events that a cleanup with this filter would delete. Takes no locks.
     pub(crate) async fn count_old(&self, filter: &CleanupFilter) -> Result<u64, Error> {
-        let protection = self.protection(filter).await?;
+        let protection = self.protection(filter);
         self.require_rows(&self.cleanup_needs(protection)).await?;
         let statement = count_statement(&self.names, filter, protection);
         self.one("counting old events", statement, |row| count(row, "old"))
@@ -402,13 +361,7 @@ fn select_statement(
 /// Returns the columns of an [`OldEvent`], and those that the horizon needs.
 fn batch_columns(names: &TableNames, filter: &CleanupFilter, protection: Protection) -> Fragment {
     let (may_be_needed, may_run) = match protection {
-        Protection::None => (
-            sql!(
-                "o.published_at IS NOT NULL AND {is_dispatched}",
-                is_dispatched = dispatched::condition()
-            ),
-            Fragment::text("TRUE"),
-        ),
+        Protection::None => (Fragment::text("FALSE"), Fragment::text("TRUE")),
         Protection::Subscriptions => (
             sql!("NOT ({is_unneeded})", is_unneeded = is_unneeded(names)),
             nobody_is_copying(names),

@@ -98,7 +98,7 @@ impl Batch {
         let (sequences, ids): (Vec<_>, Vec<_>) = events
             .iter()
             .filter(|event| self.deletable.contains(&event.sequence))
-            .filter(|event| !(self.has_deliveries && event.may_be_needed))
+            .filter(|event| !event.may_be_needed)
             .map(|event| (event.sequence, event.id))
             .unzip();
         if !sequences.is_empty() {
@@ -109,7 +109,7 @@ impl Batch {
                 execute(orphans_statement(names, &sequences, &ids)).await?;
             }
             if names.subscription.is_none() {
-                attempts::forget(conn, &ids).await?;
+                attempts::remove(conn, &ids).await?;
             }
         }
         // This includes an event that a trigger has kept.

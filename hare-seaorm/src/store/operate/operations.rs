@@ -9,15 +9,14 @@
 //! Rows refer to an outbox by its fully qualified name, as the database resolves it. Programs
 //! therefore agree whether or not they qualify the table name. The stored name includes the schema
 //! (PostgreSQL) or database (MySQL), which changes when a dump is restored under another name.
-//! Relays of earlier library versions look for exactly the current qualified name, so writes must
-//! use it.
+//! Writes use the current name.
 //!
 //! Reads are more lenient, so that pauses survive such a restore. An outbox in the same schema as
 //! `hare_operation` matches rows by table name, whatever schema they name. The exception is rows
 //! that belong to an external outbox.
 //!
 //! An outbox is *external* if it is in a different schema from `hare_operation`. Its first
-//! operation adds a marker row, which earlier library versions never read.
+//! operation adds a marker row.
 //!
 //! [`conventions::operation`](crate::store::sql::conventions::operation) defines that row, and the
 //! names of subscriptions.
@@ -30,10 +29,8 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
-use crate::error::{Error, is_denied, is_unknown_table};
-use crate::store::catalog::{denied_statement, if_usable};
+use crate::error::Error;
 use crate::store::run::{Store, model};
-use crate::store::sql::charset::Charset;
 use crate::store::sql::conventions::operation::{
     SEPARATOR, external_marker_condition, external_marker_values, name_without_id,
     parse_subscription_name, subscription_name,
@@ -59,13 +56,13 @@ pub(crate) enum Action {
     Retry,
     /// Events are deleted.
     Delete,
-    /// Retrying events become dead letters. The dashboard of version 0.1.1 shows the stored name.
+    /// Retrying events become dead letters.
     DeadLetter,
-    /// A scheduled event is cancelled. The dashboard of version 0.1.1 shows the stored name.
+    /// A scheduled event is cancelled.
     Cancel,
-    /// Subscriptions are created, changed or removed. Earlier dashboards show the stored name.
+    /// Subscriptions are created, changed or removed.
     Subscription,
-    /// A delivered event is queued again. Earlier dashboards show the stored name.
+    /// A delivered event is queued again.
     Resend,
 }
 
@@ -146,41 +143,9 @@ struct RetryRecord {
 
 impl Store {
     /// Returns the name under which `hare_operation` refers to this outbox.
-    ///
-    /// Returns `None` if `hare_operation` is missing or the role may not read it.
-    pub(crate) async fn name_in_operations(&self) -> Result<Option<OutboxName>, Error> {
-        let name = self
-            .optional(
-                LOOKING_FOR_PAUSES,
-                name_statement(&self.names),
-                model::<OutboxName>,
-            )
-            .await?;
-        // MySQL's catalog lists a table for a user with any privilege on it, so `name` can be
-        // `Some` for a user without `SELECT`. Try a read to find out.
-        if name.is_some()
-            && self.backend() == DbBackend::MySql
-            && self.is_denied_operations().await?
-        {
-            return Ok(None);
-        }
-        Ok(name)
-    }
-
-    /// Returns whether the role lacks the privilege to read `hare_operation`. MariaDB and MySQL
-    /// deny such a role whether or not the table exists.
-    pub(crate) async fn is_denied_operations(&self) -> Result<bool, Error> {
-        let probe = |statement: Statement| self.exists(LOOKING_FOR_PAUSES, statement);
-        let read = Statement::from_string(self.backend(), "SELECT 1 FROM hare_operation LIMIT 1");
-        match self.backend() {
-            DbBackend::Postgres => probe(denied_statement("hare_operation", "SELECT")).await,
-            DbBackend::MySql => match probe(read).await {
-                Err(Error::Database { source, .. }) if is_denied(&source) => Ok(true),
-                Err(Error::Database { source, .. }) if is_unknown_table(&source) => Ok(false),
-                result => result.map(|_| false),
-            },
-            _ => Ok(false),
-        }
+    pub(crate) async fn name_in_operations(&self) -> Result<OutboxName, Error> {
+        let statement = name_statement(&self.names);
+        self.one(LOOKING_FOR_PAUSES, statement, model).await
     }
 
     /// Adds a hold that starts immediately, and returns its id.
@@ -192,9 +157,8 @@ impl Store {
         self.mark_if_external(outbox).await?;
         let id = Uuid::now_v7();
         let name = queue_name(&self.names, &outbox.qualified);
-        let statement = |charset| add_hold_statement(&self.names, &name, id, hold, charset);
-        let insert = |charset| self.execute("pausing topics", statement(charset));
-        Charset::Unicode.with_fallback(insert).await.map(|_| id)
+        let statement = add_hold_statement(&self.names, &name, id, hold);
+        self.execute("pausing topics", statement).await.map(|_| id)
     }
 
     /// Sets a hold to expire `duration` from now. Returns false and changes nothing if the hold has
@@ -211,12 +175,8 @@ impl Store {
         ids: &[Uuid],
         operator: Option<String>,
     ) -> Result<bool, Error> {
-        let update = |charset: Charset| {
-            let operator = operator.as_deref().map(|name| charset.name(name));
-            let statement = end_holds_statement(&self.names, ids, operator);
-            self.execute("resuming topics", statement)
-        };
-        Ok(Charset::Unicode.with_fallback(update).await? > 0)
+        let statement = end_holds_statement(&self.names, ids, operator);
+        Ok(self.execute("resuming topics", statement).await? > 0)
     }
 
     /// Records a finished operation, and returns its id.
@@ -229,27 +189,15 @@ impl Store {
         operation: &FinishedOperation,
     ) -> Result<Uuid, Error> {
         if let Some(id) = self.find_replaceable(outbox, operation).await? {
-            let statement = |charset| replace_statement(&self.names, id, operation, charset);
-            let update = |charset| self.execute(RECORDING, statement(charset));
-            let result = Charset::Unicode.with_fallback(update).await;
-            // An operator's role may have only the `INSERT` privilege.
-            if operation.operator.is_none() || matches!(result, Ok(1..)) {
-                return result.map(|_| id);
+            let statement = replace_statement(&self.names, id, operation);
+            if self.execute(RECORDING, statement).await? > 0 {
+                return Ok(id);
             }
         }
         self.mark_if_external(outbox).await?;
-        let id = Uuid::now_v7();
-        let statement = |charset| {
-            record_operation_statement(
-                &self.names,
-                &queue_name(&self.names, &outbox.qualified),
-                id,
-                operation,
-                charset,
-            )
-        };
-        let insert = |charset| self.execute(RECORDING, statement(charset));
-        Charset::Unicode.with_fallback(insert).await.map(|_| id)
+        let (id, name) = (Uuid::now_v7(), queue_name(&self.names, &outbox.qualified));
+        let statement = record_operation_statement(&self.names, &name, id, operation);
+        self.execute(RECORDING, statement).await.map(|_| id)
     }
 
     /// Returns the id of the record that `operation` [replaces](Self::record_operation).
@@ -307,8 +255,7 @@ impl Store {
             // The query can return holds under another schema, such as `old.hare_outbox` for
             // `public.hare_outbox`. Keep such a hold if it is this outbox's own, from before a
             // restore. Skip it if `old.hare_outbox` exists as an external outbox. The query
-            // excludes only external outboxes that have a marker row, and earlier library versions
-            // write none.
+            // excludes only external outboxes that have a marker row, which stored data can lack.
             let is_external = hold.outbox != outbox.qualified
                 && self.backend() != DbBackend::Sqlite
                 && self
@@ -342,24 +289,22 @@ impl Store {
     }
 }
 
-/// Builds the query for the [`OutboxName`]. It returns no row if `hare_operation` is missing or, on
-/// PostgreSQL, unreadable.
+/// Builds the query for the [`OutboxName`].
 fn name_statement(names: &TableNames) -> Statement {
     let template = match names.backend {
         DbBackend::Postgres => {
             "SELECT n.nspname || '.' || c.relname AS qualified,\
-             \n  n.oid <> (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass('hare_operation')) AS is_external\
+             \n  n.oid <> (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = regclass(CAST('hare_operation' AS text))) AS is_external\
              \nFROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace\
-             \n{if_usable} AND c.oid = to_regclass({quoted_name})"
+             \nWHERE c.oid = regclass({quoted_name})"
         }
         DbBackend::MySql => {
             "SELECT CONCAT(COALESCE({schema_name}, DATABASE()), '.', {table_name}) AS qualified,\
-             \n  COALESCE({schema_name}, DATABASE()) <> DATABASE() AS is_external\n{if_usable}"
+             \n  COALESCE({schema_name}, DATABASE()) <> DATABASE() AS is_external"
         }
-        _ => "SELECT {table_name} AS qualified, FALSE AS is_external {if_usable}",
+        _ => "SELECT {table_name} AS qualified, FALSE AS is_external",
     };
-    let if_usable = if_usable(names.backend, "hare_operation", "SELECT");
-    statement!(names, template, if_usable)
+    statement!(names, template)
 }
 
 /// Returns the condition that the row `o` of `hare_operation` belongs to this outbox. A row belongs
@@ -459,13 +404,7 @@ fn mark_statement(names: &TableNames, outbox: &str, id: Uuid) -> Statement {
     )
 }
 
-fn add_hold_statement(
-    names: &TableNames,
-    outbox: &str,
-    id: Uuid,
-    hold: &NewHold,
-    charset: Charset,
-) -> Statement {
+fn add_hold_statement(names: &TableNames, outbox: &str, id: Uuid, hold: &NewHold) -> Statement {
     statement!(
         names,
         "INSERT INTO hare_operation (id, outbox, action, topic, operator, reason, holds_until)\
@@ -474,8 +413,8 @@ fn add_hold_statement(
         outbox,
         action = hold.action.name(),
         topic = hold.topic,
-        operator = hold.operator.as_deref().map(|name| charset.name(name)),
-        reason = hold.reason.as_deref().map(|text| charset.text(text)),
+        operator = hold.operator.clone(),
+        reason = hold.reason.clone(),
         until = names.after(hold.duration),
     )
 }
@@ -505,7 +444,6 @@ fn record_operation_statement(
     outbox: &str,
     id: Uuid,
     operation: &FinishedOperation,
-    charset: Charset,
 ) -> Statement {
     // `ended_at` is set, so the row is never read as an active hold.
     statement!(
@@ -515,9 +453,9 @@ fn record_operation_statement(
         id,
         outbox,
         action = operation.action.name(),
-        topic = operation.topic.as_deref().map(|topic| charset.name(topic)),
-        operator = operation.operator.as_deref().map(|name| charset.name(name)),
-        what = charset.text(&operation.description),
+        topic = operation.topic.clone(),
+        operator = operation.operator.clone(),
+        what = operation.description,
         events = number(operation.events),
     )
 }
@@ -532,17 +470,12 @@ fn replaceable_statement(names: &TableNames, outbox: &str) -> Statement {
     )
 }
 
-fn replace_statement(
-    names: &TableNames,
-    id: Uuid,
-    operation: &FinishedOperation,
-    charset: Charset,
-) -> Statement {
+fn replace_statement(names: &TableNames, id: Uuid, operation: &FinishedOperation) -> Statement {
     statement!(
         names,
         "UPDATE hare_operation SET reason = {what}, events = {events}, began_at = {now}, ended_at = {now}\
          \nWHERE id = {id}",
-        what = charset.text(&operation.description),
+        what = operation.description,
         events = number(operation.events),
         id,
     )
@@ -616,19 +549,13 @@ mod tests {
                     .clone()
                     .in_table(("accounts", "outbox").into_table_ref()),
             ),
-            add_hold_statement(names, "public.hare_outbox", id, &hold, Charset::Unicode),
+            add_hold_statement(names, "public.hare_outbox", id, &hold),
             extend_hold_statement(names, id, Duration::from_secs(60)),
             end_holds_statement(names, &[id], None),
             active_holds_statement(names, &outbox(false)),
-            record_operation_statement(
-                names,
-                "public.hare_outbox",
-                id,
-                &operation,
-                Charset::Unicode,
-            ),
+            record_operation_statement(names, "public.hare_outbox", id, &operation),
             replaceable_statement(names, "public.hare_outbox"),
-            replace_statement(names, id, &operation, Charset::Unicode),
+            replace_statement(names, id, &operation),
             set_events_statement(names, id, 6),
         ];
         if names.backend != DbBackend::Sqlite {

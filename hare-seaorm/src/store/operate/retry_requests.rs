@@ -64,12 +64,9 @@ pub(crate) struct FailedCount {
 }
 
 impl Store {
-    /// Returns the retries of the last `period`. There are none if `hare_operation` is missing or
-    /// the role may not read it.
+    /// Returns the retries of the last `period`.
     pub(crate) async fn retry_requests(&self, period: Duration) -> Result<RetryRequests, Error> {
-        let Some(outbox) = self.name_in_operations().await? else {
-            return Ok(RetryRequests::default());
-        };
+        let outbox = self.name_in_operations().await?;
         let statement = requests_statement(&self.names, period);
         let mut requests = self
             .all("looking for retries", statement, read_request)

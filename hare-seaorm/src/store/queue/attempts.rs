@@ -1,7 +1,6 @@
 //! The log of failed delivery attempts, in the table `hare_attempt`.
 //!
-//! The log only helps operators to diagnose failures. Delivery does not depend on it, and an outbox
-//! works without the table.
+//! The log only helps operators to diagnose failures. Delivery does not depend on it.
 //!
 //! Invariant: an error can quote personal data, so an event's attempts are deleted with it, and any
 //! attempt after 30 days. Tested in `tests/relay/attempts.rs`.
@@ -13,11 +12,9 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
 use crate::connection::Conn;
-use crate::error::{Error, is_column_denied, is_denied};
-use crate::logs::WarningLatch;
-use crate::store::catalog::{denied_statement, if_usable};
+use crate::error::Error;
+use crate::store::row_security::{Command, Table};
 use crate::store::run::Store;
-use crate::store::sql::charset::Charset;
 use crate::store::sql::conventions::attempt::{relay_column, relay_name};
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, number, padded, sql, statement, table_sql};
@@ -59,14 +56,6 @@ pub struct FailedAttempt {
 }
 
 impl Store {
-    /// Returns whether `hare_attempt` exists. On PostgreSQL, the current role must also have
-    /// `privilege` on it.
-    pub(crate) async fn has_attempts_table(&self, privilege: &'static str) -> Result<bool, Error> {
-        const DURING: &str = "checking for the table of failed attempts";
-        self.exists(DURING, table_exists_statement(self.backend(), privilege))
-            .await
-    }
-
     /// Records the failed attempts of the relay named `relay`. After each chunk, deletes up to
     /// [`MAX_PRUNED_ROWS`] attempts that are older than [`RETENTION`].
     pub(crate) async fn add_attempts(
@@ -80,43 +69,35 @@ impl Store {
         let relay = relay_column(subscription_id, relay);
         let relay = &relay.chars().take(MAX_RELAY_CHARS).collect::<String>();
         for chunk in attempts.chunks(MAX_CHUNK_ROWS) {
-            let insert =
-                |charset| self.execute(DURING, insert_statement(names, relay, chunk, charset));
-            Charset::Unicode.with_fallback(insert).await?;
+            self.execute(DURING, insert_statement(names, relay, chunk))
+                .await?;
             self.execute(DURING, prune_statement(names)).await?;
         }
         Ok(())
     }
 
-    /// Deletes all attempts that are older than [`RETENTION`], if the role may.
+    /// Deletes all attempts that are older than [`RETENTION`].
     pub(crate) async fn prune_attempts(&self) -> Result<(), Error> {
-        if self.has_attempts_table("DELETE").await? {
-            while self.execute(DELETING, prune_statement(&self.names)).await? == MAX_PRUNED_ROWS {}
-        }
+        while self.execute(DELETING, prune_statement(&self.names)).await? == MAX_PRUNED_ROWS {}
         Ok(())
     }
 
-    /// Like [`forget`], for events that are about to be deleted from this queue. A subscription's
+    /// Like [`remove`], for events that are about to be deleted from this queue. A subscription's
     /// events stay in the outbox, and so do their attempts.
     pub(crate) async fn forget_attempts(&self, event_ids: Vec<Uuid>) -> Result<(), Error> {
         if self.subscription().is_some() || event_ids.is_empty() {
             return Ok(());
         }
         let db = self.pool();
-        let steps = async move { forget(Conn::new(&db), &event_ids).await };
+        let steps = async move { remove(Conn::new(&db), &event_ids).await };
         self.run(DELETING, steps).await
     }
 
     /// Returns the failed attempts of an event in this queue, oldest first.
-    ///
-    /// The list is empty if the table is missing or the role may not read it.
     pub(crate) async fn failed_attempts(
         &self,
         event_id: Uuid,
     ) -> Result<Vec<FailedAttempt>, Error> {
-        if !self.has_attempts_table("SELECT").await? {
-            return Ok(Vec::new());
-        }
         let read = |row: &QueryResult| {
             Ok(FailedAttempt {
                 number: row.try_get("", "attempt")?,
@@ -126,13 +107,9 @@ impl Store {
             })
         };
         let statement = list_statement(self.backend(), event_id);
-        let attempts = match self.all("reading failed attempts", statement, read).await {
-            // Treat a denied read as an empty log. MySQL's catalog lists a table for a user with
-            // any privilege on it, so `has_attempts_table` can return true for a user without
-            // `SELECT`.
-            Err(Error::Database { source, .. }) if is_denied(&source) => Vec::new(),
-            result => result?,
-        };
+        let attempts = self.all("reading failed attempts", statement, read).await?;
+        self.require_rows(&[(Table::Attempt, Command::Select)])
+            .await?;
         let subscription_id = self.subscription().map(|subscription| subscription.id);
         let of_this_queue = |mut attempt: FailedAttempt| {
             attempt.relay = relay_name(subscription_id, &attempt.relay)?.to_owned();
@@ -142,19 +119,7 @@ impl Store {
     }
 }
 
-/// Builds a query that returns a row if `hare_attempt` exists and, on PostgreSQL, the role has
-/// `privilege` on it.
-fn table_exists_statement(backend: DbBackend, privilege: &'static str) -> Statement {
-    let if_usable = if_usable(backend, "hare_attempt", privilege);
-    sql!("SELECT 1 AS one {if_usable}", if_usable).into_statement(backend)
-}
-
-fn insert_statement(
-    names: &TableNames,
-    relay: &str,
-    attempts: &[NewAttempt],
-    charset: Charset,
-) -> Statement {
+fn insert_statement(names: &TableNames, relay: &str, attempts: &[NewAttempt]) -> Statement {
     let rows = attempts.iter().map(|attempt| {
         table_sql!(
             names,
@@ -162,8 +127,8 @@ fn insert_statement(
             id = Uuid::now_v7(),
             event = attempt.event_id,
             number = attempt.number,
-            relay = charset.name(relay),
-            error = charset.text(&attempt.error),
+            relay,
+            error = attempt.error,
         )
     });
     statement!(
@@ -192,48 +157,8 @@ fn prune_statement(names: &TableNames) -> Statement {
     )
 }
 
-/// Like [`remove`], for deleted events. It warns once per process, and accepts a denial on MySQL.
-pub(in crate::store) async fn forget(conn: Conn<'_>, event_ids: &[Uuid]) -> Result<(), DbErr> {
-    static WARNING: WarningLatch = WarningLatch::new();
-    match remove_or_warn(conn, event_ids, &WARNING).await {
-        Err(error) if is_denied(&error) || is_column_denied(&error) => Ok(()),
-        result => result,
-    }
-}
-
 /// Deletes the failed attempts of these events, on the caller's connection.
-///
-/// Does nothing if the table is missing. On PostgreSQL, only warns if the role may not delete.
 pub(crate) async fn remove(conn: Conn<'_>, event_ids: &[Uuid]) -> Result<(), DbErr> {
-    remove_or_warn(conn, event_ids, &WarningLatch::new()).await
-}
-
-async fn remove_or_warn(
-    conn: Conn<'_>,
-    event_ids: &[Uuid],
-    latch: &WarningLatch,
-) -> Result<(), DbErr> {
-    if event_ids.is_empty() {
-        return Ok(());
-    }
-    // On PostgreSQL, a denied statement would abort the transaction.
-    for privilege in ["SELECT", "DELETE"] {
-        let denied = denied_statement("hare_attempt", privilege);
-        if conn.backend() == DbBackend::Postgres && conn.catalog_has_row(denied).await? {
-            if latch.allows() {
-                tracing::warn!(
-                    name: "hare.attempts_not_erased",
-                    "the delivery errors of erased or deleted events remain, because this role \
-                     lacks `{privilege}` on `hare_attempt`; grant it, and repeat any erasure"
-                );
-            }
-            return Ok(());
-        }
-    }
-    let exists = table_exists_statement(conn.backend(), "DELETE");
-    if !conn.catalog_has_row(exists).await? {
-        return Ok(());
-    }
     for chunk in event_ids.chunks(MAX_CHUNK_ROWS) {
         conn.execute_raw(remove_statement(conn.backend(), chunk))
             .await?;
@@ -271,8 +196,7 @@ mod tests {
             error: "no answer".to_owned(),
         };
         vec![
-            table_exists_statement(names.backend, "INSERT"),
-            insert_statement(names, "relay", &[failed.clone(), failed], Charset::Unicode),
+            insert_statement(names, "relay", &[failed.clone(), failed]),
             prune_statement(names),
             list_statement(names.backend, Uuid::nil()),
             remove_statement(names.backend, &[Uuid::nil()]),

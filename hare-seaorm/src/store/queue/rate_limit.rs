@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use sea_orm::{DbBackend, FromQueryResult, Statement};
 
-use crate::error::{ConfigError, Error, SEARCH_PATH_HINT, is_unknown_table, migration_hint};
+use crate::error::Error;
 use crate::event::rate_limit::RateLimit;
 use crate::logs::Chain;
 use crate::store::row_security::{Command, Table};
@@ -53,24 +53,6 @@ pub(crate) enum Grant {
 }
 
 impl Store {
-    /// Checks that the bucket of `receiver` can be read, without creating it or taking a token.
-    ///
-    /// # Errors
-    /// Fails like [`take_tokens`](Self::take_tokens).
-    pub(crate) async fn require_rate_limit_table(
-        &self,
-        receiver: &str,
-        limit: RateLimit,
-    ) -> Result<(), Error> {
-        let read = read_statement(&self.names, Bucket::new(receiver, limit));
-        match self.rows("checking the rate limit table", read).await {
-            Err(Error::Database { source, .. }) if is_unknown_table(&source) => {
-                Err(missing_table(receiver))
-            }
-            result => result.map(drop),
-        }
-    }
-
     /// Takes up to `wanted` tokens from the bucket of `receiver`, or none if it has fewer than
     /// `needed`. Both must be at least 1, and count as at most the burst.
     ///
@@ -78,8 +60,7 @@ impl Store {
     /// database's clock has stepped back. The bucket is then reset to empty, once.
     ///
     /// # Errors
-    /// Returns [`Error::Config`] if `hare_rate_limit` is missing, and [`Error::Database`] or
-    /// [`Error::Retryable`] if a statement fails.
+    /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails.
     ///
     /// # Cancel safety
     /// If cancelled, tokens may have been taken. They are not returned to the bucket.
@@ -105,9 +86,6 @@ impl Store {
                         error = %Chain(&error),
                         "taking rate limit tokens conflicted with another relay; retrying"
                     );
-                }
-                Err(Error::Database { source, .. }) if is_unknown_table(&source) => {
-                    return Err(missing_table(receiver));
                 }
                 Err(error) => return Err(error),
             }
@@ -218,15 +196,6 @@ struct BucketState {
     now_us: i64,
     /// The number of tokens that the reading statement took.
     taken: i64,
-}
-
-fn missing_table(receiver: &str) -> Error {
-    ConfigError::new(format!(
-        "cannot find the table `hare_rate_limit`, which the rate limit of receiver `{receiver}` \
-         needs: {}; {SEARCH_PATH_HINT}",
-        migration_hint("hare_rate_limit")
-    ))
-    .into()
 }
 
 /// Returns an expression for the current Unix time in microseconds.
@@ -362,7 +331,7 @@ mod tests {
             .max_connections(1)
             .to_owned();
         let db = Database::connect(options).await.unwrap();
-        for migration in hare_seaorm_migration::rate_limit_migrations() {
+        for migration in hare_seaorm_migration::recommended_migrations() {
             migration.up(&SchemaManager::new(&db)).await.unwrap();
         }
         Store::new::<outbox::Entity>(db, None, Clock::default())

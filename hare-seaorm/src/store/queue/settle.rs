@@ -23,7 +23,6 @@ use super::waiting::is_scheduled;
 use crate::error::Error;
 use crate::event::failure::FailureEvent;
 use crate::store::run::{Store, sequence};
-use crate::store::sql::charset::Charset;
 use crate::store::sql::clock::interval_value;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{
@@ -70,8 +69,7 @@ impl Store {
     ) -> Result<HashSet<i64>, Error> {
         let mut recorded = HashSet::new();
         for chunk in failures.chunks(MAX_CHUNK_ROWS) {
-            let record_chunk = |charset| self.fail_chunk(token, chunk, charset);
-            recorded.extend(Charset::Unicode.with_fallback(record_chunk).await?);
+            recorded.extend(self.fail_chunk(token, chunk).await?);
         }
         Ok(recorded)
     }
@@ -83,27 +81,18 @@ impl Store {
         token: Uuid,
         failures: &[(Failure, FailureEvent)],
     ) -> Result<Vec<i64>, Error> {
-        let record = |charset| {
-            let update =
-                |failure| fail_statement(&self.names, token, slice::from_ref(failure), charset);
-            let updates = failures
-                .iter()
-                .map(|(failure, event)| (update(failure), event));
-            self.dead_letter_with_events(updates.collect(), OnRejection::Log)
-        };
-        Charset::Unicode.with_fallback(record).await
+        let update = |failure| fail_statement(&self.names, token, slice::from_ref(failure));
+        let updates = failures
+            .iter()
+            .map(|(failure, event)| (update(failure), event));
+        self.dead_letter_with_events(updates.collect(), OnRejection::Log)
+            .await
     }
 
-    /// Records one chunk of failures, with the error texts escaped for `charset`. Returns the
-    /// sequences that were updated.
-    async fn fail_chunk(
-        &self,
-        token: Uuid,
-        chunk: &[Failure],
-        charset: Charset,
-    ) -> Result<Vec<i64>, Error> {
+    /// Records one chunk of failures, and returns the sequences that were updated.
+    async fn fail_chunk(&self, token: Uuid, chunk: &[Failure]) -> Result<Vec<i64>, Error> {
         const DURING: &str = "recording failed deliveries";
-        let fail = fail_statement(&self.names, token, chunk, charset);
+        let fail = fail_statement(&self.names, token, chunk);
         if self.backend() != DbBackend::MySql {
             return self.bounded().all(DURING, fail, sequence).await;
         }
@@ -140,11 +129,8 @@ impl Store {
     pub(crate) async fn defer(&self, token: Uuid, deferrals: &[Deferral]) -> Result<bool, Error> {
         let mut matched = 0;
         for chunk in deferrals.chunks(MAX_CHUNK_ROWS) {
-            let defer_chunk = |charset| {
-                let statement = defer_statement(&self.names, token, chunk, charset);
-                self.execute("deferring events", statement)
-            };
-            matched += Charset::Unicode.with_fallback(defer_chunk).await?;
+            let statement = defer_statement(&self.names, token, chunk);
+            matched += self.execute("deferring events", statement).await?;
         }
         Ok(matched == deferrals.len() as u64)
     }
@@ -158,11 +144,8 @@ impl Store {
     ) -> Result<bool, Error> {
         let mut matched = 0;
         for chunk in errors.chunks(MAX_CHUNK_ROWS) {
-            let record_chunk = |charset| {
-                let statement = last_errors_statement(&self.names, token, chunk, charset);
-                self.execute("recording an outage", statement)
-            };
-            matched += Charset::Unicode.with_fallback(record_chunk).await?;
+            let statement = last_errors_statement(&self.names, token, chunk);
+            matched += self.execute("recording an outage", statement).await?;
         }
         Ok(matched == errors.len() as u64)
     }
@@ -210,12 +193,7 @@ impl Store {
 
 /// Builds the update that counts an attempt, stores the error and clears the lease of each failed
 /// event. It also schedules the retry, or makes the event a dead letter.
-fn fail_statement(
-    names: &TableNames,
-    token: Uuid,
-    failures: &[Failure],
-    charset: Charset,
-) -> Statement {
+fn fail_statement(names: &TableNames, token: Uuid, failures: &[Failure]) -> Statement {
     let backend = names.backend;
     let sequences_where = |predicate: fn(&&Failure) -> bool| -> Vec<i64> {
         failures
@@ -259,7 +237,7 @@ fn fail_statement(
          \nWHERE {scope}{is_held}{returning}",
         errors = case_by_sequence(failures, |failure| (
             failure.sequence,
-            charset.text(&failure.error)
+            failure.error.clone()
         )),
         next = names.clock.now_plus(backend, Some(delays)),
         dead_lettered_at,
@@ -270,15 +248,10 @@ fn fail_statement(
     )
 }
 
-fn defer_statement(
-    names: &TableNames,
-    token: Uuid,
-    deferrals: &[Deferral],
-    charset: Charset,
-) -> Statement {
+fn defer_statement(names: &TableNames, token: Uuid, deferrals: &[Deferral]) -> Statement {
     let backend = names.backend;
     let delay = |event: &Deferral| (event.sequence, interval_value(backend, Some(event.delay)));
-    let reason = |event: &Deferral| (event.sequence, charset.text(&event.reason));
+    let reason = |event: &Deferral| (event.sequence, event.reason.clone());
     let sequences: Vec<i64> = deferrals.iter().map(|event| event.sequence).collect();
     statement!(
         names,
@@ -296,18 +269,13 @@ fn defer_statement(
     )
 }
 
-fn last_errors_statement(
-    names: &TableNames,
-    token: Uuid,
-    errors: &[(i64, String)],
-    charset: Charset,
-) -> Statement {
+fn last_errors_statement(names: &TableNames, token: Uuid, errors: &[(i64, String)]) -> Statement {
     let sequences: Vec<i64> = errors.iter().map(|(sequence, _)| *sequence).collect();
     statement!(
         names,
         "UPDATE {table}{by_primary} SET last_error = {texts}\
          \nWHERE {scope}{is_held}",
-        texts = case_by_sequence(errors, |(sequence, text)| (*sequence, charset.text(text))),
+        texts = case_by_sequence(errors, Clone::clone),
         is_held = is_held(names.backend, token, &sequences),
     )
 }
@@ -445,14 +413,14 @@ mod tests {
             delay: second,
         };
         vec![
-            fail_statement(names, token, &failures, Charset::Unicode),
-            fail_statement(names, token, &failures[..1], Charset::Unicode),
+            fail_statement(names, token, &failures),
+            fail_statement(names, token, &failures[..1]),
             release_statement(names, token, &[1, 2], ClaimCount::Decrement),
             release_statement(names, token, &[1, 2], ClaimCount::Keep),
             renew_statement(names, token, Duration::from_secs(60), &[1, 2]),
             held_statement(names, token, &[1, 2], RowLock::ForUpdate),
-            defer_statement(names, token, &[deferral], Charset::Unicode),
-            last_errors_statement(names, token, &[(1, "down".to_owned())], Charset::Unicode),
+            defer_statement(names, token, &[deferral]),
+            last_errors_statement(names, token, &[(1, "down".to_owned())]),
         ]
     }
 

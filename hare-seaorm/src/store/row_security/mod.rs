@@ -4,7 +4,7 @@
 //! states which commands it needs, and this module compares that with the role's policies.
 //!
 //! Invariant: no operation takes hidden rows for missing ones without reporting it. A relay only
-//! warns about hidden pauses, and about policies that divide the outbox between tenants. Tested in
+//! logs the policies that divide the outbox between tenants. Tested in
 //! `tests/databases/row_security/`.
 //!
 //! | Hidden table | Effect |
@@ -13,16 +13,17 @@
 //! | `hare_subscription`, `hare_delivery` | Dispatches, cleanups, erasures and admin calls fail. |
 //! | `hare_subscription` | A direct relay delivers nothing. |
 //! | `hare_history` | Histories and erasures fail. |
-//! | `hare_operation` | Relays ignore pauses and operators' probes. Admin calls on pauses fail. |
-//! | `hare_horizon` | Histories and feeds assume that events may have been deleted. |
+//! | `hare_operation` | Relays do not start, and polls fail. Admin calls on pauses fail. |
+//! | `hare_horizon` | Histories, feeds, catch-ups and cleanups fail. |
 //! | `hare_rate_limit` | The receiver gets no events, and its polls fail. |
 //! | `hare_schedule` | Cancelling and replacing fail. |
-//! | `hare_attempt` | Failed attempts are not listed. An erasure warns that their errors remain. |
+//! | `hare_attempt` | Relays do not start. Polls, cleanups, erasures and `show` fail. |
 //! | `hare_inbox` | `has_missed` and `cleanup` fail. |
 //!
 //! Apart from an outbox and `hare_history`, a table that has never had a row is not reported,
-//! because it hides nothing. A running relay repeats its check every 30 s, and a step that could
-//! lose an event always checks first.
+//! because it hides nothing. A starting relay also reports an unused `hare_operation` or
+//! `hare_attempt`. A running relay repeats its check every 30 s, and a step that could lose an
+//! event always checks first.
 //!
 //! [row-level security]: https://www.postgresql.org/docs/current/ddl-rowsecurity.html
 
@@ -62,8 +63,8 @@ pub(crate) async fn require_rows(
     Ok(policies.require(needs)?)
 }
 
-/// Returns the condition that policies apply to `hare_subscription`, which must exist. With it, a
-/// frequent statement on PostgreSQL needs no further query while there are none.
+/// Returns the condition that policies apply to `hare_subscription`. With it, a frequent
+/// statement on PostgreSQL needs no further query while there are none.
 pub(super) fn subscriptions_are_protected(names: &TableNames) -> Fragment {
     let name = names.sibling_name(SUBSCRIPTION_TABLE);
     sql!("row_security_active({name})", name)

@@ -52,7 +52,6 @@ use sea_orm::{
 use super::run::deadline::{Deadline, Expiry, RoundTrip};
 use super::run::pool::StorePool;
 use super::run::transaction::{Limits, read_committed};
-use super::sql::charset::Charset;
 use super::sql::clock::Clock;
 use super::sql::floor::{Floors, QueueId};
 use super::sql::max_list_len;
@@ -79,8 +78,6 @@ pub(crate) struct Store {
     outbox: &'static str,
     /// `None` for operators' calls, which may scan the whole table.
     deadline: Option<Deadline>,
-    /// The character set for which the last claim escaped the relay's name in `leased_by`.
-    pub(super) name_charset: Arc<Mutex<Charset>>,
     /// What [`verify`](Self::verify) has confirmed. The copies of this store share it.
     pub(super) verified: Arc<Mutex<Needs>>,
     /// Empty unless the store belongs to a running relay.
@@ -115,7 +112,6 @@ impl Store {
             requires_primary: false,
             has_split_reads: Arc::default(),
             is_bounded: false,
-            name_charset: Arc::default(),
             floors: Arc::default(),
             verified: Arc::default(),
         }

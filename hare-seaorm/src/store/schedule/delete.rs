@@ -8,6 +8,7 @@ use sea_orm::{DbBackend, DbErr, QueryResult};
 
 use super::inspect::{Events, is_unclaimed_delivery};
 use super::key::Key;
+use super::keys::store_statement;
 use super::lock::LockedRows;
 use super::transaction::{Schedule, conflict, lock_error, require_count};
 use crate::store::history::horizon::{self, TopicTimes, add_events};
@@ -79,9 +80,8 @@ impl Schedule<'_> {
         due: &[i64],
         changed: &[(&str, &Key)],
     ) -> Result<(), DbErr> {
-        let deliveries = (self.has_deliveries == Some(true)).then_some(due);
-        let keys = (!changed.is_empty()).then(|| self.store_statement(changed));
-        let statement = delete_at_once(self.names, deleted, deliveries, keys);
+        let keys = (!changed.is_empty()).then(|| store_statement(self.names, changed));
+        let statement = delete_at_once(self.names, deleted, due, keys);
         for row in self.rows(statement).await.map_err(lock_error)? {
             let count = |name| row.try_get::<i64>("", name);
             if count("remaining")? > 0 {
@@ -174,53 +174,46 @@ fn delete_events(names: &TableNames, events: &[EventRef]) -> Fragment {
 
 /// Builds the PostgreSQL statement that deletes the locked `events`, and runs the upsert `keys`.
 ///
-/// If `hare_delivery` exists, `due` has the sequences of the due events. The statement then deletes
-/// the events' unclaimed rows, and skips those of a due event that are locked. If it leaves any,
-/// the caller must roll back.
+/// It also deletes the events' unclaimed rows, and skips the locked rows of the sequences `due`. If
+/// it leaves any, the caller must roll back.
 fn delete_at_once(
     names: &TableNames,
     events: &[EventRef],
-    due: Option<&[i64]>,
+    due: &[i64],
     keys: Option<Fragment>,
 ) -> Fragment {
     let nothing = || Fragment::text("SELECT WHERE false");
     let returning = |change: Fragment| sql!("{change} RETURNING 1", change);
-    let deliveries = due.map(|due| {
-        let is_free = match due {
-            [] => Fragment::default(),
-            _ => table_sql!(
-                names,
-                "\n    AND (d.sequence NOT IN ({due}) OR EXISTS (SELECT FROM {delivery_table} AS f\
+    let is_free = match due {
+        [] => Fragment::default(),
+        _ => table_sql!(
+            names,
+            "\n    AND (d.sequence NOT IN ({due}) OR EXISTS (SELECT FROM {delivery_table} AS f\
                  \n      WHERE f.sequence = d.sequence AND f.subscription_id = d.subscription_id{without_scan}\
                  \n      FOR UPDATE SKIP LOCKED))",
-                due = padded(due),
-                without_scan = and_without_scan(names.backend, "f.sequence"),
-            ),
-        };
-        // The `CASE` tests a row for a lock only after it has matched.
-        let condition = sql!(
-            "CASE WHEN {is_listed} AND {is_unclaimed} THEN true{is_free} END",
-            is_listed = is_of(names, events),
-            is_unclaimed = is_unclaimed_delivery(),
-            is_free,
-        );
-        let delete = [delete_deliveries(names, events), condition];
-        returning(Fragment::joined("\n  AND ", delete))
-    });
-    let rows = due.map(|_| {
-        let is_listed = is_of(names, events);
-        table_sql!(
-            names,
-            "SELECT FROM {delivery_table} AS d WHERE {is_listed}",
-            is_listed
-        )
-    });
+            due = padded(due),
+            without_scan = and_without_scan(names.backend, "f.sequence"),
+        ),
+    };
+    // The `CASE` tests a row for a lock only after it has matched.
+    let condition = sql!(
+        "CASE WHEN {is_listed} AND {is_unclaimed} THEN true{is_free} END",
+        is_listed = is_of(names, events),
+        is_unclaimed = is_unclaimed_delivery(),
+        is_free,
+    );
+    let delete = [delete_deliveries(names, events), condition];
+    let rows = table_sql!(
+        names,
+        "SELECT FROM {delivery_table} AS d WHERE {is_listed}",
+        is_listed = is_of(names, events),
+    );
     sql!(
         "WITH hare_rows AS (\n{rows}\n), hare_deliveries AS (\n{deliveries}\n), hare_events AS (\n{events}\n), hare_keys AS (\n{keys}\n)\
          \nSELECT (SELECT COUNT(*) FROM hare_rows) - (SELECT COUNT(*) FROM hare_deliveries) AS remaining,\
          \n  (SELECT COUNT(*) FROM hare_events) AS events, (SELECT COUNT(*) FROM hare_keys) AS keys",
-        rows = rows.unwrap_or_else(nothing),
-        deliveries = deliveries.unwrap_or_else(nothing),
+        rows,
+        deliveries = returning(Fragment::joined("\n  AND ", delete)),
         events = returning(delete_events(names, events)),
         keys = keys.map_or_else(nothing, returning),
     )
@@ -240,7 +233,7 @@ mod tests {
 
     reviewed_sql!(|names| {
         let mut parts = match names.backend {
-            DbBackend::Postgres => vec![delete_at_once(names, &[EVENT], Some(&[7]), None)],
+            DbBackend::Postgres => vec![delete_at_once(names, &[EVENT], &[7], None)],
             DbBackend::MySql => vec![
                 insert_fences(names, &[(7, 1), (7, 2)]),
                 lock_deliveries(names, &[EVENT, EVENT], IfLocked::Skip),

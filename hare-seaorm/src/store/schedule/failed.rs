@@ -13,7 +13,6 @@ use sea_orm::{DbBackend, DbErr};
 
 use super::inspect::{Event, events_query, has_failed};
 use super::key::Key;
-use super::lookup::can_use;
 use super::transaction::{Attempt, Schedule, lock_error};
 use crate::connection::Conn;
 use crate::error::Error;
@@ -33,9 +32,6 @@ impl Store {
         &self,
         failed: Vec<(String, EventRef)>,
     ) -> Result<Vec<String>, Error> {
-        if !self.holds(can_use(&self.names, "SELECT")).await? {
-            return Ok(Vec::new());
-        }
         let has_deliveries = self.subscription().is_some();
         let names = self.for_outbox().names;
         // On SQLite, a transaction that starts with a read could not wait for the write lock.
@@ -61,7 +57,7 @@ async fn discard(
     failed: Vec<(String, EventRef)>,
     has_deliveries: bool,
 ) -> Result<Vec<String>, DbErr> {
-    let mut schedule = Schedule::new(conn, names, Attempt::First);
+    let schedule = Schedule::new(conn, names, Attempt::First);
     let listed = Vec::from_iter(failed.iter().map(|(name, _)| name.as_str()));
     let keys = schedule.read(&listed).await?;
     let mut freed = Vec::new();
@@ -115,7 +111,7 @@ impl Schedule<'_> {
                 self.raise_horizon(state.change.take()).await?;
             }
             if self.execute(delete_failed(queue, event)).await? > 0 && state.deliveries == 0 {
-                attempts::forget(self.conn, &[event.id]).await?;
+                attempts::remove(self.conn, &[event.id]).await?;
             }
         }
         Ok(())

@@ -18,7 +18,6 @@ use crate::store::sql::table::TableNames;
 use crate::store::sql::{
     Fragment, MAX_CHUNK_ROWS, and_without_scan, in_sequences, padded, sql, table_sql,
 };
-use crate::store::subscriptions::erasure::{has_tables, require_no_hidden_tables};
 
 /// The state of a scheduled event.
 #[derive(Default)]
@@ -92,7 +91,7 @@ impl Schedule<'_> {
     /// Reads the events of the locked `keys`. Only the `unwanted` ones can be cancellable. On
     /// PostgreSQL, the same statement locks those that are.
     pub(super) async fn inspect(
-        &mut self,
+        &self,
         keys: &[(&str, &Key)],
         unwanted: &HashSet<EventRef>,
     ) -> Result<Events, DbErr> {
@@ -101,11 +100,6 @@ impl Schedule<'_> {
         if listed.is_empty() {
             return Ok(events);
         }
-        let has_deliveries = match self.has_deliveries {
-            Some(is_known) => is_known,
-            None => has_tables(self.conn, self.names).await?,
-        };
-        self.has_deliveries = Some(has_deliveries);
         for chunk in listed.chunks(MAX_CHUNK_ROWS) {
             self.inspect_chunk(chunk, unwanted, &mut events).await?;
         }
@@ -113,13 +107,8 @@ impl Schedule<'_> {
             self.add_unseen(keys, unwanted, &mut events).await?;
         }
         let is_cancellable = |event: &EventRef| events.0.get(event).map(|it| it.is_cancellable);
-        let mut cancellable = listed.clone();
-        cancellable.retain(|event| is_cancellable(event) == Some(true));
-        if !has_deliveries && !cancellable.is_empty() {
-            require_no_hidden_tables(self.conn, self.names, &cancellable).await?;
-        }
         let relies_on_all_rows = listed.iter().any(|it| is_cancellable(it) != Some(false));
-        match self.require_all_rows(has_deliveries).await {
+        match self.require_all_rows().await {
             Err(error) if relies_on_all_rows => return Err(error),
             Err(_) => events.0.values_mut().for_each(|it| it.is_pending = true),
             Ok(()) => {}
@@ -133,7 +122,7 @@ impl Schedule<'_> {
         unwanted: &HashSet<EventRef>,
         events: &mut Events,
     ) -> Result<(), DbErr> {
-        let mut query = events_query(self.names, listed, self.has_deliveries == Some(true));
+        let mut query = events_query(self.names, listed, true);
         let ids = listed.iter().filter(|event| unwanted.contains(event));
         let ids = Vec::from_iter(ids.map(|event| event.id));
         let locks = self.names.backend == DbBackend::Postgres && !ids.is_empty();
@@ -159,7 +148,7 @@ impl Schedule<'_> {
     /// Adds the current events that follow the snapshot. On MySQL, a lock still finds them. A lock
     /// on a deleted event would cover a gap, and could block writers.
     async fn add_unseen(
-        &mut self,
+        &self,
         keys: &[(&str, &Key)],
         unwanted: &HashSet<EventRef>,
         events: &mut Events,
@@ -184,14 +173,13 @@ impl Schedule<'_> {
     }
 
     /// Fails if row-level security can hide an event or one of its rows.
-    async fn require_all_rows(&self, has_deliveries: bool) -> Result<(), DbErr> {
+    async fn require_all_rows(&self) -> Result<(), DbErr> {
         if !self.is_protected {
             return Ok(());
         }
         let writes = [Command::Update, Command::Delete];
         let needs = [Table::Outbox, Table::Delivery].map(|table| writes.map(|it| (table, it)));
-        let needs = needs[..=usize::from(has_deliveries)].as_flattened();
-        Ok(require_rows(self.conn, self.names, needs).await?)
+        Ok(require_rows(self.conn, self.names, needs.as_flattened()).await?)
     }
 }
 

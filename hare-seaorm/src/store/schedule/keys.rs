@@ -14,26 +14,20 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::key::Key;
-use super::transaction::{Layout, Schedule, conflict, require_count};
-use crate::error::{Error, is_rejected_by_rule, is_unknown_column, is_unknown_or_denied};
-use crate::logs::WarningLimit;
+use super::transaction::{Schedule, conflict, require_count};
+use crate::error::{ConfigError, Error, is_rejected_by_rule, is_unknown_or_denied};
 use crate::store::queue::publish::EventRef;
 use crate::store::sql::clock::{after_statement_start, time_value};
-use crate::store::sql::table::{DELIVERY_TABLE, SCHEDULE_TABLE, SUBSCRIPTION_TABLE, TableNames};
+use crate::store::sql::table::{DELIVERY_TABLE, SCHEDULE_TABLE, TableNames};
 use crate::store::sql::{
     Fragment, MAX_CHUNK_ROWS, and_without_scan, padded, sql, table_sql, unindexed,
 };
 
 /// The condition under which the `INSERT` of [`Schedule::insert_if_new`] must add its event.
 pub(super) const IS_NEW_KEY: &str = "NOT EXISTS (SELECT FROM hare_found)";
-
-/// How to add the columns that a table of an earlier version lacks.
-pub(super) const EXTENSION_HINT: &str = "run the application's `Migrator`, or a migration that \
-    calls `OutboxTable::extend_schedule_table` and `add_earlier_causes`";
 
 /// Keys by name, and the database's time when they were read.
 #[derive(Default)]
@@ -62,7 +56,7 @@ impl Schedule<'_> {
                 self.rows(returning_keys(self.names, insert)).await?
             } else {
                 self.execute(insert).await?;
-                self.read_rows(names, Read::Locking).await?
+                self.rows(read(self.names, names, Read::Locking)).await?
             };
             self.add_locked(&mut keys, &rows, names.len())?;
         }
@@ -93,26 +87,14 @@ impl Schedule<'_> {
     }
 
     /// Returns those of the keys `names` that the transaction's snapshot has.
-    pub(super) async fn read(&mut self, names: &[&str]) -> Result<BTreeMap<String, Key>, DbErr> {
+    pub(super) async fn read(&self, names: &[&str]) -> Result<BTreeMap<String, Key>, DbErr> {
         let mut keys = BTreeMap::new();
         for names in names.chunks(MAX_CHUNK_ROWS) {
-            for row in self.read_rows(names, Read::Snapshot).await? {
+            for row in self.rows(read(self.names, names, Read::Snapshot)).await? {
                 keys.insert(row.try_get("", "hare_name")?, decode(&row)?);
             }
         }
         Ok(keys)
-    }
-
-    async fn read_rows(&mut self, names: &[&str], how: Read) -> Result<Vec<QueryResult>, DbErr> {
-        loop {
-            let rows = self.rows(read(self.names, names, self.layout, how)).await;
-            self.layout = match self.layout {
-                _ if !rows.as_ref().is_err_and(is_unknown_column) => return rows,
-                Layout::WithEarlierCauses => Layout::Extended,
-                Layout::Extended => Layout::Original,
-                Layout::Original => return rows,
-            };
-        }
     }
 
     fn add_locked(
@@ -130,15 +112,10 @@ impl Schedule<'_> {
         if let (DbBackend::Postgres, Some(row)) = (self.names.backend, rows.first()) {
             let flag = |name| row.try_get::<bool>("", name);
             if !flag("hare_is_sibling")? {
-                let method = "OutboxTable::create_schedule_table";
-                return Err(Error::from(self.names.missing_sibling(SCHEDULE_TABLE, method)).into());
+                let problem = "the table `hare_schedule` is not in the outbox's schema: run a \
+                               migration that calls `OutboxTable::upgrade`";
+                return Err(Error::from(ConfigError::new(problem)).into());
             }
-            self.layout = match (flag("hare_is_extended")?, flag("hare_has_earlier_causes")?) {
-                (false, _) => Layout::Original,
-                (true, false) => Layout::Extended,
-                (true, true) => Layout::WithEarlierCauses,
-            };
-            self.has_deliveries = Some(flag("hare_has_deliveries")?);
             self.is_protected = flag("hare_is_protected")?;
         }
         Ok(())
@@ -149,32 +126,15 @@ impl Schedule<'_> {
         match self.names.backend {
             _ if keys.is_empty() => Ok(()),
             // MySQL counts a changed row twice, and its triggers cannot skip a row.
-            DbBackend::MySql => self.execute(self.store_statement(keys)).await.map(drop),
-            _ => self.change(self.store_statement(keys), keys.len()).await,
+            DbBackend::MySql => self
+                .execute(store_statement(self.names, keys))
+                .await
+                .map(drop),
+            _ => {
+                self.change(store_statement(self.names, keys), keys.len())
+                    .await
+            }
         }
-    }
-
-    /// Builds the statement of [`store`](Self::store), and warns if the table cannot hold the keys.
-    pub(super) fn store_statement(&self, keys: &[(&str, &Key)]) -> Fragment {
-        static LIMIT: WarningLimit = WarningLimit::new();
-        let loss = keys.iter().find_map(|(_, key)| match self.layout {
-            Layout::Original if !key.late.is_empty() => Some(
-                "an event that was cancelled or replaced too late, so a later cancellation may \
-                 overlook it, and its handler can still schedule a successor",
-            ),
-            Layout::Extended if !key.earlier_causes.is_empty() => Some(
-                "an undelivered event whose successor has run, so its retry counts as superseded",
-            ),
-            _ => None,
-        });
-        if let Some(loss) = loss.filter(|_| LIMIT.allows(Instant::now())) {
-            tracing::warn!(
-                name: "hare.schedule_table_outdated",
-                outbox = self.names.name,
-                "`hare_schedule` cannot record {loss}: {EXTENSION_HINT}"
-            );
-        }
-        store(self.names, keys, self.layout)
     }
 
     /// Deletes the locked `key`.
@@ -193,7 +153,7 @@ fn decode(row: &QueryResult) -> Result<Key, DbErr> {
         latest: sequence.zip(id).map(event),
         late: late.into_iter().map(event).collect(),
         cause,
-        // An earlier version ends a chain without clearing this column.
+        // A stored key can have this column although its chain has ended.
         earlier_causes: match cause {
             Some(_) => decode_list(row, "earlier_causes")?,
             None => Vec::new(),
@@ -216,30 +176,15 @@ fn encode_list(list: &[impl Serialize]) -> Value {
 
 /// Returns the columns of the key `k` that [`decode`] reads. Their prefix distinguishes them from
 /// those of a custom outbox.
-fn columns(names: &TableNames, layout: Layout) -> Fragment {
-    let extension = match names.backend {
-        // A missing column would abort the transaction.
-        DbBackend::Postgres => {
-            "to_jsonb(k) ->> 'late_events' AS hare_late_events, CAST(to_jsonb(k) ->> 'cause_id' AS uuid) AS hare_cause_id,\
-             \n  CAST(to_jsonb(k) ->> 'due_by' AS timestamptz) AS hare_due_by, clock_timestamp() AS hare_now"
-        }
-        _ if layout != Layout::Original => {
-            "k.late_events AS hare_late_events, k.cause_id AS hare_cause_id, k.due_by AS hare_due_by, {now} AS hare_now"
-        }
-        _ => {
-            "NULL AS hare_late_events, NULL AS hare_cause_id, NULL AS hare_due_by, {now} AS hare_now"
-        }
-    };
-    let earlier_causes = match (names.backend, layout) {
-        (DbBackend::Postgres, _) => "to_jsonb(k) ->> 'earlier_causes'",
-        (_, Layout::WithEarlierCauses) => "k.earlier_causes",
-        _ => "NULL",
-    };
+fn columns(names: &TableNames) -> Fragment {
     sql!(
         "k.schedule_key AS hare_name, k.sequence AS hare_sequence, k.event_id AS hare_event_id,\
-         \n  {extension},\n  {earlier_causes} AS hare_earlier_causes",
-        earlier_causes = Fragment::text(earlier_causes),
-        extension = table_sql!(names, extension),
+         \n  k.late_events AS hare_late_events, k.cause_id AS hare_cause_id, k.due_by AS hare_due_by,\
+         \n  k.earlier_causes AS hare_earlier_causes, {time} AS hare_now",
+        time = match names.backend {
+            DbBackend::Postgres => Fragment::text("clock_timestamp()"),
+            _ => table_sql!(names, "{now}"),
+        },
     )
 }
 
@@ -249,15 +194,11 @@ fn returning_keys(names: &TableNames, upsert: Fragment) -> Fragment {
     table_sql!(
         names,
         "{upsert}\nRETURNING {columns},\
-         \n  to_jsonb(k) -> 'due_by' IS NOT NULL AS hare_is_extended,\
-         \n  to_jsonb(k) -> 'earlier_causes' IS NOT NULL AS hare_has_earlier_causes,\
          \n  {is_sibling} = 1 AS hare_is_sibling,\
-         \n  {has_deliveries} = 1 AS hare_has_deliveries,\
          \n  (SELECT row_security_active(to_regclass({quoted_name})) OR row_security_active(to_regclass({deliveries}))) IS TRUE AS hare_is_protected",
         upsert,
-        columns = columns(names, Layout::WithEarlierCauses),
+        columns = columns(names),
         is_sibling = names.sibling_marker(SCHEDULE_TABLE),
-        has_deliveries = names.sibling_marker(SUBSCRIPTION_TABLE),
         deliveries = names.sibling_name(DELIVERY_TABLE),
     )
 }
@@ -351,12 +292,12 @@ pub(super) fn is_listed(names: &TableNames, keys: &[&str]) -> Fragment {
     )
 }
 
-fn read(names: &TableNames, keys: &[&str], layout: Layout, how: Read) -> Fragment {
+fn read(names: &TableNames, keys: &[&str], how: Read) -> Fragment {
     let query = |condition: Fragment| {
         table_sql!(
             names,
             "SELECT {columns}\nFROM {schedule_table} AS k{by_primary} WHERE {condition}",
-            columns = columns(names, layout),
+            columns = columns(names),
             condition,
         )
     };
@@ -368,7 +309,8 @@ fn read(names: &TableNames, keys: &[&str], layout: Layout, how: Read) -> Fragmen
     query(is_listed(names, keys))
 }
 
-fn store(names: &TableNames, keys: &[(&str, &Key)], layout: Layout) -> Fragment {
+/// Builds the upsert of locked keys.
+pub(super) fn store_statement(names: &TableNames, keys: &[(&str, &Key)]) -> Fragment {
     let columns = [
         "sequence",
         "event_id",
@@ -377,14 +319,9 @@ fn store(names: &TableNames, keys: &[(&str, &Key)], layout: Layout) -> Fragment 
         "due_by",
         "earlier_causes",
     ];
-    let columns = match layout {
-        Layout::Original => &columns[..2],
-        Layout::Extended => &columns[..5],
-        Layout::WithEarlierCauses => &columns,
-    };
     let row = |(name, key): &(&str, &Key)| {
         let late = Vec::from_iter(key.late.iter().map(|event| (event.sequence, event.id)));
-        let values = [
+        let values: [Value; 6] = [
             key.latest.map(|event| event.sequence).into(),
             key.latest.map(|event| event.id).into(),
             encode_list(&late),
@@ -396,11 +333,11 @@ fn store(names: &TableNames, keys: &[(&str, &Key)], layout: Layout) -> Fragment 
             names,
             "({outbox_key}, {name}, {values})",
             name = *name,
-            values = Fragment::list(values.into_iter().take(columns.len())),
+            values = Fragment::list(values),
         )
     };
     let rows = Fragment::joined(", ", keys.iter().map(row));
-    upsert(names, columns, rows, columns)
+    upsert(names, &columns, rows, &columns)
 }
 
 fn remove(names: &TableNames, key: &str) -> Fragment {
@@ -430,10 +367,8 @@ mod tests {
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         let key = Key::default();
         let parts = [
-            read(names, &["a", "b"], Layout::WithEarlierCauses, Read::Locking),
-            read(names, &["a"], Layout::Original, Read::Snapshot),
-            store(names, &[("a", &key)], Layout::WithEarlierCauses),
-            store(names, &[("a", &key)], Layout::Original),
+            read(names, &["a", "b"], Read::Locking),
+            store_statement(names, &[("a", &key)]),
             remove(names, "a"),
         ];
         let mut statements = Vec::from_iter(parts.map(|part| part.into_statement(names.backend)));

@@ -82,7 +82,7 @@ impl Schedule<'_> {
         }
         let is_cancellable = |event: &EventRef| events.0[event].is_cancellable;
         let cancellable = Vec::from_iter(cancellable.into_iter().filter(is_cancellable));
-        if self.has_deliveries != Some(true) || cancellable.is_empty() {
+        if cancellable.is_empty() {
             return Ok(LockedRows::default());
         }
         self.lock_deliveries(&cancellable, &due, events).await

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use sea_orm::{DbBackend, FromQueryResult, Statement};
+use sea_orm::{FromQueryResult, Statement};
 use uuid::Uuid;
 
 use super::cancel::Outcome;
@@ -14,7 +14,7 @@ use crate::error::Error;
 #[cfg(any(test, feature = "dashboard"))]
 use crate::store::queue::publish::EventRef;
 use crate::store::run::{Store, model, sequence};
-use crate::store::sql::table::{SCHEDULE_TABLE, TableNames};
+use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, in_sequences, max_list_len, statement, table_sql};
 
 const DURING: &str = "looking for scheduled events";
@@ -49,12 +49,9 @@ impl Store {
         Attempt::repeat(run).await
     }
 
-    /// Returns the schedule key that refers to `event`, if this role can read one.
+    /// Returns the schedule key that refers to `event`.
     #[cfg(feature = "dashboard")]
     pub(crate) async fn schedule_key_of(&self, event: EventRef) -> Result<Option<String>, Error> {
-        if !self.holds(can_use(&self.names, "SELECT")).await? {
-            return Ok(None);
-        }
         let statement = key_statement(&self.names, event);
         self.optional(DURING, statement, |row| row.try_get("", "schedule_key"))
             .await
@@ -63,12 +60,6 @@ impl Store {
     /// Returns those of the dispatched events `sequences` that a cancellation can still delete, or
     /// has deleted since the caller read them.
     pub(crate) async fn cancellable(&self, sequences: &[i64]) -> Result<HashSet<i64>, Error> {
-        if sequences.is_empty()
-            || !self.holds(is_in_use(&self.names)).await?
-            || !self.has_subscription_tables().await?
-        {
-            return Ok(HashSet::new());
-        }
         let mut cancellable = HashSet::from_iter(sequences.iter().copied());
         for chunk in sequences.chunks(max_list_len(self.backend())) {
             let statement = uncancellable_statement(&self.names, chunk);
@@ -78,49 +69,6 @@ impl Store {
         }
         Ok(cancellable)
     }
-
-    pub(super) async fn holds(&self, condition: Fragment) -> Result<bool, Error> {
-        let statement = statement!(
-            self.names,
-            "SELECT ({condition}) IS TRUE AS found",
-            condition
-        );
-        self.one(DURING, statement, |row| row.try_get("", "found"))
-            .await
-    }
-}
-
-/// Returns the condition that the outbox's schema has `hare_schedule`. On PostgreSQL, the table
-/// must also have had rows, so that a role needs no privilege on an unused one.
-fn is_in_use(names: &TableNames) -> Fragment {
-    let template = match names.backend {
-        DbBackend::Postgres => "{has_table} = 1 AND pg_relation_size(to_regclass({name})) > 0",
-        _ => "{has_table} = 1",
-    };
-    table_sql!(
-        names,
-        template,
-        has_table = names.sibling_marker(SCHEDULE_TABLE),
-        name = names.sibling_name(SCHEDULE_TABLE),
-    )
-}
-
-/// Returns the condition that the outbox's schema has `hare_schedule`, and that the role has
-/// `privilege` on it. The catalog of MySQL shows the table to a role with any privilege.
-pub(super) fn can_use(names: &TableNames, privilege: &'static str) -> Fragment {
-    let template = match names.backend {
-        DbBackend::Postgres => {
-            "{has_table} = 1 AND has_table_privilege(to_regclass({name}), '{privilege}')"
-        }
-        _ => "{has_table} = 1",
-    };
-    table_sql!(
-        names,
-        template,
-        has_table = names.sibling_marker(SCHEDULE_TABLE),
-        name = names.sibling_name(SCHEDULE_TABLE),
-        privilege = Fragment::text(privilege),
-    )
 }
 
 /// Returns a subquery for the topic of the event that the key `k` refers to.

@@ -37,6 +37,5 @@ mod transaction;
 
 pub(crate) use cancel::Outcome;
 pub use key::Cancellation;
-pub(super) use pruning::may_have_keys;
 pub(crate) use replace::{KeyRequest, Replaced, Started};
 pub(crate) use transaction::{Attempt, Schedule};

@@ -8,14 +8,14 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
 use super::inspect::{Event, events_query};
 use super::keys::is_listed;
-use super::lookup::{can_use, topic_of_event};
+use super::lookup::topic_of_event;
 use super::transaction::{Attempt, Schedule};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::store::row_security::Table;
 use crate::store::run::{Store, all, sequence, with_label};
-use crate::store::sql::table::{SCHEDULE_TABLE, TableNames};
-use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, inline_number, statement, table_sql};
+use crate::store::sql::table::TableNames;
+use crate::store::sql::{MAX_CHUNK_ROWS, inline_number, statement, table_sql};
 
 const DURING: &str = "pruning schedule keys";
 
@@ -91,7 +91,7 @@ async fn keys_without_late_events(
     names: &TableNames,
     keys: &[String],
 ) -> Result<Vec<String>, DbErr> {
-    let mut schedule = Schedule::new(conn, names, Attempt::First);
+    let schedule = Schedule::new(conn, names, Attempt::First);
     let mut keys = schedule.read(&borrowed(keys)).await?;
     let late = Vec::from_iter(keys.values().flat_map(|key| &key.late).copied());
     let mut existing = HashSet::new();
@@ -102,30 +102,6 @@ async fn keys_without_late_events(
     }
     keys.retain(|_, key| !key.late.iter().any(|event| existing.contains(event)));
     Ok(keys.into_keys().collect())
-}
-
-/// Returns a condition on the catalog that `hare_schedule` has had rows, and that the role may
-/// delete them. An application without schedule keys thus runs no statement on that table.
-///
-/// MySQL [caches] its estimate for a day, which only delays pruning.
-///
-/// [caches]: https://dev.mysql.com/doc/refman/8.4/en/information-schema-tables-table.html
-pub(in crate::store) fn may_have_keys(names: &TableNames) -> Fragment {
-    let template = match names.backend {
-        DbBackend::Postgres => "{can_delete} AND pg_relation_size(to_regclass({name})) > 0",
-        DbBackend::MySql => {
-            "(SELECT MAX(table_rows) FROM information_schema.tables\
-             \n    WHERE table_schema = COALESCE({schema_name}, DATABASE()) AND table_name = 'hare_schedule') > 0"
-        }
-        _ => "EXISTS (SELECT 1 FROM {counters} WHERE name = 'hare_schedule')",
-    };
-    table_sql!(
-        names,
-        template,
-        can_delete = can_use(names, "DELETE"),
-        name = names.sibling_name(SCHEDULE_TABLE),
-        counters = Fragment::text(names.sibling_name("sqlite_sequence")),
-    )
 }
 
 /// Builds the query for the next keys. `stale_key` is null if the key's event exists.
@@ -173,7 +149,6 @@ mod tests {
     use super::*;
 
     reviewed_sql!(|names| vec![
-        may_have_keys(names).into_statement(names.backend),
         page_statement(names, 0),
         lock_statement(names, &["a".to_owned()]),
         delete_statement(names, &["a".to_owned()]),

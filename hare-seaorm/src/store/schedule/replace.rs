@@ -16,10 +16,9 @@ use uuid::Uuid;
 
 use super::inspect::Events;
 use super::key::{Caller, Cancellation, Key, MAX_LATE_EVENTS};
-use super::keys::{EXTENSION_HINT, IS_NEW_KEY, Keys};
-use super::transaction::{Attempt, Layout, Schedule};
+use super::keys::{IS_NEW_KEY, Keys};
+use super::transaction::{Attempt, Schedule};
 use crate::context::clock_offset;
-use crate::error::{ConfigError, Error};
 use crate::event::OutboxEntity;
 use crate::logs::WarningLimit;
 use crate::store::queue::publish::EventRef;
@@ -138,10 +137,6 @@ impl Schedule<'_> {
         }
         let mut unwanted = HashSet::new();
         for request in requests.iter().flatten() {
-            if request.max_wait.is_some() && self.layout == Layout::Original {
-                let problem = format!("`debounce` needs a newer `hare_schedule`: {EXTENSION_HINT}");
-                return Err(Error::from(ConfigError::new(problem)).into());
-            }
             if request.max_wait.is_some() {
                 // The last value of a debounce wins, even if a handler writes it.
                 callers.remove(&request.name);

@@ -60,14 +60,6 @@ pub(super) fn lock_error(error: DbErr) -> DbErr {
     }
 }
 
-/// The columns of `hare_schedule` after each of its migrations.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Layout {
-    Original,
-    Extended,
-    WithEarlierCauses,
-}
-
 /// The schedule keys of one outbox, as a transaction sees them.
 ///
 /// The caller must roll back after an error, because a locked key may have a row without an event.
@@ -75,10 +67,6 @@ pub(crate) struct Schedule<'a> {
     pub(super) conn: Conn<'a>,
     pub(super) names: &'a TableNames,
     pub(super) attempt: Attempt,
-    /// The latest layout, until a statement has shown that a column is missing.
-    pub(super) layout: Layout,
-    /// Whether `hare_delivery` exists, once that is known.
-    pub(super) has_deliveries: Option<bool>,
     /// Whether row-level security applies to the events.
     pub(super) is_protected: bool,
     caller: Caller<'a>,
@@ -90,8 +78,6 @@ impl<'a> Schedule<'a> {
             conn,
             names,
             attempt,
-            layout: Layout::WithEarlierCauses,
-            has_deliveries: None,
             is_protected: false,
             caller: Caller::new(conn),
         }

@@ -9,7 +9,6 @@
 //! | [`clock`] | Expressions for the database's clock |
 //! | [`topics`], [`routes`] | Conditions for topic filters and route filters |
 //! | [`floor`] | Lets a search skip the index entries that an old snapshot keeps alive |
-//! | [`charset`] | Escapes free text for MariaDB and MySQL |
 //! | [`returning`] | The result columns of a `RETURNING` clause |
 //!
 //! sea-query cannot express much of what a claim needs (`FOR UPDATE` inside a `WITH`,
@@ -24,7 +23,6 @@
 //! Templates are `&'static str` and parts are never scanned, so a brace in a user's table name is
 //! not a placeholder.
 
-pub(super) mod charset;
 pub(crate) mod clock;
 pub(crate) mod conventions;
 pub(crate) mod floor;

@@ -32,7 +32,6 @@ use super::floor::Floor;
 use super::{
     COMMON_PARTS, Fragment, and_with_cached_plan, and_without_scan, number, sql, table_sql,
 };
-use crate::error::{ConfigError, migration_hint};
 use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
 
@@ -336,18 +335,6 @@ impl TableNames {
         )
     }
 
-    /// Returns the error for a `table` that the outbox's schema lacks. `method` creates it there.
-    pub(in crate::store) fn missing_sibling(&self, table: &str, method: &str) -> ConfigError {
-        let fix = match self.schema {
-            None => migration_hint(table).to_owned(),
-            Some(_) => format!("run a migration that calls `{method}`"),
-        };
-        let table = self.sibling_name(table);
-        ConfigError::new(format!(
-            "the table {table} was not found in the outbox's schema: {fix}"
-        ))
-    }
-
     fn sibling(&self, table: &str) -> Fragment {
         Fragment::text(self.sibling_name(table))
     }
@@ -613,7 +600,7 @@ pub(crate) mod tests {
 
     impl MigratorTrait for Migrator {
         fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-            hare_seaorm_migration::migrations()
+            hare_seaorm_migration::recommended_migrations()
         }
     }
 

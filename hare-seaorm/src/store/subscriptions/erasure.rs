@@ -1,19 +1,15 @@
 //! The statements with which `history::erase` takes subscriptions into account.
 //!
-//! They run on the caller's connection. Call [`has_tables`] first, because on PostgreSQL a
-//! statement on a missing table would abort the caller's transaction.
+//! They run on the caller's connection.
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 use uuid::Uuid;
 
-use super::tables::{is_dispatching, is_hidden, missing_grant, subscription_table_marker};
-use crate::connection::{CatalogScope, Conn};
-use crate::error::Error;
+use crate::connection::Conn;
 use crate::store::history::{ReadMode, STORED_EVENT_COLUMNS, StoredEvent, Unpublished};
 use crate::store::queue::publish::{EventRef, RowFilter};
 use crate::store::run::{all, model};
 use crate::store::sql::conventions::backfill::BACKFILL_HEADER;
-use crate::store::sql::conventions::dispatched;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, number, padded, sql, statement, table_sql};
 
@@ -28,53 +24,6 @@ pub(crate) const MAX_SEARCHED_KEYS: usize = MAX_CHUNK_ROWS;
 pub(crate) struct Undelivered {
     pub(crate) id: Uuid,
     pub(crate) subscription: String,
-}
-
-/// Returns whether the tables of subscriptions exist in the outbox's schema.
-pub(crate) async fn has_tables(conn: Conn<'_>, names: &TableNames) -> Result<bool, DbErr> {
-    if conn.is_mock() {
-        return Ok(false);
-    }
-    let marker = conn.catalog_rows::<i32>(marker_statement(names), CatalogScope::ManyTables);
-    Ok(marker.await?.first() == Some(&1))
-}
-
-/// Fails if [`has_tables`] may have missed the tables, because the role cannot see them.
-pub(crate) async fn require_no_hidden_tables(
-    conn: Conn<'_>,
-    names: &TableNames,
-    events: &[EventRef],
-) -> Result<(), Error> {
-    if names.backend != DbBackend::MySql || conn.is_mock() {
-        return Ok(());
-    }
-    let of_events = events
-        .chunks(MAX_CHUNK_ROWS)
-        .map(|chunk| any_is_dispatched(names, chunk));
-    for evidence in Vec::from_iter(of_events.chain([is_dispatching(names)])) {
-        let is_hidden = is_hidden(&conn, names, &evidence).await;
-        if is_hidden.map_err(|error| Error::database("looking for subscriptions", error))? {
-            return Err(missing_grant(names));
-        }
-    }
-    Ok(())
-}
-
-fn any_is_dispatched(names: &TableNames, events: &[EventRef]) -> Fragment {
-    table_sql!(
-        names,
-        "EXISTS (SELECT 1 FROM {outbox_table} AS o{by_primary} WHERE {is_listed} AND {is_dispatched})",
-        is_listed = RowFilter::ById(events).condition(names.backend, "o."),
-        is_dispatched = dispatched::condition(),
-    )
-}
-
-fn marker_statement(names: &TableNames) -> Statement {
-    statement!(
-        names,
-        "SELECT {marker} AS found",
-        marker = subscription_table_marker(names),
-    )
 }
 
 /// Returns the name of a subscription that is still to copy the retained events, if there is one.
@@ -241,7 +190,6 @@ mod tests {
         });
         let keys = ["library.Loan:7".to_owned()];
         vec![
-            marker_statement(names),
             copying_statement(names),
             undelivered_statement(names, &events),
             unpublished_statement(names, &events, ReadMode::LatestCommitted),

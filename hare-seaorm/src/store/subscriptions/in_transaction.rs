@@ -16,7 +16,7 @@ use super::registry::{decode, insert_statement, new_id, topics_statement, with_i
 use super::retained::write_lock_statement;
 use super::scheduled::{PendingCopy, gained_topics};
 use crate::connection::Conn;
-use crate::error::{ConfigError, Error, is_missing_column};
+use crate::error::{ConfigError, Error};
 use crate::event::subscription::{
     NewSubscription, STILL_COPYING, SWITCHING_BACK, Start, StoredSubscription, SubscriptionSet,
     about_subscription,
@@ -55,13 +55,8 @@ impl<'a> Registry<'a> {
         if names.backend == DbBackend::Sqlite {
             caller.execute(write_lock_statement(names, 0)).await?;
         }
-        let row = match caller.rows(state_statement(names)).await {
-            Err(error) if is_missing_column(&error) => Err(refusal(
-                "`hare_subscription` lacks the column `pending_copy`: run the application's \
-                 `Migrator`, or a migration that calls `OutboxTable::add_pending_copy`",
-            ))?,
-            rows => rows?.pop().ok_or_else(|| conflict(DURING))?,
-        };
+        let row = caller.rows(state_statement(names)).await?.pop();
+        let row = row.ok_or_else(|| conflict(DURING))?;
         let needs = [Command::Select, Command::Update].map(|it| (Table::Subscription, it));
         require_rows(conn, names, &needs).await?;
         let position: Option<String> = row.try_get("", "any_position")?;
@@ -211,13 +206,12 @@ fn has_name(names: &TableNames, suffix: &str, name: &str) -> Fragment {
     sql!("s.outbox = {key} AND s.name = {name}", key, name)
 }
 
-/// Builds the query for the fields of a [`Registry`]. It fails if `pending_copy` is missing.
+/// Builds the query for the fields of a [`Registry`].
 fn state_statement(names: &TableNames) -> Statement {
     statement!(
         names,
         "SELECT {now} AS hare_now, (SELECT COALESCE(s.start_position, '') FROM {subscription_table} AS s\
-         \n  WHERE s.outbox = {outbox_key} LIMIT 1) AS any_position,\
-         \n  (SELECT s.pending_copy FROM {subscription_table} AS s WHERE 1 = 0) AS probe",
+         \n  WHERE s.outbox = {outbox_key} LIMIT 1) AS any_position",
     )
 }
 

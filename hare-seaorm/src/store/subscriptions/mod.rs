@@ -7,7 +7,6 @@
 //!
 //! | Module | Statements |
 //! |---|---|
-//! | `tables` | Find out whether the tables exist, even if the role cannot see them |
 //! | `registry` | Add and list subscriptions |
 //! | `records` | Change, rename and remove subscriptions, and record that an operator did so |
 //! | `in_transaction` | Add, change and remove subscriptions in the application's transaction |
@@ -49,7 +48,6 @@ mod start;
 #[cfg(feature = "dashboard")]
 pub(crate) mod summary;
 mod switch_back;
-mod tables;
 
 pub(crate) use discard::InFlight;
 pub(crate) use dispatch::{DispatchOptions, Dispatched};
@@ -59,4 +57,3 @@ pub(crate) use registry::new_id;
 pub(super) use registry::{claim_columns, decode_set, list_statement, subscription_marker};
 pub use resend::Resend;
 pub(super) use retention::{is_unneeded, nobody_is_copying, orphans_statement};
-pub(super) use tables::{may_have_subscriptions, subscription_table_marker};

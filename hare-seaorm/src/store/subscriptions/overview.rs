@@ -16,7 +16,6 @@ use crate::store::queue::backlog::{
 };
 use crate::store::queue::waiting::{due_since_in_subscription, has_been_due};
 use crate::store::run::{Store, count};
-use crate::store::sql::conventions::dispatched;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, in_sequences, max_list_len, padded, sql, statement, table_sql};
 
@@ -36,14 +35,6 @@ pub(crate) struct SubscriptionBacklog {
     pub(crate) served_at: Option<DateTimeUtc>,
     /// Whether it is older than [`UNSERVED_AFTER`], and no relay has served it for that long.
     pub(crate) is_unserved: bool,
-}
-
-/// Events that a relay without subscriptions delivered although the outbox had subscriptions.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct BypassedEvents {
-    pub(crate) events: u64,
-    pub(crate) first_sequence: i64,
-    pub(crate) last_sequence: i64,
 }
 
 impl Store {
@@ -104,27 +95,6 @@ impl Store {
                 .await?;
         }
         Ok(())
-    }
-
-    /// Finds the events that were written after the oldest subscription was created, and published
-    /// without being dispatched. With `within`, only those that were published so recently count.
-    pub(crate) async fn bypassed_events(
-        &self,
-        within: Option<Duration>,
-    ) -> Result<Option<BypassedEvents>, Error> {
-        let read = |row: &QueryResult| {
-            let Some(first_sequence) = row.try_get("", "first_sequence")? else {
-                return Ok(None);
-            };
-            Ok(Some(BypassedEvents {
-                events: count(row, "events")?,
-                first_sequence,
-                last_sequence: row.try_get("", "last_sequence")?,
-            }))
-        };
-        let statement = bypassed_statement(&self.names, within);
-        self.one("looking for bypassed events", statement, read)
-            .await
     }
 }
 
@@ -253,22 +223,6 @@ fn served_statement(names: &TableNames, ids: &[i64]) -> Statement {
     )
 }
 
-fn bypassed_statement(names: &TableNames, within: Option<Duration>) -> Statement {
-    let first_created_at = table_sql!(
-        names,
-        "(SELECT MIN(s.created_at) FROM {subscription_table} AS s WHERE s.outbox = {outbox_key})",
-    );
-    statement!(
-        names,
-        "SELECT COUNT(*) AS events, MIN(o.sequence) AS first_sequence, MAX(o.sequence) AS last_sequence\
-         \nFROM {outbox_table} AS o{no_primary} WHERE o.published_at IS NOT NULL AND o.published_at >= {since}\
-         \n  AND o.created_at > {first_created_at} AND {is_undispatched}",
-        since = within.map_or_else(|| first_created_at.clone(), |age| names.before(age)),
-        first_created_at,
-        is_undispatched = dispatched::negated_condition(),
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -281,7 +235,6 @@ mod tests {
             of_event_statement(names, Uuid::nil()),
             backlogs_statement(names, &Fragment::default()),
             served_statement(names, &[1, 3]),
-            bypassed_statement(names, Some(minute)),
         ]
     });
 }

@@ -32,7 +32,7 @@ pub(super) const COLUMNS: &str =
     "id, outbox, name, topics, start_mode, is_started, revision, created_at";
 
 impl Store {
-    /// Returns the subscriptions of this outbox. Their tables must exist.
+    /// Returns the subscriptions of this outbox.
     pub(crate) async fn subscriptions(&self) -> Result<SubscriptionSet, Error> {
         const DURING: &str = "reading subscriptions";
         let rows = self.rows(DURING, list_statement(&self.names)).await?;
@@ -41,7 +41,7 @@ impl Store {
         decode_set(&rows).map_err(|error| Error::database(DURING, error))
     }
 
-    /// Returns whether this outbox has a subscription. Their tables must exist.
+    /// Returns whether this outbox has a subscription.
     pub(crate) async fn has_subscriptions(&self) -> Result<bool, Error> {
         let statement = any_statement(&self.names);
         let exists = self.exists("looking for subscriptions", statement).await?;
@@ -60,7 +60,6 @@ impl Store {
         &self,
         name: &str,
     ) -> Result<StoredSubscription, Error> {
-        self.require_subscription_tables().await?;
         let set = self.subscriptions().await?;
         match set.known_as(name) {
             Some(stored) => Ok(stored.clone()),
@@ -70,7 +69,7 @@ impl Store {
 
     /// Stores those of `subscriptions` whose names are not in use, with the ids of [`with_ids`].
     /// One statement stores them all, so that no event is dispatched to only some of them. The list
-    /// must not be empty. `copies` has their [pending copies](pending_copy) by id.
+    /// must not be empty. `copies` has their [pending copies](super::scheduled) by id.
     pub(super) async fn add_subscriptions(
         &self,
         subscriptions: &[NewSubscription],
@@ -105,8 +104,8 @@ impl Store {
         .await
     }
 
-    /// Replaces the topics of a subscription, and stores its [pending copy](pending_copy). Does
-    /// nothing if it has been changed or removed since `stored` was read.
+    /// Replaces the topics of a subscription, and stores its [pending copy](super::scheduled).
+    /// Does nothing if it has been changed or removed since `stored` was read.
     pub(crate) async fn replace_topics(
         &self,
         stored: &StoredSubscription,
@@ -118,21 +117,6 @@ impl Store {
             .await
             .map(drop)
     }
-}
-
-/// Returns an expression for the `pending_copy` of the subscription `s`, which
-/// [`scheduled`](super::scheduled) describes. It is null if the table lacks that column.
-///
-/// A name that a subquery's table lacks refers to a column of the enclosing query.
-pub(super) fn pending_copy(names: &TableNames) -> Fragment {
-    let template = match names.backend {
-        DbBackend::Postgres => "to_jsonb(s) ->> 'pending_copy'",
-        _ => {
-            "(SELECT (SELECT pending_copy FROM {subscription_table} AS c WHERE c.id = s.id)\
-             \n    FROM (SELECT CAST(NULL AS CHAR) AS pending_copy) AS absent)"
-        }
-    };
-    table_sql!(names, template)
 }
 
 /// Returns an id for a new row: the current time in microseconds, followed by ten random bits.
@@ -183,7 +167,7 @@ pub(in crate::store) fn claim_columns(
         names,
         "COALESCE((SELECT s.revision FROM {subscription_table} AS s\
          \n    WHERE s.id = {id} AND s.name = {name} AND {is_not_switching_back}\
-         \n      AND {pending_copy} IS NULL), 0) AS hare_revision,\
+         \n      AND s.pending_copy IS NULL), 0) AS hare_revision,\
          \n  (SELECT {started_at}\
          \n    FROM {subscription_table} AS s WHERE s.id = {id}) AS hare_started_at,\
          \n  CASE WHEN x.next_attempt_at BETWEEN x.published_at AND {now} THEN x.next_attempt_at\
@@ -191,7 +175,6 @@ pub(in crate::store) fn claim_columns(
         id = subscription.id,
         name = &*subscription.name,
         is_not_switching_back = not_switching_back_condition(),
-        pending_copy = pending_copy(names),
         started_at = started_at(),
     )
 }
@@ -263,9 +246,8 @@ pub(in crate::store) fn list_statement(names: &TableNames) -> Statement {
     statement!(
         names,
         "SELECT s.id, s.name, s.topics, s.start_mode, s.is_started, s.start_position, s.revision, s.created_at, {now} AS hare_now,\
-         \n  {pending_copy} AS pending_copy\
+         \n  s.pending_copy\
          \nFROM {subscription_table} AS s WHERE s.outbox IN ({outbox_key}, {changes_key}, {names_key}) ORDER BY s.id",
-        pending_copy = pending_copy(names),
     )
 }
 
@@ -324,21 +306,13 @@ pub(super) fn insert_statement(
     first_id: i64,
     copies: &HashMap<i64, String>,
 ) -> Statement {
-    // The table may lack the column if there is no copy to store.
-    let if_copying = |part: Fragment| {
-        if copies.is_empty() {
-            Fragment::default()
-        } else {
-            part
-        }
-    };
     // Sorted rows keep concurrent relays from deadlocking on the unique index.
     let sorted = with_ids(subscriptions, first_id);
     let rows = sorted.into_iter().map(|(id, new)| {
         table_sql!(
             names,
-            "({id}, {outbox_key}, {name}, {topics}, {start}, {is_started}, {revision}, {now}{copy})",
-            copy = if_copying(sql!(", {copy}", copy = copies.get(&id).cloned())),
+            "({id}, {outbox_key}, {name}, {topics}, {start}, {is_started}, {revision}, {now}, {copy})",
+            copy = copies.get(&id).cloned(),
             id,
             name = new.name,
             topics = serde_json::json!(new.topics).to_string(),
@@ -356,8 +330,7 @@ pub(super) fn insert_statement(
     };
     statement!(
         names,
-        "INSERT INTO {subscription_table} ({columns}{copy})\nVALUES {rows}\n{on_conflict}",
-        copy = if_copying(Fragment::text(", pending_copy")),
+        "INSERT INTO {subscription_table} ({columns}, pending_copy)\nVALUES {rows}\n{on_conflict}",
         columns = Fragment::text(COLUMNS),
         rows = Fragment::joined(", ", rows),
         on_conflict = Fragment::text(on_conflict),

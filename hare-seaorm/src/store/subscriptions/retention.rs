@@ -13,7 +13,6 @@
 use sea_orm::{DbBackend, Statement};
 use uuid::Uuid;
 
-use super::registry::pending_copy;
 use crate::error::Error;
 use crate::store::row_security::{Policies, Table};
 use crate::store::run::Store;
@@ -70,10 +69,9 @@ pub(in crate::store) fn is_unneeded(names: &TableNames) -> Fragment {
     table_sql!(
         names,
         "{is_due_later} IS NOT TRUE AND (o.next_attempt_at IS NULL OR NOT EXISTS (\
-         \n    SELECT 1 FROM {subscription_table} AS s WHERE s.outbox = {outbox_key} AND {pending_copy} IS NOT NULL))\
+         \n    SELECT 1 FROM {subscription_table} AS s WHERE s.outbox = {outbox_key} AND s.pending_copy IS NOT NULL))\
          \n  AND (SELECT 1 FROM {delivery_table} AS d{by_primary} WHERE d.sequence = o.sequence AND {is_needed} LIMIT 1) IS NULL",
         is_due_later = is_dispatched_and_due_after(names, &table_sql!(names, "{now}")),
-        pending_copy = pending_copy(names),
         is_needed = unindexed(
             names.backend,
             &table_sql!(

@@ -27,12 +27,11 @@ use super::retained::{LOCK_DELAY, Page, SavePosition, decode, events_statement};
 use super::retention::{is_dispatched_and_due_after, is_due_after};
 use super::rows::{batch_size, lock_first_events};
 use super::start::position_conflict;
-use crate::error::{Error, is_missing_column};
+use crate::error::Error;
 use crate::event::subscription::{
     NewSubscription, Start, StoredSubscription, SubscriptionSet, about_subscription,
 };
-use crate::event::topics::{TopicPattern, parse_patterns, quote_list};
-use crate::logs::Chain;
+use crate::event::topics::{TopicPattern, parse_patterns};
 use crate::store::row_security::Table;
 use crate::store::run::Store;
 use crate::store::sql::table::TableNames;
@@ -87,39 +86,30 @@ impl PendingCopy {
     }
 }
 
-/// The topics that the subscription `name` gains. All topics of a new subscription count.
-struct Gain<'a> {
-    name: &'a str,
-    topics: Vec<String>,
-}
-
 /// A copy that this process runs.
 struct Job<'a> {
     subscription: &'a StoredSubscription,
     copy: PendingCopy,
     topics: Vec<TopicPattern>,
-    /// The current value of `pending_copy`, or `None` if the table lacks that column.
-    saved: Option<String>,
+    /// The current value of `pending_copy`.
+    saved: String,
 }
 
 impl<'a> Job<'a> {
-    fn new(subscription: &'a StoredSubscription, copy: PendingCopy) -> Self {
-        Self {
-            topics: parse_patterns("topics", &copy.topics).unwrap_or_default(),
-            saved: subscription.pending_copy.clone(),
-            subscription,
-            copy,
-        }
-    }
-
     /// Returns `None` if the subscription has no pending copy.
     fn stored(subscription: &'a StoredSubscription) -> Option<Result<Self, Error>> {
-        let copy = serde_json::from_str(subscription.pending_copy.as_ref()?).map_err(|_| {
+        let saved = subscription.pending_copy.clone()?;
+        let copy = serde_json::from_str::<PendingCopy>(&saved).map_err(|_| {
             let problem = "its `pending_copy` in `hare_subscription` is invalid: correct the row";
             let problem = about_subscription(&subscription.name, problem);
             Error::database(DURING, DbErr::Type(problem))
         });
-        Some(copy.map(|copy| Self::new(subscription, copy)))
+        Some(copy.map(|copy| Self {
+            topics: parse_patterns("topics", &copy.topics).unwrap_or_default(),
+            subscription,
+            copy,
+            saved,
+        }))
     }
 
     /// A topic can be removed while its copy is pending.
@@ -151,8 +141,7 @@ impl Store {
         for (id, new) in with_ids(subscriptions, first_id) {
             // The retained events include the scheduled ones.
             if new.start != Start::Retained {
-                let (name, topics) = (new.name.as_str(), new.topics.clone());
-                gains.insert(id, Gain { name, topics });
+                gains.insert(id, new.topics.clone());
             }
         }
         let change = |copies| -> BoxFuture<'_, _> {
@@ -177,11 +166,8 @@ impl Store {
         idle_timeout: Duration,
         change: impl FnOnce(Option<String>) -> BoxFuture<'a, Result<(), Error>>,
     ) -> Result<(), Error> {
-        let gain = Gain {
-            name: &stored.name,
-            topics: gained_topics(stored, topics),
-        };
-        let gains = HashMap::from_iter((!gain.topics.is_empty()).then_some((stored.id, gain)));
+        let gained = gained_topics(stored, topics);
+        let gains = HashMap::from_iter((!gained.is_empty()).then_some((stored.id, gained)));
         let change = |copies: HashMap<_, _>| change(copies.into_values().next());
         self.change_and_copy(gains, idle_timeout, change).await
     }
@@ -190,7 +176,7 @@ impl Store {
     /// It then runs those copies.
     async fn change_and_copy<'a>(
         &self,
-        gains: HashMap<i64, Gain<'_>>,
+        gains: HashMap<i64, Vec<String>>,
         idle_timeout: Duration,
         change: impl FnOnce(HashMap<i64, String>) -> BoxFuture<'a, Result<(), Error>>,
     ) -> Result<(), Error> {
@@ -204,66 +190,10 @@ impl Store {
             .await?
             .require_all_rows(Table::Outbox)
             .is_ok();
-        let copy_of = |gain: &Gain<'_>| PendingCopy::new(&gain.topics, now, needs_all_rows);
-        let copies = HashMap::from_iter(gains.iter().map(|(id, it)| (*id, copy_of(it))));
-        if !self.can_store_copies().await? {
-            change(HashMap::new()).await?;
-            return self.copy_unstored(&gains, copies, idle_timeout).await;
-        }
-        let texts = copies.iter().map(|(id, copy)| (*id, copy.text()));
-        change(texts.collect()).await?;
-        let is_own = |stored: &StoredSubscription| copies.contains_key(&stored.id);
+        let copy_of = |topics| PendingCopy::new(topics, now, needs_all_rows).text();
+        change(gains.iter().map(|(id, it)| (*id, copy_of(it))).collect()).await?;
+        let is_own = |stored: &StoredSubscription| gains.contains_key(&stored.id);
         self.finish_copies(&is_own, idle_timeout).await.map(drop)
-    }
-
-    /// Returns whether `hare_subscription` has the column `pending_copy`, and warns if it has not.
-    async fn can_store_copies(&self) -> Result<bool, Error> {
-        match self.rows(DURING, column_statement(&self.names)).await {
-            Err(Error::Database { source, .. }) if is_missing_column(&source) => {
-                tracing::warn!(
-                    name: "hare.subscription_table_outdated",
-                    outbox = self.outbox(),
-                    "`hare_subscription` cannot record that a new subscription or topic needs the \
-                     scheduled events, so it may get them out of order, or not at all if this \
-                     process dies now: run the application's `Migrator`, or a migration that calls \
-                     `OutboxTable::add_pending_copy`"
-                );
-                Ok(false)
-            }
-            result => result.map(|_| true),
-        }
-    }
-
-    /// Runs copies that no other process can finish, and reports a failure.
-    async fn copy_unstored(
-        &self,
-        gains: &HashMap<i64, Gain<'_>>,
-        copies: HashMap<i64, PendingCopy>,
-        idle_timeout: Duration,
-    ) -> Result<(), Error> {
-        let primary = self.on_primary();
-        let copying = async {
-            let set = primary.subscriptions().await?;
-            let job =
-                |(id, copy): (&i64, &PendingCopy)| Some(Job::new(set.get(*id)?, copy.clone()));
-            let mut jobs = Vec::from_iter(copies.iter().filter_map(job));
-            primary
-                .run_jobs(&mut jobs, &mut None, idle_timeout)
-                .await
-                .map(drop)
-        };
-        copying.await.inspect_err(|error| {
-            for (id, copy) in &copies {
-                tracing::error!(
-                    name: "hare.scheduled_copy_incomplete",
-                    outbox = self.outbox(), subscription = gains[id].name,
-                    topics = quote_list(&copy.topics), error = %Chain(error),
-                    "the subscription may lack scheduled events of these topics, and a retry does \
-                     not copy them; if it needs them, call `catch_up_subscription` or run \
-                     `hare-outbox subscriptions catch-up`, which also queues other retained events"
-                );
-            }
-        })
     }
 
     /// Finishes the pending copies of the wanted subscriptions, and returns all subscriptions. A
@@ -368,8 +298,8 @@ impl Store {
     /// Ends complete jobs, unless their saved positions have changed. Returns false if a
     /// subscription is locked.
     async fn end_jobs(&self, jobs: &[&mut Job<'_>]) -> Result<bool, Error> {
-        let entry = |job: &&mut Job<'_>| Some((job.subscription.id, job.saved.clone()?));
-        let saved: HashMap<i64, String> = jobs.iter().filter_map(entry).collect();
+        let entry = |job: &&mut Job<'_>| (job.subscription.id, job.saved.clone());
+        let saved: HashMap<i64, String> = jobs.iter().map(entry).collect();
         let ids = Vec::from_iter(saved.keys().copied());
         let end = move |names: &TableNames, ids: &[i64]| {
             Vec::from_iter(
@@ -377,7 +307,7 @@ impl Store {
                     .map(|id| save_statement(names, *id, &saved[id], None)),
             )
         };
-        Ok(ids.is_empty() || self.change_unlocked(DURING, ids, end).await?)
+        self.change_unlocked(DURING, ids, end).await
     }
 
     /// Adds those of the `scheduled` events that the job needs, and saves its position. Returns
@@ -400,26 +330,24 @@ impl Store {
                 });
                 let sequences = Vec::from_iter(needed.map(|(event, _)| event.sequence).sorted());
                 let Some(&end) = sequences.last() else { break };
-                let mut copy = job.copy.clone();
-                let save = job.saved.clone().map(|from| -> SavePosition {
-                    Box::new(move |names, end| {
-                        copy.position = Some(end);
-                        save_statement(names, subscription_id, &from, Some(copy.text()))
-                    })
+                let (mut copy, from) = (job.copy.clone(), job.saved.clone());
+                let save: SavePosition = Box::new(move |names, end| {
+                    copy.position = Some(end);
+                    save_statement(names, subscription_id, &from, Some(copy.text()))
                 });
                 let page = Page {
                     subscription_id,
                     sequences,
                     condition: condition.clone(),
                     end,
-                    save,
+                    save: Some(save),
                     idle_timeout,
                 };
                 match self.store_page(page).await? {
                     None => return Ok(false),
                     end => job.copy.position = end,
                 }
-                job.saved = job.saved.as_ref().map(|_| job.copy.text());
+                job.saved = job.copy.text();
             }
         }
         Ok(true)
@@ -472,14 +400,6 @@ fn save_statement(names: &TableNames, id: i64, from: &str, to: Option<String>) -
     )
 }
 
-/// Builds a query that fails if `hare_subscription` lacks the column `pending_copy`.
-fn column_statement(names: &TableNames) -> Statement {
-    statement!(
-        names,
-        "SELECT s.pending_copy FROM {subscription_table} AS s WHERE 1 = 0"
-    )
-}
-
 /// Builds the query for the scheduled events that a dispatch from the front may have locked. `+ 0`
 /// rules out a scan of the primary key.
 fn undispatched_statement(names: &TableNames, due_after: DateTimeUtc) -> Statement {
@@ -499,7 +419,6 @@ mod tests {
 
     reviewed_sql!(|names| vec![
         save_statement(names, 1, "{}", None),
-        column_statement(names),
         undispatched_statement(names, DateTimeUtc::UNIX_EPOCH),
     ]);
 }

@@ -26,17 +26,13 @@ pub(crate) fn has_marker<M: OutboxEvent>(event: &M) -> bool {
 }
 
 /// Returns the condition that the event `o` has been dispatched. The condition can be null, so use
-/// [`negated_condition`] instead of negating it.
+/// `negated_condition` instead of negating it.
 pub(crate) fn condition() -> Fragment {
-    condition_on(&Fragment::text("o.leased_by"))
-}
-
-/// Like [`condition`], for an expression that yields an event's `leased_by`.
-pub(crate) fn condition_on(leased_by: &Fragment) -> Fragment {
-    sql!("{leased_by} = {marker}", leased_by, marker = MARKER)
+    sql!("o.leased_by = {marker}", marker = MARKER)
 }
 
 /// Returns the condition that the event `o` has not been dispatched.
+#[cfg(feature = "dashboard")]
 pub(crate) fn negated_condition() -> Fragment {
     sql!("COALESCE(o.leased_by, '') <> {marker}", marker = MARKER)
 }

@@ -5,9 +5,9 @@
 //! sorted order, whereas an envelope that has not been erased always starts with `model`.
 //!
 //! A custom payload can have the same form, so `enqueue` marks such an event with a header. Marking
-//! erased events instead would miss those that earlier releases erased.
+//! erased events instead would miss the stored ones that have no mark.
 //!
-//! Invariant: every erased event is recognised, and no event that this release wrote is mistaken
+//! Invariant: every erased event is recognised, and no event that `enqueue` has checked is mistaken
 //! for one. Tested in `tests/relay/replay.rs` and `tests/subscriptions/replays.rs`.
 
 use std::collections::BTreeMap;

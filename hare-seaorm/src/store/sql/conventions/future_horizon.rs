@@ -12,15 +12,7 @@ pub(crate) const LEAD: Duration = Duration::from_secs(60);
 /// Distinguishes a horizon that was raised in advance from one that was only rounded up.
 const MIN_LEAD: Duration = Duration::from_secs(1);
 
-/// Allows for a claim that was in flight at the time that [`was_raised_after`] compares with.
-const CLAIM_MARGIN: Duration = Duration::from_secs(5);
-
 /// Returns whether a horizon that was read at `now` has been raised in advance.
 pub(crate) fn is_ahead(deleted_until: DateTimeUtc, now: DateTimeUtc) -> bool {
     deleted_until > now + MIN_LEAD
-}
-
-/// Returns whether a horizon that [is ahead](is_ahead) was raised for a claim after `time`.
-pub(crate) fn was_raised_after(deleted_until: DateTimeUtc, time: DateTimeUtc) -> bool {
-    deleted_until > time + LEAD + CLAIM_MARGIN
 }

@@ -147,6 +147,4 @@ fn the_lead_of_a_horizon_is_frozen() {
     assert_eq!(at(0) + future_horizon::LEAD, at(60_000));
     assert!(!future_horizon::is_ahead(at(1_000), at(0)));
     assert!(future_horizon::is_ahead(at(1_001), at(0)));
-    assert!(!future_horizon::was_raised_after(at(65_000), at(0)));
-    assert!(future_horizon::was_raised_after(at(65_001), at(0)));
 }
