@@ -296,8 +296,8 @@ async fn a_failing_copy_of_retained_events_is_reported(t: TestDb) {
     write(&t, "desk.memo.sent", "", "fine").await;
     deliver(&t).await;
     let relay = search_relay(&t, Start::Retained).await;
-    t.execute("ALTER TABLE hare_delivery RENAME COLUMN max_attempts TO hidden")
+    t.execute("ALTER TABLE hare_delivery ADD COLUMN required int NOT NULL")
         .await;
-    let fix = "ALTER TABLE hare_delivery RENAME COLUMN hidden TO max_attempts";
+    let fix = "ALTER TABLE hare_delivery DROP COLUMN required";
     assert_start_fails_until(&t, &relay, fix).await;
 }

@@ -227,12 +227,24 @@ async fn the_event_page_lists_each_failed_attempt(t: TestDb) {
         1,
         "a repeated error is shown once: {page}"
     );
-    t.execute("DROP TABLE hare_attempt").await;
+    t.execute("DELETE FROM hare_attempt").await;
     let page = Site::of(Dashboard::new(t.db.clone()))
         .await
         .page(&format!("?event={}", event.id))
         .await;
     assert_contains(&page, &["<b>Failed 2 times</b>"]);
+}
+
+#[on_backends(sqlite)]
+async fn a_missing_table_is_reported_until_it_exists(t: TestDb) {
+    t.execute("ALTER TABLE hare_attempt RENAME TO hidden").await;
+    let site = Site::of(Dashboard::new(t.db.clone())).await;
+    let response = site.get("").await;
+    assert_eq!(response.status(), 500);
+    let page = response.text().await.unwrap();
+    assert_contains(&page, &["hare_attempt", "recommended_migrations"]);
+    t.execute("ALTER TABLE hidden RENAME TO hare_attempt").await;
+    assert_contains(&site.page("").await, &["No alerts"]);
 }
 
 #[on_every_backend]

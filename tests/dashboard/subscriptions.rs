@@ -9,8 +9,7 @@ use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::outbox::Status;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription, outbox};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Backend, OutboxOnly, TestDb, numbers, on_backends, on_every_backend};
-use sea_orm_migration::SchemaManager;
+use hare_seaorm_tests::{Backend, TestDb, numbers, on_backends, on_every_backend};
 
 use crate::site::{
     Site, assert_contains, between, deliver, picky_receiver, user_from_header, write,
@@ -60,39 +59,32 @@ fn names(page: &str) -> Vec<&str> {
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn an_outbox_without_subscriptions_does_not_mention_them(t: OutboxOnly) {
+async fn an_outbox_without_subscriptions_does_not_mention_them(t: TestDb) {
     let event = write(&t, "order", "", "fine").await;
     deliver(&t).await;
-    for has_tables in [false, true] {
-        if has_tables {
-            for migration in hare_seaorm_migration::subscription_migrations() {
-                migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-            }
-        }
-        let site = site(&t).await;
-        for link in [
-            "",
-            "?show=events",
-            "?show=topics",
-            "?show=operations",
-            "?act=pause",
-            &format!("?event={}", event.id),
-        ] {
-            let page = site.page(link).await;
-            assert!(
-                !page.contains("ubscription") && !page.contains("ispatched"),
-                "{link}: {page}"
-            );
-        }
-        assert_contains(
-            &site.page("?show=subscriptions").await,
-            &["This outbox has no subscriptions"],
-        );
-        assert_eq!(
-            site.get("?subscription=mail").await.status(),
-            StatusCode::NOT_FOUND
+    let site = site(&t).await;
+    for link in [
+        "",
+        "?show=events",
+        "?show=topics",
+        "?show=operations",
+        "?act=pause",
+        &format!("?event={}", event.id),
+    ] {
+        let page = site.page(link).await;
+        assert!(
+            !page.contains("ubscription") && !page.contains("ispatched"),
+            "{link}: {page}"
         );
     }
+    assert_contains(
+        &site.page("?show=subscriptions").await,
+        &["This outbox has no subscriptions"],
+    );
+    assert_eq!(
+        site.get("?subscription=mail").await.status(),
+        StatusCode::NOT_FOUND
+    );
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
@@ -139,10 +131,7 @@ async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
 
     let site = site(&t).await;
     let page = site.page("").await;
-    assert!(
-        !page.contains("No alerts") && !page.contains("bypassed"),
-        "{page}"
-    );
+    assert!(!page.contains("No alerts"), "{page}");
     assert_contains(
         &page,
         &[
@@ -203,16 +192,6 @@ async fn events_that_reach_no_subscription_are_reported(t: TestDb) {
         &waiting.page(&link).await,
         &["waiting to be dispatched to its subscriptions"],
     );
-
-    // A relay that predates subscriptions publishes an event without this marker.
-    deliver_to_subscriptions(&t).await;
-    t.execute("UPDATE hare_outbox SET leased_by = NULL").await;
-    let bypassed = site(&t).await;
-    assert_contains(
-        &bypassed.page("").await,
-        &["<b>1 event bypassed the subscriptions</b>"],
-    );
-    assert_contains(&bypassed.page(&link).await, &["<b>Delivered</b>"]);
 }
 
 #[on_every_backend]

@@ -18,6 +18,7 @@ mod deferred_savepoints;
 mod engines;
 mod entities;
 mod fixture;
+mod grants;
 mod hare_orm;
 mod imports;
 mod isolation;

@@ -1,15 +1,12 @@
-//! The privileges that each operation of a writer, a relay or an operator requires.
+//! The privileges that each operation of a writer requires.
 
-use std::time::Duration;
-
+use hare_seaorm::OutboxMessage;
 use hare_seaorm::outbox::enqueue;
-use hare_seaorm::relay::DeadLetterFilter;
-use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::shop::{customer, widget};
-use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, Shop, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
-use sea_orm::{ColumnTrait, DbErr, QueryFilter, Set};
+use sea_orm::{ColumnTrait, QueryFilter, Set};
 
 /// Returns the minimal privileges for `action`, found by revoking the candidates one at a time.
 async fn required_privileges(role: &Role<'_>, action: &Action) -> Vec<&'static str> {
@@ -17,7 +14,7 @@ async fn required_privileges(role: &Role<'_>, action: &Action) -> Vec<&'static s
         Backend::Postgres => POSTGRES.to_vec(),
         _ => MARIADB.to_vec(),
     };
-    privileges.retain(|privilege| is_candidate(role.t, *action, privilege));
+    privileges.retain(|privilege| is_candidate(*action, privilege));
     role.grant_only(&privileges).await;
     action
         .run(role)
@@ -39,12 +36,12 @@ async fn required_privileges(role: &Role<'_>, action: &Action) -> Vec<&'static s
 
 /// Returns whether the search for `action` starts with `privilege`. Each candidate costs a run, and
 /// an action that needs any other privilege fails the first one.
-fn is_candidate(t: &TestDb, action: Action, privilege: &'static str) -> bool {
+fn is_candidate(action: Action, privilege: &'static str) -> bool {
     let is_on_widget = privilege.ends_with("ON widget");
     match action {
         Action::Captured(..) => {
             (is_on_widget && privilege.starts_with("SELECT"))
-                || expected(t, action).contains(&privilege)
+                || expected(action).contains(&privilege)
         }
         _ => !is_on_widget,
     }
@@ -65,13 +62,6 @@ const POSTGRES: &[&str] = &[
     "UPDATE ON hare_outbox",
     "DELETE ON hare_outbox",
     "USAGE ON SEQUENCE hare_outbox_sequence_seq",
-    "SELECT ON hare_attempt",
-    "INSERT ON hare_attempt",
-    "UPDATE ON hare_attempt",
-    "DELETE ON hare_attempt",
-    "SELECT ON hare_subscription",
-    "SELECT ON hare_delivery",
-    "DELETE ON hare_delivery",
 ];
 
 const MARIADB: &[&str] = &[
@@ -86,10 +76,6 @@ const MARIADB: &[&str] = &[
     "INSERT ON hare_outbox",
     "UPDATE ON hare_outbox",
     "DELETE ON hare_outbox",
-    "SELECT ON hare_attempt",
-    "INSERT ON hare_attempt",
-    "UPDATE ON hare_attempt",
-    "DELETE ON hare_attempt",
 ];
 
 #[derive(Debug, Clone, Copy)]
@@ -123,14 +109,6 @@ enum Action {
     Captured(Payload, Write),
     Enqueue,
     EnqueueOnce,
-    Deliver,
-    RetryLater,
-    RecordAttempt,
-    Backlog,
-    ListDead,
-    RetryDead,
-    RemoveDead,
-    CleanUp,
 }
 
 macro_rules! write {
@@ -186,9 +164,6 @@ impl Action {
     async fn run(&self, role: &Role<'_>) -> Result<(), Box<dyn std::error::Error>> {
         let (db, t) = (&role.db, role.t);
         let before = t.count("hare_outbox").await;
-        let receiver = MemoryDelivery::new();
-        let relay = OutboxRelay::new(db.clone(), receiver.clone()).max_delivery_attempts(1);
-        let all = DeadLetterFilter::all();
         match self {
             Self::Captured(payload, write) => {
                 match payload {
@@ -206,74 +181,13 @@ impl Action {
                 }
                 t.take_events().await;
             }
-            Self::Deliver => {
-                enqueue(&t.db, OutboxMessage::new("own", &1)?).await?;
-                relay.flush(100).await?;
-                assert!(!receiver.events().is_empty());
-            }
-            Self::RetryLater => {
-                t.take_events().await;
-                enqueue(&t.db, OutboxMessage::new("own", &1)?).await?;
-                receiver.fail_next(1);
-                relay.flush(100).await?;
-            }
-            Self::RecordAttempt => {
-                t.take_events().await;
-                t.execute("DELETE FROM hare_attempt").await;
-                let id = match t.backend {
-                    Backend::Postgres => "'018f0000-0000-7000-8000-000000000001'",
-                    _ => "x'018f0000000070008000000000000001'",
-                };
-                t.execute(&format!(
-                    "INSERT INTO hare_attempt (id, event_id, attempt, failed_at, relay, error)
-                     VALUES ({id}, {id}, 1, '2020-01-01 00:00:00', 'relay', 'an old one')"
-                ))
-                .await;
-                enqueue(&t.db, OutboxMessage::new("own", &1)?).await?;
-                receiver.fail_next(1);
-                relay.flush(100).await?;
-                let kept = [
-                    t.count("hare_attempt").await,
-                    t.count("hare_attempt WHERE error = 'an old one'").await,
-                ];
-                if kept != [1, 0] {
-                    return Err(format!("[all, old] stored attempts: {kept:?}").into());
-                }
-            }
-            Self::Backlog => drop(relay.backlog().await?),
-            Self::ListDead | Self::RetryDead | Self::RemoveDead => {
-                t.take_events().await;
-                insert_before_parked(t, "dead_lettered_at").await?;
-                match self {
-                    Self::ListDead => {
-                        assert_eq!(relay.dead_letters().list(&all, 10, None).await?.len(), 1)
-                    }
-                    Self::RetryDead => assert_eq!(relay.dead_letters().retry(&all).await?, 1),
-                    _ => assert_eq!(relay.dead_letters().remove(&all).await?, 1),
-                }
-            }
-            Self::CleanUp => {
-                t.take_events().await;
-                insert_before_parked(t, "published_at").await?;
-                assert_eq!(relay.cleanup_published(Duration::from_secs(1)).await?, 1);
-            }
         }
         Ok(())
     }
 }
 
-/// Inserts an event with an old timestamp in `column`, and a parked event that it blocks.
-async fn insert_before_parked(t: &TestDb, column: &'static str) -> Result<(), DbErr> {
-    let key = ("ordering_key", "'k'".to_owned());
-    let long_ago = (column, "'2020-01-01 00:00:00'".to_owned());
-    let parked = ("next_attempt_at", "'9999-01-01 00:00:00.000001'".to_owned());
-    t.insert_event("hare_outbox", &[key.clone(), long_ago])
-        .await?;
-    t.insert_event("hare_outbox", &[key, parked]).await
-}
-
 /// Returns the privileges that `docs/reference/privileges.md` documents for `action`.
-fn expected(t: &TestDb, action: Action) -> Vec<&'static str> {
+fn expected(action: Action) -> Vec<&'static str> {
     const MODEL_COLUMNS: &str = "SELECT (id, name, size, note) ON widget";
     const KEY: &str = "SELECT (id) ON widget";
     match action {
@@ -294,101 +208,25 @@ fn expected(t: &TestDb, action: Action) -> Vec<&'static str> {
         Action::Enqueue | Action::EnqueueOnce => {
             vec!["SELECT ON hare_outbox", "INSERT ON hare_outbox"]
         }
-        Action::Deliver | Action::RetryLater | Action::RetryDead => {
-            vec!["SELECT ON hare_outbox", "UPDATE ON hare_outbox"]
-        }
-        Action::RecordAttempt => vec![
-            "SELECT ON hare_outbox",
-            "UPDATE ON hare_outbox",
-            "SELECT ON hare_attempt",
-            "INSERT ON hare_attempt",
-            "DELETE ON hare_attempt",
-        ],
-        Action::Backlog | Action::ListDead => vec!["SELECT ON hare_outbox"],
-        // Only PostgreSQL requires the UPDATE privilege to lock a row.
-        Action::CleanUp if t.backend.is_mysql_family() => {
-            vec!["SELECT ON hare_outbox", "DELETE ON hare_outbox"]
-        }
-        Action::RemoveDead | Action::CleanUp => {
-            vec![
-                "SELECT ON hare_outbox",
-                "UPDATE ON hare_outbox",
-                "DELETE ON hare_outbox",
-            ]
-        }
-    }
-}
-
-/// Returns the privileges that `docs/reference/privileges.md` adds for the tables of subscriptions.
-fn on_subscription_tables(t: &TestDb, action: Action) -> Vec<&'static str> {
-    match action {
-        // MariaDB and MySQL hide the tables from a role that has no privilege on them.
-        _ if t.backend.is_mysql_family() => Vec::new(),
-        Action::Deliver | Action::RetryLater | Action::RecordAttempt => {
-            vec!["SELECT ON hare_subscription"]
-        }
-        Action::CleanUp => vec![
-            "SELECT ON hare_subscription",
-            "SELECT ON hare_delivery",
-            "DELETE ON hare_delivery",
-        ],
-        _ => Vec::new(),
     }
 }
 
 #[on_backends(postgres, postgres18, mariadb, matrix(mysql))]
 async fn each_operation_needs_exactly_the_documented_privileges(t: Shop) {
     let role = Role::new(&t).await;
-    let mut actions = vec![
-        Action::Enqueue,
-        Action::EnqueueOnce,
-        Action::Deliver,
-        Action::RetryLater,
-        Action::RecordAttempt,
-        Action::Backlog,
-        Action::ListDead,
-        Action::RetryDead,
-        Action::RemoveDead,
-        Action::CleanUp,
-    ];
+    let mut actions = vec![Action::Enqueue, Action::EnqueueOnce];
     for payload in [Payload::Keys, Payload::After, Payload::Both] {
         actions.extend(WRITES.map(|write| Action::Captured(payload, write)));
     }
     let mut mismatches = Vec::new();
     for action in actions {
-        let (needed, expected) = (
-            required_privileges(&role, &action).await,
-            [expected(&t, action), on_subscription_tables(&t, action)].concat(),
-        );
+        let (needed, expected) = (required_privileges(&role, &action).await, expected(action));
         if needed != expected {
             mismatches.push(format!("{action:?} needs {needed:?}, not {expected:?}"));
         }
     }
     role.drop().await;
     assert_eq!(mismatches, [] as [String; 0]);
-}
-
-#[on_backends(postgres, mariadb, mysql)]
-async fn a_cleanup_works_with_any_privileges_on_the_horizon(t: Shop) {
-    let role = Role::new(&t).await;
-    for (granted, recorded) in [
-        ("INSERT, UPDATE", 0),
-        ("SELECT, UPDATE", 0),
-        ("SELECT, INSERT", 0),
-        ("SELECT, INSERT, UPDATE", 1),
-    ] {
-        let on_horizon = format!("{granted} ON hare_horizon");
-        role.grant_only(&[
-            "SELECT, UPDATE, DELETE ON hare_outbox",
-            "SELECT ON hare_subscription",
-            "SELECT, DELETE ON hare_delivery",
-            on_horizon.as_str(),
-        ])
-        .await;
-        Action::CleanUp.run(&role).await.unwrap();
-        assert_eq!(t.count("hare_horizon").await, recorded, "{granted}");
-    }
-    role.drop().await;
 }
 
 #[on_backends(postgres, mariadb, mysql)]

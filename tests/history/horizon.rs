@@ -9,10 +9,9 @@ use hare_seaorm::relay::{DeadLetterFilter, Retention};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Backend, Empty, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DatabaseConnection, Set};
-use sea_orm_migration::{MigrationTrait, SchemaManager};
 
 use crate::library::{Library, loan};
 
@@ -142,15 +141,6 @@ fn is_incomplete_at(history: &History<loan::Entity>, time: DateTimeUtc) -> bool 
     )
 }
 
-async fn has_horizon_table(manager: &SchemaManager<'_>) -> bool {
-    let select = "SELECT 1 FROM hare_horizon";
-    manager
-        .get_connection()
-        .execute_unprepared(select)
-        .await
-        .is_ok()
-}
-
 // The remaining events agree with each other and with the row, so only the horizon shows the
 // gap.
 #[on_every_backend]
@@ -230,21 +220,12 @@ async fn deleting_an_older_event_does_not_move_the_horizon_back(t: Library) {
     );
 }
 
-#[on_every_backend]
-async fn events_are_deleted_without_the_table(t: TestDb) {
-    t.execute("DROP TABLE hare_horizon").await;
-    for deletion in Deletion::ALL {
-        write_event(&t, "mail.sent").await;
-        deletion.run(&t, "sequence > 0").await;
-    }
-}
-
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn nothing_is_deleted_if_the_horizon_cannot_be_written(t: TestDb) {
-    t.execute("ALTER TABLE hare_horizon RENAME COLUMN deleted_until TO broken")
-        .await;
-    write_event(&t, "mail.sent").await;
     let relay = deleting_relay(&t.db);
+    relay.flush(10).await.unwrap();
+    t.execute("DROP TABLE hare_horizon").await;
+    write_event(&t, "mail.sent").await;
     // The delivery is still recorded, so it is not repeated.
     assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
     assert_eq!(
@@ -271,29 +252,5 @@ async fn deletion_on_delivery_records_the_horizon_once_for_many_batches(t: TestD
             statements.take_all().concat().contains("hare_horizon"),
             is_first
         );
-    }
-}
-
-#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn the_table_exists_while_either_list_of_migrations_is_applied(t: Empty) {
-    let db = t.another_pool(1).await;
-    let manager = SchemaManager::new(&db);
-    let lists: [Vec<Box<dyn MigrationTrait>>; 2] = [
-        hare_seaorm_migration::operation_migrations(),
-        hare_seaorm_migration::history_migrations(),
-    ];
-    for [first, second] in [[0, 1], [1, 0]] {
-        for list in [first, second] {
-            for migration in &lists[list] {
-                migration.up(&manager).await.unwrap();
-            }
-            assert!(has_horizon_table(&manager).await);
-        }
-        for list in [second, first] {
-            for migration in lists[list].iter().rev() {
-                migration.down(&manager).await.unwrap();
-            }
-            assert_eq!(has_horizon_table(&manager).await, list == second);
-        }
     }
 }

@@ -5,12 +5,10 @@ use std::time::Duration;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::inbox::Inbox;
 use hare_seaorm::{Error, MemoryDelivery, Subscription, history};
-use hare_seaorm_migration::{rate_limit_migrations, subscription_migrations};
 use hare_seaorm_tests::bench::{SECOND, relay};
 use hare_seaorm_tests::subscriptions::empty_relay;
-use hare_seaorm_tests::{Empty, OutboxOnly, on_backends};
+use hare_seaorm_tests::{Empty, TestDb, on_backends};
 use sea_orm::DbErr;
-use sea_orm_migration::SchemaManager;
 
 const EVENT: &str = "0190163d-8694-739b-aea5-966c26f8ad91";
 
@@ -45,8 +43,8 @@ async fn history_and_operator_calls_name_the_migration(t: Empty) {
     let admin = OutboxAdmin::new(t.db.clone());
     for error in [
         direct.flush(1).await.unwrap_err(),
-        direct.backlog().await.unwrap_err(),
-        direct.retry_waiting().await.unwrap_err(),
+        admin.status().await.unwrap_err(),
+        admin.retry_waiting().await.unwrap_err(),
         admin.cleanup_published(Duration::ZERO).await.unwrap_err(),
     ] {
         assert_names_the_fix(&error, "`hare_outbox`");
@@ -54,11 +52,9 @@ async fn history_and_operator_calls_name_the_migration(t: Empty) {
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn registering_needs_the_rate_limit_table_only_for_a_rate_limit(t: OutboxOnly) {
-    let manager = SchemaManager::new(&t.db);
-    for migration in subscription_migrations() {
-        migration.up(&manager).await.unwrap();
-    }
+async fn registering_needs_the_rate_limit_table_only_for_a_rate_limit(t: TestDb) {
+    t.execute("ALTER TABLE hare_rate_limit RENAME TO hidden")
+        .await;
     let named = |name: &str| Subscription::new(name, MemoryDelivery::new());
     let unlimited = || empty_relay(&t.db).subscribe(named("search"));
     let limited = unlimited().subscribe(named("mail").rate_limit(5, SECOND));
@@ -66,14 +62,12 @@ async fn registering_needs_the_rate_limit_table_only_for_a_rate_limit(t: OutboxO
     let error = limited.register_subscriptions().await.unwrap_err();
     assert!(matches!(error, Error::Config(_)), "{error:?}");
     assert_names_the_fix(&error, "`hare_rate_limit`");
-    assert!(error.to_string().contains("`mail`"), "{error}");
     // A stored subscription would stop the direct relays of the previous version.
     assert_eq!(t.count("hare_subscription").await, 0);
     unlimited().register_subscriptions().await.unwrap();
 
-    for migration in rate_limit_migrations() {
-        migration.up(&manager).await.unwrap();
-    }
+    t.execute("ALTER TABLE hidden RENAME TO hare_rate_limit")
+        .await;
     limited.register_subscriptions().await.unwrap();
     assert_eq!(t.count("hare_subscription").await, 2);
     assert_eq!(t.count("hare_rate_limit").await, 0);

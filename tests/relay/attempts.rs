@@ -92,41 +92,17 @@ async fn attempts_are_kept_for_a_month(t: TestDb) {
     assert_eq!(kept, [0, 2]);
 }
 
-#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn events_are_delivered_without_the_attempts_table(t: TestDb) {
-    let event = write(&t, "mail.sent", None).await;
-    t.execute("DROP TABLE hare_attempt").await;
-    let receiver = MemoryDelivery::new();
-    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-    receiver.fail_next(1);
-    assert_eq!(relay.flush(10).await.unwrap().failed, 1);
-    clock.advance(10 * MINUTE);
-    assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
-    let event = row(&t, event).await;
-    let shown = OutboxAdmin::new(t.db.clone())
-        .show(event.id)
-        .await
-        .unwrap()
-        .unwrap();
-    assert!(
-        event.last_error.is_some() && shown.failed_attempts.is_empty(),
-        "{shown:?}"
-    );
-}
-
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn a_relay_records_attempts_once_their_table_exists(t: TestDb) {
-    write(&t, "mail.sent", None).await;
+async fn a_poll_that_cannot_record_an_attempt_fails_and_keeps_the_outcome(t: TestDb) {
     let receiver = MemoryDelivery::new();
-    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-    for (from, to) in [("hare_attempt", "hidden"), ("hidden", "hare_attempt")] {
-        t.execute(&format!("ALTER TABLE {from} RENAME TO {to}"))
-            .await;
-        receiver.fail_next(1);
-        assert_eq!(relay.flush(10).await.unwrap().failed, 1);
-        clock.advance(10 * MINUTE);
-    }
-    assert_eq!(t.count("hare_attempt").await, 1);
+    let (relay, _clock) = relay_with_clock(&t.db, receiver.clone());
+    relay.flush(10).await.unwrap();
+    t.execute("DROP TABLE hare_attempt").await;
+    let event = write(&t, "mail.sent", None).await;
+    receiver.fail_next(1);
+    let error = relay.flush(10).await.unwrap_err().to_string();
+    assert!(error.contains("`hare_attempt`"), "{error}");
+    assert_eq!(row(&t, event).await.attempts, 1);
 }
 
 #[on_backends(sqlite)]

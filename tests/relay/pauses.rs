@@ -136,7 +136,7 @@ async fn events_that_are_paused_during_their_claim_are_released(t: TestDb) {
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn pause_rejects_invalid_topics_and_needs_a_table_that_relays_do_not(t: TestDb) {
+async fn pause_rejects_invalid_topics_and_needs_its_table(t: TestDb) {
     let admin = admin(&t);
     for topic in ["", "a*b", &"a".repeat(256)] {
         assert!(
@@ -154,16 +154,7 @@ async fn pause_rejects_invalid_topics_and_needs_a_table_that_relays_do_not(t: Te
         error.contains("`hare_operation`") && error.contains("recommended_migrations"),
         "{error}"
     );
-    assert_eq!(admin.pauses().await.unwrap(), []);
-    write_keys(&t, ["a"]).await;
-    assert_eq!(
-        relay(&t.db, MemoryDelivery::new())
-            .flush(10)
-            .await
-            .unwrap()
-            .delivered,
-        1
-    );
+    assert!(matches!(admin.pauses().await, Err(Error::Config(_))));
 }
 
 #[on_every_backend]

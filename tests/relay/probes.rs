@@ -123,12 +123,9 @@ async fn a_retry_of_a_topic_probes_only_its_receiver(t: TestDb) {
     assert_eq!(sms.events().len(), 0);
 
     t.execute("DROP TABLE hare_operation").await;
-    let (code, output, errors) = run(&t.url, &["retry"]).await;
-    assert_eq!(
-        (code, output.as_str()),
-        (0, "Queued 0 failed events for retry\n")
-    );
-    assert!(errors.contains("only after their backoff"), "{errors}");
+    let (code, _, errors) = run(&t.url, &["retry"]).await;
+    assert_eq!(code, 2);
+    assert!(errors.contains("`hare_operation` is missing"), "{errors}");
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]

@@ -11,9 +11,8 @@ use hare_seaorm_tests::bench::{
     MINUTE, SECOND, relay, relay_with_clock, sequences, write, write_keys,
 };
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::DatabaseConnection;
-use sea_orm_migration::SchemaManager;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 
@@ -263,7 +262,9 @@ async fn a_started_relay_resumes_when_tokens_are_refilled(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn without_the_table_nothing_is_sent_and_the_error_names_the_migration(t: OutboxOnly) {
+async fn without_the_table_nothing_is_sent_and_the_error_names_the_migration(t: TestDb) {
+    t.execute("ALTER TABLE hare_rate_limit RENAME TO hidden")
+        .await;
     let written = write_keys(&t, ["a", "a"]).await;
     let delivery = MemoryDelivery::new();
     let clock = TestClock::new();
@@ -280,16 +281,16 @@ async fn without_the_table_nothing_is_sent_and_the_error_names_the_migration(t: 
     assert!(delivery.events().is_empty());
     assert_pending_and_untouched(&t, 2).await;
 
-    for migration in hare_seaorm_migration::rate_limit_migrations() {
-        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-    }
+    t.execute("ALTER TABLE hidden RENAME TO hare_rate_limit")
+        .await;
     clock.advance(HOUR);
     assert_eq!(flush(&relay).await, 2);
     assert_eq!(sequences(&delivery.take()), written);
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn a_receiver_without_a_limit_needs_no_table(t: OutboxOnly) {
+async fn a_receiver_without_a_limit_needs_no_table(t: TestDb) {
+    t.execute("DROP TABLE hare_rate_limit").await;
     write_many(&t, "mail", 2).await;
     let receiver = Receiver::new("mail", MemoryDelivery::new()).concurrency(2);
     assert_eq!(flush(&relay(&t.db, receiver)).await, 2);

@@ -13,7 +13,6 @@ use hare_seaorm_tests::database::on_server;
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
-use sea_orm_migration::SchemaManager;
 
 const LONE_EVENTS: usize = 40;
 
@@ -73,25 +72,17 @@ async fn a_lone_event_takes_one_claim(t: TestDb) {
     assert_cheap(&seen, LONE_EVENTS);
 }
 
-#[on_backends(postgres, matrix(mariadb, mysql))]
-async fn unused_subscription_tables_cost_no_query_and_can_be_dropped(t: TestDb) {
-    let migrations = hare_seaorm_migration::subscription_migrations();
-    let schema = SchemaManager::new(&t.db);
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn a_direct_relay_rules_out_subscriptions_without_a_query(t: TestDb) {
     let mut db = t.another_pool(4).await;
     let statements = Statements::watch(&mut db);
     let relay = relay(&db, MemoryDelivery::new());
-    let count_lookups_for_one_event = async || {
-        write_messages(&t, [message("order")]).await;
-        assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
-        let is_lookup = |sql: &String| is_for(sql, "looking for subscriptions");
-        statements.take_all().into_iter().filter(is_lookup).count()
-    };
-    assert_eq!(count_lookups_for_one_event().await, 1);
-    assert_eq!(count_lookups_for_one_event().await, 0);
-    for migration in migrations.iter().rev() {
-        migration.down(&schema).await.unwrap();
-    }
-    assert_eq!(count_lookups_for_one_event().await, 0);
+    relay.poll_once().await.unwrap();
+    statements.take_all();
+    write_messages(&t, [message("order")]).await;
+    assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
+    let is_lookup = |sql: &String| is_for(sql, "looking for subscriptions");
+    assert!(!statements.take_all().iter().any(is_lookup));
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]

@@ -33,14 +33,11 @@ async fn update_event(t: &TestDb, model: &str, pk: Json, after: Json) -> outbox:
 async fn a_handler_receives_the_models_of_its_entity(t: Notebook) {
     insert_uncaptured(&t, 1).await;
     let (sender, mut received) = mpsc::unbounded_channel();
-    #[expect(deprecated, reason = "`for_changes` must keep working")]
-    let search = Subscription::for_changes::<note::Entity>(
-        "search",
-        move |change: EntityChange<note::Entity>| {
-            let is_sent = sender.send(change).is_ok();
-            async move { Ok::<_, io::Error>(is_sent) }
-        },
-    );
+    let search = Subscription::typed("search", move |change: EntityChange<note::Entity>| {
+        let is_sent = sender.send(change).is_ok();
+        async move { Ok::<_, io::Error>(is_sent) }
+    })
+    .skip_unknown_labels();
     let relay =
         OutboxRelay::with_subscriptions(t.db.clone()).subscribe(search.start_at(Start::Backfill));
     relay.flush(100).await.unwrap();

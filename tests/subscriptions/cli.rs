@@ -6,8 +6,8 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription};
 use hare_seaorm_tests::bench::{MINUTE, at, write};
 use hare_seaorm_tests::cli::{objects, redis_url, run, run_at_a_terminal};
-use hare_seaorm_tests::subscriptions::{flush, migrate, relay_for, write_scheduled};
-use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, on_every_backend, unique_name};
+use hare_seaorm_tests::subscriptions::{flush, relay_for, write_scheduled};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name};
 use serde_json::{Value as Json, json};
 
 const UNKNOWN_ID: &str = "0190163d-8694-739b-aea5-966c26f8ad91";
@@ -403,7 +403,7 @@ async fn discarding_events_asks_first(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn the_option_is_rejected_where_it_cannot_apply(t: OutboxOnly) {
+async fn the_option_is_rejected_where_it_cannot_apply(t: TestDb) {
     assert_prints(
         &t,
         &["subscriptions", "list"],
@@ -418,14 +418,6 @@ async fn the_option_is_rejected_where_it_cannot_apply(t: OutboxOnly) {
         &["`nowhere` is missing"],
     )
     .await;
-    assert_prints(
-        &t,
-        &["subscriptions", "create", "mail"],
-        2,
-        &["recommended_migrations"],
-    )
-    .await;
-    migrate(&t).await;
     assert_eq!(
         objects(&t.url, &["status"]).await[0].get("subscriptions"),
         None

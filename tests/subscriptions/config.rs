@@ -7,8 +7,8 @@ use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, MemoryDelivery, Subscription};
 use hare_seaorm_tests::bench::{SECOND, UNPUBLISHED, relay, row, write_keys};
-use hare_seaorm_tests::subscriptions::{admin, empty_relay, migrate, relay_for, taken};
-use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, within};
+use hare_seaorm_tests::subscriptions::{admin, empty_relay, relay_for, taken};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
 fn named(name: &str) -> Subscription {
@@ -132,8 +132,10 @@ async fn an_operation_on_the_wrong_handle_or_name_is_refused(t: TestDb) {
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn without_the_tables_a_relay_names_the_migration_and_waits_for_it(t: OutboxOnly) {
+async fn without_the_tables_every_call_names_the_migration(t: TestDb) {
     let written = write_keys(&t, ["k"]).await;
+    t.execute("ALTER TABLE hare_subscription RENAME TO hidden")
+        .await;
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);
     let admin = admin(&t);
     let fix = "recommended_migrations()";
@@ -141,34 +143,13 @@ async fn without_the_tables_a_relay_names_the_migration_and_waits_for_it(t: Outb
     assert_config_error(relay.poll_once().await, fix);
     assert_config_error(admin.create_subscription("mail").await, fix);
     assert_config_error(admin.subscription("mail").await, fix);
+    assert_config_error(admin.subscriptions().await, fix);
+    assert_config_error(admin.cleanup_published(Duration::ZERO).await, fix);
+    assert_config_error(admin.check().await.unwrap().into_result(), fix);
 
-    // An application without subscriptions needs no table.
-    assert!(admin.subscriptions().await.unwrap().is_empty());
-    assert!(
-        admin
-            .show(row(&t, written[0]).await.id)
-            .await
-            .unwrap()
-            .unwrap()
-            .subscriptions
-            .is_empty()
-    );
-    assert_eq!(admin.cleanup_published(Duration::ZERO).await.unwrap(), 0);
-    assert_eq!(
-        admin.cleanup_dead_lettered(Duration::ZERO).await.unwrap(),
-        0
-    );
-    admin.check().await.unwrap().into_result().unwrap();
-
-    let clock = TestClock::new();
-    let handle = relay.clock(clock.clone()).start().await.unwrap();
-    within(clock.until_idle()).await;
-    assert!(!handle.health().is_healthy);
-    assert_eq!(t.count(UNPUBLISHED).await, 1);
-    migrate(&t).await;
-    clock.advance(5 * SECOND);
-    within(mail.wait_for(1)).await;
-    within(handle.stop()).await;
+    t.execute("ALTER TABLE hidden RENAME TO hare_subscription")
+        .await;
+    relay.flush(10).await.unwrap();
     assert_eq!(taken(&mail), written);
 }
 

@@ -12,12 +12,10 @@ use hare_seaorm_tests::bench::{
 };
 use hare_seaorm_tests::database::until_sessions_wait_for_a_lock;
 use hare_seaorm_tests::subscriptions::{
-    HOUR, admin, dead_letters_of, flush, migrate, relay_for, taken, taken_by_key,
+    HOUR, admin, dead_letters_of, flush, relay_for, taken, taken_by_key,
 };
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{
-    OutboxOnly, TestDb, logs, on_backends, on_every_backend, unique_name, within,
-};
+use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend, unique_name, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
 /// Returns the `next_attempt_at` of a parked event.
@@ -30,7 +28,7 @@ fn parked(t: &TestDb) -> &'static str {
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn a_running_direct_relay_delivers_only_while_there_is_no_subscription(t: OutboxOnly) {
+async fn a_running_direct_relay_delivers_only_while_there_is_no_subscription(t: TestDb) {
     let direct = MemoryDelivery::new();
     let wakeup = Arc::new(InProcessWakeup::new());
     let handle = relay(&t.db, direct.clone())
@@ -39,12 +37,9 @@ async fn a_running_direct_relay_delivers_only_while_there_is_no_subscription(t: 
         .await
         .unwrap();
     let write_one = async || write_and_wake(&t, [message("a").ordering_key("k")], &wakeup).await[0];
-    let before_migration = write_one().await;
+    let first = write_one().await;
     eventually(async || t.count(UNPUBLISHED).await == 0).await;
-    migrate(&t).await;
-    let after_migration = write_one().await;
-    eventually(async || t.count(UNPUBLISHED).await == 0).await;
-    assert_eq!(taken(&direct), [before_migration, after_migration]);
+    assert_eq!(taken(&direct), [first]);
 
     let (subscribed, [mail]) = relay_for(&t.db, ["mail"]);
     subscribed.register_subscriptions().await.unwrap();
@@ -67,7 +62,7 @@ async fn a_running_direct_relay_delivers_only_while_there_is_no_subscription(t: 
     let after_removal = write(&t, "a", Some("k")).await;
     assert_eq!(flush(&subscribed).await.claimed, 0);
     wakeup.signal(&[]).await.unwrap();
-    within(direct.wait_for(3)).await;
+    within(direct.wait_for(2)).await;
     eventually(async || handle.health().is_healthy).await;
     within(handle.stop()).await;
     assert_eq!(taken(&direct), [after_removal]);
@@ -100,11 +95,6 @@ async fn a_direct_relay_finds_subscriptions_whose_table_is_locked_by_ddl(t: Test
         polled = &mut polling => panic!("the relay did not wait for the table: {polled:?}"),
         () = until_sessions_wait_for_a_lock(&t, 2) => {}
     }
-    // The relay waits after its claim, not before.
-    assert_eq!(
-        t.count("hare_outbox WHERE lease_token IS NOT NULL").await,
-        1
-    );
     blocker.commit().await.unwrap();
     within(renaming).await.unwrap().unwrap();
 
@@ -211,92 +201,4 @@ async fn zero_retention_spares_an_event_that_was_dispatched_during_its_direct_de
             admin(&t).remove_subscription(name).await.unwrap();
         }
     }
-}
-
-#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn events_that_a_released_relay_took_are_reported(t: TestDb) {
-    logs::listen();
-    let publish = async |sequence: i64, written_in: f64| {
-        set(
-            &t,
-            sequence,
-            &format!(
-                "created_at = {}, published_at = {}",
-                at(&t, written_in),
-                at(&t, 1.0)
-            ),
-        )
-        .await;
-    };
-    publish(
-        write(&t, "written before the subscription", None).await,
-        -60.0,
-    )
-    .await;
-    let clock = TestClock::new();
-    let (relay, _) = relay_for(&t.db, ["mail"]);
-    relay.register_subscriptions().await.unwrap();
-    write(&t, "dispatched", None).await;
-    assert_eq!(flush(&relay).await.delivered, 1);
-    admin(&t).check().await.unwrap().into_result().unwrap();
-
-    // The log is shared by all tests, so each database uses a different number of events.
-    let mut bypassed = Vec::new();
-    for _ in 0..2 + t.backend as usize {
-        let sequence = write(&t, "bypassed", None).await;
-        publish(sequence, 1.0).await;
-        bypassed.push(sequence);
-    }
-    let events = bypassed.len();
-    let report = admin(&t).check().await.unwrap();
-    let expected = format!(
-        "{events} events between the sequences {} and {}",
-        bypassed[0],
-        bypassed[events - 1]
-    );
-    assert!(
-        matches!(report.problems(), [problem] if problem.contains(&expected)),
-        "{report:?}"
-    );
-
-    let handle = relay.clock(clock.clone()).start().await.unwrap();
-    within(clock.until_idle()).await;
-    clock.advance(6 * SECOND);
-    let line = logs::named("hare.subscriptions_bypassed", &format!("events={events} ")).await;
-    within(handle.stop()).await;
-    assert_eq!(
-        (line.level, &line.fields["sequence"]),
-        (tracing::Level::ERROR, &bypassed[0].to_string())
-    );
-}
-
-#[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
-async fn a_relay_that_bypasses_subscriptions_and_deletes_on_delivery_is_reported(t: TestDb) {
-    logs::listen();
-    let topic = unique_name();
-    write(&t, &topic, None).await;
-    let retention = Retention::new().published(Duration::ZERO);
-    flush(&relay(&t.db, MemoryDelivery::new()).retention(retention)).await;
-    let (subscribed, _) = relay_for(&t.db, ["mail"]);
-    subscribed.register_subscriptions().await.unwrap();
-    admin(&t).check().await.unwrap().into_result().unwrap();
-
-    // Make the subscription older than that delivery.
-    let long_ago = at(&t, -3600.0);
-    t.execute(&format!(
-        "UPDATE hare_subscription SET created_at = {long_ago}"
-    ))
-    .await;
-    let report = admin(&t).check().await.unwrap();
-    assert!(
-        matches!(report.problems(), [problem] if problem.contains(&topic)),
-        "{report:?}"
-    );
-
-    let clock = TestClock::new();
-    let handle = subscribed.clock(clock.clone()).start().await.unwrap();
-    within(clock.until_idle()).await;
-    clock.advance(6 * SECOND);
-    logs::named("hare.bypassed_events_deleted", &topic).await;
-    within(handle.stop()).await;
 }

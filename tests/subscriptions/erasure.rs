@@ -106,25 +106,6 @@ async fn an_erasure_covers_the_snapshots_that_the_history_does_not_list(t: Noteb
 }
 
 #[on_every_backend]
-async fn an_erasure_commits_without_the_tables_of_subscriptions(t: Notebook) {
-    t.execute("DROP TABLE hare_subscription").await;
-    t.execute("DROP TABLE hare_delivery").await;
-    new_note(1, "secret").insert(&t.db).await.unwrap();
-    OutboxRelay::new(t.db.clone(), MemoryDelivery::new())
-        .flush(100)
-        .await
-        .unwrap();
-
-    let transaction = t.db.begin().await.unwrap();
-    erase(&transaction).await.unwrap();
-    transaction.commit().await.unwrap();
-    assert_eq!(
-        (t.events().await.len(), events_with_secret(&t).await),
-        (1, 0)
-    );
-}
-
-#[on_every_backend]
 async fn erased_ordering_keys_are_removed_from_the_subscriptions_too(t: Notebook) {
     insert_uncaptured(&t, 2).await;
     backfilling(&t, &MemoryDelivery::new())

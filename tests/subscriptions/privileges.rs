@@ -14,7 +14,14 @@ use super::backfill::{Notebook, new_note, note};
 use super::failures::{refusing, watcher_of};
 
 const OUTBOX: &str = "SELECT, UPDATE, DELETE ON hare_outbox";
-const HORIZON: &str = "SELECT, INSERT, UPDATE ON hare_horizon";
+/// What relays and cleanups need, apart from the tables of subscriptions.
+const OTHERS: [&str; 5] = [
+    OUTBOX,
+    "SELECT, INSERT, UPDATE ON hare_horizon",
+    "SELECT, UPDATE, DELETE ON hare_schedule",
+    "SELECT ON hare_operation",
+    "SELECT, INSERT, DELETE ON hare_attempt",
+];
 
 /// Dispatches the pending events to a subscription that no relay serves.
 async fn dispatch(t: &TestDb) {
@@ -34,45 +41,41 @@ fn assert_names_the_table<T: Debug>(result: Result<T, Error>) {
 #[on_backends(postgres, mysql, matrix(mariadb))]
 async fn a_cleanup_without_the_grants_deletes_nothing(t: TestDb) {
     let role = Role::new(&t).await;
-    role.grant_only(&[OUTBOX, HORIZON]).await;
+    role.grant_only(&OTHERS).await;
     write_keys(&t, ["k"; 3]).await;
     dispatch(&t).await;
     let limited = OutboxAdmin::new(role.db.clone());
     assert_names_the_table(limited.cleanup_published(Duration::ZERO).await);
     assert_names_the_table(limited.subscriptions().await);
 
-    // An earlier release has published the newest event.
-    write_keys(&t, ["k"]).await;
-    t.execute("UPDATE hare_outbox SET published_at = created_at WHERE published_at IS NULL")
-        .await;
-    assert_names_the_table(limited.cleanup_published(Duration::ZERO).await);
-    assert_eq!(t.count("hare_outbox").await, 4);
-
-    role.grant_only(&[
-        OUTBOX,
-        HORIZON,
+    let on_subscriptions = [
         "SELECT ON hare_subscription",
         "SELECT, DELETE ON hare_delivery",
-    ])
-    .await;
-    assert_eq!(limited.cleanup_published(Duration::ZERO).await.unwrap(), 1);
+    ];
+    role.grant_only(&[&OTHERS[..], &on_subscriptions].concat())
+        .await;
+    assert_eq!(limited.cleanup_published(Duration::ZERO).await.unwrap(), 0);
+
+    // The handle has verified its privileges.
+    role.grant_only(&OTHERS).await;
+    assert_names_the_table(limited.cleanup_published(Duration::ZERO).await);
+    assert_eq!(t.count("hare_outbox").await, 3);
     role.drop().await;
 }
 
 #[on_backends(postgres, matrix(mariadb, mysql))]
 async fn a_direct_relay_without_the_grant_takes_no_event(t: TestDb) {
     let role = Role::new(&t).await;
-    role.grant_only(&[OUTBOX]).await;
-    write_keys(&t, ["k"]).await;
-    dispatch(&t).await;
-    write_keys(&t, ["k"]).await;
-    let delivery = MemoryDelivery::new();
-    let direct = relay(&role.db, delivery.clone());
-    assert_names_the_table(direct.poll_once().await);
-    // Retention deletes the evidence.
-    t.execute("DELETE FROM hare_outbox WHERE published_at IS NOT NULL")
+    role.grant_only(&[&OTHERS[..], &["SELECT ON hare_subscription"]].concat())
         .await;
-    assert_names_the_table(direct.poll_once().await);
+    let delivery = MemoryDelivery::new();
+    let verified = relay(&role.db, delivery.clone());
+    flush(&verified).await;
+    role.grant_only(&OTHERS).await;
+    admin(&t).create_subscription("mail").await.unwrap();
+    write_keys(&t, ["k"]).await;
+    assert_names_the_table(verified.poll_once().await);
+    assert_names_the_table(relay(&role.db, delivery.clone()).poll_once().await);
     assert!(delivery.events().is_empty());
     role.drop().await;
 }
@@ -90,44 +93,17 @@ async fn an_erasure_without_the_grants_erases_nothing(t: Notebook) {
     role.drop().await;
 }
 
-#[on_backends(mariadb, mysql)]
-async fn an_outbox_without_subscriptions_needs_no_grant_on_their_tables(t: TestDb) {
-    let role = Role::new(&t).await;
-    role.grant_only(&[OUTBOX, HORIZON]).await;
-    let direct = relay(&role.db, MemoryDelivery::new());
-    for _ in 0..2 {
-        write_keys(&t, ["k"]).await;
-        assert_eq!(flush(&direct).await.delivered, 1);
-    }
-    assert_eq!(direct.cleanup_published(Duration::ZERO).await.unwrap(), 2);
-    role.drop().await;
-}
-
-#[on_backends(mariadb, mysql)]
-async fn dispatched_events_do_not_stop_a_direct_relay_after_the_tables_are_dropped(t: TestDb) {
-    write_keys(&t, ["k"]).await;
-    dispatch(&t).await;
-    t.execute("DROP TABLE hare_subscription, hare_delivery")
-        .await;
-    write_keys(&t, ["k"]).await;
-    let direct = relay(&t.db, MemoryDelivery::new());
-    assert_eq!(flush(&direct).await.delivered, 1);
-    assert_eq!(direct.cleanup_published(Duration::ZERO).await.unwrap(), 2);
-}
-
 #[on_backends(postgres, mysql, matrix(mariadb))]
 async fn a_relay_that_may_not_insert_a_failure_event_records_the_dead_letter(t: TestDb) {
     logs::listen();
     let role = Role::new(&t).await;
-    role.grant_only(&[
-        OUTBOX,
-        "SELECT, INSERT, UPDATE ON hare_subscription",
-        "SELECT, INSERT, UPDATE ON hare_delivery",
-    ])
-    .await;
-    let relay = empty_relay(&role.db)
-        .subscribe(refusing("payments"))
-        .subscribe(watcher_of("unpaid", "payments").0);
+    let on_subscriptions = ["ALL ON hare_subscription", "ALL ON hare_delivery"];
+    role.grant_only(&[&OTHERS[..], &on_subscriptions].concat())
+        .await;
+    // Another relay declares the watcher, so this one cannot know that it needs `INSERT`.
+    let watching = empty_relay(&t.db).subscribe(watcher_of("unpaid", "payments").0);
+    watching.register_subscriptions().await.unwrap();
+    let relay = empty_relay(&role.db).subscribe(refusing("payments"));
     write(&t, "charge", None).await;
     let outcome = relay.flush(10).await;
     role.drop().await;

@@ -137,26 +137,6 @@ async fn a_first_run_time_subscription_warns_of_the_topics_of_deleted_events(t: 
     assert_switch_warning("`mail.welcome`");
 }
 
-#[on_backends(postgres, matrix(mariadb, mysql))]
-async fn a_switch_by_a_role_that_cannot_read_the_horizon_warns(t: TestDb) {
-    logs::listen();
-    leave_only_a_horizon(&t).await;
-    let role = Role::new(&t).await;
-    role.grant_only(&[
-        "SELECT ON hare_outbox",
-        "SELECT, INSERT, UPDATE ON hare_subscription",
-    ])
-    .await;
-    let billing = Subscription::new("billing", MemoryDelivery::new()).topics(["billing.*"]);
-    let registered = empty_relay(&role.db)
-        .subscribe(billing)
-        .register_subscriptions()
-        .await;
-    role.drop().await;
-    registered.unwrap();
-    assert_switch_warning("`hare_horizon`");
-}
-
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_rare_topic_whose_events_have_expired_prevents_the_switch(t: TestDb) {
     let direct = relay(&t.db, MemoryDelivery::new());

@@ -5,8 +5,8 @@ use std::time::Duration;
 use hare_seaorm::inbox::Inbox;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{LiveFeed, MemoryDelivery, OutboxRelay, Subscription, history};
+use hare_seaorm_tests::on_backends;
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{logs, on_backends};
 use sea_orm::prelude::Uuid;
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
@@ -31,7 +31,6 @@ async fn operators_and_feeds_do_not_see_an_empty_outbox(t: Payroll) {
         admin.dead_letters().list(&all, 10, None).await.map(drop),
         admin.dead_letters().show(Uuid::nil()).await.map(drop),
         admin.retrying().list(&all, 10, None).await.map(drop),
-        relay.backlog().await.map(drop),
         relay.replay().await.map(drop),
         LiveFeed::new(role.db.clone())
             .listen()
@@ -85,9 +84,9 @@ async fn operators_do_not_overlook_subscriptions_or_pauses(t: Payroll) {
 
     protect(&t, "hare_subscription", &[]).await;
     assert_hidden(admin.subscriptions().await, "hare_subscription");
-    let warnings = admin.check().await.unwrap().warnings().concat();
-    assert!(warnings.contains("`hare_subscription`"), "{warnings}");
-    assert!(warnings.contains("`hare_operation`"), "{warnings}");
+    let report = super::admin(&role.db).check().await.unwrap().to_string();
+    assert!(report.contains("`hare_subscription`"), "{report}");
+    assert!(report.contains("`hare_operation`"), "{report}");
     role.drop().await;
 }
 
@@ -107,13 +106,12 @@ async fn a_history_is_not_taken_for_empty_or_complete(t: Payroll) {
     history::cleanup(Duration::ZERO, &t.db).await.unwrap();
     t.execute("DELETE FROM payslip").await;
     protect(&t, "hare_horizon", &[]).await;
-    assert!(load().await.unwrap().known_since().is_some());
+    assert_hidden(load().await, "hare_horizon");
     role.drop().await;
 }
 
 #[on_backends(postgres)]
 async fn an_erasure_does_not_report_what_it_could_not_erase(t: Payroll) {
-    logs::listen();
     let role = granted_role(&t).await;
     pay(&t.db, 1).await;
     admin(&t.db).create_subscription("mail").await.unwrap();
@@ -145,9 +143,9 @@ async fn an_erasure_does_not_report_what_it_could_not_erase(t: Payroll) {
     .await;
     assert!(t.events().await[0].text.contains("ada"));
 
-    protect(&t, "hare_attempt", &[]).await;
+    assert_refused("hare_attempt", &[]).await;
     history::erase(&history.changes, &role.db).await.unwrap();
-    assert!(!logs::take_own("hare.attempts_not_erased").is_empty());
+    assert_eq!(t.count("hare_attempt").await, 0);
     role.drop().await;
 }
 

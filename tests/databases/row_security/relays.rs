@@ -12,7 +12,7 @@ use sea_orm::DatabaseConnection;
 
 use super::{
     Payroll, TABLES, admin, assert_hidden, check, direct, flush, granted_role, pay, protect,
-    statement_in, subscriber, write,
+    subscriber, write,
 };
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -124,7 +124,7 @@ async fn a_cleanup_keeps_the_events_of_hidden_subscriptions(t: Payroll) {
 #[on_backends(postgres)]
 async fn a_direct_relay_takes_no_event_from_hidden_subscriptions(t: Payroll) {
     let role = granted_role(&t).await;
-    for table in &TABLES[1..] {
+    for table in ["hare_subscription", "hare_delivery"] {
         protect(&t, table, &[]).await;
     }
     // The tables have never had a row, so they hide nothing.
@@ -210,17 +210,24 @@ async fn hidden_deliveries_and_rate_limits_fail_the_poll(t: Payroll) {
 }
 
 #[on_backends(postgres)]
-async fn a_relay_warns_of_pauses_that_it_cannot_see(t: Payroll) {
-    logs::listen();
+async fn a_relay_refuses_to_ignore_pauses_or_to_drop_failed_attempts(t: Payroll) {
     let role = granted_role(&t).await;
+    let clock = TestClock::new();
+    let running = direct(&role.db).clock(clock.clone());
+    flush(&running).await.unwrap();
+    for table in ["hare_attempt", "hare_operation"] {
+        protect(&t, table, &[]).await;
+        t.execute(&assert_hidden(flush(&direct(&role.db)).await, table))
+            .await;
+    }
     admin(&t.db).pause("a").await.unwrap();
-    protect(&t, "hare_operation", &[]).await;
-    flush(&direct(&role.db)).await.unwrap();
-    let warning = logs::named("hare.rows_hidden", &role.name).await;
-    t.execute(&statement_in(&warning.text, "CREATE POLICY"))
-        .await;
     write(&t, &["a"]).await;
     assert_eq!(flush(&direct(&role.db)).await.unwrap(), 0);
+
+    t.execute(&format!("DROP POLICY hare_{} ON hare_operation", role.name))
+        .await;
+    clock.advance(MINUTE);
+    assert_hidden(flush(&running).await, "hare_operation");
     role.drop().await;
 }
 

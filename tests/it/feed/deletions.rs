@@ -187,21 +187,19 @@ async fn deleting_a_late_commit_on_delivery_renews_the_horizon(t: TestDb) {
     assert_eq!(t.count(&renewed).await, 1);
 }
 
-#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn a_feed_works_without_the_table_of_horizons(t: TestDb) {
-    t.execute("DROP TABLE hare_horizon").await;
-    let listener = listen(&on_demand(&t)).await;
-    let next = write(&t, "a", None).await;
-    expect(&mut resume(&t, listener.start_position()).await, &[next]).await;
-}
-
 #[on_backends(postgres, matrix(mariadb, mysql))]
-async fn a_feed_that_may_not_read_the_horizon_logs_a_warning(t: TestDb) {
-    logs::listen();
+async fn a_feed_that_may_not_read_the_horizon_does_not_start(t: TestDb) {
     let role = Role::new(&t).await;
     role.grant_only(&["SELECT ON hare_outbox"]).await;
-    let mut listener = listen(&LiveFeed::new(role.db.clone())).await;
-    logs::named("hare.feed_horizon_unreadable", &"hare_horizon").await;
+    let feed = LiveFeed::new(role.db.clone());
+    let error = feed.listen().start().await.unwrap_err().to_string();
+    assert!(
+        error.contains("hare_horizon") && error.contains("GRANT SELECT"),
+        "{error}"
+    );
+    role.grant_only(&["SELECT ON hare_outbox", "SELECT ON hare_horizon"])
+        .await;
+    let mut listener = listen(&feed).await;
     expect(&mut listener, &[write(&t, "a", None).await]).await;
     drop(listener);
     role.drop().await;

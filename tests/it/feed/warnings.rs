@@ -104,21 +104,16 @@ async fn a_tail_warns_once_if_its_events_are_deleted_on_delivery(t: TestDb) {
 }
 
 #[on_backends(postgres, matrix(mariadb, mysql))]
-async fn a_tail_that_may_not_read_the_horizon_warns_only_of_that(t: TestDb) {
-    write(&t, "kept", None).await;
-    write(&t, "mail", None).await;
+async fn a_tail_that_may_not_read_the_horizon_fails(t: TestDb) {
     let role = Role::new(&t).await;
     role.grant_only(&["SELECT ON hare_outbox"]).await;
-    let admin = OutboxAdmin::new(role.db.clone());
-    let mut tail = admin.tail(0);
-    let mut warnings = drain(&mut tail).await;
-    t.execute("DELETE FROM hare_outbox WHERE topic = 'mail'")
-        .await;
-    for _ in 0..2 {
-        warnings.extend(drain(&mut tail).await);
-    }
+    let result = OutboxAdmin::new(role.db.clone()).tail(0).next().await;
     role.drop().await;
-    assert_eq!(warnings, ["hare.feed_horizon_unreadable"]);
+    let error = result.unwrap_err().to_string();
+    assert!(
+        error.contains("hare_horizon") && error.contains("GRANT SELECT"),
+        "{error}"
+    );
 }
 
 #[on_backends(postgres)]
@@ -172,12 +167,12 @@ async fn a_relay_warns_once_if_it_deletes_previous_events_on_delivery(t: TestDb)
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn the_cli_warns_of_a_cleanup_without_the_table_of_horizons(t: TestDb) {
+async fn the_cli_refuses_a_cleanup_without_the_table_of_horizons(t: TestDb) {
     t.execute("DROP TABLE hare_horizon").await;
     let published = format!("published_at = {}", at(&t, -7200.0));
     set(&t, write(&t, "a", None).await, &published).await;
     let arguments = ["cleanup", "--published", "1h", "--yes"];
     let (code, _, errors) = hare_seaorm_tests::cli::run(&t.url, &arguments).await;
-    assert_eq!((code, t.count("hare_outbox").await), (0, 0), "{errors}");
+    assert_eq!((code, t.count("hare_outbox").await), (2, 1), "{errors}");
     assert!(errors.contains("`hare_horizon` is missing"), "{errors}");
 }

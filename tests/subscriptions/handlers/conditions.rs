@@ -276,7 +276,7 @@ async fn a_handler_recognises_the_undo_of_a_cancellation(t: Club) {
 }
 
 #[on_backends(sqlite)]
-async fn for_changes_takes_conditions_and_an_insert_needs_no_before(t: Club) {
+async fn a_condition_on_an_insert_needs_no_before(t: Club) {
     t.create_table(widget::after::Entity).await;
     for size in [1, 2] {
         let new = widget::after::ActiveModel {
@@ -291,8 +291,7 @@ async fn for_changes_takes_conditions_and_an_insert_needs_no_before(t: Club) {
     let handler = move |change: EntityChange<widget::after::Entity>| {
         record(state.clone(), change.try_row().unwrap().size)
     };
-    #[expect(deprecated, reason = "`for_changes` must keep working")]
-    let subscription = Subscription::for_changes::<widget::after::Entity>("big", handler)
+    let subscription = Subscription::typed("big", handler)
         .on_insert()
         .when_becomes(widget::after::Column::Size, 2);
     flush(&relay(&t, subscription)).await;

@@ -57,7 +57,7 @@ async fn exactly_the_documented_privileges_are_needed(t: TestDb) {
         "SELECT, UPDATE, DELETE ON hare_delivery",
     ];
     if t.backend != Backend::Postgres {
-        needed.extend(["INSERT ON hare_delivery", "SELECT ON hare_subscription"]);
+        needed.push("INSERT ON hare_delivery");
     }
     let role = Role::new(&t).await;
     for index in 0..needed.len() {

@@ -13,7 +13,7 @@ use hare_seaorm_tests::bench::{
 use hare_seaorm_tests::subscriptions::{
     HOUR, admin, assert_error, clean_up, empty_relay, flush, taken,
 };
-use hare_seaorm_tests::{OutboxOnly, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm_migration::SchemaManager;
 use serde_json::json;
 
@@ -292,7 +292,8 @@ async fn each_outbox_has_its_own_keys(t: TestDb) {
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn a_failed_call_names_the_fix_and_leaves_the_transaction_usable(t: OutboxOnly) {
+async fn a_failed_call_names_the_fix_and_leaves_the_transaction_usable(t: TestDb) {
+    t.execute("DROP TABLE hare_schedule").await;
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     let undated = message("reminder").schedule_key("a");
     assert_error(outbox::enqueue(&txn, undated).await, &["`not_before`"]);

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | `subscription` | The public builder |
 //! | `handlers` | Its constructors for typed handlers |
-//! | `changes` | `Subscription::for_changes`, and the options for decoding |
+//! | `changes` | The options for decoding |
 //! | `conditions` | The options that select changes |
 //! | `batches` | The options for a handler that takes a `Vec` |
 //! | `causes` | The options for the events that a handler writes |
