@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::outbox::{enqueue, enqueue_many};
 use hare_seaorm::{
     MemoryDelivery, OutboxMessage, OutboxRelay, Start, Subscription, Transaction, capture, outbox,
@@ -278,7 +279,7 @@ async fn assert_subscriptions_work(cluster: &Cluster) {
     assert_delivered(&late, 200).await;
     within(copying.stop()).await;
 
-    let cleaning = relay().subscribe(Subscription::new("first", first));
+    let cleaning = OutboxAdmin::new(cluster.pool.clone());
     let deleted = cleaning.cleanup_published(Duration::ZERO).await;
     assert_eq!(deleted.unwrap(), 200);
     assert_eq!(cluster.t.count("hare_outbox").await, 0);

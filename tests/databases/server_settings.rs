@@ -63,7 +63,12 @@ async fn exercise(db: &DatabaseConnection) -> Result<(), Box<dyn std::error::Err
     memo::Entity::delete_by_id(2).exec(db).await?;
     let relay = OutboxRelay::new(db.clone(), MemoryDelivery::new());
     assert_eq!(relay.flush(100).await?.delivered, 6);
-    assert_eq!(relay.cleanup_published(Duration::ZERO).await?, 6);
+    assert_eq!(
+        OutboxAdmin::new(db.clone())
+            .cleanup_published(Duration::ZERO)
+            .await?,
+        6
+    );
 
     let failing = MemoryDelivery::new();
     failing.fail_next(9);
@@ -77,12 +82,29 @@ async fn exercise(db: &DatabaseConnection) -> Result<(), Box<dyn std::error::Err
     };
     enqueue_three().await?;
     failing.flush(100).await?;
-    assert_eq!(failing.dead_letters().retry(&all).await?, 3);
+    assert_eq!(
+        OutboxAdmin::new(db.clone())
+            .dead_letters()
+            .retry(&all)
+            .await?,
+        3
+    );
     failing.flush(100).await?;
-    assert_eq!(failing.dead_letters().remove(&all).await?, 3);
+    assert_eq!(
+        OutboxAdmin::new(db.clone())
+            .dead_letters()
+            .remove(&all)
+            .await?,
+        3
+    );
     enqueue_three().await?;
     failing.flush(100).await?;
-    assert_eq!(failing.cleanup_dead_lettered(Duration::ZERO).await?, 3);
+    assert_eq!(
+        OutboxAdmin::new(db.clone())
+            .cleanup_dead_lettered(Duration::ZERO)
+            .await?,
+        3
+    );
 
     let admin = OutboxAdmin::new(db.clone());
     admin.pause("own").await?;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use hare_seaorm::capture::{self, CapturedChange, Extension};
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, history};
 use hare_seaorm_tests::statements::Statements;
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::{DateTimeUtc, Json};
 use sea_orm::sea_query::{Expr, OnConflict};
@@ -338,7 +339,7 @@ async fn history_outlives_the_delivered_events(t: Documents) {
     // A cleanup spares events that were published at its own clock reading.
     t.execute("UPDATE hare_outbox SET published_at = '2001-01-01 00:00:00'")
         .await;
-    relay.cleanup_published(Duration::ZERO).await.unwrap();
+    admin(&t).cleanup_published(Duration::ZERO).await.unwrap();
     assert_eq!(t.count("hare_outbox").await, 0);
 
     let history = history::of(&first, &t.db).await.unwrap();

@@ -5,6 +5,7 @@ use hare_seaorm::history::{self, ColumnErasureReport};
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, Start, Subscription, capture};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::{ConnectionTrait, NotSet, Set, TransactionTrait, Unchanged};
 
@@ -280,7 +281,7 @@ async fn an_event_keeps_the_column_until_every_subscription_has_it(t: Clinic) {
     relay.flush(100).await.unwrap();
     assert_eq!(counts(&erase(&t.db, "email").await), [0, 1, 0, 1]);
 
-    let handle = relay.subscription("mail").await.unwrap();
+    let handle = admin(&t).subscription("mail").await.unwrap();
     handle
         .dead_letters()
         .retry(&DeadLetterFilter::all())

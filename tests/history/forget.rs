@@ -6,6 +6,7 @@ use std::time::Duration;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::history;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, IntoActiveModel, Set};
 
@@ -98,7 +99,7 @@ async fn an_event_is_delivered_before_it_is_erased(t: Library) {
     relay.flush(10).await.unwrap();
     assert_eq!(
         (
-            relay.retry_waiting().await.unwrap(),
+            admin(&t).retry_waiting().await.unwrap(),
             t.count("hare_attempt").await
         ),
         (1, 1)

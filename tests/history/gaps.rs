@@ -8,6 +8,7 @@ use hare_seaorm::capture::CapturedEntity;
 use hare_seaorm::history::{self, History};
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ColumnTrait, EntityTrait, QueryFilter, Set, TransactionTrait};
@@ -28,11 +29,11 @@ fn assert_incomplete<E: CapturedEntity>(history: &History<E>, time: DateTimeUtc)
 /// Delivers all events of `hare_outbox` and deletes them with `cleanup_published`.
 async fn deliver_and_clean_up(t: &TestDb) {
     deliver(&t.db).await;
-    let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
+    let admin = admin(t);
     // An event that was published in the current tick of the database clock is not old enough yet.
     within(async {
         while t.count("hare_outbox").await > 0 {
-            relay.cleanup_published(Duration::ZERO).await.unwrap();
+            admin.cleanup_published(Duration::ZERO).await.unwrap();
         }
     })
     .await;

@@ -59,11 +59,25 @@ impl Deletion {
 
         let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
         match self {
-            Self::CleanupPublished => _ = relay.cleanup_published(HOUR).await.unwrap(),
-            Self::CleanupDeadLettered => _ = relay.cleanup_dead_lettered(HOUR).await.unwrap(),
+            Self::CleanupPublished => {
+                _ = OutboxAdmin::new(t.db.clone())
+                    .cleanup_published(HOUR)
+                    .await
+                    .unwrap()
+            }
+            Self::CleanupDeadLettered => {
+                _ = OutboxAdmin::new(t.db.clone())
+                    .cleanup_dead_lettered(HOUR)
+                    .await
+                    .unwrap()
+            }
             Self::RemoveDeadLetters => {
                 let all = DeadLetterFilter::all();
-                relay.dead_letters().remove(&all).await.unwrap();
+                OutboxAdmin::new(t.db.clone())
+                    .dead_letters()
+                    .remove(&all)
+                    .await
+                    .unwrap();
             }
             Self::CleanupByTableName => {
                 let schema = match t.backend {
@@ -234,7 +248,10 @@ async fn nothing_is_deleted_if_the_horizon_cannot_be_written(t: TestDb) {
     );
     t.execute(&format!("UPDATE hare_outbox SET published_at = {LONG_AGO}"))
         .await;
-    relay.cleanup_published(HOUR).await.unwrap_err();
+    OutboxAdmin::new(t.db.clone())
+        .cleanup_published(HOUR)
+        .await
+        .unwrap_err();
     assert_eq!(t.count("hare_outbox").await, 1);
 }
 

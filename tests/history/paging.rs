@@ -7,6 +7,7 @@ use hare_seaorm::capture::CapturedEntity;
 use hare_seaorm::history::{self, Change, Cursor, HistoryPage, PageOptions};
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
 use hare_seaorm_tests::statements::{Statements, pool_interrupted_by};
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::Expr;
@@ -87,8 +88,8 @@ async fn clean_up(t: &TestDb, condition: &str) {
         "UPDATE hare_outbox SET published_at = '2020-01-01 00:00:00.000000' WHERE {condition}"
     ))
     .await;
-    let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
-    relay
+    let admin = admin(t);
+    admin
         .cleanup_published(Duration::from_secs(3600))
         .await
         .unwrap();

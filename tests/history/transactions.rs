@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hare_seaorm::{MemoryDelivery, OutboxRelay, enable_transaction_ids, history};
 use hare_seaorm_tests::shop::{customer, line, order};
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{Shop, logs, on_backends, on_every_backend};
 use sea_orm::prelude::Decimal;
 use sea_orm::{DatabaseConnection, EntityTrait, Set};
@@ -104,8 +105,8 @@ async fn a_partly_deleted_transaction_is_reported(t: Library) {
 
     t.execute("UPDATE hare_outbox SET published_at = '2020-01-01 00:00:00.000000'")
         .await;
-    let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
+    let admin = admin(&t);
     let retention = Duration::from_secs(3600);
-    relay.cleanup_published(retention).await.unwrap();
+    admin.cleanup_published(retention).await.unwrap();
     assert_eq!(load().await, (1, 1));
 }

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use chrono::{DateTime, Days, NaiveDate, NaiveTime, TimeDelta, Utc};
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{
     CallableDelivery, CustomEvent, DeliveryError, EntityChange, Error, OutboxMessage, OutboxRelay,
@@ -110,7 +111,11 @@ async fn a_nightly_job_survives_restarts_failures_and_retention(t: TestDb) {
                 .retry_base(30 * MINUTE)
                 .clock(calendar.clock.clone())
         });
-        relays[0].cleanup_published(Duration::ZERO).await.unwrap();
+        OutboxAdmin::new(pools[0].clone())
+            .clock(calendar.clock.clone())
+            .cleanup_published(Duration::ZERO)
+            .await
+            .unwrap();
         let today = calendar.date(day);
         tokio::try_join!(
             schedule_report(&pools[0], today),

@@ -72,7 +72,7 @@ async fn the_check_names_both_entities_and_the_fix() {
 }
 
 #[tokio::test]
-async fn a_relay_of_the_affected_outbox_does_not_start_but_reports_its_backlog() {
+async fn a_relay_of_the_affected_outbox_does_not_start() {
     let t = TestDb::new(Backend::Sqlite).await;
     let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::default());
     assert_eq!(config_problems(relay.start().await.unwrap_err()), [PROBLEM]);
@@ -88,7 +88,6 @@ async fn a_relay_of_the_affected_outbox_does_not_start_but_reports_its_backlog()
         config_problems(relay.poll_once().await.unwrap_err()),
         [PROBLEM]
     );
-    assert_eq!(relay.backlog().await.unwrap().pending, 0);
 }
 
 #[tokio::test]

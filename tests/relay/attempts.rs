@@ -11,6 +11,7 @@ use hare_seaorm::{MemoryDelivery, OutboxRelay, Retention, Subscription};
 use hare_seaorm_tests::bench::{
     MINUTE, message, relay, relay_with_clock, row, write, write_messages,
 };
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend};
 
@@ -148,10 +149,10 @@ async fn a_cleanup_deletes_the_attempts_of_a_removed_subscription_with_their_eve
     write(&t, "gone", None).await;
     let kept = write(&t, "kept", None).await;
     fail_all(&t, &relay, 2).await;
-    let admin = OutboxAdmin::new(t.db.clone());
+    let admin = OutboxAdmin::new(t.db.clone()).clock(clock.clone());
     admin.remove_subscription("gone").await.unwrap();
     clock.advance(MINUTE);
-    assert_eq!(relay.cleanup_published(Duration::ZERO).await.unwrap(), 1);
+    assert_eq!(admin.cleanup_published(Duration::ZERO).await.unwrap(), 1);
     assert_eq!(t.count("hare_attempt").await, 1);
     let shown = admin.subscription("kept").await.unwrap();
     let shown = shown.show(row(&t, kept).await.id).await.unwrap().unwrap();
@@ -172,10 +173,19 @@ async fn every_way_to_delete_an_event_deletes_its_attempts(t: TestDb) {
     write_messages(&t, [message("debounced").debounce("key", DAY, DAY)]).await;
     assert_eq!(t.count("hare_attempt").await, 3, "a debounce");
     let filter = DeadLetterFilter::all().topics(["a"]);
-    relay.dead_letters().remove(&filter).await.unwrap();
+    admin(&t)
+        .clock(clock.clone())
+        .dead_letters()
+        .remove(&filter)
+        .await
+        .unwrap();
     assert_eq!(t.count("hare_attempt").await, 2, "a deleted dead letter");
     clock.advance(10 * MINUTE);
-    relay.cleanup_dead_lettered(Duration::ZERO).await.unwrap();
+    admin(&t)
+        .clock(clock.clone())
+        .cleanup_dead_lettered(Duration::ZERO)
+        .await
+        .unwrap();
     assert_eq!(t.count("hare_attempt").await, 1, "an old dead letter");
     let relay = relay.topics(["zero"]);
     assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
@@ -188,10 +198,18 @@ async fn old_attempts_are_deleted_without_another_failure(t: TestDb) {
     write(&t, "mail", None).await;
     fail_all(&t, &relay, 1).await;
     clock.advance(29 * DAY);
-    relay.cleanup_published(365 * DAY).await.unwrap();
+    admin(&t)
+        .clock(clock.clone())
+        .cleanup_published(365 * DAY)
+        .await
+        .unwrap();
     assert_eq!(t.count("hare_attempt").await, 1);
     clock.advance(2 * DAY);
-    relay.cleanup_published(365 * DAY).await.unwrap();
+    admin(&t)
+        .clock(clock.clone())
+        .cleanup_published(365 * DAY)
+        .await
+        .unwrap();
     assert_eq!(t.count("hare_attempt").await, 0, "a cleanup");
 
     write(&t, "mail", None).await;

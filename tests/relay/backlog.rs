@@ -2,18 +2,16 @@
 
 use std::time::Duration;
 
-use hare_seaorm::{Error, MemoryDelivery};
-use hare_seaorm_tests::bench::{
-    MINUTE, Seen, at, foreign_token, is_for, relay, relay_with_clock, set, write, write_keys,
-};
+use hare_seaorm::Error;
+use hare_seaorm::testing::TestClock;
+use hare_seaorm_tests::bench::{MINUTE, at, foreign_token, set, write, write_keys};
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn the_backlog_counts_each_state_in_one_statement(t: TestDb) {
-    let mut db = t.another_pool(1).await;
-    let mut seen = Seen::watch(&mut db);
-    let relay = relay(&db, MemoryDelivery::new());
-    let empty = relay.backlog().await.unwrap();
+async fn the_backlog_counts_each_state(t: TestDb) {
+    let admin = admin(&t);
+    let empty = admin.status().await.unwrap().total;
     assert_eq!(
         (empty.pending, empty.oldest_pending_age, empty.dead_lettered),
         (0, None, 0)
@@ -48,19 +46,11 @@ async fn the_backlog_counts_each_state_in_one_statement(t: TestDb) {
     .await;
     set(&t, later, &format!("next_attempt_at = {}", at(&t, 60.0))).await;
     set(&t, failed, "attempts = 1, last_error = 'refused'").await;
-    seen.drain();
-    let backlog = relay.backlog().await.unwrap();
+    let backlog = admin.status().await.unwrap().total;
     assert_eq!(
         (backlog.pending, backlog.dead_lettered),
         (5, 2),
         "events {held} and {fresh} are pending too"
-    );
-    assert_eq!(
-        seen.drain()
-            .iter()
-            .filter(|sql| sql.contains("hare_outbox") && !is_for(sql, "looking for subscriptions"))
-            .count(),
-        1
     );
 }
 
@@ -83,12 +73,14 @@ async fn the_age_uses_the_earliest_due_time_and_the_database_clock(t: TestDb) {
     )
     .await;
     set(&t, first, &format!("created_at = {}", at(&t, -100.0))).await;
-    let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
+    let clock = TestClock::new();
+    let admin = admin(&t).clock(clock.clone());
     let age = || async {
-        relay
-            .backlog()
+        admin
+            .status()
             .await
             .unwrap()
+            .total
             .oldest_pending_age
             .unwrap()
             .as_secs_f64()
@@ -122,7 +114,7 @@ async fn the_age_uses_the_earliest_due_time_and_the_database_clock(t: TestDb) {
     )
     .await;
     assert_eq!(
-        relay.backlog().await.unwrap().oldest_pending_age,
+        admin.status().await.unwrap().total.oldest_pending_age,
         Some(Duration::ZERO),
         "all pending events are delayed"
     );
@@ -130,28 +122,23 @@ async fn the_age_uses_the_earliest_due_time_and_the_database_clock(t: TestDb) {
     // An event whose `created_at` is in the future has an age of zero.
     set(&t, first, &format!("created_at = {}", at(&t, 720_000.0))).await;
     assert_eq!(
-        relay.backlog().await.unwrap().oldest_pending_age,
+        admin.status().await.unwrap().total.oldest_pending_age,
         Some(Duration::ZERO)
     );
 }
 
 #[on_every_backend]
-async fn the_backlog_counts_only_the_topics_of_the_relay(t: TestDb) {
+async fn the_backlog_counts_only_the_topics_of_the_handle(t: TestDb) {
     for topic in ["a.x", "a.secret.x", "b", "A.x", "exact"] {
         write(&t, topic, None).await;
         let dead = write(&t, topic, None).await;
         set(&t, dead, &format!("dead_lettered_at = {}", at(&t, -1.0))).await;
     }
-    let everything = relay(&t.db, MemoryDelivery::new());
-    let backlog = everything.backlog().await.unwrap();
-    assert_eq!((backlog.pending, backlog.dead_lettered), (5, 5));
-    let own = relay(&t.db, MemoryDelivery::new())
-        .topics(["a.*", "exact"])
-        .exclude_topics(["a.secret.*"]);
-    let backlog = own.backlog().await.unwrap();
-    assert_eq!((backlog.pending, backlog.dead_lettered), (2, 2));
-    let none = relay(&t.db, MemoryDelivery::new()).topics(["c*"]);
-    assert_eq!(none.backlog().await.unwrap(), Default::default());
-    let bad = relay(&t.db, MemoryDelivery::new()).topics(["c*d"]);
-    assert!(matches!(bad.backlog().await, Err(Error::Config(_))));
+    for (topics, expected) in [(&["*"][..], 5), (&["a.*", "exact"], 3), (&["c*"], 0)] {
+        let status = admin(&t).topics(topics.to_vec()).status().await.unwrap();
+        let total = status.total;
+        assert_eq!((total.pending, total.dead_lettered), (expected, expected));
+    }
+    let bad = admin(&t).topics(["c*d"]);
+    assert!(matches!(bad.status().await, Err(Error::Config(_))));
 }

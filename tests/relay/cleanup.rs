@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, outbox};
 use hare_seaorm_tests::bench::{
     MINUTE, SECOND, Seen, at, execute_after, relay, relay_with_clock, sequences, set, write,
     write_keys,
 };
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
@@ -34,9 +36,9 @@ async fn published_events_are_deleted_batch_by_batch_once_they_are_old_enough(t:
     dead(&t, dead_letter, -720_000.0).await;
     let mut db = t.another_pool(2).await;
     let mut seen = Seen::watch(&mut db);
-    let relay = relay(&db, MemoryDelivery::new());
+    let admin = OutboxAdmin::new(db);
     assert_eq!(
-        relay
+        admin
             .cleanup_published(60 * MINUTE)
             .batch_size(1)
             .await
@@ -50,7 +52,7 @@ async fn published_events_are_deleted_batch_by_batch_once_they_are_old_enough(t:
         .filter(|sql| sql.contains("DELETE "))
         .count();
     assert!(deletes >= 3, "expected one DELETE per event, got {deletes}");
-    assert_eq!(relay.cleanup_published(60 * MINUTE).await.unwrap(), 0);
+    assert_eq!(admin.cleanup_published(60 * MINUTE).await.unwrap(), 0);
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
@@ -58,26 +60,27 @@ async fn the_age_cutoff_is_strict_and_uses_the_database_clock(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
     relay.flush(1).await.unwrap();
-    assert_eq!(relay.cleanup_published(MINUTE).await.unwrap(), 0);
+    let admin = admin(&t).clock(clock.clone());
+    assert_eq!(admin.cleanup_published(MINUTE).await.unwrap(), 0);
     clock.advance(MINUTE - SECOND);
-    assert_eq!(relay.cleanup_published(MINUTE).await.unwrap(), 0);
+    assert_eq!(admin.cleanup_published(MINUTE).await.unwrap(), 0);
     // The writer's clock has no effect on the age.
     set(&t, event, &format!("created_at = {}", at(&t, -720_000.0))).await;
-    assert_eq!(relay.cleanup_published(10 * MINUTE).await.unwrap(), 0);
+    assert_eq!(admin.cleanup_published(10 * MINUTE).await.unwrap(), 0);
     for huge_age in [
         Duration::MAX,
         Duration::from_secs(u64::MAX),
         Duration::from_secs(1 << 40),
     ] {
-        assert_eq!(relay.cleanup_published(huge_age).await.unwrap(), 0);
-        assert_eq!(relay.cleanup_dead_lettered(huge_age).await.unwrap(), 0);
+        assert_eq!(admin.cleanup_published(huge_age).await.unwrap(), 0);
+        assert_eq!(admin.cleanup_dead_lettered(huge_age).await.unwrap(), 0);
     }
     // Even with an age of zero, an event is deleted only once its `published_at` has passed.
     published(&t, event, 3600.0).await;
-    assert_eq!(relay.cleanup_published(Duration::ZERO).await.unwrap(), 0);
+    assert_eq!(admin.cleanup_published(Duration::ZERO).await.unwrap(), 0);
     published(&t, event, 0.0).await;
     clock.advance(2 * SECOND);
-    assert_eq!(relay.cleanup_published(MINUTE).await.unwrap(), 1);
+    assert_eq!(admin.cleanup_published(MINUTE).await.unwrap(), 1);
 }
 
 #[on_every_backend]
@@ -92,15 +95,15 @@ async fn a_cleanup_skips_other_topics_and_reports_its_progress(t: TestDb) {
             kept.push(sequence);
         }
     }
-    let relay = relay(&t.db, MemoryDelivery::new()).topics(["goes"]);
-    assert_eq!(relay.cleanup_published(MINUTE).count().await.unwrap(), 4);
+    let admin = admin(&t).topics(["goes"]);
+    assert_eq!(admin.cleanup_published(MINUTE).count().await.unwrap(), 4);
     assert_eq!(
-        relay.cleanup_published(180 * MINUTE).count().await.unwrap(),
+        admin.cleanup_published(180 * MINUTE).count().await.unwrap(),
         0
     );
     assert_eq!(t.count("hare_outbox").await, 12, "counting deletes nothing");
     let mut progress = Vec::new();
-    let cleanup = relay
+    let cleanup = admin
         .cleanup_published(MINUTE)
         .batch_size(1)
         .on_progress(|deleted| progress.push(deleted));
@@ -117,9 +120,12 @@ async fn removing_an_old_dead_letter_frees_its_key(t: TestDb) {
     let receiver = MemoryDelivery::new();
     let relay = relay(&t.db, receiver.clone());
     assert_eq!(relay.flush(100).await.unwrap().claimed, 0);
-    assert_eq!(relay.cleanup_published(Duration::ZERO).await.unwrap(), 0);
     assert_eq!(
-        relay
+        admin(&t).cleanup_published(Duration::ZERO).await.unwrap(),
+        0
+    );
+    assert_eq!(
+        admin(&t)
             .cleanup_dead_lettered(60 * MINUTE)
             .batch_size(1)
             .await
@@ -132,7 +138,7 @@ async fn removing_an_old_dead_letter_frees_its_key(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn cleanups_honour_topics_and_exclusions(t: TestDb) {
+async fn cleanups_honour_topics(t: TestDb) {
     let mut kept = Vec::new();
     for (topic, stays) in [
         ("a.x", false),
@@ -149,21 +155,19 @@ async fn cleanups_honour_topics_and_exclusions(t: TestDb) {
             }
         }
     }
-    let relay = relay(&t.db, MemoryDelivery::new())
-        .topics(["a.*", "exact"])
-        .exclude_topics(["a.secret.*"]);
-    assert_eq!(relay.cleanup_published(SECOND).await.unwrap(), 2);
-    assert_eq!(relay.cleanup_dead_lettered(SECOND).await.unwrap(), 2);
+    let admin = admin(&t).topics(["a.x*", "exact"]);
+    assert_eq!(admin.cleanup_published(SECOND).await.unwrap(), 2);
+    assert_eq!(admin.cleanup_dead_lettered(SECOND).await.unwrap(), 2);
     assert_eq!(sequences(&t.outbox().await), kept);
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn the_batch_size_of_a_cleanup_has_a_range(t: TestDb) {
-    let relay = relay(&t.db, MemoryDelivery::new());
+    let admin = admin(&t);
     for bad in [0, 10_001] {
         for cleanup in [
-            relay.cleanup_published(SECOND),
-            relay.cleanup_dead_lettered(SECOND),
+            admin.cleanup_published(SECOND),
+            admin.cleanup_dead_lettered(SECOND),
         ] {
             match cleanup.batch_size(bad).await {
                 Err(Error::Config(error)) => assert_eq!(
@@ -177,7 +181,7 @@ async fn the_batch_size_of_a_cleanup_has_a_range(t: TestDb) {
         }
     }
     assert_eq!(
-        relay
+        admin
             .cleanup_published(SECOND)
             .batch_size(10_000)
             .await
@@ -209,8 +213,8 @@ async fn a_cleanup_does_not_wait_for_a_writer(t: TestDb) {
     outbox::enqueue(&writer, OutboxMessage::new("a", &1).unwrap())
         .await
         .unwrap();
-    let relay = relay(&t.db, MemoryDelivery::new());
-    let cleaning = async { relay.cleanup_published(SECOND).await };
+    let admin = admin(&t);
+    let cleaning = async { admin.cleanup_published(SECOND).await };
     assert_eq!(within(cleaning).await.unwrap(), 1);
     // Conversely, the cleanup has left no lock that blocks the writer.
     outbox::enqueue(&writer, OutboxMessage::new("a", &1).unwrap())
@@ -233,7 +237,7 @@ async fn a_dead_letter_that_is_retried_during_a_cleanup_is_kept(t: TestDb) {
             let mut db = t.another_pool(2).await;
             execute_after(&mut db, &t, "cleaning up", retried);
             assert_eq!(
-                relay(&db, MemoryDelivery::new())
+                OutboxAdmin::new(db)
                     .cleanup_dead_lettered(SECOND)
                     .await
                     .unwrap(),
@@ -244,8 +248,8 @@ async fn a_dead_letter_that_is_retried_during_a_cleanup_is_kept(t: TestDb) {
         Backend::Postgres => {
             let operator = t.db.begin().await.unwrap();
             operator.execute_unprepared(&retried).await.unwrap();
-            let relay = relay(&t.db, MemoryDelivery::new());
-            let cleaning = async { relay.cleanup_dead_lettered(SECOND).await };
+            let admin = admin(&t);
+            let cleaning = async { admin.cleanup_dead_lettered(SECOND).await };
             assert_eq!(
                 within(cleaning).await.unwrap(),
                 0,

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::{self, Model, enqueue};
 use hare_seaorm::relay::DeadLetterFilter;
@@ -26,8 +27,8 @@ enum Leases {
 }
 
 /// An event whose lease is stolen often enough counts as a poison event, and blocks its key.
-async fn retry_stolen_events(relay: &OutboxRelay) {
-    let (dead, all) = (relay.dead_letters(), DeadLetterFilter::all());
+async fn retry_stolen_events(admin: &OutboxAdmin) {
+    let (dead, all) = (admin.dead_letters(), DeadLetterFilter::all());
     for letter in dead.list(&all, 100, None).await.unwrap() {
         let error = letter.last_error.unwrap_or_default();
         assert!(error.starts_with("never settled"), "{error}");
@@ -44,7 +45,7 @@ async fn drain(t: &TestDb, relays: impl IntoIterator<Item = OutboxRelay>, leases
         polling.spawn(async move {
             while unpublished().count(&db).await.unwrap() > 0 {
                 if relay.poll_once().await.unwrap().dead_lettered > 0 && leases == Leases::Stolen {
-                    retry_stolen_events(&relay).await;
+                    retry_stolen_events(&OutboxAdmin::new(db.clone())).await;
                 }
             }
         });

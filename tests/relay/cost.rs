@@ -5,6 +5,7 @@
 use std::sync::{Arc, Mutex};
 
 use hare_seaorm::MemoryDelivery;
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::relay::{DeadLetterFilter, PREVIOUS_HEADER};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm_migration::OutboxTable;
@@ -12,6 +13,7 @@ use hare_seaorm_tests::bench::{SECOND, Seen, at, is_for, relay, relay_with_clock
 use hare_seaorm_tests::cost::{
     MAX_LANE_ENTRIES, lane_entries_read, read_so_far, write, write_failing_backlog,
 };
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 use sea_orm::{ConnectionTrait, DatabaseConnection, Statement, TransactionTrait};
@@ -193,7 +195,7 @@ async fn the_events_of_a_blocked_key_are_not_read_by_every_claim(t: TestDb) {
     let receiver = MemoryDelivery::new();
     let relay = relay(&t.db, receiver.clone());
     assert_eq!(
-        relay
+        admin(&t)
             .dead_letters()
             .retry(&DeadLetterFilter::all())
             .await
@@ -243,7 +245,7 @@ async fn many_blocked_keys_are_not_read_by_every_claim(t: TestDb) {
     };
     let id = row(&t, dead).await.id;
     assert_eq!(
-        relay
+        admin(&t)
             .dead_letters()
             .remove(&DeadLetterFilter::all().ids([id]))
             .await
@@ -316,7 +318,11 @@ async fn the_first_statement_has_its_index_hint_and_none_has_a_placeholder(t: Te
         write(&t, 1, "ordering_key", "'key'").await;
         let relay = relay(&db, MemoryDelivery::new());
         let all = DeadLetterFilter::all();
-        relay.dead_letters().remove(&all).await.unwrap();
+        OutboxAdmin::new(db.clone())
+            .dead_letters()
+            .remove(&all)
+            .await
+            .unwrap();
         assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
         let statements = seen.drain();
         let first = statements.iter().find(|sql| sql.contains("o.place = 1"));

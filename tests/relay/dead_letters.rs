@@ -3,14 +3,17 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::DeadLetterFilter;
-use hare_seaorm::{Error, MemoryDelivery, OutboxRelay};
+use hare_seaorm::wakeup::{InProcessWakeup, OutboxWakeup};
+use hare_seaorm::{Error, MemoryDelivery};
 use hare_seaorm_tests::bench::{
     SECOND, at, execute_after, foreign_token, is_for, relay, relay_with_clock, row, sequences, set,
     write, write_keys,
 };
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::wakeup::RecordingWakeup;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::prelude::Uuid;
@@ -40,8 +43,8 @@ async fn ids<const N: usize>(t: &TestDb, all: [i64; N]) -> [Uuid; N] {
     ids
 }
 
-async fn listed(relay: &OutboxRelay, filter: &DeadLetterFilter) -> Vec<i64> {
-    let page = relay.dead_letters().list(filter, 100, None).await.unwrap();
+async fn listed(admin: &OutboxAdmin, filter: &DeadLetterFilter) -> Vec<i64> {
+    let page = admin.dead_letters().list(filter, 100, None).await.unwrap();
     page.iter().map(|letter| letter.sequence).collect()
 }
 
@@ -57,7 +60,7 @@ async fn retrying_a_dead_letter_resets_its_attempts_and_keeps_its_error(t: TestD
     assert_eq!(relay.flush(100).await.unwrap().delivered, 1);
     assert_eq!(sequences(&receiver.take()), [pending]);
     assert_eq!(
-        relay
+        admin(&t)
             .dead_letters()
             .retry(&DeadLetterFilter::all())
             .await
@@ -76,7 +79,7 @@ async fn retrying_a_dead_letter_resets_its_attempts_and_keeps_its_error(t: TestD
     );
     assert_eq!(again.last_error.as_deref(), Some("refused"));
     assert_eq!(
-        relay
+        admin(&t)
             .dead_letters()
             .retry(&DeadLetterFilter::all())
             .await
@@ -111,10 +114,12 @@ async fn retry_waiting_makes_events_in_backoff_due_immediately(t: TestDb) {
     let wakeup = RecordingWakeup::default();
     let relay = relay(&t.db, receiver.clone())
         .topics(["shop.*"])
-        .concurrency(1)
+        .concurrency(1);
+    let admin = admin(&t)
+        .topics(["shop.*"])
         .wakeup(Arc::new(wakeup.clone()));
     assert_eq!(relay.flush(100).await.unwrap().claimed, 0);
-    assert_eq!(relay.retry_waiting().await.unwrap(), 1);
+    assert_eq!(admin.retry_waiting().await.unwrap(), 1);
     assert_eq!(wakeup.take(), [["shop.order"]]);
     assert_eq!(
         row(&t, failed).await.attempts,
@@ -123,7 +128,7 @@ async fn retry_waiting_makes_events_in_backoff_due_immediately(t: TestDb) {
     );
     assert_eq!(relay.flush(100).await.unwrap().delivered, 2);
     assert_eq!(sequences(&receiver.take()), [failed, behind]);
-    assert_eq!(relay.retry_waiting().await.unwrap(), 0);
+    assert_eq!(admin.retry_waiting().await.unwrap(), 0);
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
@@ -150,7 +155,7 @@ async fn a_retried_dead_letter_is_found_by_the_next_claim_despite_the_cursor(t: 
     let late = receiver.take()[0].sequence;
     set(&t, late, "published_at = NULL").await;
     assert_eq!(
-        relay
+        admin(&t)
             .dead_letters()
             .retry(&DeadLetterFilter::all())
             .await
@@ -171,28 +176,27 @@ async fn a_retried_dead_letter_is_found_by_the_next_claim_despite_the_cursor(t: 
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn a_retry_wakes_the_running_relay_and_signals_the_topics_retried(t: TestDb) {
+async fn a_retry_signals_the_topics_retried(t: TestDb) {
     let first = write(&t, "a.one", None).await;
     let second = write(&t, "a.two", None).await;
     let third = write(&t, "a.two", None).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(|_: &Model| Some(DeliveryError::failed("refused")));
-    // This wakeup only records signals. The relay is woken directly, through its `OutboxRelay`.
     let wakeup = RecordingWakeup::default();
+    let admin = admin(&t).wakeup(Arc::new(wakeup.clone()));
+    let waking = Arc::new(InProcessWakeup::new());
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-    let relay = relay
-        .max_delivery_attempts(1)
-        .wakeup(Arc::new(wakeup.clone()));
+    let relay = relay.max_delivery_attempts(1).wakeup(waking.clone());
     let handle = relay.start().await.unwrap();
     // All events have failed, and the next poll is a day away.
     within(clock.until_idle()).await;
     assert_eq!(
-        listed(&relay, &DeadLetterFilter::all()).await,
+        listed(&admin, &DeadLetterFilter::all()).await,
         [first, second, third]
     );
     receiver.recover();
     assert_eq!(
-        relay
+        admin
             .dead_letters()
             .retry(&DeadLetterFilter::all())
             .await
@@ -200,9 +204,10 @@ async fn a_retry_wakes_the_running_relay_and_signals_the_topics_retried(t: TestD
         3
     );
     assert_eq!(wakeup.take(), [["a.one", "a.two"]]);
+    waking.signal(&[]).await.unwrap();
     within(receiver.wait_for(3)).await;
     assert_eq!(
-        relay
+        admin
             .dead_letters()
             .retry(&DeadLetterFilter::all())
             .await
@@ -217,22 +222,23 @@ async fn a_retry_wakes_the_running_relay_and_signals_the_topics_retried(t: TestD
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn a_removal_wakes_the_running_relay_for_the_unblocked_events(t: TestDb) {
+async fn a_removal_signals_the_unblocked_events(t: TestDb) {
     let [removed, behind, old, behind_old] = write_keys(&t, ["a", "a", "b", "b"]).await;
     mark_dead(&t, &[removed, old]).await;
     t.execute("UPDATE hare_outbox SET releases_key = false")
         .await;
     let [removed] = ids(&t, [removed]).await;
     let receiver = MemoryDelivery::new();
-    // This wakeup only records signals. The relay is woken directly, through its `OutboxRelay`.
     let wakeup = RecordingWakeup::default();
+    let admin = admin(&t).wakeup(Arc::new(wakeup.clone()));
+    let waking = Arc::new(InProcessWakeup::new());
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-    let relay = relay.wakeup(Arc::new(wakeup.clone()));
+    let relay = relay.wakeup(waking.clone());
     let handle = relay.start().await.unwrap();
     // The next poll is a day away.
     within(clock.until_idle()).await;
     assert_eq!(
-        relay
+        admin
             .dead_letters()
             .remove(&DeadLetterFilter::all().ids([removed]))
             .await
@@ -244,9 +250,10 @@ async fn a_removal_wakes_the_running_relay_for_the_unblocked_events(t: TestDb) {
         [[""; 0]],
         "the unblocked events may have any topic"
     );
+    waking.signal(&[]).await.unwrap();
     within(receiver.wait_for(1)).await;
     assert_eq!(
-        relay
+        admin
             .dead_letters()
             .remove(&DeadLetterFilter::all().ids([removed]))
             .await
@@ -255,15 +262,16 @@ async fn a_removal_wakes_the_running_relay_for_the_unblocked_events(t: TestDb) {
     );
     assert!(wakeup.take().is_empty(), "nothing was removed");
     within(clock.until_idle()).await;
-    assert_eq!(relay.cleanup_dead_lettered(SECOND).await.unwrap(), 1);
+    assert_eq!(admin.cleanup_dead_lettered(SECOND).await.unwrap(), 1);
     assert_eq!(wakeup.take(), [[""; 0]]);
+    waking.signal(&[]).await.unwrap();
     within(receiver.wait_for(2)).await;
     within(handle.stop()).await;
     assert_eq!(sequences(&receiver.take()), [behind, behind_old]);
 }
 
 #[on_every_backend]
-async fn topics_and_ids_combine_within_the_relays_own_topics(t: TestDb) {
+async fn topics_and_ids_combine_within_the_handles_own_topics(t: TestDb) {
     let mut all = Vec::new();
     for topic in ["a.one", "a.two", "a.two", "a.secret.x", "b.one", "A.one"] {
         all.push(write(&t, topic, None).await);
@@ -274,37 +282,35 @@ async fn topics_and_ids_combine_within_the_relays_own_topics(t: TestDb) {
     let [one, two, three, secret, foreign, _] = all;
     let [one_id, two_id, _, secret_id, foreign_id, other_case] = ids(&t, all).await;
     let [pending_id] = ids(&t, [pending]).await;
-    let relay = relay(&t.db, MemoryDelivery::new())
-        .topics(["a.*"])
-        .exclude_topics(["a.secret.*"]);
+    let admin = admin(&t).topics(["a.one", "a.two"]);
     let everything = DeadLetterFilter::all;
 
-    assert_eq!(listed(&relay, &everything()).await, [one, two, three]);
+    assert_eq!(listed(&admin, &everything()).await, [one, two, three]);
     assert_eq!(
-        listed(&relay, &everything().topics(["a.two"])).await,
+        listed(&admin, &everything().topics(["a.two"])).await,
         [two, three]
     );
     assert_eq!(
-        listed(&relay, &everything().topics(["a.*"])).await,
+        listed(&admin, &everything().topics(["a.*"])).await,
         [one, two, three]
     );
     assert_eq!(
-        listed(&relay, &everything().topics(["*"])).await,
+        listed(&admin, &everything().topics(["*"])).await,
         [one, two, three]
     );
     assert_eq!(
-        listed(&relay, &everything().topics(["a.t*"]).ids([one_id, two_id])).await,
+        listed(&admin, &everything().topics(["a.t*"]).ids([one_id, two_id])).await,
         [two]
     );
     assert_eq!(
         listed(
-            &relay,
+            &admin,
             &everything().ids([pending_id, secret_id, foreign_id, one_id])
         )
         .await,
         [one]
     );
-    assert_eq!(listed(&relay, &everything().ids([])).await, [0; 0]);
+    assert_eq!(listed(&admin, &everything().ids([])).await, [0; 0]);
     for none in [
         everything().topics(["b.*"]),
         everything().topics(["a.secret.*"]),
@@ -317,27 +323,27 @@ async fn topics_and_ids_combine_within_the_relays_own_topics(t: TestDb) {
             Uuid::now_v7(),
         ]),
     ] {
-        assert_eq!(listed(&relay, &none).await, [0; 0], "{none:?}");
+        assert_eq!(listed(&admin, &none).await, [0; 0], "{none:?}");
         assert_eq!(
-            relay.dead_letters().retry(&none).await.unwrap(),
+            admin.dead_letters().retry(&none).await.unwrap(),
             0,
             "{none:?}"
         );
         assert_eq!(
-            relay.dead_letters().remove(&none).await.unwrap(),
+            admin.dead_letters().remove(&none).await.unwrap(),
             0,
             "{none:?}"
         );
     }
-    assert_eq!(relay.dead_letters().show(secret_id).await.unwrap(), None);
-    assert_eq!(relay.dead_letters().show(pending_id).await.unwrap(), None);
+    assert_eq!(admin.dead_letters().show(secret_id).await.unwrap(), None);
+    assert_eq!(admin.dead_letters().show(pending_id).await.unwrap(), None);
     assert_eq!(
-        relay.dead_letters().show(two_id).await.unwrap(),
+        admin.dead_letters().show(two_id).await.unwrap(),
         Some(row(&t, two).await)
     );
 
     assert_eq!(
-        relay
+        admin
             .dead_letters()
             .remove(&everything().topics(["a.two"]).ids([two_id]))
             .await
@@ -345,14 +351,14 @@ async fn topics_and_ids_combine_within_the_relays_own_topics(t: TestDb) {
         1
     );
     assert_eq!(
-        relay
+        admin
             .dead_letters()
             .retry(&everything().topics(["a.two"]))
             .await
             .unwrap(),
         1
     );
-    assert_eq!(listed(&relay, &everything()).await, [one]);
+    assert_eq!(listed(&admin, &everything()).await, [one]);
     assert_eq!(
         sequences(&t.outbox().await),
         [one, three, secret, foreign, all[5], pending]
@@ -368,8 +374,8 @@ async fn list_returns_pages_with_every_field_except_the_body(t: TestDb) {
     let all = write_keys(&t, ["a", "b", "", "a", "b"]).await;
     mark_dead(&t, &all).await;
     set(&t, all[3], "releases_key = false").await;
-    let relay = relay(&t.db, MemoryDelivery::new());
-    let dead = relay.dead_letters();
+    let admin = admin(&t);
+    let dead = admin.dead_letters();
     let (mut pages, mut after) = (Vec::new(), None);
     loop {
         let page = dead.list(&DeadLetterFilter::all(), 2, after).await.unwrap();
@@ -422,7 +428,7 @@ async fn a_dead_letter_that_cannot_be_read_is_listed_and_can_be_removed(t: TestD
     let receiver = MemoryDelivery::new();
     let relay = relay(&t.db, receiver.clone()).max_delivery_attempts(1);
     relay.flush(100).await.unwrap();
-    let listed = relay
+    let listed = admin(&t)
         .dead_letters()
         .list(&DeadLetterFilter::all(), 10, None)
         .await
@@ -436,11 +442,11 @@ async fn a_dead_letter_that_cannot_be_read_is_listed_and_can_be_removed(t: TestD
             .contains("cannot be read")
     );
     assert!(matches!(
-        relay.dead_letters().show(listed[0].id).await,
+        admin(&t).dead_letters().show(listed[0].id).await,
         Err(Error::Database { .. })
     ));
     assert_eq!(
-        relay
+        admin(&t)
             .dead_letters()
             .remove(&DeadLetterFilter::all().ids([listed[0].id]))
             .await
@@ -476,9 +482,9 @@ async fn more_than_one_batch_is_retried_and_removed(t: TestDb) {
         ))
         .await;
     }
-    let relay = relay(&t.db, MemoryDelivery::new());
+    let admin = admin(&t);
     assert_eq!(
-        relay
+        admin
             .dead_letters()
             .retry(&DeadLetterFilter::all())
             .await
@@ -491,7 +497,7 @@ async fn more_than_one_batch_is_retried_and_removed(t: TestDb) {
     ))
     .await;
     assert_eq!(
-        relay
+        admin
             .dead_letters()
             .remove(&DeadLetterFilter::all())
             .await
@@ -513,8 +519,8 @@ async fn a_concurrently_retried_dead_letter_is_neither_removed_nor_retried_again
             "UPDATE hare_outbox SET dead_lettered_at = NULL, attempts = 1 WHERE sequence = {event}"
         );
         execute_after(&mut db, &t, "listing failed events", retried);
-        let relay = relay(&db, MemoryDelivery::new());
-        let (dead, all) = (relay.dead_letters(), DeadLetterFilter::all());
+        let admin = OutboxAdmin::new(db);
+        let (dead, all) = (admin.dead_letters(), DeadLetterFilter::all());
         let changed = if removes {
             dead.remove(&all).await
         } else {
@@ -542,7 +548,7 @@ async fn a_lease_survives_a_retry(t: TestDb) {
     let receiver = MemoryDelivery::new();
     let relay = relay(&t.db, receiver.clone());
     assert_eq!(
-        relay
+        admin(&t)
             .dead_letters()
             .retry(&DeadLetterFilter::all())
             .await
@@ -558,7 +564,7 @@ async fn a_lease_survives_a_retry(t: TestDb) {
 
 #[on_backends(sqlite)]
 async fn invalid_filters_and_page_sizes_are_rejected_with_every_problem(t: TestDb) {
-    let relay = relay(&t.db, MemoryDelivery::new()).batch_size(0);
+    let admin = admin(&t);
     let filter = DeadLetterFilter::all()
         .topics(["a*b", ""])
         .ids((0..10_001).map(|_| Uuid::now_v7()));
@@ -566,11 +572,10 @@ async fn invalid_filters_and_page_sizes_are_rejected_with_every_problem(t: TestD
         Err(Error::Config(error)) => error.problems,
         other => panic!("expected a configuration error, got {other:?}"),
     };
-    let dead = relay.dead_letters();
+    let dead = admin.dead_letters();
     let found = problems(dead.list(&filter, 0, None).await.map(drop));
-    assert_eq!(found.len(), 5, "{found:?}");
+    assert_eq!(found.len(), 4, "{found:?}");
     for part in [
-        "`batch_size` is 0",
         "`topics` contains the invalid pattern `a*b`",
         "empty pattern",
         "10001 ids",
@@ -588,10 +593,7 @@ async fn invalid_filters_and_page_sizes_are_rejected_with_every_problem(t: TestD
     ] {
         assert_eq!(
             found,
-            [
-                "`batch_size` is 0: it must be from 1 to 10000",
-                "`topics` is empty: pass at least one pattern, or omit the option"
-            ]
+            ["`topics` is empty: pass at least one pattern, or omit the option"]
         );
     }
 }
@@ -616,9 +618,9 @@ async fn a_retry_visits_each_dead_letter_once() {
          UPDATE hare_outbox SET dead_lettered_at = {now} WHERE sequence = NEW.sequence; END"
     ))
     .await;
-    let relay = relay(&t.db, MemoryDelivery::new());
+    let admin = admin(&t);
     let retried =
-        within(async { relay.dead_letters().retry(&DeadLetterFilter::all()).await }).await;
+        within(async { admin.dead_letters().retry(&DeadLetterFilter::all()).await }).await;
     assert_eq!(retried.unwrap(), 2048);
 }
 
@@ -627,14 +629,11 @@ async fn a_retry_visits_each_dead_letter_once() {
 async fn retrying_and_removing_may_run_in_a_task() {
     fn may_be_spawned(_: impl Future<Output = ()> + Send + 'static) {}
     let db = sea_orm::Database::connect("sqlite::memory:").await.unwrap();
-    let relay = std::sync::Arc::new(hare_seaorm::OutboxRelay::new(
-        db,
-        hare_seaorm::MemoryDelivery::new(),
-    ));
+    let admin = OutboxAdmin::new(db);
     may_be_spawned(async move {
         let all = hare_seaorm::relay::DeadLetterFilter::all();
-        relay.dead_letters().retry(&all).await.unwrap();
-        relay.dead_letters().remove(&all).await.unwrap();
+        admin.dead_letters().retry(&all).await.unwrap();
+        admin.dead_letters().remove(&all).await.unwrap();
     });
 }
 
@@ -649,8 +648,8 @@ async fn another_dead_letter_that_reuses_the_sequence_is_left_alone(t: TestDb) {
         let failover = format!("UPDATE hare_outbox SET id = {}", foreign_token(&t));
         let mut db = t.another_pool(1).await;
         execute_after(&mut db, &t, "listing failed events", failover);
-        let relay = relay(&db, MemoryDelivery::new());
-        let letters = relay.dead_letters();
+        let admin = OutboxAdmin::new(db);
+        let letters = admin.dead_letters();
         let changed = if is_retry {
             letters.retry(&filter).await
         } else {

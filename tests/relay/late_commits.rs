@@ -10,6 +10,7 @@ use hare_seaorm_tests::bench::{
     LEASED, SECOND, at, execute_after, foreign_token, manual_delivery, message, relay,
     relay_with_clock, row, sequences, set, write_keys, write_messages,
 };
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::subscriptions::empty_relay;
 use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::TransactionTrait;
@@ -95,8 +96,11 @@ async fn retried_dead_letters_wait_for_the_relay_that_has_passed_them(t: TestDb)
         sends.next().await.fail(refusal);
     }
     let last = sends.next().await;
-    let dead_letters = second.dead_letters();
-    dead_letters.retry(&DeadLetterFilter::all()).await.unwrap();
+    admin(&t)
+        .dead_letters()
+        .retry(&DeadLetterFilter::all())
+        .await
+        .unwrap();
     assert_eq!(second.flush(1_000).await.unwrap().delivered, 0);
 
     flushing.abort();

@@ -456,7 +456,7 @@ async fn a_throttled_event_counts_as_lag_while_it_is_deferred(t: TestDb) {
     delivery.fail_next_with(DeliveryError::throttled("slow down", 10 * MINUTE));
     let relay = relay(&t.db, delivery);
     assert_eq!(relay.poll_once().await.unwrap().released, 1);
-    let backlog = relay.backlog().await.unwrap();
+    let backlog = OutboxAdmin::new(t.db.clone()).status().await.unwrap().total;
     assert_eq!(backlog.pending, 1);
     assert!(
         backlog.oldest_pending_age > Some(99 * SECOND),
@@ -464,7 +464,7 @@ async fn a_throttled_event_counts_as_lag_while_it_is_deferred(t: TestDb) {
     );
 
     set(&t, event, &format!("next_attempt_at = {}", at(&t, -1.0))).await;
-    let backlog = relay.backlog().await.unwrap();
+    let backlog = OutboxAdmin::new(t.db.clone()).status().await.unwrap().total;
     assert!(
         backlog.oldest_pending_age > Some(99 * SECOND),
         "due again: {backlog:?}"

@@ -6,6 +6,7 @@ use hare_seaorm::{DeadLetterPolicy, Error, MemoryDelivery};
 use hare_seaorm_tests::bench::{
     MINUTE, relay, relay_with_clock, row, sequences, set, write, write_keys,
 };
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{TestDb, logs, on_backends};
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
@@ -67,7 +68,7 @@ async fn a_skipped_dead_letter_releases_its_key(t: TestDb) {
     // After a manual retry the event arrives out of order. It has blocked nothing in the meantime.
     receiver.recover();
     assert_eq!(
-        relay
+        admin(&t)
             .dead_letters()
             .retry(&hare_seaorm::relay::DeadLetterFilter::all().topics(["mail.sent"]))
             .await

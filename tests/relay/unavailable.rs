@@ -9,6 +9,7 @@ use hare_seaorm::{MemoryDelivery, OutboxRelay, TopicRouter};
 use hare_seaorm_tests::bench::{
     Batches, MINUTE, SECOND, at, relay, relay_with_clock, row, sequences, set, write_keys,
 };
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{TestDb, logs, on_backends, within};
 
 fn unavailable(_: &Model) -> Option<DeliveryError> {
@@ -418,7 +419,7 @@ async fn retrying_an_old_dead_letter_restarts_its_max_unavailable_period(t: Test
         .0
         .max_unavailable(60 * MINUTE);
     assert_eq!(
-        relay
+        admin(&t)
             .dead_letters()
             .retry(&DeadLetterFilter::all())
             .await

@@ -53,12 +53,6 @@ async fn a_call_that_leaves_out_the_subscriptions_warns_once_per_handle(t: TestD
     admin(&t).pauses().await.unwrap();
     assert_eq!(take_warnings(), 6);
 
-    let direct = || OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
-    assert_eq!(direct().dead_letters().remove(&all).await.unwrap(), 0);
-    assert_eq!(direct().retry_waiting().await.unwrap(), 0);
-    assert_eq!(direct().backlog().await.unwrap().pending, 0);
-    assert_eq!(take_warnings(), 3);
-
     let mail = admin(&t).subscription("mail").await.unwrap();
     assert_eq!(mail.status().await.unwrap().total.dead_lettered, 1);
     assert_eq!(take_warnings(), 0);

@@ -98,9 +98,7 @@ async fn an_event_before_a_deleted_one_is_outdated(t: TestDb) {
     drop(add_topics(&t).await);
     let clock = TestClock::new();
     clock.advance(SECOND);
-    let cleaner = relay(&t.db, MemoryDelivery::new())
-        .topics(["had"])
-        .clock(clock);
+    let cleaner = admin(&t).topics(["had"]).clock(clock);
     assert_eq!(cleaner.cleanup_published(Duration::ZERO).await.unwrap(), 1);
     assert_eq!(
         counts(admin(&t).catch_up_subscription("mail", ["*"])).await,

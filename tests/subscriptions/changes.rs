@@ -1,4 +1,4 @@
-//! Typed changes: `Subscription::for_changes`, `EntityChange` and `ChangeDelivery`.
+//! Typed changes: `EntityChange` and `ChangeDelivery`.
 
 use std::io;
 

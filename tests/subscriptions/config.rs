@@ -96,11 +96,6 @@ async fn an_operation_on_the_wrong_handle_or_name_is_refused(t: TestDb) {
     assert_config_error(relay.subscription("mail").await, "it does not exist");
     relay.register_subscriptions().await.unwrap();
     let select_one = "`relay.subscription(name)`";
-    assert_config_error(
-        relay.dead_letters().retry(&DeadLetterFilter::all()).await,
-        select_one,
-    );
-    assert_config_error(relay.retry_waiting().await, select_one);
     assert_config_error(relay.replay().await, select_one);
     assert_config_error(
         relay.subscription("other").await,
@@ -110,8 +105,9 @@ async fn an_operation_on_the_wrong_handle_or_name_is_refused(t: TestDb) {
     let handle = relay.subscription("mail").await.unwrap();
     assert_contains(&handle.start().await.unwrap_err(), "cannot deliver events");
     assert_config_error(handle.poll_once().await, "cannot deliver events");
+    let mail = admin(&t).subscription("mail").await.unwrap();
     assert_config_error(
-        handle.cleanup_published(Duration::ZERO).await,
+        mail.cleanup_published(Duration::ZERO).await,
         "clean up the whole outbox",
     );
 

@@ -210,8 +210,16 @@ async fn outboxes_with_the_same_sequences_and_subscription_names_stay_apart(t: T
     assert_eq!(flush(&built_in).await.delivered, 2);
     assert_eq!(mail.topics(), ["shop.order"; 2]);
 
-    assert_eq!(clean_up(&built_in, &clock).await, 2);
-    assert_eq!(custom.cleanup_published(Duration::ZERO).await.unwrap(), 0);
+    assert_eq!(clean_up(&t, &clock).await, 2);
+    assert_eq!(
+        admin(&t)
+            .table("billing_outbox")
+            .clock(clock.clone())
+            .cleanup_published(Duration::ZERO)
+            .await
+            .unwrap(),
+        0
+    );
     let listed = admin(&t)
         .table("billing_outbox")
         .subscriptions()
@@ -281,7 +289,16 @@ async fn a_poll_shares_its_limit_and_the_subscriptions_take_turns(t: TestDb) {
     };
     assert_eq!(relay.poll_once().await.unwrap().delivered, 6);
     assert_eq!(received(), [2; 3]);
-    assert_eq!(relay.backlog().await.unwrap().pending, 6);
+    assert_eq!(
+        admin(&t)
+            .all_subscriptions()
+            .status()
+            .await
+            .unwrap()
+            .total
+            .pending,
+        6
+    );
     for _ in 0..3 {
         assert_eq!(relay.flush(1).await.unwrap().delivered, 1);
     }

@@ -154,7 +154,7 @@ async fn the_backlog_of_a_direct_relay_keeps_its_state_in_each_subscription(t: T
     }
     assert_eq!(t.count(UNPUBLISHED).await, 0);
 
-    let handle = relay.subscription("mail").await.unwrap();
+    let handle = admin(&t).subscription("mail").await.unwrap();
     assert_eq!(
         handle
             .dead_letters()

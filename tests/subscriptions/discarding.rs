@@ -71,7 +71,8 @@ async fn a_handled_dead_letter_is_deleted_and_its_key_continues(t: TestDb) {
 
     let payments = relay.subscription("payments").await.unwrap();
     let all = DeadLetterFilter::all();
-    assert_eq!(payments.dead_letters().retry(&all).await.unwrap(), 0);
+    let selected = admin(&t).subscription("payments").await.unwrap();
+    assert_eq!(selected.dead_letters().retry(&all).await.unwrap(), 0);
     assert_eq!(payments.replay().await.unwrap(), 1);
 }
 

@@ -90,7 +90,7 @@ async fn a_cleanup_keeps_them_until_they_are_due(t: TestDb) {
     write_scheduled(&t, "unrelated", "other").await;
     let clock = TestClock::new();
     let old = dispatch(&t).await.clock(clock.clone());
-    assert_eq!(clean_up(&old, &clock).await, 0);
+    assert_eq!(clean_up(&t, &clock).await, 0);
 
     let deliveries = [Start::Now, Start::Retained].map(|start| (start, MemoryDelivery::new()));
     let mut relay = empty_relay(&t.db).clock(clock.clone());
@@ -104,7 +104,7 @@ async fn a_cleanup_keeps_them_until_they_are_due(t: TestDb) {
     for (start, delivery) in &deliveries {
         assert_eq!(taken(delivery), [wanted], "{start:?}");
     }
-    assert_eq!(clean_up(&relay, &clock).await, 2);
+    assert_eq!(clean_up(&t, &clock).await, 2);
 }
 
 /// Runs `change` while every insert into `hare_delivery` fails, as if its process had died.
@@ -143,7 +143,7 @@ async fn any_relay_finishes_the_copy_of_a_process_that_died(t: TestDb) {
 
     // The reminder becomes due before the copy, and a cleanup must keep it.
     clock.advance(2 * HOUR);
-    assert_eq!(clean_up(&old, &clock).await, 0);
+    assert_eq!(clean_up(&t, &clock).await, 0);
     let later = write(&t, "reminder", Some("k")).await;
     flush(&old).await;
     for name in ["changed", "new"] {
@@ -260,33 +260,6 @@ async fn concurrent_processes_finish_the_same_copy(t: TestDb) {
     assert_eq!(status_of(&t, "new").await.pending, 1_100);
     let pending = "hare_subscription WHERE pending_copy IS NOT NULL";
     assert_eq!(t.count(pending).await, 0);
-}
-
-#[on_every_backend]
-async fn a_table_without_the_column_works_and_reports_a_failed_copy(t: TestDb) {
-    logs::listen();
-    let (table, manager) = (OutboxTable::new("hare_outbox"), SchemaManager::new(&t.db));
-    table.drop_pending_copy(&manager).await.unwrap();
-    let reminder = write_scheduled(&t, "reminder", "k").await;
-    // The one connection keeps its prepared statements across the migration.
-    let db = t.another_pool(1).await;
-    let (clock, (relay, [delivery])) = (TestClock::new(), relay_for(&db, ["first"]));
-    let relay = relay.clock(clock.clone());
-    flush(&relay).await;
-    assert_eq!(clean_up(&relay, &clock).await, 0);
-    let admin = admin(&t);
-    admin.create_subscription("copied").await.unwrap();
-    assert_eq!(status_of(&t, "copied").await.pending, 1);
-    without_copies(&t, admin.create_subscription("failed")).await;
-    assert_eq!(logs::about(&"add_pending_copy").len(), 3);
-    assert_eq!(logs::about(&"a retry does not copy them").len(), 1);
-
-    table.add_pending_copy(&manager).await.unwrap();
-    without_copies(&t, admin.create_subscription("finished")).await;
-    clock.advance(2 * HOUR);
-    flush(&relay).await;
-    assert_eq!(taken(&delivery), [reminder]);
-    assert_eq!(status_of(&t, "finished").await.pending, 1);
 }
 
 #[on_backends(postgres, mariadb, mysql)]

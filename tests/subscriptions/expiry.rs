@@ -74,7 +74,11 @@ async fn a_cleanup_whose_deletion_fails_marks_no_event(t: TestDb) {
     let (relay, clock) = dispatch(&t).await;
     refuse_deletion(&t, written[0]).await;
     clock.advance(SECOND);
-    relay.cleanup_published(Duration::ZERO).await.unwrap_err();
+    admin(&t)
+        .clock(clock.clone())
+        .cleanup_published(Duration::ZERO)
+        .await
+        .unwrap_err();
     assert_eq!(replayed(&t).await, written);
     assert_eq!(retained(&t, &clock).await, written);
 }
@@ -85,7 +89,7 @@ async fn an_event_that_a_trigger_keeps_expires_with_its_successor(t: TestDb) {
     let (relay, clock) = dispatch(&t).await;
     t.execute("CREATE TRIGGER keeps BEFORE DELETE ON hare_outbox BEGIN SELECT RAISE(IGNORE); END")
         .await;
-    assert_eq!(clean_up(&relay, &clock).await, 0);
+    assert_eq!(clean_up(&t, &clock).await, 0);
     assert_eq!(retained(&t, &clock).await, [0; 0]);
 }
 
@@ -99,8 +103,9 @@ async fn a_subscription_that_appears_during_a_cleanup_gets_the_whole_key(t: Test
         let creation = admin.create_subscription("new").start_at(Start::Retained);
         creation.await.unwrap();
     });
-    let cleaner = empty_relay(&db).clock(clock.clone());
-    assert_eq!(clean_up(&cleaner, &clock).await, 0);
+    let cleaner = OutboxAdmin::new(db).clock(clock.clone());
+    clock.advance(SECOND);
+    assert_eq!(cleaner.cleanup_published(Duration::ZERO).await.unwrap(), 0);
     assert_eq!(retained(&t, &clock).await, written);
 }
 
@@ -112,11 +117,12 @@ async fn a_locked_event_keeps_the_later_events_of_its_key(t: TestDb) {
     let lock = format!("SELECT id FROM hare_outbox WHERE sequence = {locked} FOR UPDATE");
     holder.execute_unprepared(&lock).await.unwrap();
     clock.advance(SECOND);
-    let cleanup = relay.cleanup_published(Duration::ZERO).batch_size(3);
+    let admin = admin(&t).clock(clock.clone());
+    let cleanup = admin.cleanup_published(Duration::ZERO).batch_size(3);
     assert_eq!(within(cleanup.into_future()).await.unwrap(), 3);
     holder.rollback().await.unwrap();
     assert_eq!(sequences(&t.outbox().await), [locked, later]);
-    assert_eq!(clean_up(&relay, &clock).await, 2);
+    assert_eq!(clean_up(&t, &clock).await, 2);
 }
 
 /// One dispatch gives both events the same time, and MySQL's index then sorts them by due time.
@@ -127,7 +133,8 @@ async fn a_batch_does_not_pass_a_scheduled_event_of_the_same_dispatch(t: TestDb)
     let (relay, clock) = dispatch(&t).await;
     refuse_deletion(&t, scheduled).await;
     clock.advance(2 * HOUR);
-    let cleanup = relay.cleanup_published(Duration::ZERO).batch_size(1);
+    let admin = admin(&t).clock(clock.clone());
+    let cleanup = admin.cleanup_published(Duration::ZERO).batch_size(1);
     cleanup.await.unwrap_err();
     assert_eq!(retained(&t, &clock).await, [scheduled, later]);
 }
@@ -166,7 +173,7 @@ async fn a_replay_warns_when_its_events_expire(t: TestDb) {
     let replaying = subscription.relay_to(delivery).batch_size(1);
     let cleaning = async {
         let send = sends.next().await;
-        assert_eq!(clean_up(&subscribed, &clock).await, 0);
+        assert_eq!(clean_up(&t, &clock).await, 0);
         send.answer.send(Ok(())).unwrap();
     };
     let (replayed, ()) = tokio::join!(replaying.replay(), cleaning);

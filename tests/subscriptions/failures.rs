@@ -192,7 +192,7 @@ async fn a_retried_dead_letter_is_skipped_and_a_deleted_one_is_logged(t: TestDb)
     let paying = empty_relay(&t.db).subscribe(refusing("payments"));
     flush(&watching).await;
     flush(&paying).await;
-    let payments = paying.subscription("payments").await.unwrap();
+    let payments = admin(&t).subscription("payments").await.unwrap();
     write(&t, "charge", None).await;
     flush(&paying).await;
     let all = DeadLetterFilter::all();
@@ -339,7 +339,7 @@ async fn a_change_is_decoded_and_an_erasure_leaves_no_copy(t: Notebook) {
     flush(&relay).await;
     assert_eq!(calls.lock().unwrap()[0].event().after(), Some(&written));
 
-    let search = relay.subscription("search").await.unwrap();
+    let search = admin(&t).subscription("search").await.unwrap();
     let all = DeadLetterFilter::all();
     search.dead_letters().retry(&all).await.unwrap();
     flush(&relay).await;

@@ -37,7 +37,8 @@ async fn each_subscription_retries_on_its_own_schedule(t: TestDb) {
     assert_eq!(taken(&mail), [first, second]);
 
     assert_eq!(
-        relay
+        admin(&t)
+            .clock(clock.clone())
             .subscription("mail")
             .await
             .unwrap()
@@ -47,7 +48,8 @@ async fn each_subscription_retries_on_its_own_schedule(t: TestDb) {
         0
     );
     assert_eq!(
-        relay
+        admin(&t)
+            .clock(clock.clone())
             .subscription("partner")
             .await
             .unwrap()
@@ -96,7 +98,7 @@ async fn each_subscription_has_its_own_dead_letters_and_policy(t: TestDb) {
     }
 
     let all = DeadLetterFilter::all();
-    let handle = relay.subscription("blocking").await.unwrap();
+    let handle = admin(&t).subscription("blocking").await.unwrap();
     let shown = handle.dead_letters().show(id).await.unwrap().unwrap();
     assert_eq!((shown.attempts, shown.payload.as_str()), (1, r#""body""#));
     assert_eq!(handle.dead_letters().retry(&all).await.unwrap(), 1);

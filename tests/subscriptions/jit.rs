@@ -179,7 +179,6 @@ async fn assert_never_compiled(covered: &[&str], build: fn(&DatabaseConnection) 
             missing.is_empty() && t.count(claims).await >= MIN_CLAIMS
         })
         .await;
-        relay.backlog().await.unwrap();
         admin(&t).status().await.unwrap();
         within(running.stop()).await;
         drop(listener.unwrap());

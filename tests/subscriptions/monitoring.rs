@@ -127,7 +127,7 @@ async fn the_admin_the_observer_and_the_log_show_each_subscription(t: TestDb) {
             "{status:?}"
         );
     }
-    let backlog = relay.backlog().await.unwrap();
+    let backlog = admin.all_subscriptions().status().await.unwrap().total;
     assert_eq!((backlog.pending, backlog.dead_lettered), (3, 1));
     assert_eq!(
         admin.status().await.unwrap().total.pending,

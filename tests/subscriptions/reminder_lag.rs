@@ -51,14 +51,17 @@ async fn the_scheduled_wait_is_not_part_of_a_direct_relays_lag(t: TestDb) {
     assert_eq!(flush(&relay).await.failed, 1);
     for state in states(&t) {
         set(&t, sequence, &state).await;
-        assert_is_a_minute(relay.backlog().await.unwrap().oldest_pending_age, &state);
         let status = admin(&t).status().await.unwrap();
         assert_is_a_minute(status.total.oldest_pending_age, &state);
     }
     for value in ["\"soon\"", "null", "\"99999999999999999999\""] {
         let headers = format!(r#"headers = '{{"hare-not-before-ms":{value}}}'"#);
         set(&t, sequence, &headers).await;
-        assert_eq!(relay.backlog().await.unwrap().pending, 1, "{value}");
+        assert_eq!(
+            admin(&t).status().await.unwrap().total.pending,
+            1,
+            "{value}"
+        );
     }
 }
 
@@ -89,9 +92,6 @@ async fn a_reminder_that_has_just_become_due_does_not_hide_an_older_event(t: Tes
         let is_an_hour = age.is_some_and(|age| (59 * MINUTE..63 * MINUTE).contains(&age));
         assert!(is_an_hour, "{age:?} in {source}");
     };
-    let direct = relay(&t.db, MemoryDelivery::new());
-    let backlog = direct.backlog().await.unwrap();
-    assert_is_an_hour(backlog.oldest_pending_age, "the backlog");
     let status = admin(&t).status().await.unwrap();
     assert_is_an_hour(status.total.oldest_pending_age, "the outbox's status");
 

@@ -35,7 +35,7 @@ async fn a_rename_keeps_the_backlog_dead_letters_and_pauses(t: TestDb) {
     assert!(admin.rename_subscription("mail", "email").await.unwrap());
     assert!(!admin.rename_subscription("mail", "email").await.unwrap());
     assert_eq!(status_of(&t, "email").await.former_names, ["mail"]);
-    let handle = old.subscription("mail").await.unwrap();
+    let handle = admin.subscription("mail").await.unwrap();
     assert_eq!(
         handle
             .dead_letters()

@@ -27,7 +27,7 @@ async fn an_event_that_outlives_its_successors_goes_only_to_the_subscription_tha
         .clock(clock.clone());
     welcome.fail_next_with(permanent());
     assert_eq!(flush(&subscribed).await.delivered, 3);
-    assert_eq!(clean_up(&subscribed, &clock).await, 2);
+    assert_eq!(clean_up(&t, &clock).await, 2);
 
     let assert_nobody_else_gets_it = async |new_name: &str| {
         let search = subscribed.subscription("search").await.unwrap();
@@ -40,7 +40,7 @@ async fn an_event_that_outlives_its_successors_goes_only_to_the_subscription_tha
         assert_eq!(flush(&empty_relay(&t.db).subscribe(new)).await.claimed, 0);
     };
     assert_nobody_else_gets_it("before the retry").await;
-    let handle = subscribed.subscription("welcome").await.unwrap();
+    let handle = admin(&t).subscription("welcome").await.unwrap();
     handle
         .dead_letters()
         .retry(&DeadLetterFilter::all())
@@ -49,7 +49,7 @@ async fn an_event_that_outlives_its_successors_goes_only_to_the_subscription_tha
     flush(&subscribed).await;
     assert_eq!(taken(&welcome), [inserted]);
     assert_nobody_else_gets_it("after the retry").await;
-    assert_eq!(clean_up(&subscribed, &clock).await, 1);
+    assert_eq!(clean_up(&t, &clock).await, 1);
 }
 
 #[on_every_backend]
@@ -116,7 +116,7 @@ async fn a_replay_warns_when_a_cleanup_overtakes_it(t: TestDb) {
         .batch_size(1);
     let cleaning = async {
         let send = sends.next().await;
-        assert_eq!(clean_up(&subscribed, &clock).await, 2);
+        assert_eq!(clean_up(&t, &clock).await, 2);
         send.answer.send(Ok(())).unwrap();
     };
     let (replayed, ()) = tokio::join!(replaying.replay(), cleaning);

@@ -34,7 +34,7 @@ async fn only_that_subscription_gets_it_again_before_the_pending_events_of_its_k
     assert_eq!(resend(&t, "mail", last).await, Resend::Queued);
     assert_eq!(resend(&t, "mail", last).await, Resend::NotDelivered);
     assert_eq!(t.count("hare_operation WHERE action = 'resend'").await, 2);
-    assert_eq!(clean_up(&relay, &clock).await, 1);
+    assert_eq!(clean_up(&t, &clock).await, 1);
     let next = write(&t, "next", Some("k")).await;
     mail.fail_next(1);
     assert_eq!(flush(&relay).await.failed, 1);
@@ -55,7 +55,7 @@ async fn it_reports_why_it_cannot_and_whether_later_events_are_deleted(t: TestDb
     let [dead] = write_keys(&t, ["k"]).await;
     mail.fail_next_with(permanent());
     flush(&relay).await;
-    assert_eq!(clean_up(&relay, &clock).await, 0);
+    assert_eq!(clean_up(&t, &clock).await, 0);
     assert_eq!(resend(&t, "mail", dead).await, Resend::NotDelivered);
     assert_eq!(resend(&t, "search", dead).await, Resend::QueuedOutOfOrder);
 

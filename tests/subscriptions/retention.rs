@@ -38,36 +38,35 @@ async fn a_cleanup_keeps_the_pending_events_and_dead_letters_of_any_subscription
     let clock = TestClock::new();
     let subscribed = subscribed.clock(clock.clone());
     assert_eq!(flush(&subscribed).await.delivered, 4);
-    // The process that cleans up knows no subscription.
-    let direct = relay(&t.db, MemoryDelivery::new()).clock(clock.clone());
+    let cleaner = admin(&t).clock(clock.clone());
     clock.advance(2 * MINUTE);
     assert_eq!(
-        direct
+        cleaner
             .cleanup_published(Duration::ZERO)
             .count()
             .await
             .unwrap(),
         1
     );
-    assert_eq!(clean_up(&direct, &clock).await, 1);
+    assert_eq!(clean_up(&t, &clock).await, 1);
     assert_eq!(sequences(&t.outbox().await), [failed, dead]);
     assert_eq!(t.count("hare_delivery").await, 4);
 
     mail.recover();
     assert_eq!(flush(&subscribed).await.delivered, 1);
-    assert_eq!(clean_up(&direct, &clock).await, 1);
-    assert_eq!(direct.cleanup_dead_lettered(HOUR).await.unwrap(), 0);
+    assert_eq!(clean_up(&t, &clock).await, 1);
+    assert_eq!(cleaner.cleanup_dead_lettered(HOUR).await.unwrap(), 0);
     assert_eq!(
-        direct.cleanup_dead_lettered(MINUTE).count().await.unwrap(),
+        cleaner.cleanup_dead_lettered(MINUTE).count().await.unwrap(),
         1
     );
-    assert_eq!(direct.cleanup_dead_lettered(MINUTE).await.unwrap(), 1);
+    assert_eq!(cleaner.cleanup_dead_lettered(MINUTE).await.unwrap(), 1);
     assert_eq!(
         sequences(&t.outbox().await),
         [dead],
         "only the subscription's row is deleted"
     );
-    assert_eq!(clean_up(&direct, &clock).await, 1);
+    assert_eq!(clean_up(&t, &clock).await, 1);
     assert_eq!(t.count("hare_delivery").await, 0);
 }
 
@@ -154,7 +153,7 @@ async fn an_event_that_was_deleted_by_hand_becomes_a_dead_letter(t: TestDb) {
             .contains("deleted from the outbox")
     );
 
-    let handle = relay.subscription("mail").await.unwrap();
+    let handle = admin(&t).subscription("mail").await.unwrap();
     assert_eq!(
         handle
             .dead_letters()

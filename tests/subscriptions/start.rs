@@ -212,12 +212,12 @@ async fn an_interrupted_start_keeps_all_events_until_another_relay_completes_it(
         health_of(relay.health(), "mail").unwrap().state,
         ReceiverState::Starting
     );
-    assert_eq!(clean_up(&relay, &clock).await, 0);
+    assert_eq!(clean_up(&t, &clock).await, 0);
 
     clock.advance(2 * MINUTE);
     flush(&relay).await;
     assert_eq!(taken(&mail), written);
-    assert_eq!(clean_up(&relay, &clock).await, 1_107);
+    assert_eq!(clean_up(&t, &clock).await, 1_107);
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
@@ -239,7 +239,7 @@ async fn a_removed_subscription_leaves_nothing_to_a_new_one_of_the_same_name(t: 
         .pause("*")
         .await
         .unwrap();
-    assert_eq!(clean_up(&relay, &clock).await, 0);
+    assert_eq!(clean_up(&t, &clock).await, 0);
 
     assert_eq!(admin.remove_subscription(&name).await.unwrap(), 2);
     let [between] = write_keys(&t, ["k"]).await;
@@ -251,7 +251,7 @@ async fn a_removed_subscription_leaves_nothing_to_a_new_one_of_the_same_name(t: 
         1,
         "the relay does not create it again"
     );
-    assert_eq!(clean_up(&relay, &clock).await, 3);
+    assert_eq!(clean_up(&t, &clock).await, 3);
     assert_eq!(t.count("hare_delivery").await, 0);
 
     assert!(admin.create_subscription(name.as_str()).await.unwrap());

@@ -121,7 +121,7 @@ async fn a_change_and_a_removal_apply_from_their_commit(t: TestDb) {
     assert!(!changes.remove_subscription(&name).await.unwrap());
     clock.advance(HOUR);
     assert_eq!(flush(&relay).await.claimed, 0);
-    assert_eq!(clean_up(&relay, &clock).await, 6);
+    assert_eq!(clean_up(&t, &clock).await, 6);
     assert_eq!(t.count("hare_delivery").await, 0);
     let lines = logs::about(&name);
     assert!(lines.iter().all(|it| it.name != "hare.subscription_lost"));
@@ -185,7 +185,7 @@ async fn an_open_transaction_delays_neither_relays_nor_other_changes(t: TestDb) 
     }
     flush(&relay).await;
     assert_eq!(delivery.take().len(), 4);
-    assert_eq!(within(clean_up(&relay, &clock)).await, 4);
+    assert_eq!(within(clean_up(&t, &clock)).await, 4);
     open.commit().await.unwrap();
 }
 
@@ -280,11 +280,11 @@ async fn a_refused_call_leaves_the_transaction_usable(t: TestDb) {
     assert_eq!(stored(&t).await, ["starting: a", "taken: a"]);
     assert!(status_of(&t, "taken").await.former_names.is_empty());
 
-    let (table, manager) = (OutboxTable::new("hare_outbox"), SchemaManager::new(&t.db));
-    table.drop_pending_copy(&manager).await.unwrap();
+    t.execute("ALTER TABLE hare_subscription DROP COLUMN pending_copy")
+        .await;
     let txn = t.db.begin().await.unwrap();
     let result = admin.in_transaction(&txn).create_subscription("new").await;
-    assert_error(result, &["add_pending_copy"]);
+    assert!(format!("{:?}", result.unwrap_err()).contains("pending_copy"));
     outbox::enqueue(&txn, message("a")).await.unwrap();
     txn.commit().await.unwrap();
     assert_eq!(t.count("hare_outbox").await, 1);
@@ -319,7 +319,7 @@ async fn a_pending_copy_does_not_suspend_the_cleanup_of_other_events(t: TestDb) 
     write_keys(&t, ["k"]).await;
     flush(&relay).await;
     create(&admin(&t), &t.db, "new", "*").await;
-    assert_eq!(clean_up(&relay, &clock).await, 1);
+    assert_eq!(clean_up(&t, &clock).await, 1);
 }
 
 #[on_backends(sqlite)]

@@ -85,9 +85,10 @@ pub async fn flush(relay: &OutboxRelay) -> PollOutcome {
 
 /// Deletes the published events that no subscription needs, and returns their number. `clock` must
 /// be that of the relay.
-pub async fn clean_up(relay: &OutboxRelay, clock: &TestClock) -> u64 {
+pub async fn clean_up(t: &TestDb, clock: &TestClock) -> u64 {
     clock.advance(SECOND);
-    relay.cleanup_published(Duration::ZERO).await.unwrap()
+    let admin = admin(t).clock(clock.clone());
+    admin.cleanup_published(Duration::ZERO).await.unwrap()
 }
 
 /// Removes the events of `delivery`, and returns their sequences in the order of delivery.

@@ -10,6 +10,7 @@ use hare_seaorm::delivery::{DeliveryError, Receipt};
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::deliveries::{Arrived, TestedDelivery};
 use hare_seaorm::{OutboxDelivery, OutboxMessage, OutboxRelay, Subscription, outbox};
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{Backend, TestDb, within};
 use uuid::Uuid;
 
@@ -59,7 +60,7 @@ async fn deliver_all(t: &TestDb, relay: &OutboxRelay) -> u64 {
         .any(|event| event.published_at.is_none())
     {
         relay.flush(10).await.unwrap();
-        retried += relay
+        retried += admin(t)
             .dead_letters()
             .retry(&DeadLetterFilter::all())
             .await
@@ -117,7 +118,7 @@ async fn deliver_to_subscriptions(t: &TestDb, relay: &OutboxRelay) {
             return;
         }
         for name in SUBSCRIPTIONS {
-            let subscription = relay.subscription(name).await.unwrap();
+            let subscription = admin(t).subscription(name).await.unwrap();
             let all = DeadLetterFilter::all();
             subscription.dead_letters().retry(&all).await.unwrap();
         }

@@ -157,10 +157,8 @@ pub(crate) async fn run(cases: &[Case]) {
         "start" => relay.run_until(HANDLED.notified()).await.unwrap(),
         "flush" => {
             relay.register_subscriptions().await.unwrap();
-            for case in cases {
-                let queue = relay.subscription(case.name).await.unwrap();
-                queue.retry_waiting().await.unwrap();
-            }
+            let admin = hare_seaorm::admin::OutboxAdmin::new(db.clone());
+            admin.all_subscriptions().retry_waiting().await.unwrap();
             relay.flush(10_000).await.unwrap();
         }
         "catch-up" => {

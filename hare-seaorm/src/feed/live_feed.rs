@@ -208,6 +208,7 @@ impl<E: OutboxEntity> Clone for LiveFeed<E> {
             options: self.options,
             wakeup: self.wakeup.clone(),
             task: Arc::clone(&self.task),
+            verified: Arc::clone(&self.verified),
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use chrono::Utc;
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{DeadLetterPolicy, Error, MemoryDelivery, OutboxRelay, history, outbox};
@@ -63,7 +64,7 @@ impl Cleanup {
         match *self {
             Self::Published { limit, topics } => {
                 relay().flush(limit).await?;
-                relay()
+                OutboxAdmin::new(db.clone())
                     .topics([topics])
                     .cleanup_published(Duration::ZERO)
                     .await
@@ -78,9 +79,14 @@ impl Cleanup {
                     .dead_letter_policy("*", DeadLetterPolicy::Skip);
                 relay.flush(1_000).await?;
                 if by_age {
-                    relay.cleanup_dead_lettered(Duration::ZERO).await
+                    OutboxAdmin::new(db.clone())
+                        .cleanup_dead_lettered(Duration::ZERO)
+                        .await
                 } else {
-                    relay.dead_letters().remove(&DeadLetterFilter::all()).await
+                    OutboxAdmin::new(db.clone())
+                        .dead_letters()
+                        .remove(&DeadLetterFilter::all())
+                        .await
                 }
             }
             Self::History { snapshot } => {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use hare_seaorm::outbox::{self, Enqueued, enqueue, enqueue_many};
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::database::{isolates_snapshots, until_someone_waits_for_a_lock};
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::wakeup::RecordingWakeup;
 use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::{
@@ -110,7 +111,7 @@ async fn cleaning_up_frees_the_key(t: TestDb) {
     relay.flush(10).await.unwrap();
     assert!(!enqueue(&t.db, message("t", "k")).await.unwrap().is_new);
     // Repeat until the database's clock has advanced. On SQLite, its resolution is a millisecond.
-    while relay
+    while admin(&t)
         .cleanup_published(std::time::Duration::ZERO)
         .await
         .unwrap()

@@ -539,8 +539,8 @@ impl<'t> Program<'t> {
     async fn clean_up(&mut self) {
         let expected = self.model.clean_up(self.day);
         self.log("cleanup", &expected);
-        let deleted = self
-            .direct
+        let deleted = admin(self.t)
+            .clock(self.clock.clone())
             .cleanup_published(Duration::ZERO)
             .batch_size(5)
             .await;

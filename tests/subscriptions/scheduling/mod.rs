@@ -3,7 +3,6 @@
 mod cost;
 mod debounce;
 mod locks;
-mod old_table;
 mod operators;
 mod outcomes;
 mod races;

@@ -142,15 +142,12 @@ async fn a_cleanup_keeps_a_key_whose_earlier_event_awaits_a_retry(t: TestDb) {
     assert_eq!(flush(&setup.relay).await.failed, 1);
     let sent = schedule(&t.db, overdue("a")).await.event.sequence;
     setup.assert_sends(NOW, &[sent]).await;
-    if t.backend.is_mysql_family() {
-        t.rows("ANALYZE TABLE hare_schedule").await;
-    }
-    assert_eq!(clean_up(&setup.relay, &setup.clock).await, 1);
+    assert_eq!(clean_up(&t, &setup.clock).await, 1);
     assert_eq!(schedule(&t.db, overdue("a")).await.replaced, TooLate);
     assert_eq!(cancel(&t.db, "a").await, TooLate);
 
     setup.assert_sends(HOUR, &[failed]).await;
-    assert_eq!(clean_up(&setup.relay, &setup.clock).await, 1);
+    assert_eq!(clean_up(&t, &setup.clock).await, 1);
     assert_eq!(t.count("hare_schedule").await, 0);
 }
 
@@ -246,29 +243,10 @@ async fn a_cleanup_prunes_the_keys_of_deleted_events(t: TestDb) {
     let sent = schedule(&t.db, overdue("sent")).await.event.sequence;
     schedule(&t.db, reminder("waiting")).await;
     setup.assert_sends(NOW, &[sent]).await;
-    if t.backend.is_mysql_family() {
-        t.rows("ANALYZE TABLE hare_schedule").await;
-    }
-    assert_eq!(clean_up(&setup.relay, &setup.clock).await, 1);
+    assert_eq!(clean_up(&t, &setup.clock).await, 1);
     assert_eq!(t.count("hare_schedule").await, 1);
     assert_eq!(cancel(&t.db, "sent").await, NotFound);
     assert_eq!(cancel(&t.db, "waiting").await, Cancelled);
-}
-
-#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn an_application_without_schedule_keys_runs_no_statement_on_their_table(t: TestDb) {
-    let mut db = t.another_pool(2).await;
-    let mut seen = Seen::watch(&mut db);
-    let later = message("later").not_before(chrono::Utc::now());
-    outbox::enqueue(&db, later).await.unwrap();
-    write_messages(&t, [message("now")]).await;
-    let relay = empty_relay(&db).subscribe(Subscription::new("m", MemoryDelivery::new()));
-    flush(&relay).await;
-    relay.cleanup_published(NOW).await.unwrap();
-    let mut statements = seen.drain();
-    statements.retain(|sql| !sql.contains("hare_attempt"));
-    statements.retain(|sql| sql.contains("schedule_key") || sql.contains("event_id"));
-    assert_eq!(statements, [""; 0]);
 }
 
 #[on_backends(sqlite)]

@@ -255,17 +255,6 @@ async fn a_retry_does_not_supersede_a_successor_that_has_been_attempted(t: TestD
 }
 
 #[on_backends(sqlite)]
-async fn a_table_that_cannot_record_the_chain_is_reported(t: TestDb) {
-    logs::listen();
-    let (table, manager) = (OutboxTable::new("hare_outbox"), SchemaManager::new(&t.db));
-    table.drop_earlier_causes(&manager).await.unwrap();
-    let chain = fail_after_scheduling(&t, Mode::Direct).await;
-    assert!(logs::about(&"add_earlier_causes").is_empty());
-    assert!(chain.call(&[Step::Schedule]).await[0].is_new);
-    assert_eq!(logs::about(&"add_earlier_causes").len(), 1);
-}
-
-#[on_backends(sqlite)]
 async fn the_handler_of_another_event_schedules_like_the_application(t: TestDb) {
     let chain = Chain::start(&t, Mode::Direct).await;
     chain.call(&[]).await;

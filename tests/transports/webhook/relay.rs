@@ -8,6 +8,7 @@ use anyhow::Context;
 use hare_seaorm::delivery::webhook::{Target, Url};
 use hare_seaorm::{OutboxMessage, OutboxRelay, Subscription, WebhookDelivery, outbox};
 use hare_seaorm_migration::OutboxTable;
+use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::EntityTrait;
 use sea_orm_migration::SchemaManager;
@@ -321,7 +322,7 @@ async fn a_retry_sends_the_backlog_of_an_endpoint_whose_circuit_is_open() {
     for _ in ["outage", "failed probe"] {
         assert_eq!(relay.poll_once().await.unwrap().failed, 5);
         assert_eq!(requests.swap(0, Ordering::SeqCst), 1);
-        assert_eq!(relay.retry_waiting().await.unwrap(), 5);
+        assert_eq!(admin(&t).retry_waiting().await.unwrap(), 5);
     }
     is_back.store(true, Ordering::SeqCst);
     assert_eq!(relay.flush(10).await.unwrap().delivered, 5);

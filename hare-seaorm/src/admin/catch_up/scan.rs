@@ -6,7 +6,7 @@ use std::time::Duration;
 use sea_orm::prelude::DateTimeUtc;
 
 use super::{CatchUp, CaughtUp};
-use crate::admin::subscription_changes::{IDLE_TIMEOUT, refusal};
+use crate::admin::subscription_changes::IDLE_TIMEOUT;
 use crate::check::deploys::Writers;
 use crate::error::Error;
 use crate::event::subscription::StoredSubscription;

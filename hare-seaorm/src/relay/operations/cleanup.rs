@@ -8,7 +8,6 @@ use super::descriptions::{describe_age, describe_topics};
 use super::outbox_handle::OutboxHandle;
 use crate::error::{ConfigError, Error};
 use crate::outbox::OutboxEntity;
-use crate::relay::OutboxRelay;
 use crate::relay::options::check;
 use crate::store::Store;
 use crate::store::operate::cleanup::{BatchStart, CleanupFilter, FinalState};
@@ -40,21 +39,6 @@ impl<E: OutboxEntity> std::fmt::Debug for Cleanup<'_, E> {
             .field("older_than", &self.older_than)
             .field("batch_size", &self.batch_size)
             .finish_non_exhaustive()
-    }
-}
-
-impl<E: OutboxEntity> OutboxRelay<E> {
-    /// Like [`OutboxAdmin::cleanup_published`](crate::admin::OutboxAdmin::cleanup_published),
-    /// for this relay's topics.
-    #[doc(hidden)]
-    pub fn cleanup_published(&self, older_than: Duration) -> Cleanup<'_, E> {
-        self.outbox.cleanup(FinalState::Published, older_than)
-    }
-
-    /// Like [`cleanup_published`](Self::cleanup_published), but deletes dead letters.
-    #[doc(hidden)]
-    pub fn cleanup_dead_lettered(&self, older_than: Duration) -> Cleanup<'_, E> {
-        self.outbox.cleanup(FinalState::DeadLettered, older_than)
     }
 }
 

@@ -11,7 +11,6 @@ use crate::event::retrying::RetryingEvent;
 use crate::event::subscription::SubscriptionRef;
 use crate::outbox::topics::{TopicFilter, parse_patterns};
 use crate::outbox::{DeadLetter, OutboxEntity};
-use crate::relay::OutboxRelay;
 use crate::relay::options::check;
 use crate::store::Store;
 use crate::store::operate::dead_letters::{FailedEvent, FailedEventFilter, FailureState};
@@ -107,28 +106,6 @@ impl<E: OutboxEntity> std::fmt::Debug for DeadLetters<'_, E> {
     }
 }
 
-impl<E: OutboxEntity> OutboxRelay<E> {
-    /// Like [`OutboxAdmin::dead_letters`](crate::admin::OutboxAdmin::dead_letters),
-    /// for this relay's topics.
-    ///
-    /// On a relay with subscriptions, first select one with [`subscription`](Self::subscription).
-    /// Otherwise the operation fails with [`Error::Config`].
-    #[doc(hidden)]
-    pub fn dead_letters(&self) -> DeadLetters<'_, E> {
-        self.outbox.dead_letters()
-    }
-
-    /// Like [`OutboxAdmin::retry_waiting`](crate::admin::OutboxAdmin::retry_waiting),
-    /// for this relay's topics.
-    ///
-    /// On a relay with subscriptions, first select one with [`subscription`](Self::subscription).
-    /// Otherwise the operation fails with [`Error::Config`].
-    #[doc(hidden)]
-    pub async fn retry_waiting(&self) -> Result<u64, Error> {
-        Ok(self.outbox.retry_waiting().await?.events)
-    }
-}
-
 impl<E: OutboxEntity> OutboxHandle<E> {
     pub(crate) fn dead_letters(&self) -> DeadLetters<'_, E> {
         DeadLetters { outbox: self }
@@ -136,7 +113,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
 
     /// See [`OutboxAdmin::retry_waiting`](crate::admin::OutboxAdmin::retry_waiting).
     pub(crate) async fn retry_waiting(&self) -> Result<Retried, Error> {
-        self.options.check(self.single_queue_problem())?;
+        self.options.check([])?;
         let selection = FailedEventFilter {
             state: FailureState::AwaitingRetry,
             topics: vec![self.options.topics.filter()],
@@ -276,7 +253,6 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             Ok(patterns) => topics.included = patterns,
             Err(found) => problems = found,
         }
-        problems.extend(self.single_queue_problem());
         let ids = filter.ids.as_ref().map_or(0, Vec::len);
         if ids > MAX_FILTER_IDS {
             problems.push(format!(

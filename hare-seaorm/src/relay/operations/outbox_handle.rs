@@ -25,25 +25,6 @@ use crate::store::sql::clock::Clock;
 use crate::store::verify::Needs;
 use crate::wakeup::{InProcessWakeup, OutboxWakeup};
 
-/// The error message for an operation on one queue that is applied to all subscriptions.
-pub(in crate::relay) const NEEDS_ONE_QUEUE: &str = "each subscription has its own dead letters, \
-    retries and replays: select one with `relay.subscription(name)`, or manage the dead letters \
-    and retries of all with `OutboxAdmin::all_subscriptions`";
-
-/// The queues that a handle applies to.
-#[derive(Debug, Clone)]
-pub(crate) enum Scope {
-    /// The outbox table, for a caller that may be unaware of its subscriptions.
-    Outbox,
-    /// The outbox table, for a caller that covers its subscriptions separately.
-    Undispatched,
-    /// The outbox and all its subscriptions.
-    AllSubscriptions,
-    /// The rows of all subscriptions, without the outbox table. They can only be read.
-    AcrossSubscriptions,
-    Subscription(SubscriptionRef),
-}
-
 /// The wakeup that a relay shares with writers and other relays.
 #[derive(Clone)]
 enum SharedWakeup {
@@ -154,11 +135,6 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             | Scope::AllSubscriptions
             | Scope::AcrossSubscriptions => None,
         }
-    }
-
-    /// Returns a message if the handle applies to more than one queue.
-    pub(in crate::relay) fn single_queue_problem(&self) -> Option<String> {
-        matches!(self.scope, Scope::AllSubscriptions).then(|| NEEDS_ONE_QUEUE.to_owned())
     }
 
     /// Warns, once per handle, if a call has covered only the table of an outbox that has

@@ -23,7 +23,6 @@ use super::batch::splitter::Splitter;
 use super::limits::breaker::OutageMasking;
 use super::mode::Mode;
 use super::operations::descriptions::{describe_topics, only_pattern};
-use super::operations::outbox_handle::NEEDS_ONE_QUEUE;
 use super::shared::queue::Consumer;
 use crate::capture::Operation;
 use crate::delivery::REPLAY_ID_HEADER;
@@ -231,7 +230,9 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
     async fn run(self) -> Result<u64, Error> {
         self.relay.check_for_delivery([])?;
         let Mode::Direct(consumer) = &self.relay.mode else {
-            return Err(ConfigError::new(NEEDS_ONE_QUEUE).into());
+            let problem = "each subscription has its own replays: select one with \
+                           `relay.subscription(name)`";
+            return Err(ConfigError::new(problem).into());
         };
         self.relay.outbox.verified_for_action(Needs::REPLAY).await?;
         if !self.holds_new_events {

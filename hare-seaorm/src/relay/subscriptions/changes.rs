@@ -9,16 +9,6 @@ use crate::handler::delivery::Filter;
 use crate::outbox::OutboxEvent;
 
 impl<M: OutboxEvent> Subscription<M> {
-    /// Deprecated form of [`typed`](Self::typed) with
-    /// [`skip_unknown_labels`](Self::skip_unknown_labels), for the changes of the entity `E`.
-    #[doc(hidden)]
-    #[deprecated(
-        since = "0.1.7",
-        note = "by default it skips changes with an unknown label, such as those of a renamed \
-                entity; use `Subscription::typed`, and add `skip_unknown_labels()` only if another \
-                service writes changes to the same topics"
-    )]
-
     /// Fails each change whose label, such as `shop.Order`, no entity of this process declares.
     /// This is the default.
     ///
