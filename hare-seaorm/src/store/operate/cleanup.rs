@@ -142,7 +142,7 @@ impl Store {
         }
         let events: Result<Vec<_>, DbErr> = rows.iter().map(OldEvent::decode).collect();
         let events = events.map_err(|error| Error::database(DURING, error))?;
-        let mut outcome = BatchOutcome {
+        let outcome = BatchOutcome {
             deleted: 0,
             next: None,
             is_blocked: events.iter().any(|event| event.is_suspended),
