@@ -6,7 +6,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::inbox::Inbox;
 use hare_seaorm::outbox::{self, enqueue};
 use hare_seaorm::relay::{DeadLetterFilter, Retention};
-use hare_seaorm::{CallableDelivery, Error, MemoryDelivery, OutboxMessage, OutboxRelay, Receiver};
+use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay, Receiver};
 use hare_seaorm_tests::{Backend, Empty, Migrator, Private, Server, TestDb, on_backends};
 use sea_orm::sea_query::OnConflict;
 use sea_orm::{ConnectOptions, Database, DatabaseConnection, DbErr, Set, TransactionTrait};

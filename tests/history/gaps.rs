@@ -6,7 +6,7 @@ use chrono::{TimeDelta, Utc};
 use futures_util::future::join_all;
 use hare_seaorm::capture::CapturedEntity;
 use hare_seaorm::history::{self, History};
-use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
+use hare_seaorm::{OutboxMessage, outbox};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use chrono::{TimeDelta, Utc};
 use hare_seaorm::capture::CapturedEntity;
 use hare_seaorm::history::{self, Change, Cursor, HistoryPage, PageOptions};
-use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
+use hare_seaorm::{Error, OutboxMessage, outbox};
 use hare_seaorm_tests::statements::{Statements, pool_interrupted_by};
 use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hare_seaorm::{MemoryDelivery, OutboxRelay, enable_transaction_ids, history};
+use hare_seaorm::{enable_transaction_ids, history};
 use hare_seaorm_tests::shop::{customer, line, order};
 use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{Shop, logs, on_backends, on_every_backend};

@@ -3,7 +3,6 @@
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::DeadLetterFilter;
-use hare_seaorm::{MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::bench::write;
 use hare_seaorm_tests::subscriptions::{admin, assert_error, flush, permanent, relay_for};
 use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend};

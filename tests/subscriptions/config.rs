@@ -3,12 +3,10 @@
 use std::fmt::{Debug, Display};
 use std::time::Duration;
 
-use hare_seaorm::relay::DeadLetterFilter;
-use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, MemoryDelivery, Subscription};
-use hare_seaorm_tests::bench::{SECOND, UNPUBLISHED, relay, row, write_keys};
+use hare_seaorm_tests::bench::{relay, write_keys};
 use hare_seaorm_tests::subscriptions::{admin, empty_relay, relay_for, taken};
-use hare_seaorm_tests::{TestDb, on_backends, within};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
 fn named(name: &str) -> Subscription {

@@ -7,7 +7,7 @@ use hare_seaorm::relay::{DeadLetterFilter, Retention};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, InProcessWakeup, MemoryDelivery, OutboxWakeup};
 use hare_seaorm_tests::bench::{
-    MINUTE, SECOND, UNPUBLISHED, at, foreign_token, manual_delivery, message, relay, set, write,
+    MINUTE, UNPUBLISHED, at, foreign_token, manual_delivery, message, relay, set, write,
     write_and_wake, write_keys,
 };
 use hare_seaorm_tests::database::until_sessions_wait_for_a_lock;
@@ -15,7 +15,7 @@ use hare_seaorm_tests::subscriptions::{
     HOUR, admin, dead_letters_of, flush, relay_for, taken, taken_by_key,
 };
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend, unique_name, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
 /// Returns the `next_attempt_at` of a parked event.

@@ -8,7 +8,6 @@ use futures_util::future::try_join_all;
 use hare_seaorm::outbox::{self, Cancellation};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, InProcessWakeup, MemoryDelivery, OutboxRelay, Start, Subscription};
-use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::bench::{
     MINUTE, Seen, UNPUBLISHED, manual_delivery, message, write, write_and_wake, write_messages,
 };
@@ -18,9 +17,8 @@ use hare_seaorm_tests::subscriptions::{
     taken_by_key, write_bulk, write_scheduled,
 };
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
-use sea_orm_migration::SchemaManager;
 
 /// Returns a relay that has dispatched the outbox to its subscription `old`, of the topic `other`.
 async fn dispatch(t: &TestDb) -> OutboxRelay {
@@ -89,7 +87,7 @@ async fn a_cleanup_keeps_them_until_they_are_due(t: TestDb) {
     let wanted = write_scheduled(&t, "reminder", "k").await;
     write_scheduled(&t, "unrelated", "other").await;
     let clock = TestClock::new();
-    let old = dispatch(&t).await.clock(clock.clone());
+    dispatch(&t).await;
     assert_eq!(clean_up(&t, &clock).await, 0);
 
     let deliveries = [Start::Now, Start::Retained].map(|start| (start, MemoryDelivery::new()));
@@ -137,7 +135,7 @@ async fn any_relay_finishes_the_copy_of_a_process_that_died(t: TestDb) {
     creation.await.unwrap();
     let reminder = write_scheduled(&t, "reminder", "k").await;
     let clock = TestClock::new();
-    let old = dispatch(&t).await.clock(clock.clone());
+    dispatch(&t).await;
     without_copies(&t, admin.set_subscription_topics("changed", ["reminder"])).await;
     without_copies(&t, admin.create_subscription("new").topics(["reminder"])).await;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
+use hare_seaorm::{MemoryDelivery, Start, Subscription};
 use hare_seaorm_tests::bench::{
     SECOND, manual_delivery, relay, run_after, sequences, write, write_keys,
 };
@@ -19,14 +19,14 @@ use hare_seaorm_tests::{
 use sea_orm::{ConnectionTrait, Database, TransactionTrait};
 
 /// Dispatches the outbox. No relay serves the subscription to the topic `stalled`.
-async fn dispatch(t: &TestDb) -> (OutboxRelay, TestClock) {
+async fn dispatch(t: &TestDb) -> TestClock {
     let admin = admin(t);
     let stalled = admin.create_subscription("stalled").topics(["stalled"]);
     stalled.await.unwrap();
     let clock = TestClock::new();
     let relay = relay_of(t, "other", &["other"]).0.clock(clock.clone());
     flush(&relay).await;
-    (relay, clock)
+    clock
 }
 
 /// Writes two events of one key. The subscription `stalled` needs the second.
@@ -71,7 +71,7 @@ async fn refuse_deletion(t: &TestDb, sequence: i64) {
 #[on_every_backend]
 async fn a_cleanup_whose_deletion_fails_marks_no_event(t: TestDb) {
     let written = write_pair(&t).await;
-    let (relay, clock) = dispatch(&t).await;
+    let clock = dispatch(&t).await;
     refuse_deletion(&t, written[0]).await;
     clock.advance(SECOND);
     admin(&t)
@@ -86,7 +86,7 @@ async fn a_cleanup_whose_deletion_fails_marks_no_event(t: TestDb) {
 #[on_backends(sqlite)]
 async fn an_event_that_a_trigger_keeps_expires_with_its_successor(t: TestDb) {
     write_pair(&t).await;
-    let (relay, clock) = dispatch(&t).await;
+    let clock = dispatch(&t).await;
     t.execute("CREATE TRIGGER keeps BEFORE DELETE ON hare_outbox BEGIN SELECT RAISE(IGNORE); END")
         .await;
     assert_eq!(clean_up(&t, &clock).await, 0);
@@ -96,7 +96,7 @@ async fn an_event_that_a_trigger_keeps_expires_with_its_successor(t: TestDb) {
 #[on_every_backend]
 async fn a_subscription_that_appears_during_a_cleanup_gets_the_whole_key(t: TestDb) {
     let written = write_pair(&t).await;
-    let (_, clock) = dispatch(&t).await;
+    let clock = dispatch(&t).await;
     let (mut db, url) = (t.another_pool(2).await, t.url.clone());
     run_after(&mut db, "cleaning up", async move || {
         let admin = OutboxAdmin::new(Database::connect(url).await.unwrap());
@@ -112,7 +112,7 @@ async fn a_subscription_that_appears_during_a_cleanup_gets_the_whole_key(t: Test
 #[on_backends(postgres, mariadb, mysql)]
 async fn a_locked_event_keeps_the_later_events_of_its_key(t: TestDb) {
     let [locked, _, later, _, _] = write_keys(&t, ["k", "other", "k", "other", ""]).await;
-    let (relay, clock) = dispatch(&t).await;
+    let clock = dispatch(&t).await;
     let holder = t.db.begin().await.unwrap();
     let lock = format!("SELECT id FROM hare_outbox WHERE sequence = {locked} FOR UPDATE");
     holder.execute_unprepared(&lock).await.unwrap();
@@ -130,7 +130,7 @@ async fn a_locked_event_keeps_the_later_events_of_its_key(t: TestDb) {
 async fn a_batch_does_not_pass_a_scheduled_event_of_the_same_dispatch(t: TestDb) {
     let scheduled = write_scheduled(&t, "old", "k").await;
     let later = write(&t, "old", Some("k")).await;
-    let (relay, clock) = dispatch(&t).await;
+    let clock = dispatch(&t).await;
     refuse_deletion(&t, scheduled).await;
     clock.advance(2 * HOUR);
     let admin = admin(&t).clock(clock.clone());
@@ -143,7 +143,7 @@ async fn a_batch_does_not_pass_a_scheduled_event_of_the_same_dispatch(t: TestDb)
 #[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_copy_omits_the_events_that_expire_while_it_waits_for_them(t: TestDb) {
     let [first, last] = write_keys(&t, ["k", "k"]).await;
-    let (_, clock) = dispatch(&t).await;
+    let clock = dispatch(&t).await;
     let cleanup = t.db.begin().await.unwrap();
     for sql in [
         format!("UPDATE hare_outbox SET releases_key = TRUE WHERE sequence = {first}"),

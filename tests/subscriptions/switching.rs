@@ -6,7 +6,6 @@ use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::relay::Retention;
 use hare_seaorm::{MemoryDelivery, Subscription};
 use hare_seaorm_tests::bench::{at, relay, write, write_keys};
-use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::subscriptions::{
     HOUR, admin, assert_error, empty_relay, flush, permanent, relay_for, relay_of, status_of,
     taken, write_bulk,

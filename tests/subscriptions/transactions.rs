@@ -8,7 +8,6 @@ use hare_seaorm::testing::TestClock;
 use hare_seaorm::{
     Connection, InProcessWakeup, MemoryDelivery, OutboxRelay, Start, Subscription, outbox,
 };
-use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::bench::{at, is_for, message, relay, write, write_and_wake, write_keys};
 use hare_seaorm_tests::cost::handler_reads;
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
@@ -21,7 +20,6 @@ use hare_seaorm_tests::{
     Backend, TestDb, logs, numbers, on_backends, on_every_backend, unique_name, within,
 };
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, Statement, TransactionTrait};
-use sea_orm_migration::SchemaManager;
 
 /// Returns a relay that serves all subscriptions with one delivery.
 fn serving(db: &DatabaseConnection) -> (OutboxRelay, MemoryDelivery) {

@@ -10,7 +10,7 @@ use hare_seaorm::{LiveFeed, MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::bench::{at, set, write};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::ConnectionTrait;
 
 use super::{expect, insert, listen, next_notice, on_demand, polling, resume, write_uncommitted};

@@ -7,9 +7,7 @@ use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Cancellation::{Cancelled, NotFound, TooLate};
 use hare_seaorm::{MemoryDelivery, OutboxMessage, Subscription, outbox};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::bench::{
-    Seen, manual_delivery, message, relay, run_after, write, write_messages,
-};
+use hare_seaorm_tests::bench::{manual_delivery, message, relay, run_after, write};
 use hare_seaorm_tests::subscriptions::{
     HOUR, admin, assert_error, clean_up, empty_relay, flush, taken,
 };

@@ -8,12 +8,10 @@ use hare_seaorm::outbox::Cancellation::{Cancelled, TooLate};
 use hare_seaorm::outbox::{Enqueued, Model};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{OutboxDelivery, OutboxRelay, Subscription};
-use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::bench::relay;
 use hare_seaorm_tests::subscriptions::{HOUR, empty_relay, flush};
-use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::DatabaseConnection;
-use sea_orm_migration::SchemaManager;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{MODES, Mode, cancel, overdue, reminder, schedule};

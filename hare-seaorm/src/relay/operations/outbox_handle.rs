@@ -25,6 +25,20 @@ use crate::store::sql::clock::Clock;
 use crate::store::verify::Needs;
 use crate::wakeup::{InProcessWakeup, OutboxWakeup};
 
+/// The queues that a handle applies to.
+#[derive(Debug, Clone)]
+pub(crate) enum Scope {
+    /// The outbox table, for a caller that may be unaware of its subscriptions.
+    Outbox,
+    /// The outbox table, for a caller that covers its subscriptions separately.
+    Undispatched,
+    /// The outbox and all its subscriptions.
+    AllSubscriptions,
+    /// The rows of all subscriptions, without the outbox table. They can only be read.
+    AcrossSubscriptions,
+    Subscription(SubscriptionRef),
+}
+
 /// The wakeup that a relay shares with writers and other relays.
 #[derive(Clone)]
 enum SharedWakeup {
