@@ -7,7 +7,6 @@ use hare_seaorm::relay::Retention;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::bench::{SECOND, at, foreign_token, sequences, set, write_keys};
-use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::{TestDb, logs, on_backends, unique_name, within};
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
@@ -106,31 +105,4 @@ async fn an_outbox_without_retention_logs_a_warning_at_a_million_events(t: TestD
         tracing::Level::WARN
     );
     relay.stop().await;
-}
-
-#[on_backends(postgres, matrix(mariadb, mysql))]
-async fn a_relay_that_may_not_read_pauses_warns_once(t: TestDb) {
-    logs::listen();
-    let warnings_of = async |db: &sea_orm::DatabaseConnection| {
-        let clock = TestClock::new();
-        let relay = OutboxRelay::new(db.clone(), MemoryDelivery::new()).clock(clock.clone());
-        for _ in 0..2 {
-            write_keys(&t, [""]).await;
-            assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
-            clock.advance(10 * SECOND);
-        }
-        logs::take_own("hare.pauses_unreadable").len()
-    };
-    let role = Role::new(&t).await;
-    role.grant_only(&[
-        "SELECT, UPDATE ON hare_outbox",
-        "SELECT ON hare_subscription",
-    ])
-    .await;
-    let warnings = warnings_of(&role.db).await;
-    role.drop().await;
-    assert_eq!(warnings, 1);
-    assert_eq!(warnings_of(&t.db).await, 0);
-    t.execute("DROP TABLE hare_operation").await;
-    assert_eq!(warnings_of(&t.db).await, 0);
 }

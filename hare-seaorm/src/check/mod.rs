@@ -302,9 +302,3 @@ async fn check_entities(
 fn catalog_error(source: DbErr) -> Error {
     Error::database("reading the database's catalogue", source)
 }
-
-pub(crate) async fn check_format<E: crate::outbox::OutboxEntity>(
-    store: &Store,
-) -> Result<(), Error> {
-    require_outbox(store, &TableName::of::<E>()).await
-}

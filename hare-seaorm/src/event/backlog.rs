@@ -2,17 +2,15 @@
 
 use std::time::Duration;
 
-/// The subset of [`Counts`] that the hidden `OutboxRelay::backlog` returns.
-#[doc(hidden)]
+/// The subset of [`Counts`] that metrics export.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Backlog {
+pub(crate) struct Backlog {
     /// See [`Counts::pending`].
-    pub pending: u64,
+    pub(crate) pending: u64,
     /// See [`Counts::oldest_pending_age`].
-    pub oldest_pending_age: Option<Duration>,
+    pub(crate) oldest_pending_age: Option<Duration>,
     /// The number of dead letters.
-    pub dead_lettered: u64,
+    pub(crate) dead_lettered: u64,
 }
 
 /// The numbers of undelivered events in an outbox or a topic, by state.

@@ -22,7 +22,7 @@ pub(crate) mod topics;
 pub(crate) mod transaction;
 pub(crate) mod undo;
 
-pub use backlog::Backlog;
+pub(crate) use backlog::Backlog;
 pub(crate) use columns::{library_column_getters, model_with_library_columns, unregistered_entity};
 pub use dead_letter::DeadLetter;
 pub(crate) use headers::{Headers, abbreviate};

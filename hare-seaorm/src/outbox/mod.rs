@@ -20,7 +20,7 @@ mod schedule;
 mod validation;
 
 pub use crate::event::transaction::TRANSACTION_ID_HEADER;
-pub use crate::event::{Backlog, DeadLetter, OutboxEntity, OutboxEvent, Status};
+pub use crate::event::{DeadLetter, OutboxEntity, OutboxEvent, Status};
 pub(crate) use crate::event::{Headers, backlog, listed, topics};
 pub use crate::store::schedule::Cancellation;
 pub(crate) use columns::{CustomColumns, MANAGED_COLUMN_REASON};

@@ -53,12 +53,11 @@ use crate::context::with_capture;
 use crate::delivery::{OutboxDelivery, StopSignal};
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::about_subscription;
-use crate::outbox::{self, Backlog, OutboxEntity};
+use crate::outbox::{self, OutboxEntity};
 use crate::wakeup::OutboxWakeup;
 
 pub use crate::event::cause::{CAUSE_DEPTH_HEADER, CAUSE_ID_HEADER};
 pub use crate::event::subscription::Start;
-use background::monitor;
 pub use batch::marks::{PREVIOUS_HEADER, REPLAY_HEADER};
 use mode::Mode;
 pub use observer::{
@@ -399,21 +398,6 @@ impl<E: OutboxEntity> OutboxRelay<E> {
             }
         }
         Ok(total)
-    }
-
-    /// Like the total of [`OutboxAdmin::status`](crate::admin::OutboxAdmin::status), for this
-    /// relay's topics.
-    ///
-    /// With [subscriptions](Subscription), an event counts once for each subscription that still
-    /// needs it. The age is then the highest among the subscriptions. A direct relay does not count
-    /// their events, and logs `hare.subscriptions_not_covered` if its outbox has subscriptions.
-    #[doc(hidden)]
-    pub async fn backlog(&self) -> Result<Backlog, Error> {
-        self.check_options([])?;
-        let (store, topics) = self.outbox.checked_store()?;
-        let backlog = monitor::backlog(&store, &topics, &self.state).await?;
-        self.outbox.warn_about_subscriptions().await;
-        Ok(backlog)
     }
 
     /// Validates the options and the consumers. The error also lists `other_problems`.

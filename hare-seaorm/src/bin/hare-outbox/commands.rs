@@ -24,7 +24,7 @@ use crate::errors::{BoxError, error_chain};
 use crate::event_report::EventReport;
 use crate::json::RetryLine;
 use crate::operator::default_operator;
-use crate::outages::{describe_retry, is_selected};
+use crate::outages::describe_retry;
 use crate::outcome::Outcome;
 use crate::output::{CleanupCounts, Output};
 use crate::progress::{spinner, with_progress};
@@ -392,13 +392,6 @@ impl Session {
         let bar = spinner("Queueing failed events for retry");
         let (retried, is_recorded) = with_progress(&bar, self.with_wakeup(topics, retry)).await?;
         if !is_recorded {
-            if outages.iter().any(|outage| is_selected(outage, topics)) {
-                write_stderr(
-                    "warning: the retry is not recorded in `hare_operation`, so relays probe the \
-                     unavailable receivers only after their backoff\n\
-                     hint: check that the table exists, and that you may read it and insert rows\n",
-                );
-            }
             outages.clear();
         }
         let message = describe_retry(retried, topics, &outages);

@@ -39,7 +39,7 @@ pub(crate) fn describe_retry(retried: u64, topics: &[String], outages: &[Outage]
 }
 
 /// Returns whether `outage` is known to concern one of `topics`. An empty list selects all.
-pub(crate) fn is_selected(outage: &Outage, topics: &[String]) -> bool {
+fn is_selected(outage: &Outage, topics: &[String]) -> bool {
     topics.is_empty() || outage.topics.iter().any(|topic| matches_any(topics, topic))
 }
 

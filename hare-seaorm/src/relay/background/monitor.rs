@@ -4,8 +4,8 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use crate::error::Error;
+use crate::event::Backlog;
 use crate::logs::Chain;
-use crate::outbox::Backlog;
 use crate::outbox::topics::TopicFilter;
 use crate::relay::shared::context::RunContext;
 use crate::relay::shared::state::{QueueState, QueueStates, RelayState};
@@ -56,7 +56,7 @@ pub(in crate::relay) fn measurement_interval(duration: Duration) -> Duration {
 
 /// Counts the undelivered events of a relay. With subscriptions, an event counts once for each
 /// subscription that still needs it, or once if it has not been dispatched.
-pub(in crate::relay) async fn backlog(
+async fn backlog(
     store: &Store,
     topics: &TopicFilter,
     state: &RelayState,

@@ -14,7 +14,7 @@ use std::time::Duration;
 #[cfg(feature = "metrics")]
 use super::health::ReceiverState;
 use super::health::RelayHealth;
-use crate::outbox::Backlog;
+use crate::event::Backlog;
 use crate::relay::observer::Report;
 
 /// Whether metrics are recorded. If not, callers can skip collecting their inputs.
