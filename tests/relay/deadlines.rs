@@ -250,10 +250,12 @@ async fn a_poll_that_times_out_on_a_lock_names_the_statement_timeout_option(t: T
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failed_poll_is_repeated_before_a_long_poll_interval_ends(t: TestDb) {
     write_keys(&t, ["a"]).await;
-    t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
-        .await;
     let receiver = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    // The relay verifies its tables only once.
+    relay.flush(0).await.unwrap();
+    t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
+        .await;
     let handle = relay.start().await.unwrap();
     within(clock.until_idle()).await;
     t.execute("ALTER TABLE elsewhere RENAME TO hare_outbox")

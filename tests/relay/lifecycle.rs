@@ -132,10 +132,12 @@ async fn without_a_wakeup_polling_delivers(t: TestDb) {
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_failing_poll_does_not_end_the_relay(t: TestDb) {
     let wakeup = Arc::new(InProcessWakeup::new());
-    t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
-        .await;
     let receiver = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    // The relay verifies its tables only once.
+    relay.flush(0).await.unwrap();
+    t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
+        .await;
     let handle = relay.wakeup(wakeup.clone()).start().await.unwrap();
     within(clock.until_idle()).await;
     t.execute("ALTER TABLE elsewhere RENAME TO hare_outbox")

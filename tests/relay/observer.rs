@@ -412,13 +412,12 @@ async fn the_observer_is_notified_of_lost_leases(t: TestDb) {
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_observer_is_notified_of_a_failed_poll_of_a_running_relay(t: TestDb) {
     let observer = RecordingObserver::default();
+    let relay = relay(&t.db, MemoryDelivery::new()).observer(observer.clone());
+    // The relay verifies its tables only once.
+    relay.flush(0).await.unwrap();
     t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
         .await;
-    let handle = relay(&t.db, MemoryDelivery::new())
-        .observer(observer.clone())
-        .start()
-        .await
-        .unwrap();
+    let handle = relay.start().await.unwrap();
     within(observer.poll_failed.acquire())
         .await
         .unwrap()

@@ -6,8 +6,7 @@ use hare_seaorm::outbox::enqueue;
 use hare_seaorm::relay::Retention;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Start, Subscription};
-use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, logs, on_backends, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::DatabaseConnection;
 
 use super::{
@@ -29,7 +28,6 @@ async fn clean_up(db: &DatabaseConnection) -> Result<u64, hare_seaorm::Error> {
 
 #[on_backends(postgres)]
 async fn a_hidden_outbox_is_reported_with_a_fix_that_works(t: Payroll) {
-    logs::listen();
     let role = granted_role(&t).await;
     protect(&t, "hare_outbox", &["FOR INSERT WITH CHECK (true)"]).await;
     for id in 1..=3 {
@@ -47,10 +45,9 @@ async fn a_hidden_outbox_is_reported_with_a_fix_that_works(t: Payroll) {
 
     let delivery = MemoryDelivery::new();
     let relay = OutboxRelay::new(role.db.clone(), delivery.clone());
-    let running = relay.start().await.unwrap();
-    logs::named("hare.poll_failed", &fix).await;
-    eventually(async || !running.health().is_healthy).await;
+    assert_hidden(direct(&role.db).start().await, "hare_outbox");
     t.execute(&fix).await;
+    let running = relay.start().await.unwrap();
     within(delivery.wait_for(3)).await;
     running.stop().await;
     assert!(check(&role.db).await.warnings().is_empty());
