@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::inbox::Inbox;
-use hare_seaorm::outbox::{self, enqueue};
+use hare_seaorm::outbox::enqueue;
 use hare_seaorm::relay::{DeadLetterFilter, Retention};
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay, Receiver};
 use hare_seaorm_tests::{Backend, Empty, Migrator, Private, Server, TestDb, on_backends};

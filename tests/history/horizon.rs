@@ -11,7 +11,7 @@ use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{ConnectionTrait, DatabaseConnection, Set};
+use sea_orm::{DatabaseConnection, Set};
 
 use crate::library::{Library, loan};
 

@@ -572,7 +572,7 @@ async fn invalid_options_are_reported_before_an_event_is_written() {
             .start()
             .await
             .unwrap_err();
-        assert_eq!(error.problems, problems);
+        assert!(matches!(error, Error::Config(error) if error.problems == problems));
     }
     assert_eq!(t.events().await, []);
     enqueue(&t.db, message("a", &on(&long[..62])))

@@ -7,7 +7,7 @@ use hare_seaorm::admin::{CatchUp, OutboxAdmin};
 use hare_seaorm::outbox::Model;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription, history};
-use hare_seaorm_tests::bench::{SECOND, Seen, manual_delivery, relay, run_after, write};
+use hare_seaorm_tests::bench::{SECOND, Seen, manual_delivery, run_after, write};
 use hare_seaorm_tests::subscriptions::{
     HOUR, admin, assert_error, empty_relay, flush, in_key_order, relay_of, status_of, taken,
     taken_by_key, write_bulk, write_scheduled,

@@ -135,7 +135,7 @@ async fn any_relay_finishes_the_copy_of_a_process_that_died(t: TestDb) {
     creation.await.unwrap();
     let reminder = write_scheduled(&t, "reminder", "k").await;
     let clock = TestClock::new();
-    dispatch(&t).await;
+    let old = dispatch(&t).await.clock(clock.clone());
     without_copies(&t, admin.set_subscription_topics("changed", ["reminder"])).await;
     without_copies(&t, admin.create_subscription("new").topics(["reminder"])).await;
 

@@ -3,9 +3,8 @@
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, Start, Subscription, history};
-use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
-use sea_orm::{ConnectionTrait, Set, TransactionTrait, Unchanged};
+use sea_orm::{ConnectionTrait, Set, Unchanged};
 
 use super::backfill::{Notebook, backfilling, insert_uncaptured, new_note, note};
 
@@ -51,7 +50,7 @@ async fn an_erasure_waits_for_every_subscription_and_clears_their_errors(t: Note
     // The event is a dead letter in `mail`.
     assert_refused(&t, "mail").await;
 
-    let handle = admin(&t).subscription("mail").await.unwrap();
+    let handle = admin.subscription("mail").await.unwrap();
     handle
         .dead_letters()
         .retry(&DeadLetterFilter::all())

@@ -55,7 +55,7 @@ async fn a_rename_keeps_the_backlog_dead_letters_and_pauses(t: TestDb) {
 async fn running_relays_deliver_each_event_once_during_a_rolling_deploy(t: TestDb) {
     let delivery = MemoryDelivery::new();
     let wakeup = Arc::new(InProcessWakeup::new());
-    let start = |name| {
+    let start = async |name: &str| {
         let relay = empty_relay(&t.db).subscribe(Subscription::new(name, delivery.clone()));
         relay.wakeup(wakeup.clone()).start().await.unwrap()
     };
@@ -65,7 +65,7 @@ async fn running_relays_deliver_each_event_once_during_a_rolling_deploy(t: TestD
         written.extend(write_and_wake(&t, messages, &wakeup).await);
         within(delivery.wait_for(written.len())).await;
     };
-    let mut running = start("mail");
+    let mut running = start("mail").await;
     deliver_some().await;
     admin(&t)
         .rename_subscription("mail", "email")
@@ -74,7 +74,7 @@ async fn running_relays_deliver_each_event_once_during_a_rolling_deploy(t: TestD
     // The old version restarts, is replaced, and comes back in a rollback.
     for name in ["mail", "email", "mail"] {
         deliver_some().await;
-        let next = start(name);
+        let next = start(name).await;
         deliver_some().await;
         within(std::mem::replace(&mut running, next).stop()).await;
     }

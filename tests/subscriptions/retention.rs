@@ -8,7 +8,7 @@ use hare_seaorm::relay::{DeadLetterFilter, Retention};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, Start, Subscription};
 use hare_seaorm_tests::bench::{
-    MINUTE, Seen, foreign_token, relay, row, sequences, set, write, write_keys,
+    MINUTE, Seen, foreign_token, row, sequences, set, write, write_keys,
 };
 use hare_seaorm_tests::subscriptions::{
     HOUR, admin, clean_up, dead_letters_of, empty_relay, flush, permanent, relay_for, taken,

@@ -7,7 +7,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{InProcessWakeup, MemoryDelivery, Start, Subscription};
+use hare_seaorm::{InProcessWakeup, MemoryDelivery, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::bench::{
     UNPUBLISHED, manual_delivery, message, relay, run_after, write, write_and_wake, write_keys,
 };
@@ -158,18 +158,16 @@ async fn switching_back_and_forth_under_load_loses_and_reorders_nothing(t: TestD
     let subscribed =
         empty_relay(&t.another_pool(4).await).subscribe(Subscription::new("all", delivery.clone()));
     subscribed.register_subscriptions().await.unwrap();
-    let handles = [
-        subscribed,
-        relay(&t.another_pool(4).await, delivery.clone()),
-    ]
-    .map(|relay| {
+    let start = async |relay: OutboxRelay| {
         let relay = relay.wakeup(wakeup.clone()).batch_size(4);
         relay
             .poll_interval(Duration::from_millis(50))
             .start()
             .await
             .unwrap()
-    });
+    };
+    let direct = relay(&t.another_pool(4).await, delivery.clone());
+    let handles = [start(subscribed).await, start(direct).await];
     let writing = async {
         let mut written = Vec::new();
         for _ in 0..16 {

@@ -91,7 +91,7 @@ async fn exactly_the_events_that_were_not_cancelled_are_delivered(t: TestDb) {
     let time_limit = MINUTE * transactions.div_ceil(10);
     for mode in MODES {
         let receivers = Setup::new(&t, mode).await.receivers;
-        let start = || {
+        let start = async || {
             let copy = |index: usize| MemoryDelivery::clone(&receivers[index]);
             let relay = match mode {
                 Mode::Direct => relay(&t.db, copy(0)),
@@ -102,7 +102,7 @@ async fn exactly_the_events_that_were_not_cancelled_are_delivered(t: TestDb) {
             let relay = relay.poll_interval(Duration::from_millis(10));
             relay.start().await.unwrap()
         };
-        let relays = [start(), start()];
+        let relays = [start().await, start().await];
         let writers = (0..WRITERS).map(|writer| run_writer(&t, writer, transactions));
         let (mut expected, mut results) = (BTreeSet::new(), HashMap::<_, usize>::new());
         let written = tokio::time::timeout(time_limit, join_all(writers)).await;
