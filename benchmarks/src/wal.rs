@@ -73,7 +73,6 @@ ticket!(audited, "audited_ticket", #[hare(capture(app = "library", name = "Audit
 /// How a variant differs from the recommended migrations with a direct relay.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Variant {
-    OutboxOnly,
     Recommended,
     PreviousIndex,
     Subscriptions,
@@ -89,7 +88,6 @@ pub async fn run(
     selection: Selection<'_>,
 ) -> Result<Vec<Comparison>, DbErr> {
     let mut variants = vec![
-        ("migrations() alone", Variant::OutboxOnly),
         (RECOMMENDED, Variant::Recommended),
         ("with the previous index", Variant::PreviousIndex),
         ("with 3 subscriptions", Variant::Subscriptions),
@@ -110,13 +108,7 @@ pub async fn run(
 impl Variant {
     async fn create_tables(self, db: &DatabaseConnection) -> Result<(), DbErr> {
         let manager = SchemaManager::new(db);
-        if self == Self::OutboxOnly {
-            for migration in hare_seaorm_migration::migrations() {
-                migration.up(&manager).await?;
-            }
-        } else {
-            Migrator::up(db, None).await?;
-        }
+        Migrator::up(db, None).await?;
         if self == Self::PreviousIndex {
             OutboxTable::new(OUTBOX).index_previous(&manager).await?;
         }

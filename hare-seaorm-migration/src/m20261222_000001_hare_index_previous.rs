@@ -1,5 +1,7 @@
-//! Adds the index to `hare_outbox` that relays use to find an event's predecessor, for gap
-//! detection.
+//! Keeps the name under which a database may have built the optional index `hare_outbox_previous`.
+//!
+//! SeaORM rejects a database that has recorded a name which the `Migrator` does not list. The
+//! migration neither builds nor drops the index on the way up, and drops it on the way down.
 
 use sea_orm_migration::prelude::*;
 
@@ -10,10 +12,8 @@ pub(crate) struct Migration;
 
 #[async_trait::async_trait]
 impl MigrationTrait for Migration {
-    async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
-        OutboxTable::new("hare_outbox")
-            .index_previous(manager)
-            .await
+    async fn up(&self, _: &SchemaManager) -> Result<(), DbErr> {
+        Ok(())
     }
 
     async fn down(&self, manager: &SchemaManager) -> Result<(), DbErr> {

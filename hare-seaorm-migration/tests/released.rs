@@ -4,24 +4,24 @@
 
 use std::collections::BTreeMap;
 
-use hare_seaorm_migration::{
-    OutboxTable, history_migrations, inbox_migrations, migrations, previous_event_migrations,
-    rate_limit_migrations, schedule_migrations, subscription_migrations,
-};
+use hare_seaorm_migration::{OutboxTable, recommended_migrations};
 use sea_orm_migration::prelude::*;
 use sea_orm_migration::sea_orm::{
     DatabaseConnection, DbBackend, MockDatabase, MockExecResult, Value,
 };
 
-/// The most statements that one migration runs.
-const STATEMENTS: usize = 20;
+/// The most statements that one step runs.
+const STATEMENTS: usize = 100;
 
 /// A server that has none of the tables. If `is_migrated` is true, it has every table and index.
 fn server(backend: DbBackend, version: &str, is_migrated: bool) -> DatabaseConnection {
+    let first = match backend {
+        // The first query is for the version, which is read as the first column.
+        DbBackend::MySql => Some(vec![BTreeMap::from([("1", Value::from(version))])]),
+        _ => None,
+    };
     let rows = match backend {
-        // The only query is for the version, which is read as the first column.
-        DbBackend::MySql => vec![BTreeMap::from([("1", Value::from(version))])],
-        _ if is_migrated => vec![BTreeMap::from([
+        DbBackend::Postgres if is_migrated => vec![BTreeMap::from([
             ("name", Value::from("topic")),
             ("is_unique", Value::from(false)),
             ("is_valid", Value::from(true)),
@@ -29,6 +29,7 @@ fn server(backend: DbBackend, version: &str, is_migrated: bool) -> DatabaseConne
         _ => Vec::new(),
     };
     MockDatabase::new(backend)
+        .append_query_results(first)
         .append_query_results((0..STATEMENTS).map(|_| rows.clone()))
         .append_exec_results((0..STATEMENTS).map(|_| MockExecResult::default()))
         .into_connection()
@@ -42,44 +43,54 @@ fn own() -> OutboxTable {
         .conflict(["tenant", "idempotency_key"])
 }
 
+fn log(db: DatabaseConnection) -> Vec<String> {
+    let transactions = db.into_transaction_log();
+    let statements = transactions.iter().flat_map(|it| it.statements());
+    statements.map(|statement| statement.sql.clone()).collect()
+}
+
 async fn statements(backend: DbBackend, version: &str) -> String {
     let mut text = String::new();
-    let mut record = |title: &str, db: DatabaseConnection| {
+    let mut record = |title: &str, statements: &[String]| {
         text.push_str(&format!("-- {title}\n"));
-        for transaction in db.into_transaction_log() {
-            for statement in transaction.statements() {
-                text.push_str(&format!("{}\n\n", statement.sql));
-            }
+        for statement in statements {
+            text.push_str(&format!("{statement}\n\n"));
         }
     };
-    let all = [
-        migrations(),
-        inbox_migrations(),
-        previous_event_migrations(),
-        history_migrations(),
-        rate_limit_migrations(),
-        subscription_migrations(),
-        schedule_migrations(),
-    ];
-    for migration in all.iter().flatten() {
+    for migration in recommended_migrations() {
         let name = migration.name();
+        // Its statements depend on the catalog. `tests/it/migration_charset.rs` runs them.
+        if name.ends_with("_convert_to_utf8mb4") {
+            continue;
+        }
         let db = server(
             backend,
             version,
             name.contains("_drop_") || name.contains("_vacuum_"),
         );
-        migration.up(&SchemaManager::new(&db)).await.unwrap();
-        record(name, db);
+        let manager = SchemaManager::new(&db);
+        migration.up(&manager).await.unwrap();
+        // A database that has this index must have the one that `index_previous` builds.
+        if name.ends_with("_index_previous") {
+            let outbox = OutboxTable::new("hare_outbox");
+            outbox.index_previous(&manager).await.unwrap();
+        }
+        record(name, &log(db));
     }
     let db = server(backend, version, false);
     own().create(&SchemaManager::new(&db)).await.unwrap();
-    record("an outbox of one's own", db);
+    // The later statements are those of `upgrade`, which grow with the library.
+    let created = log(db);
+    let last = created
+        .iter()
+        .rposition(|sql| sql.contains("billing_outbox"));
+    record("an outbox of one's own", &created[..=last.unwrap()]);
     let db = server(backend, version, false);
     own()
         .add_idempotency_key(&SchemaManager::new(&db))
         .await
         .unwrap();
-    record("its idempotency key, added later", db);
+    record("its idempotency key, added later", &log(db));
     text
 }
 

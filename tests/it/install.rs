@@ -4,9 +4,7 @@ use futures_util::future::join_all;
 use hare_seaorm_migration::{OutboxTable, install, recommended_migrations};
 use hare_seaorm_tests::cli::{objects, run};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{
-    Backend, Empty, Migrator, OutboxOnly, TestDb, on_backends, on_every_backend, within,
-};
+use hare_seaorm_tests::{Backend, Empty, Migrator, TestDb, on_backends, on_every_backend, within};
 use sea_orm_migration::{MigratorTrait, SchemaManager};
 
 use crate::migration_rerun::schema;
@@ -18,6 +16,19 @@ async fn library_schema(t: &TestDb) -> Vec<String> {
     lines
 }
 
+/// Returns the output of `hare-outbox sql` for the steps after `step`.
+pub(crate) async fn sql_after(backend: Backend, step: &str) -> String {
+    let database = match backend {
+        Backend::Postgres => "postgres",
+        Backend::MySql => "mysql",
+        Backend::MariaDb => "mariadb",
+        Backend::Sqlite => "sqlite",
+    };
+    let (code, sql, errors) = run("", &["sql", database, "--after", step]).await;
+    assert_eq!((code, errors.as_str()), (0, ""));
+    sql
+}
+
 #[on_every_backend]
 async fn all_routes_give_the_same_schema_and_can_move_to_a_migrator(t: TestDb) {
     let expected = library_schema(&t).await;
@@ -26,16 +37,8 @@ async fn all_routes_give_the_same_schema_and_can_move_to_a_migrator(t: TestDb) {
     install(&installed.db).await.unwrap();
     assert_eq!(library_schema(&installed).await, expected);
 
-    let database = match t.backend {
-        Backend::Postgres => "postgres",
-        Backend::MySql => "mysql",
-        Backend::MariaDb => "mariadb",
-        Backend::Sqlite => "sqlite",
-    };
-    let (code, sql, errors) = run("", &["sql", database]).await;
-    assert_eq!((code, errors.as_str()), (0, ""));
     let scripted = TestDb::empty(t.backend).await;
-    scripted.execute(&sql).await;
+    scripted.execute(&sql_after(t.backend, "0").await).await;
     assert_eq!(library_schema(&scripted).await, expected);
 
     for moved in [&installed, &scripted] {
@@ -99,7 +102,9 @@ async fn an_older_release_only_reads_the_records_after_a_rollback(t: Empty) {
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn install_adds_to_a_migrators_tables_and_keeps_their_optional_indexes(t: OutboxOnly) {
+async fn install_adds_to_a_migrators_tables_and_keeps_their_optional_indexes(t: Empty) {
+    let db = t.another_pool(1).await;
+    Migrator::up(&db, Some(7)).await.unwrap();
     let manager = SchemaManager::new(&t.db);
     let outbox = OutboxTable::new("hare_outbox");
     outbox.index_topic(&manager).await.unwrap();
@@ -147,6 +152,10 @@ async fn released_sql_steps_keep_their_numbers() {
     ];
     assert_eq!(steps("0").await, released);
     assert_eq!(steps("3").await, released[3..]);
+    for backend in [Backend::MariaDb, Backend::MySql] {
+        let sql = sql_after(backend, "19").await;
+        assert!(sql.starts_with("-- Step 20: m20270105_000001_hare_convert_to_utf8mb4\n"));
+    }
 
     let (code, _, errors) = run("", &["sql", "postgres", "--table", "own"]).await;
     assert_eq!(code, 2, "{errors}");

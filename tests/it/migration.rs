@@ -1,7 +1,7 @@
 //! The outbox table: its columns, keys and indexes on each backend.
 
 use hare_seaorm::outbox::{self, OutboxMessage};
-use hare_seaorm_migration::{OutboxTable, all_migrations, migrations};
+use hare_seaorm_migration::{OutboxTable, recommended_migrations};
 use hare_seaorm_tests::database::{Migrator, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::{Backend, Empty, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{DatabaseConnection, DbErr, TransactionTrait};
@@ -598,7 +598,7 @@ async fn a_table_can_be_in_a_schema_except_on_sqlite(t: Empty) {
 
 #[test]
 fn every_migration_name_contains_hare() {
-    for migration in all_migrations() {
+    for migration in recommended_migrations() {
         assert!(migration.name().contains("hare"), "{}", migration.name());
     }
 }
@@ -606,7 +606,7 @@ fn every_migration_name_contains_hare() {
 #[on_backends(postgres)]
 async fn dropping_the_topic_index_does_not_block_writers(t: TestDb) {
     let name = "m20261222_000005_hare_drop_topic_index";
-    let migration = migrations()
+    let migration = recommended_migrations()
         .into_iter()
         .find(|migration| migration.name() == name)
         .unwrap();

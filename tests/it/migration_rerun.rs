@@ -1,6 +1,6 @@
 //! A process can die between any two statements of a migration, or before SeaORM records it.
 
-use hare_seaorm_migration::{OutboxTable, all_migrations};
+use hare_seaorm_migration::{OutboxTable, recommended_migrations};
 use hare_seaorm_tests::{Backend, Empty, Migrator, TestDb, on_backends, on_every_backend};
 use sea_orm::ConnectionTrait;
 use sea_orm_migration::MigratorTrait;
@@ -43,6 +43,14 @@ pub(crate) async fn schema(t: &TestDb) -> Vec<String> {
     lines
 }
 
+/// Returns the [`schema`] without the side tables that outboxes of all schemas share.
+async fn schema_without_shared_tables(t: &TestDb) -> Vec<String> {
+    let shared = ["attempt", "horizon", "operation", "rate_limit"].map(|it| format!("hare_{it}"));
+    let mut lines = schema(t).await;
+    lines.retain(|line| !shared.iter().any(|table| line.contains(table)));
+    lines
+}
+
 async fn drop_index(t: &TestDb, db: &impl ConnectionTrait, index: &str) {
     let table = if t.backend.is_mysql_family() {
         " ON own"
@@ -69,7 +77,7 @@ fn custom_outbox() -> OutboxTable {
 async fn every_migration_can_run_twice_in_both_directions(t: Empty) {
     let db = t.another_pool(1).await;
     let manager = SchemaManager::new(&db);
-    let all = all_migrations();
+    let all = recommended_migrations();
     let mut applied = Vec::new();
     for migration in &all {
         applied.push((migration, schema(&t).await));
@@ -197,8 +205,9 @@ async fn a_migration_of_several_steps_can_be_rerun_from_the_start(t: Empty) {
         table.drop_idempotency_key(&manager).await.unwrap();
         table.reset_autovacuum(&manager).await.unwrap();
         table.reset_fillfactor(&manager).await.unwrap();
+        table.drop_schedule_table(&manager).await.unwrap();
         table.drop(&manager).await.unwrap();
-        assert_eq!(schema(&t).await, [""; 0]);
+        assert_eq!(schema_without_shared_tables(&t).await, [""; 0]);
     }
 }
 

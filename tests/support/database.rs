@@ -106,22 +106,6 @@ impl MigratorTrait for Migrator {
     }
 }
 
-/// The shortest list of migrations, and a fixture for tests of a database without optional tables.
-#[derive(Debug)]
-pub struct OutboxOnly;
-
-impl MigratorTrait for OutboxOnly {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::migrations()
-    }
-}
-
-impl OutboxOnly {
-    pub async fn make(backend: Backend) -> TestDb {
-        TestDb::migrated::<Self>(backend).await
-    }
-}
-
 /// A database for one test. Dropping this value drops the database, or releases it for reuse.
 #[derive(Debug)]
 pub struct TestDb {

@@ -43,7 +43,7 @@ pub mod transaction_ids;
 pub mod waiting;
 pub mod wakeup;
 
-pub use database::{Backend, Empty, Migrator, OutboxOnly, Private, TestDb, numbers, unique_name};
+pub use database::{Backend, Empty, Migrator, Private, TestDb, numbers, unique_name};
 pub use events::Event;
 pub use freeze::{freeze, thaw};
 pub use hare_seaorm_test_macros::{

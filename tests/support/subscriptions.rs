@@ -11,19 +11,11 @@ use hare_seaorm::relay::{DeadLetterFilter, ReceiverHealth, RelayHealth};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, PollOutcome, Subscription};
 use sea_orm::DatabaseConnection;
-use sea_orm_migration::SchemaManager;
 
 use crate::bench::{MINUTE, SECOND, message, sequences, write_messages};
 use crate::{Backend, TestDb, numbers, within};
 
 pub const HOUR: Duration = Duration::from_secs(60 * 60);
-
-/// Adds the tables of subscriptions to an `OutboxOnly` database.
-pub async fn migrate(t: &TestDb) {
-    for migration in hare_seaorm_migration::subscription_migrations() {
-        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
-    }
-}
 
 /// Returns a relay that has no subscription yet. It has no wakeup, polls once a day and retries
 /// after exactly a minute.

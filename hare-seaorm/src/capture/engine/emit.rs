@@ -418,7 +418,7 @@ mod tests {
 
     impl MigratorTrait for Migrator {
         fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-            hare_seaorm_migration::migrations()
+            hare_seaorm_migration::recommended_migrations()
         }
     }
 
