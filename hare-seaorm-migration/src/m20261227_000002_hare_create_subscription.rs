@@ -2,6 +2,7 @@
 
 use sea_orm_migration::prelude::*;
 
+use crate::dialect::Dialect;
 use crate::outbox_table::OutboxTable;
 
 #[derive(DeriveMigrationName)]
@@ -10,12 +11,13 @@ pub(crate) struct Migration;
 #[async_trait::async_trait]
 impl MigrationTrait for Migration {
     async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
-        OutboxTable::new("hare_outbox")
-            .create_subscription_layout(manager)
-            .await?;
+        let dialect = Dialect::detect(manager).await?;
+        let deliveries = OutboxTable::new("hare_delivery");
+        deliveries.create_deliveries(manager, &dialect).await?;
         // Free space lets a claim update a row without writing index entries.
-        OutboxTable::new("hare_delivery")
-            .set_fillfactor(manager)
+        deliveries.set_fillfactor(manager).await?;
+        OutboxTable::new("hare_subscription")
+            .create_subscriptions(manager, &dialect)
             .await
     }
 

@@ -15,7 +15,7 @@ use crate::ddl::TableDdl;
 use crate::dialect::Dialect;
 
 pub(super) const SUBSCRIPTIONS: &str = "hare_subscription";
-pub(super) const DELIVERIES: &str = "hare_delivery";
+const DELIVERIES: &str = "hare_delivery";
 const PENDING_COPY: &str = "pending_copy";
 
 impl OutboxTable {
@@ -31,27 +31,37 @@ impl OutboxTable {
         &self,
         manager: &SchemaManager<'_>,
     ) -> Result<(), DbErr> {
-        self.create_subscription_layout(manager).await?;
-        self.side_table(DELIVERIES).upgrade_queue(manager).await
+        let dialect = Dialect::detect(manager).await?;
+        self.create_deliveries(manager, &dialect).await?;
+        self.side_table(DELIVERIES).upgrade_queue(manager).await?;
+        self.create_subscriptions(manager, &dialect).await
     }
 
-    /// Creates only the tables and their indexes. A released migration calls it, so it never
-    /// changes.
-    pub(crate) async fn create_subscription_layout(
+    /// Creates only `hare_delivery` and its indexes.
+    pub(crate) async fn create_deliveries(
         &self,
         manager: &SchemaManager<'_>,
+        dialect: &Dialect,
     ) -> Result<(), DbErr> {
-        let dialect = Dialect::detect(manager).await?;
         self.sibling(manager, DELIVERIES)
-            .create(delivery_table(&dialect), delivery_indexes(&dialect))
-            .await?;
+            .create(delivery_table(dialect), delivery_indexes(dialect))
+            .await
+    }
+
+    /// Creates only `hare_subscription` and its index. Call it last, because a running relay can
+    /// take this table as a sign that both exist.
+    pub(crate) async fn create_subscriptions(
+        &self,
+        manager: &SchemaManager<'_>,
+        dialect: &Dialect,
+    ) -> Result<(), DbErr> {
         let name = index(SUBSCRIPTIONS, "name", &["outbox", "name"])
             .unique()
             .take();
         // The library supplies each subscription's id.
         let unchecked = ["id".to_owned()];
         self.sibling(manager, SUBSCRIPTIONS)
-            .create_with_unchecked(subscription_table(&dialect), vec![name], &unchecked)
+            .create_with_unchecked(subscription_table(dialect), vec![name], &unchecked)
             .await
     }
 

@@ -7,7 +7,7 @@ use sea_orm_migration::prelude::*;
 
 use super::OutboxTable;
 use super::schedule::SCHEDULE;
-use super::subscriptions::{DELIVERIES, SUBSCRIPTIONS};
+use super::subscriptions::SUBSCRIPTIONS;
 use crate::ddl::{Goal, TableDdl};
 use crate::m20261222_000002_hare_create_operation::Migration as CreateOperation;
 use crate::m20261222_000004_hare_create_attempt::Migration as CreateAttempt;
@@ -92,10 +92,9 @@ impl OutboxTable {
         }
 
         let subscriptions = self.side_table(SUBSCRIPTIONS);
-        subscriptions.create_subscription_layout(manager).await?;
+        subscriptions.create_subscription_tables(manager).await?;
         subscriptions.add_pending_copy(manager).await?;
         subscriptions.convert_to_utf8mb4(manager).await?;
-        self.side_table(DELIVERIES).upgrade_queue(manager).await?;
 
         let schedule = self.side_table(SCHEDULE);
         schedule.create_schedule_table(manager).await?;
