@@ -40,8 +40,7 @@ mod create_billing_outbox {
         async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
             let outbox = OutboxTable::new("billing_outbox")
                 .column(ColumnDef::new("tenant_id").integer().not_null());
-            outbox.create(manager).await?;
-            outbox.set_fillfactor(manager).await // PostgreSQL: 50, for faster relay updates
+            outbox.create(manager).await
         }
 
         async fn down(&self, manager: &SchemaManager) -> Result<(), DbErr> {
