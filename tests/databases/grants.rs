@@ -92,8 +92,9 @@ async fn role<'t>(t: &'t TestDb, grantee: &str, features: &[&str]) -> Role<'t> {
 /// Returns a relay that has all features of [`SUBSCRIBER`].
 fn subscriber(db: &DatabaseConnection, mail: &MemoryDelivery) -> OutboxRelay {
     let on_failure = |_: FailedEvent| async { Ok::<_, std::io::Error>(()) };
+    let mail = Subscription::new("mail", mail.clone()).topics(["grants.*", "later"]);
     empty_relay(db)
-        .subscribe(Subscription::new("mail", mail.clone()).rate_limit(1_000, HOUR))
+        .subscribe(mail.rate_limit(1_000, HOUR))
         .subscribe(Subscription::typed("failures", on_failure).failures_of(["mail"]))
         .retention(Retention::new().published(HOUR))
 }
