@@ -87,7 +87,7 @@ async fn a_cleanup_keeps_them_until_they_are_due(t: TestDb) {
     let wanted = write_scheduled(&t, "reminder", "k").await;
     write_scheduled(&t, "unrelated", "other").await;
     let clock = TestClock::new();
-    dispatch(&t).await;
+    drop(dispatch(&t).await);
     assert_eq!(clean_up(&t, &clock).await, 0);
 
     let deliveries = [Start::Now, Start::Retained].map(|start| (start, MemoryDelivery::new()));

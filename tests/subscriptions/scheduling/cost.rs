@@ -14,7 +14,7 @@ use super::{Mode, Setup, cancel, overdue, reminder, schedule};
 fn expected_round_trips(backend: Backend) -> [usize; 3] {
     match backend {
         Backend::Postgres => [3, 6, 6],
-        _ => [7, 14, 12],
+        _ => [7, 13, 11],
     }
 }
 
