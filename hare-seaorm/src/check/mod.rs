@@ -28,7 +28,7 @@ use self::tables::Tables;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::data::table_name::TableName;
-use crate::capture::schema::catalog::foreign_keys;
+use crate::capture::schema::catalog::own_foreign_keys;
 use crate::capture::schema::registry;
 use crate::connection::{AnyPool, Conn};
 use crate::error::Error;
@@ -270,7 +270,7 @@ async fn check_entities(
     for entity in entities {
         checker.check_entity(entity, entities).await?;
     }
-    let keys = foreign_keys(checker.conn).await?;
+    let keys = own_foreign_keys(checker.conn).await?;
     let (covered, mut uncovered) = checker.check_triggers(entities).await?;
     checker.note_plain_connection(&uncovered, &keys);
     checker.note_unfinished_writes(&covered);

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
-use super::read::{read_cascading_keys, read_server_keys};
+use super::read::{read_cascading_keys, read_own_cascading_keys, read_server_keys};
 use super::sqlite;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys};
 use crate::connection::Conn;
@@ -86,6 +86,15 @@ pub(crate) async fn foreign_keys(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbE
         cache.insert(version.scope, entry);
     }
     Ok(keys)
+}
+
+/// Like [`foreign_keys`], but it can omit the keys of other tenants' schemas. Reading those takes
+/// seconds if there are hundreds, and each tenant's relay would do that when it starts.
+pub(crate) async fn own_foreign_keys(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbErr> {
+    match conn.backend() {
+        DbBackend::Postgres => read_own_cascading_keys(conn).await.map(Arc::new),
+        _ => foreign_keys(conn).await,
+    }
 }
 
 /// Returns all enforced foreign keys, including `RESTRICT` and `NO ACTION` keys. They are cached

@@ -10,7 +10,7 @@ mod exact_keys;
 mod read;
 pub(super) mod sqlite;
 
-pub(crate) use cache::{all_foreign_keys, foreign_keys};
+pub(crate) use cache::{all_foreign_keys, foreign_keys, own_foreign_keys};
 pub(super) use checks::{
     is_unreferenced_on_mysql, may_assign_indexed_column, may_be_referenced_on_mysql,
 };

@@ -13,14 +13,31 @@ use crate::capture::data::table_name::TableName;
 use crate::capture::schema::foreign_keys::{Action, Comparison, ForeignKey, ForeignKeys, Table};
 use crate::capture::schema::registry;
 use crate::capture::sql::definition::column_collation;
-use crate::capture::sql::{numbered_statement, quoted};
+use crate::capture::sql::{literal, numbered_statement, quoted};
 use crate::connection::{CatalogScope, Conn};
+
+const IS_CASCADING: &str =
+    "AND (k.confdeltype IN ('c', 'n', 'd') OR k.confupdtype IN ('c', 'n', 'd'))";
 
 /// Reads a server's foreign keys that can delete or update referencing rows.
 pub(super) async fn read_cascading_keys(conn: Conn<'_>) -> Result<ForeignKeys, DbErr> {
-    let postgres_filter =
-        "AND (k.confdeltype IN ('c', 'n', 'd') OR k.confupdtype IN ('c', 'n', 'd'))";
-    let keys = read_server_keys(conn, postgres_filter).await?;
+    let keys = read_server_keys(conn, IS_CASCADING).await?;
+    Ok(ForeignKeys::cascading(keys, conn.backend()))
+}
+
+/// Like [`read_cascading_keys`] on PostgreSQL, without the keys of other tenants: those of tables
+/// whose names mean another table in this session, unless an entity names their schema.
+pub(super) async fn read_own_cascading_keys(conn: Conn<'_>) -> Result<ForeignKeys, DbErr> {
+    let schemas = registry::all().filter_map(|entity| entity.table.schema.as_deref());
+    let filter = format!(
+        "{IS_CASCADING} AND c.oid = ANY (ARRAY(SELECT r.oid FROM pg_catalog.pg_class r \
+            WHERE r.relkind IN ('r', 'p', 'v') \
+              AND (COALESCE(to_regclass(quote_ident(r.relname)), r.oid) = r.oid \
+                OR r.relnamespace IN (SELECT oid FROM pg_catalog.pg_namespace \
+                  WHERE nspname = ANY (ARRAY[{}]::name[])))))",
+        schemas.unique().map(literal).join(", ")
+    );
+    let keys = read_postgres(conn, &filter).await?;
     Ok(ForeignKeys::cascading(keys, conn.backend()))
 }
 
@@ -44,7 +61,7 @@ pub(super) async fn read_server_keys(
 }
 
 /// Reads PostgreSQL's foreign keys. `filter` is empty, or `AND` followed by a condition on the
-/// `pg_constraint` row `k`.
+/// `pg_constraint` row `k` and the referencing relation `c`.
 ///
 /// An updatable view of a single table counts as an alias of that table: the table's foreign keys
 /// are returned again under the name of the view.
