@@ -208,7 +208,6 @@ mod tests {
         requests[2].scan.is_obstructed = true;
         requests[3].scan.from = 7;
         requests[3].scan.lane_length = 1;
-        requests[3].reads_subscriptions = true;
         let with_floor = names.with_floor(Floor::example());
         let forms = requests.iter().map(|request| Parts::new(names, request));
         let forms = forms.chain([Parts::new(&with_floor, &requests[3])]);
