@@ -48,7 +48,6 @@ mod resend;
 mod restores;
 mod retention;
 mod retry_delays;
-mod rules;
 mod run_time;
 mod scheduling;
 mod skipped;

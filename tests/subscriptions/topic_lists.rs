@@ -3,7 +3,6 @@
 use hare_seaorm::MemoryDelivery;
 use hare_seaorm_tests::bench::relay;
 use hare_seaorm_tests::cli::run;
-use hare_seaorm_tests::rules::assert_warnings;
 use hare_seaorm_tests::subscriptions::{admin, assert_error, relay_of, status_of};
 use hare_seaorm_tests::{TestDb, on_backends};
 
@@ -39,13 +38,4 @@ async fn the_command_accepts_the_same_topics_in_another_order(t: TestDb) {
         let (code, _, errors) = run(&t.url, &arguments).await;
         assert_eq!(code, expected, "{arguments:?}: {errors}");
     }
-}
-
-#[on_backends(sqlite)]
-async fn only_a_direct_relay_warns_about_abandoned_topics(t: TestDb) {
-    let direct = || relay(&t.db, MemoryDelivery::new()).abandon_topics(["old.*"]);
-    assert_warnings(direct(), &["`abandon_topics` has no effect"]).await;
-    assert_warnings(direct().abandon_topics([""; 0]), &[]).await;
-    let (subscribed, _) = relay_of(&t, "mail", &["mail.*"]);
-    assert_warnings(subscribed.abandon_topics(["old.*"]), &[]).await;
 }

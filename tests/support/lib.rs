@@ -29,7 +29,6 @@ pub mod replica;
 mod reuse;
 pub mod role;
 pub mod rollback;
-pub mod rules;
 pub mod server;
 pub mod service;
 pub mod shop;

@@ -429,7 +429,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
             sends_individually: self.sends_individually(),
             ..ReceiverSpec::named(self.name.clone())
         };
-        Receivers::explicit(spec, self.address(), self.delivery.receivers())
+        Receivers::explicit(spec, self.address())
     }
 
     fn receiver_of(&self, topic: &str) -> Option<u64> {

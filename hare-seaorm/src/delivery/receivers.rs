@@ -11,7 +11,6 @@ use itertools::Itertools;
 
 use crate::event::rate_limit::RateLimit;
 use crate::event::routes::RouteFilter;
-use crate::event::topics::rules::Rules;
 
 /// The name of an unnamed delivery's receiver, and of a router's default route.
 pub(super) const DEFAULT_NAME: &str = "default";
@@ -28,8 +27,6 @@ pub(crate) type DestinationFn = Arc<dyn Fn(&str) -> Option<u64> + Send + Sync>;
 #[derive(Debug, Clone)]
 pub struct Receivers {
     entries: Vec<Entry>,
-    /// The routes of the delivery, including those inside a `Receiver` and unreachable ones.
-    pub(crate) rules: Rules,
 }
 
 #[derive(Debug, Clone)]
@@ -101,20 +98,16 @@ impl Default for Receivers {
             spec: ReceiverSpec::named(DEFAULT_NAME),
             name_source: NameSource::Default,
         }];
-        Self {
-            entries,
-            rules: Rules::default(),
-        }
+        Self { entries }
     }
 }
 
 impl Receivers {
-    /// Describes the `Receiver` at the memory address `address`, which wraps `inner`.
-    pub(super) fn explicit(spec: ReceiverSpec, address: usize, inner: Self) -> Self {
+    /// Describes the `Receiver` at the memory address `address`.
+    pub(super) fn explicit(spec: ReceiverSpec, address: usize) -> Self {
         let name_source = NameSource::Explicit { address };
         Self {
             entries: vec![Entry { spec, name_source }],
-            rules: inner.rules,
         }
     }
 
@@ -161,7 +154,7 @@ impl Receivers {
 
     /// Combines the receivers of a router's routes. A `Receiver` that several nested routers share
     /// becomes one receiver with the topics of all its routes.
-    pub(super) fn combined(routes: impl IntoIterator<Item = Self>, rules: Rules) -> Self {
+    pub(super) fn combined(routes: impl IntoIterator<Item = Self>) -> Self {
         let mut entries: Vec<Entry> = Vec::new();
         for entry in routes.into_iter().flat_map(|receivers| receivers.entries) {
             let is_same = |other: &Entry| {
@@ -177,7 +170,7 @@ impl Receivers {
                 entries.push(entry);
             }
         }
-        Self { entries, rules }
+        Self { entries }
     }
 
     /// Returns the name of each `Receiver`. A name occurs twice if two of them use it.

@@ -25,7 +25,6 @@ use crate::error::ConfigError;
 use crate::event::glob::Glob;
 use crate::event::routes::RouteFilter;
 use crate::event::topics::FAILURES;
-use crate::event::topics::rules::{Rule, Rules};
 use crate::outbox::{self, OutboxEvent};
 
 /// The name of the receiver whose pipeline fails the events that have no route.
@@ -63,8 +62,7 @@ const UNROUTED_NAME: &str = "unrouted";
 ///
 /// An exact route always takes precedence. Otherwise the router uses the first matching pattern, in
 /// the order in which the routes were added, and then the default route. An event without a route
-/// fails: it is retried and eventually becomes a dead letter. A relay logs
-/// `hare.rule_never_matches` when it starts, for each route that none of its topics can reach.
+/// fails: it is retried and eventually becomes a dead letter.
 ///
 /// # Receivers
 ///
@@ -144,8 +142,9 @@ impl<M: OutboxEvent> TopicRouter<M> {
     /// Sends the events whose topic matches `pattern` to `delivery`.
     ///
     /// `pattern` is an exact topic or a [glob pattern](Self#patterns). It is invalid if it is
-    /// empty, has an unclosed `[`, has a reversed range or duplicates an earlier route.
-    /// [`check`](OutboxDelivery::check) reports invalid patterns when the relay starts.
+    /// empty, has an unclosed `[`, has a reversed range, duplicates an earlier route, or follows a
+    /// route of the form `prefix*` that takes all its topics. [`check`](OutboxDelivery::check)
+    /// reports invalid patterns when the relay starts.
     #[must_use]
     pub fn route(mut self, pattern: impl Into<String>, delivery: impl OutboxDelivery<M>) -> Self {
         let pattern = pattern.into();
@@ -157,11 +156,27 @@ impl<M: OutboxEvent> TopicRouter<M> {
             Ok(glob) if glob.is_exact() => {
                 self.exact.insert(pattern, delivery_index);
             }
-            Ok(glob) => self.patterns.push(PatternRoute {
-                pattern,
-                glob,
-                delivery_index,
-            }),
+            Ok(glob) => {
+                let is_shadowing = |earlier: &&PatternRoute| {
+                    earlier.delivery_index != delivery_index
+                        && earlier.glob.is_prefix()
+                        && glob
+                            .literal_prefix()
+                            .starts_with(earlier.glob.literal_prefix())
+                };
+                if let Some(earlier) = self.patterns.iter().find(is_shadowing) {
+                    self.problems.push(format!(
+                        "the route `{pattern}` gets no events, because `{}` precedes it: add the \
+                         narrower pattern first",
+                        earlier.pattern
+                    ));
+                }
+                self.patterns.push(PatternRoute {
+                    pattern,
+                    glob,
+                    delivery_index,
+                });
+            }
             Err(problem) => self.problems.push(format!(
                 "the route `{pattern}` is not a valid pattern: {problem}"
             )),
@@ -254,23 +269,6 @@ impl<M: OutboxEvent> TopicRouter<M> {
         let destination_of: DestinationFn =
             Arc::new(move |topic: &str| delivery.receiver_of(topic));
         receivers.behind_route(&self.route_names[index], filter, &destination_of)
-    }
-
-    /// Returns the routes in order of precedence.
-    fn rules(&self) -> Rules {
-        let exact = self.exact.iter().sorted();
-        let exact = exact.map(|(topic, &index)| Rule::route("route", topic, index));
-        let patterns = self
-            .patterns
-            .iter()
-            .map(|route| Rule::route("route", &route.pattern, route.delivery_index));
-        let default = self
-            .default
-            .map(|index| Rule::route("default_route", "*", index));
-        Rules {
-            list: exact.chain(patterns).chain(default).flatten().collect(),
-            nested: Vec::from_iter(self.deliveries.iter().map(|inner| inner.receivers().rules)),
-        }
     }
 
     /// Returns the distinct names of the outbox columns in which the deliveries store their
@@ -377,7 +375,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
             .enumerate()
             .filter(|(_, filter)| filter.constant_verdict() != Some(false))
             .map(|(index, filter)| self.receivers_at(index, filter));
-        Receivers::combined(routes, self.rules())
+        Receivers::combined(routes)
     }
 
     /// Returns an id for the destination of `topic`: a hash of the index of the topic's delivery

@@ -74,21 +74,6 @@ impl Glob {
         })
     }
 
-    /// Creates the pattern that matches exactly `text`, even if that has special characters.
-    pub(super) fn literal(text: &str) -> Self {
-        Self {
-            tokens: text.chars().map(Token::Literal).collect(),
-            literal_prefix: text.to_owned(),
-        }
-    }
-
-    /// Creates the pattern that matches every topic that starts with `text`.
-    pub(super) fn prefix(text: &str) -> Self {
-        let mut glob = Self::literal(text);
-        glob.tokens.push(Token::AnySequence);
-        glob
-    }
-
     /// Returns `true` if the pattern may match a topic that starts with `prefix`.
     pub(super) fn overlaps(&self, prefix: &str) -> bool {
         prefix.starts_with(&self.literal_prefix) || self.literal_prefix.starts_with(prefix)

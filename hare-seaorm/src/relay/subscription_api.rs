@@ -99,10 +99,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         mut self,
         patterns: impl IntoIterator<Item = T>,
     ) -> Self {
-        let patterns: Vec<String> = patterns.into_iter().map(Into::into).collect();
-        self.outbox.options.abandons_topics = !patterns.is_empty();
         if let Mode::Subscriptions(subscriptions) = &mut self.mode {
-            subscriptions.declarations.abandoned = patterns;
+            subscriptions.declarations.abandoned = patterns.into_iter().map(Into::into).collect();
         }
         self
     }

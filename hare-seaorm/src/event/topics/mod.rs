@@ -7,8 +7,6 @@
 //! [`crate::store::sql::topics`]. The topics that wake a relay are therefore those that it claims,
 //! counts and cleans up. Tested in `tests/relay/topics.rs`.
 
-pub(crate) mod rules;
-pub(crate) mod set;
 pub(crate) mod spelling;
 
 use std::fmt;
@@ -16,7 +14,6 @@ use std::sync::Arc;
 
 use itertools::Itertools;
 
-use super::glob::Glob;
 use super::routes::RouteFilter;
 
 /// The maximum length of a topic, in characters.
@@ -77,13 +74,6 @@ impl TopicPattern {
             (Self::Prefix(prefix), Self::Prefix(other)) => other.starts_with(prefix),
             (Self::Name(_), Self::Prefix(_)) => false,
         }
-    }
-
-    fn to_glob(&self) -> Arc<Glob> {
-        Arc::new(match self {
-            Self::Name(name) => Glob::literal(name),
-            Self::Prefix(prefix) => Glob::prefix(prefix),
-        })
     }
 
     /// Returns true if the pattern is `*`.

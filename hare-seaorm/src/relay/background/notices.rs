@@ -47,7 +47,7 @@ pub(in crate::relay) async fn warn_of_topics(
     let recent = Survey::Store(&context.store).recent_topics().await;
     let recent = context.store.ok_or_log(recent);
     for problem in mistakes(&known.accepting(recent.unwrap_or_default().into_keys())) {
-        if !context.state.reported_rules.allows(problem.clone()) {
+        if !context.state.reported_topics.allows(problem.clone()) {
             continue;
         }
         tracing::warn!(
@@ -55,19 +55,6 @@ pub(in crate::relay) async fn warn_of_topics(
             outbox = context.store.outbox(), problem,
             "a consumer probably misses events because of a misspelled or outdated topic"
         );
-    }
-}
-
-/// Warns about rules that can never match. A relay logs each problem once.
-pub(in crate::relay) fn warn_of_rules(context: &RunContext, problems: Vec<String>) {
-    for problem in problems {
-        if context.state.reported_rules.allows(problem.clone()) {
-            tracing::warn!(
-                name: "hare.rule_never_matches",
-                outbox = context.store.outbox(), problem,
-                "a rule of the relay can never match, so it has no effect"
-            );
-        }
     }
 }
 

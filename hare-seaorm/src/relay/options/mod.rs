@@ -51,8 +51,6 @@ pub(super) struct RelayOptions {
     /// Whether to add the id of the previous event to each delivered event.
     pub(super) previous_events: bool,
     pub(super) reserves_pool: bool,
-    /// Whether `abandon_topics` was given a pattern, which a direct relay warns about.
-    pub(super) abandons_topics: bool,
     /// The headers that a handler's events inherit. Only a subscription can list any.
     pub(super) inherited_headers: Vec<String>,
     /// The depth beyond which an event becomes a dead letter. Only a subscription can set it.
@@ -216,7 +214,6 @@ impl Default for RelayOptions {
             name: default_name(),
             previous_events: false,
             reserves_pool: true,
-            abandons_topics: false,
             inherited_headers: Vec::new(),
             max_depth: None,
             has_batch_handler: false,
@@ -486,8 +483,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// each pattern. An exact topic name takes precedence, regardless of the order of the calls.
     /// Otherwise the first matching pattern applies. The default is [`DeadLetterPolicy::Block`].
     ///
-    /// Add narrower patterns first, such as `mail.bill.*` before `mail.*`.
-    /// A starting relay logs `hare.rule_never_matches` for a policy that can never apply.
+    /// Add narrower patterns first, such as `mail.bill.*` before `mail.*`. The relay does not start
+    /// if a policy can never apply.
     pub fn dead_letter_policy(self, pattern: impl AsRef<str>, policy: DeadLetterPolicy) -> Self {
         self.with(|options| options.dead_letter_policies.add(pattern.as_ref(), policy))
     }
@@ -511,7 +508,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// const DAY: Duration = Duration::from_secs(24 * 60 * 60);
     ///
-    /// # fn start(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::ConfigError> {
+    /// # async fn start(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
     /// # let delivery = MemoryDelivery::new();
     /// let relay = OutboxRelay::new(db, delivery)
     ///     .retention(Retention::new().published(7 * DAY).dead_lettered(90 * DAY))

@@ -2,8 +2,7 @@
 
 use itertools::Itertools;
 
-use crate::event::topics::rules::Rules;
-use crate::outbox::topics::TopicPattern;
+use crate::outbox::topics::{TopicPattern, quote};
 
 /// Determines whether a dead letter blocks the later events of its ordering key.
 ///
@@ -30,11 +29,23 @@ impl Policies {
         self.0.push((TopicPattern::parse(pattern), policy));
     }
 
+    /// Returns a message for each invalid pattern, and for each policy that another overrides.
     pub(in crate::relay) fn problems(&self) -> impl Iterator<Item = String> {
-        self.0
+        let invalid = self
+            .0
             .iter()
-            .filter_map(|(pattern, _)| pattern.as_ref().err())
-            .map(|problem| format!("`dead_letter_policy` {problem}"))
+            .filter_map(|(pattern, _)| pattern.clone().err());
+        let shadowed = self.by_precedence().filter_map(|(pattern, policy)| {
+            let (first, applied) = self.by_precedence().find(|(it, _)| it.covers(pattern))?;
+            (applied != policy).then(|| {
+                format!(
+                    "for {} never applies, because {} precedes it: add the narrower pattern first",
+                    quote(&pattern.to_string()),
+                    quote(&first.to_string())
+                )
+            })
+        });
+        (invalid.chain(shadowed)).map(|problem| format!("`dead_letter_policy` {problem}"))
     }
 
     /// Returns the policy for `topic`.
@@ -42,11 +53,6 @@ impl Policies {
         self.by_precedence()
             .find(|(pattern, _)| pattern.matches(topic))
             .map_or_else(DeadLetterPolicy::default, |(_, policy)| policy)
-    }
-
-    pub(in crate::relay) fn rules(&self) -> Rules {
-        let patterns = self.by_precedence().map(|(pattern, _)| pattern.clone());
-        Rules::new("dead_letter_policy", patterns)
     }
 
     /// Returns the exact names and then the prefixes, each in the order in which they were added.
@@ -74,7 +80,7 @@ mod tests {
         assert_eq!(policies.of("mail.x"), Block);
         assert_eq!(policies.of("other"), Block);
         assert_eq!(Policies::default().of("other"), Block);
-        assert_eq!(policies.problems().count(), 0);
+        assert_eq!(policies.problems().count(), 1);
         policies.add("a*b", Skip);
         let problem = policies.problems().next().unwrap();
         assert!(problem.contains("`dead_letter_policy` contains the invalid pattern `a*b`"));

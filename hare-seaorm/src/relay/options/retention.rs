@@ -3,12 +3,10 @@
 //! Invariant: an event is deleted only if the most specific pattern that matches its topic sets a
 //! retention period for its state.
 
-use std::cmp::Reverse;
 use std::time::Duration;
 
 use itertools::Itertools;
 
-use crate::event::topics::rules::Rules;
 use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns};
 use crate::store::operate::cleanup::{CleanupFilter, FinalState};
 
@@ -164,18 +162,6 @@ impl Retentions {
             Some((TopicPattern::parse(pattern).ok()?, *retention))
         };
         self.0.iter().filter_map(parse).collect()
-    }
-
-    pub(in crate::relay) fn rules(&self) -> Rules {
-        let patterns = self
-            .0
-            .iter()
-            .filter_map(|(pattern, _)| TopicPattern::parse(pattern).ok());
-        let most_specific_first = patterns.sorted_by_key(|pattern| match pattern {
-            TopicPattern::Name(_) => Reverse(usize::MAX),
-            TopicPattern::Prefix(prefix) => Reverse(prefix.len()),
-        });
-        Rules::new("topic_retention", most_specific_first)
     }
 
     /// Returns whether any retention deletes published events.

@@ -1,8 +1,6 @@
 //! The topic filter options of a relay.
 
 use crate::event::topics::FAILURES;
-use crate::event::topics::rules::Rules;
-use crate::event::topics::set::TopicSet;
 use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns};
 
 /// The unparsed [topic patterns](TopicPattern) of a relay.
@@ -44,28 +42,6 @@ impl Topics {
         let texts = self.included.iter().flatten();
         let named = texts.filter(|text| text.starts_with(FAILURES));
         named.flat_map(|text| TopicPattern::parse(text)).collect()
-    }
-
-    /// Returns the selected topics.
-    pub(in crate::relay) fn to_set(&self) -> TopicSet {
-        let filter = self.filter();
-        TopicSet::new(filter.included.as_deref(), &filter.excluded)
-    }
-
-    /// Returns a message for each pattern that includes only excluded topics, or excludes only
-    /// topics that are not included. Overlaps within one list are harmless.
-    pub(in crate::relay) fn unreachable(&self) -> Vec<String> {
-        let filter = self.filter();
-        let included = TopicSet::new(filter.included.as_deref(), &[]);
-        let not_excluded = TopicSet::new(None, &filter.excluded);
-        let mut problems = Vec::new();
-        for pattern in filter.included.unwrap_or_default() {
-            problems.extend(Rules::new("topics", [pattern]).unreachable(&not_excluded));
-        }
-        for pattern in filter.excluded {
-            problems.extend(Rules::new("exclude_topics", [pattern]).unreachable(&included));
-        }
-        problems
     }
 
     /// Returns the parsed patterns. The options must have been validated.

@@ -14,7 +14,6 @@ use super::Run;
 use crate::delivery::StopSignal;
 use crate::error::Error;
 use crate::outbox::{self, OutboxEntity};
-use crate::relay::background::notices;
 use crate::relay::mode::Mode;
 use crate::relay::pipeline::poll;
 use crate::relay::shared::context::RunContext;
@@ -70,7 +69,6 @@ fn run<E: OutboxEntity>(
     wakeups: Wakeups,
     stop: StopSignal,
 ) -> Running {
-    check_rules::<E>(&context, &mode);
     Run::<E>::new(context, wakeups, mode).until(stop).boxed()
 }
 
@@ -80,19 +78,11 @@ fn poll<'r, E: OutboxEntity>(
     limit: usize,
     spare: usize,
 ) -> Poll<'r> {
-    check_rules::<E>(context, mode);
     match mode {
         Mode::Direct(consumer) => {
             let queue = Queue::<E>::of_outbox(context, consumer.clone());
             async move { poll::poll(&queue, limit).await }.boxed()
         }
         Mode::Subscriptions(all) => subscriptions::poll::<E>(context, all, limit, spare).boxed(),
-    }
-}
-
-/// Warns about rules that can never match, at the relay's first run or poll.
-fn check_rules<E: OutboxEntity>(context: &RunContext, mode: &Mode<E::Model>) {
-    if context.state.rule_check.allows() {
-        notices::warn_of_rules(context, mode.unreachable_rules(&context.options));
     }
 }

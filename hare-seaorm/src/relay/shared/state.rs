@@ -41,10 +41,8 @@ pub(in crate::relay) struct RelayState {
     pub(super) policy_check: PolicyCheck,
     /// Set once the relay has looked for the index of previous events.
     pub(in crate::relay) previous_index_checked: OnceCell<()>,
-    /// Closed once the relay has searched its options for rules that can never match.
-    pub(in crate::relay) rule_check: WarningLatch,
-    /// The messages about such rules, and about mistaken topics, that it has logged.
-    pub(in crate::relay) reported_rules: KeyedWarningLatch<String>,
+    /// The messages about mistaken topics that the relay has logged.
+    pub(in crate::relay) reported_topics: KeyedWarningLatch<String>,
     pub(in crate::relay) horizons: HorizonCache,
     pub(in crate::relay) send_lock: SendLock,
     pub(in crate::relay) key_locks: Arc<KeyLocks>,
@@ -60,8 +58,7 @@ impl RelayState {
             runs: AtomicUsize::default(),
             policy_check: PolicyCheck::default(),
             previous_index_checked: OnceCell::new(),
-            rule_check: WarningLatch::new(),
-            reported_rules: KeyedWarningLatch::new(),
+            reported_topics: KeyedWarningLatch::new(),
             horizons: HorizonCache::default(),
             send_lock: SendLock::default(),
             key_locks: Arc::default(),

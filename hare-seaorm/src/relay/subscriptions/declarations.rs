@@ -15,8 +15,6 @@ use crate::error::{ConfigError, Error, panic_message};
 use crate::event::subscription::{
     Start, StoredSubscription, SubscriptionSet, abandoned_problems, about_subscription,
 };
-use crate::event::topics::rules::Rules;
-use crate::event::topics::set::TopicSet;
 use crate::handler::subscription_inbox::SubscriptionInbox;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicPattern, quote};
@@ -119,43 +117,6 @@ impl<M: OutboxEvent> Declarations<M> {
             .chain(patterns)
             .chain(abandoned_problems(&self.abandoned))
             .collect()
-    }
-
-    /// Returns a message for each dead letter policy, route of a declared subscription and pattern
-    /// of `serve_subscriptions` that can never match.
-    pub(in crate::relay) fn unreachable_rules(&self, options: &RelayOptions) -> Vec<String> {
-        let policies = &options.dead_letter_policies;
-        let mut policy_topics = if self.factories.is_empty() {
-            TopicSet::default()
-        } else {
-            TopicSet::all()
-        };
-        let mut routes = Vec::new();
-        for definition in &self.fixed {
-            let own = definition.options(options);
-            let topics = own.topics.to_set();
-            for problem in definition.delivery.receivers().rules.unreachable(&topics) {
-                routes.push(about_subscription(&definition.name, &problem));
-            }
-            if own.dead_letter_policies == *policies {
-                policy_topics.add(topics);
-            }
-        }
-        let declared = self
-            .fixed
-            .iter()
-            .map(|definition| TopicPattern::Name(definition.name.clone()));
-        let served = self
-            .factories
-            .iter()
-            .filter_map(|(pattern, _)| TopicPattern::parse(pattern).ok());
-        let names = Rules::new("serve_subscriptions", declared.chain(served));
-        [
-            policies.rules().unreachable(&policy_topics),
-            routes,
-            names.unreachable(&TopicSet::all()),
-        ]
-        .concat()
     }
 
     fn fixed(&self, name: &str) -> Option<&Arc<Definition<M>>> {

@@ -16,10 +16,9 @@ use crate::check::deploys::{Writers, missing_tenant};
 use crate::error::Error;
 use crate::event::failure::unknown_names;
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
-use crate::event::topics::set::TopicSet;
 use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
-use crate::relay::background::notices::{warn_of_rules, warn_of_topics};
+use crate::relay::background::notices::warn_of_topics;
 use crate::relay::limits::turns::QueueClass;
 use crate::relay::options::RelayOptions;
 use crate::relay::shared::context::RunContext;
@@ -347,14 +346,7 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
         };
         definition.follow(stored, &context.store);
         let delivery = Arc::clone(&definition.delivery);
-        let new_state = || {
-            let receivers = delivery.receivers();
-            if class == QueueClass::RunTime {
-                // Its routes serve all subscriptions of one function, whose topics differ.
-                warn_of_rules(context, receivers.rules.unreachable(&TopicSet::all()));
-            }
-            Arc::new(QueueState::new(receivers))
-        };
+        let new_state = || Arc::new(QueueState::new(delivery.receivers()));
         let state = Arc::clone(entry.queue.get_or_insert_with(new_state));
         let pipelines = entries.values().filter(|entry| entry.is_local).count();
         context.memory.set_pipelines(pipelines);
