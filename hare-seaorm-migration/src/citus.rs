@@ -13,7 +13,7 @@ use sea_orm_migration::sea_orm::DbBackend;
 ///
 /// The trigger goes on every outbox, `hare_history`, `hare_inbox` and `hare_schedule` that the role
 /// owns. Call the function in one of your migrations, after `citus_set_coordinator_host`, and again
-/// after you add such a table. `hare_seaorm::capture::check` warns if a table lacks the trigger.
+/// after you add such a table. A relay does not start if a table lacks the trigger.
 ///
 /// ```
 /// # use sea_orm_migration::prelude::*;

@@ -257,16 +257,17 @@ async fn a_parent_table_that_the_role_cannot_see_is_a_problem(t: Market) {
         reported.push(problems.contains("cannot see `shelf`"));
     }
     role.drop().await;
-    assert_eq!(reported, [true, false]);
+    // MariaDB also hides the key's actions from this role, which is a warning.
+    assert_eq!(reported, [t.backend == Backend::MySql, false]);
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_foreign_key_between_char_and_varchar_without_padding_is_a_note(t: TestDb) {
+async fn a_foreign_key_between_char_and_varchar_without_padding_is_a_problem(t: TestDb) {
     let no_pad = match t.backend {
         Backend::MariaDb => "utf8mb4_general_nopad_ci",
         _ => "utf8mb4_0900_ai_ci",
     };
-    for (parent, child, collation, is_noted) in [
+    for (parent, child, collation, is_reported) in [
         ("CHAR", "VARCHAR", no_pad, true),
         ("VARCHAR", "CHAR", no_pad, true),
         ("CHAR", "CHAR", no_pad, false),
@@ -278,8 +279,9 @@ async fn a_foreign_key_between_char_and_varchar_without_padding_is_a_note(t: Tes
              FOREIGN KEY (bay) REFERENCES bay (code) ON DELETE CASCADE) COLLATE {collation}"
         ))
         .await;
-        let found = has_note(&t.db, "shop.Volume", "CHAR and VARCHAR").await;
-        assert_eq!(found, is_noted, "{parent} {child} {collation}");
+        let problems = check(&t.db, "shop.Volume").await.problems().concat();
+        let found = problems.contains("[Finding::MixedPadding]");
+        assert_eq!(found, is_reported, "{parent} {child} {collation}");
         t.execute("DROP TABLE volume, bay").await;
     }
 }

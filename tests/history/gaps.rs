@@ -164,7 +164,7 @@ async fn at_fails_after_a_cleanup_of_hare_history(t: TestDb) {
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn events_that_an_older_release_deleted_are_detected(t: Items) {
     let written = count_up_to(&t, 5).await;
-    // Plain SQL records no horizon, like the cleanup of older releases.
+    // Plain SQL records no horizon.
     let stored = payloads(&t, "hare_outbox").await;
     let (first, third) = (stored[0].0, stored[2].0);
     t.execute(&format!(

@@ -207,7 +207,7 @@ async fn events_without_exact_values_stay_usable(t: Samples) {
     in_request("delete", deleted.clone().delete(&t.db))
         .await
         .unwrap();
-    // Older releases did not write `hare_exact`.
+    // A stored event can lack `hare_exact`.
     edit_envelopes(&t, "hare_history", |envelope| {
         envelope
             .as_object_mut()

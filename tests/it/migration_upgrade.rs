@@ -228,18 +228,27 @@ async fn upgrade_keeps_the_indexes_and_parameters_that_a_user_has_chosen(t: Empt
 }
 
 #[on_backends(postgres)]
-async fn shared_tables_later_in_the_search_path_are_not_hidden(t: TestDb) {
+async fn side_tables_later_in_the_search_path_are_not_hidden(t: TestDb) {
     let public = schema(&t).await;
     let db = t.another_pool(1).await;
     db.execute_unprepared("CREATE SCHEMA tenant; SET search_path = tenant, public")
         .await
         .unwrap();
-    let table = OutboxTable::new("own");
-    table.create(&SchemaManager::new(&db)).await.unwrap();
+    let manager = SchemaManager::new(&db);
+    let error = OutboxTable::new("own").create(&manager).await.unwrap_err();
+    assert!(error.to_string().contains("would hide"), "{error}");
+    assert_eq!(t.count("pg_tables WHERE schemaname = 'tenant'").await, 0);
+
+    for name in ["hare_outbox", "own"] {
+        OutboxTable::new(name).create(&manager).await.unwrap();
+    }
     let sql = "SELECT string_agg(tablename, ' ' ORDER BY tablename) FROM pg_tables \
                WHERE schemaname = 'tenant'";
     let created: String = t.rows(sql).await[0].try_get_by_index(0).unwrap();
-    assert_eq!(created, "hare_delivery hare_schedule hare_subscription own");
+    assert_eq!(
+        created,
+        "hare_delivery hare_outbox hare_schedule hare_subscription own"
+    );
     assert_eq!(schema(&t).await, public);
 }
 

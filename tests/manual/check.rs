@@ -10,8 +10,8 @@ use sea_orm::DatabaseConnection;
 async fn a_relay_accepts_a_problem() {
     let t = Shop::make(Backend::Sqlite).await;
     t.execute(
-        "CREATE TABLE region (id int PRIMARY KEY); \
-         ALTER TABLE customer ADD region_id int REFERENCES region ON DELETE CASCADE",
+        "CREATE TABLE region (id int PRIMARY KEY); DROP TABLE customer; \
+         CREATE TABLE customer (id int PRIMARY KEY REFERENCES region ON DELETE CASCADE)",
     )
     .await;
     let (db, delivery) = (t.db.clone(), MemoryDelivery::new());

@@ -68,7 +68,7 @@ async fn the_scheduled_wait_is_not_part_of_a_direct_relays_lag(t: TestDb) {
 #[on_every_backend]
 async fn the_scheduled_wait_is_not_part_of_a_subscriptions_lag(t: TestDb) {
     let sequence = write_reminder(&t).await;
-    // Version 0.1.2 wrote no header.
+    // A stored event can lack the header.
     set(&t, sequence, "headers = '{}'").await;
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);
     mail.fail_next(1);

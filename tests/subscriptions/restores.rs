@@ -16,7 +16,7 @@ use super::backup::Backup;
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_customer_never_gets_the_events_of_one_that_was_created_after_a_restore(t: TestDb) {
     let backup = Backup::take(&t).await;
-    // Earlier releases take ids from the table's counter, which a restore resets.
+    // A stored id can come from the table's counter, which a restore resets.
     for reuses_id in [false, true] {
         let create = async |name: &str| {
             admin(&t).create_subscription(name).await.unwrap();
@@ -137,7 +137,7 @@ async fn an_unrecorded_removal_is_logged_and_repeats_no_earlier_event(t: TestDb)
         clock.advance(SECOND);
         assert_eq!(flush(&relay).await.delivered, delivered);
     }
-    // Earlier releases remove a subscription in this way.
+    // Raw SQL leaves no record of the removal.
     t.execute("DELETE FROM hare_subscription").await;
     assert_eq!(flush(&relay).await.delivered, 0);
     logs::named("hare.subscription_lost", &customer).await;

@@ -1,7 +1,5 @@
 //! A subscription's topics are a set, and `abandon_topics` applies only to subscriptions.
 
-use hare_seaorm::MemoryDelivery;
-use hare_seaorm_tests::bench::relay;
 use hare_seaorm_tests::cli::run;
 use hare_seaorm_tests::subscriptions::{admin, assert_error, relay_of, status_of};
 use hare_seaorm_tests::{TestDb, on_backends};

@@ -886,14 +886,15 @@ async fn relays_are_woken_and_leave_no_queue_behind() {
     let wakeup =
         || -> Arc<dyn OutboxWakeup> { Arc::new(RabbitMqWakeup::new(&url()).exchange(&exchange)) };
     let writer = wakeup();
-    let relays = ["a", "b"].map(|topic| {
+    let mut relays = Vec::new();
+    for topic in ["a", "b"] {
         let receiver = MemoryDelivery::new();
         let relay = OutboxRelay::new(t.db.clone(), receiver.clone())
             .topics([topic])
             .poll_interval(HOUR)
             .wakeup(wakeup());
-        (topic, receiver, relay.start().await.unwrap())
-    });
+        relays.push((topic, receiver, relay.start().await.unwrap()));
+    }
     for count in 1..=5 {
         for (topic, receiver, _) in &relays {
             let message = OutboxMessage::new(*topic, &count).unwrap();

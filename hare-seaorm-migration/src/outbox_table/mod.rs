@@ -175,6 +175,7 @@ impl OutboxTable {
     /// transaction. Outside a transaction, completed statements stay in effect. MariaDB and MySQL
     /// always commit DDL immediately. It is safe to call this method again.
     pub async fn create(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        self.require_nothing_hidden(manager).await?;
         self.create_layout(manager).await?;
         self.upgrade_existing(manager).await
     }

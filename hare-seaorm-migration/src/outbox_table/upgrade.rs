@@ -4,6 +4,7 @@
 //! the library would not find it. Tested in `tests/it/migration_upgrade.rs`.
 
 use sea_orm_migration::prelude::*;
+use sea_orm_migration::sea_orm::DbBackend;
 
 use super::OutboxTable;
 use super::schedule::SCHEDULE;
@@ -56,8 +57,9 @@ impl OutboxTable {
     ///
     /// # Errors
     ///
-    /// Returns [`DbErr::Migration`] if the outbox does not exist, or if an existing table or index
-    /// conflicts with a side table. Returns the database error if a statement fails.
+    /// Returns [`DbErr::Migration`] if the outbox does not exist, if an existing table or index
+    /// conflicts with a side table, or if its schema precedes that of `hare_outbox` on PostgreSQL's
+    /// `search_path`. Returns the database error if a statement fails.
     ///
     /// # Cancel safety
     ///
@@ -74,7 +76,39 @@ impl OutboxTable {
                 ddl.quoted_name()
             )));
         }
+        self.require_nothing_hidden(manager).await?;
         self.upgrade_existing(manager).await
+    }
+
+    /// Fails if new side tables would hide those of `hare_outbox` on PostgreSQL's `search_path`.
+    /// Its relays and cleanups would then find no subscriptions.
+    pub(super) async fn require_nothing_hidden(
+        &self,
+        manager: &SchemaManager<'_>,
+    ) -> Result<(), DbErr> {
+        // A tenant's own `hare_outbox` hides the other one together with its side tables.
+        if manager.get_database_backend() != DbBackend::Postgres || self.name == "hare_outbox" {
+            return Ok(());
+        }
+        let sql = "SELECT 1 FROM pg_catalog.pg_class t \
+                   JOIN pg_catalog.pg_namespace n ON n.oid = t.relnamespace \
+                   WHERE t.oid = to_regclass('hare_outbox') \
+                   AND array_position(current_schemas(false), n.nspname) > \
+                     array_position(current_schemas(false), COALESCE($1::name, current_schema()))";
+        let ddl = self.ddl(manager);
+        if ddl
+            .query_catalog(sql, &[self.schema.as_deref()])
+            .await?
+            .is_empty()
+        {
+            return Ok(());
+        }
+        Err(DbErr::Migration(format!(
+            "the side tables of the outbox {} would hide those of `hare_outbox`, whose schema is \
+             later on the `search_path`: put that schema first, or move the `hare_*` tables to the \
+             schema of this outbox",
+            ddl.quoted_name()
+        )))
     }
 
     /// Like [`upgrade`](Self::upgrade), for a table that is known to exist.

@@ -62,13 +62,12 @@ impl OutboxAdmin {
             .await?;
         self.outbox.wake_relays().await;
         let list = quote_list(&topics);
-        self.record_change(format!(
-            "Set the topics of the subscription {name} to {list}"
-        ))
-        .await?;
+        // A failure to record the change must not leave it half done.
+        let description = format!("Set the topics of the subscription {name} to {list}");
+        let recorded = self.record_change(description).await;
         let excluded = parse_patterns("topics", &topics).unwrap_or_default();
         if excluded.iter().any(TopicPattern::is_every_topic) {
-            return Ok(0);
+            return recorded.and(Ok(0));
         }
         let others = TopicFilter {
             excluded,
@@ -84,7 +83,7 @@ impl OutboxAdmin {
             discarded,
         )
         .await?;
-        Ok(discarded)
+        recorded.and(Ok(discarded))
     }
 
     /// Removes a subscription, with its pending events and dead letters. Returns their number.
@@ -109,8 +108,10 @@ impl OutboxAdmin {
         let (store, set) = self.subscriptions_to_change().await?;
         let stored = set.require(name)?;
         store.remove_subscription(&set, stored).await?;
-        self.record_change(format!("Removed the subscription {name}"))
-            .await?;
+        // A failure to record the removal must not leave it half done.
+        let recorded = self
+            .record_change(format!("Removed the subscription {name}"))
+            .await;
         self.outbox.wake_relays().await;
         let queue = store.for_subscription(stored.reference());
         let discarded = queue
@@ -118,7 +119,7 @@ impl OutboxAdmin {
             .await?;
         self.finish_discarding(format!("The subscription {name}"), discarded)
             .await?;
-        Ok(discarded)
+        recorded.and(Ok(discarded))
     }
 
     /// Renames a subscription, which keeps its events, dead letters and pauses. Returns `false` if

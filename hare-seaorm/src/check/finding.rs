@@ -12,6 +12,8 @@ pub enum Finding {
     UncapturedParent,
     /// On MariaDB or MySQL, a cascade passes a table that this role cannot see.
     HiddenParent,
+    /// On MariaDB or MySQL, a foreign key mixes `CHAR` and `VARCHAR` in a `NO PAD` collation.
+    MixedPadding,
     /// An entity is declared on a view, through which capture cannot follow a cascade.
     ViewCascade,
     /// An entity's primary key is not unique in its table.

@@ -75,6 +75,8 @@ use crate::store::sql::layout::NeededIndex;
 /// - An entity has no field for a column of its table.
 /// - Capture triggers are not installed, are stale or are no longer wanted, write no transaction
 ///   ids, do not notify this process's wakeup, or miss the `TRUNCATE` of a new partition.
+/// - On a plain connection, an uncaptured table cascades to an entity that awaits its triggers. For
+///   a relay, so does one whose foreign key the entity has no field for.
 /// - Events are undelivered under an entity's former label.
 /// - PostgreSQL's `search_path` hides an outbox or `hare_delivery` that has due events, and from
 ///   which no relay has delivered in the last minute.
@@ -89,15 +91,15 @@ use crate::store::sql::layout::NeededIndex;
 ///   from each end, and cannot detect values from before a `json_with` mask.
 /// - A stored subscription's topic, or an entity's ordering key, looks misspelled.
 /// - Several entities capture one table, or recent events look like duplicates from a trigger.
-/// - A trigger or rule can skip a captured row.
+/// - A trigger or rule can skip a captured row, or MariaDB hides the actions of a foreign key.
 /// - Row-level security hides the library's rows from this role, or the library's tables are open
 ///   to a role that an entity's row-level security restricts.
 /// - An outbox lacks an index, or `auto_increment_increment` suggests several writing nodes.
 ///
 /// ## Notes
 /// - On a plain connection, some kinds of write are uncaptured or not atomic.
-/// - A cascade can lack events because of raw SQL, row-level security, mismatched padding, or a
-///   foreign key that is added while the application writes.
+/// - A cascade can lack events because of raw SQL, row-level security, or a foreign key that is
+///   added while the application writes.
 /// - A function writes a table that has capture triggers.
 /// - On Citus, a sink's write may need a two-phase commit.
 /// - A check was skipped, for example because the role lacks privileges.
@@ -274,10 +276,10 @@ async fn check_entities(
     let (covered, mut uncovered) = checker.check_triggers(entities).await?;
     checker.note_plain_connection(&uncovered, &keys);
     checker.note_unfinished_writes(&covered);
+    checker.check_cascades(&uncovered, &keys);
     // Until triggers are installed or refreshed, their own finding stands for what they will cover.
     let backend = checker.conn.backend();
     uncovered.retain(|entity| !entity.uses_triggers(backend));
-    checker.check_cascades(&uncovered, &keys);
     checker.check_citus_tables(entities).await?;
     checker.check_mysql_keys(entities, &keys).await?;
     let definitions = checker.definitions(entities).await?;

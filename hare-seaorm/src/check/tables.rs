@@ -26,6 +26,8 @@ pub(super) struct Table {
     /// Whether the role may insert rows.
     pub(super) is_writable: bool,
     pub(super) has_row_security: bool,
+    /// Whether the role lacks `USAGE` on its PostgreSQL schema, so that a query cannot name it.
+    pub(super) is_out_of_reach: bool,
     /// False if the table certainly has no trigger or rule that can skip a row.
     pub(super) may_divert: bool,
 }
@@ -136,6 +138,7 @@ async fn read_schema(
             table.is_writable |= read_bool(&row, 4)?;
             table.has_row_security = read_bool(&row, 5)?;
             table.may_divert = read_bool(&row, 6)?;
+            table.is_out_of_reach = read_bool(&row, 7)?;
         }
     }
     // Each row is one column of one index.
@@ -191,6 +194,7 @@ fn queries(backend: DbBackend, names: &[&TableName]) -> [Statement; 2] {
 const POSTGRES_TABLES: &str = "WITH t AS MATERIALIZED (\
     SELECT c.oid, wanted.name, c.relrowsecurity, \
       has_any_column_privilege(c.oid, 'INSERT') AS is_writable, \
+      NOT has_schema_privilege(c.relnamespace, 'USAGE') AS is_out_of_reach, \
       c.relkind = 'p' OR c.relhasrules OR EXISTS (SELECT FROM pg_catalog.pg_trigger g \
         WHERE g.tgrelid = c.oid AND g.tgtype & 66 <> 0) AS may_divert \
     FROM json_array_elements_text($2::text::json) AS wanted (name) \
@@ -203,7 +207,7 @@ const POSTGRES_TABLES: &str = "WITH t AS MATERIALIZED (\
 
 const POSTGRES: [&str; 2] = [
     "SELECT t.name, false, a.attname::text, NULL::text, t.is_writable, t.relrowsecurity, \
-       t.may_divert \
+       t.may_divert, t.is_out_of_reach \
      FROM t JOIN pg_catalog.pg_attribute a ON a.attrelid = t.oid \
      WHERE a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum",
     "SELECT t.name, false, i.indexrelid::text, a.attname::text, i.indisunique, \
@@ -217,7 +221,7 @@ const POSTGRES: [&str; 2] = [
 
 /// Unlike `table_info`, `table_xinfo` includes generated columns.
 const SQLITE: [&str; 2] = [
-    "SELECT t.value, FALSE, c.name, NULL, TRUE, FALSE, TRUE \
+    "SELECT t.value, FALSE, c.name, NULL, TRUE, FALSE, TRUE, FALSE \
      FROM json_each(?2) t CROSS JOIN pragma_table_xinfo(t.value, ?1) c ORDER BY c.cid",
     "SELECT t.value, FALSE, l.name, i.name, l.\"unique\", l.partial \
      FROM json_each(?2) t CROSS JOIN pragma_index_list(t.value, ?1) l \
@@ -233,7 +237,7 @@ fn mysql_queries(placeholders: &str) -> [String; 2] {
         format!(
             "{select}, CAST(column_name AS CHAR), CAST(CASE WHEN collation_name LIKE '%nopad%' \
                OR collation_name LIKE '%0900%' THEN data_type END AS CHAR), \
-               privileges LIKE '%insert%', FALSE, FALSE \
+               privileges LIKE '%insert%', FALSE, FALSE, FALSE \
              FROM information_schema.columns WHERE {filter} ORDER BY ordinal_position"
         ),
         format!(

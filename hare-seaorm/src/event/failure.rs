@@ -47,7 +47,7 @@ impl WatchedSubscription {
     /// Returns the subscription `id`, if a subscription of `set` takes its failures.
     ///
     /// After a rename, the topic keeps a former name until a subscription lists the new one,
-    /// because a relay of an earlier version knows no [aliases](add_failure_aliases).
+    /// and handlers match it through [aliases](add_failure_aliases).
     pub(crate) fn find(set: &SubscriptionSet, id: i64) -> Option<Self> {
         let stored = set.get(id)?;
         let is_listed = |topic: &String| set.list.iter().any(|it| is_requested(&it.topics, topic));

@@ -226,12 +226,13 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// The relay verifies its tables and privileges, and runs the
     /// [startup check](crate::capture::check()) for the captured entities that write to its outbox
-    /// or only to `hare_history`. It logs the check's warnings and notes. It skips an entity whose
-    /// table or columns are missing, because that may belong to another database. A relay verifies
+    /// or only to `hare_history`. It logs the check's warnings and notes. An entity's missing table or
+    /// column is no problem, because it may belong to another database or version. A relay verifies
     /// only once, however often it is started or polled.
     ///
     /// Once this method has returned, each subscription gets every later event of its topics, even
-    /// if the relay of another process dispatches it.
+    /// if the relay of another process dispatches it. The exception is a start during a
+    /// [switch back](crate::admin::OutboxAdmin::switch_back), which stores nothing.
     ///
     /// The relay runs until you call [`RelayHandle::stop`] or drop its last handle. Functions and
     /// other deliveries that [send individually](OutboxDelivery::sends_individually) are called in

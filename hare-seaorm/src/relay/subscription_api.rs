@@ -95,14 +95,12 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// once the outbox has a subscription. A direct relay ignores them.
     ///
     /// Each call replaces the previous one.
-    pub fn abandon_topics<T: Into<String>>(
-        mut self,
-        patterns: impl IntoIterator<Item = T>,
-    ) -> Self {
-        if let Mode::Subscriptions(subscriptions) = &mut self.mode {
-            subscriptions.declarations.abandoned = patterns.into_iter().map(Into::into).collect();
+    pub fn abandon_topics<T: Into<String>>(self, patterns: impl IntoIterator<Item = T>) -> Self {
+        let patterns = patterns.into_iter().map(Into::into).collect();
+        match self.mode {
+            Mode::Subscriptions(_) => self.declare(|all| all.abandoned = patterns),
+            Mode::Direct(_) => self,
         }
-        self
     }
 
     /// Verifies the setup and stores this relay's subscriptions, without starting the relay.
@@ -154,8 +152,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         match &mut self.mode {
             Mode::Subscriptions(subscriptions) => {
                 change(&mut subscriptions.declarations);
-                // Only a relay's first dispatch stores its subscriptions, so it must start again.
-                if subscriptions.states.is_registered() {
+                self.verified.take();
+                // A relay stores its subscriptions, or is refused, only once, so it must start again.
+                if subscriptions.states.has_tried_to_register() {
                     subscriptions.states = Arc::default();
                     self.state = Arc::new(RelayState::new(self.mode.states()));
                 }

@@ -12,8 +12,8 @@ use super::OutboxRelay;
 use super::background::notices::warn_of_topics;
 use super::mode::Mode;
 use super::shared::context::RunContext;
-use crate::capture::Finding;
 use crate::capture::data::any_outbox::AnyOutbox;
+use crate::capture::{Finding, TableName};
 use crate::check::check_for_relay;
 use crate::check::deploys::Writers;
 use crate::error::Error;
@@ -48,29 +48,31 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
     /// Verifies the tables, privileges and entities, unless an earlier call has succeeded.
     pub(super) async fn verify(&self) -> Result<(), Error> {
-        let verify = || (self.loops.verify)(self);
-        self.verified.get_or_try_init(verify).await.copied()
+        (self.loops.verify)(self).await
     }
 }
 
 pub(super) fn verify<E: OutboxEntity>(relay: &OutboxRelay<E>) -> BoxFuture<'_, Result<(), Error>> {
     async move {
+        // The store remembers what it has verified, and later options can need more.
         relay.verify_schema().await?;
-        run_check(relay).await?;
-        let context = relay.context();
-        context.require_rows().await?;
-        match &relay.mode {
-            Mode::Subscriptions(all) => all.declarations.require_inboxes().await?,
-            Mode::Direct(_) => {
-                if let Some(patterns) = &context.topics.included {
-                    let writers = Writers::of(&AnyOutbox::of::<E>().table);
-                    warn_of_topics(&context, &writers, |known| known.misspellings(patterns)).await;
-                }
-            }
-        }
-        Ok(())
+        let once = relay.verified.get_or_try_init(|| verify_once(relay));
+        once.await.copied()
     }
     .boxed()
+}
+
+async fn verify_once<E: OutboxEntity>(relay: &OutboxRelay<E>) -> Result<(), Error> {
+    run_check(relay).await?;
+    let context = relay.context();
+    context.require_rows().await?;
+    if let Mode::Subscriptions(all) = &relay.mode {
+        all.declarations.require_inboxes().await?;
+    } else if let Some(patterns) = &context.topics.included {
+        let writers = Writers::of(&TableName::of::<E>());
+        warn_of_topics(&context, &writers, |known| known.misspellings(patterns)).await;
+    }
+    Ok(())
 }
 
 /// Logs the warnings and notes of the startup check, and fails on a problem.

@@ -34,10 +34,37 @@ async fn entities_of_another_database_or_version_are_skipped(t: TestDb) {
     }
 }
 
+#[on_backends(sqlite)]
+async fn the_foreign_key_of_a_newer_version_is_a_warning(t: TestDb) {
+    t.execute(
+        "CREATE TABLE keeper (id int PRIMARY KEY); \
+         CREATE TABLE lion (id int PRIMARY KEY, cage_id int, \
+           keeper_id int REFERENCES keeper ON DELETE CASCADE)",
+    )
+    .await;
+    assert!(
+        warnings(&t.db)
+            .await
+            .contains("`keeper` (ON DELETE CASCADE")
+    );
+}
+
+#[on_backends(sqlite)]
+async fn a_missing_column_hides_no_problem_of_its_entity(t: TestDb) {
+    t.execute("CREATE TABLE lion (id int, zoo int, PRIMARY KEY (id, zoo))")
+        .await;
+    let started = relay(&t.db, MemoryDelivery::new()).start().await;
+    assert_error(started, &["[Finding::PartialKey]"]);
+}
+
 #[on_backends(postgres)]
 async fn triggers_stop_a_relay_only_if_they_are_broken(t: TestDb) {
     create_child(&t, "owl").await;
-    assert!(warnings(&t.db).await.contains("are not installed"));
+    let before = warnings(&t.db).await;
+    assert!(
+        before.contains("are not installed") && before.contains("`cage`"),
+        "{before}"
+    );
 
     let install = triggers::install().only(|label| label == "zoo.Owl");
     install.run(&t.db).await.unwrap();
@@ -69,12 +96,12 @@ async fn the_kind_of_pool_does_not_matter_if_its_role_cannot_write(t: TestDb) {
 
     t.execute(&format!("GRANT INSERT ON lion TO {}", role.name))
         .await;
-    let started = relay(&role.db, MemoryDelivery::new()).start().await;
-    let finding = match t.backend {
-        Backend::Postgres => "UncapturedParent",
-        _ => "HiddenParent",
-    };
-    assert_error(started, &[finding]);
+    let writer = relay(&role.db, MemoryDelivery::new());
+    match t.backend {
+        Backend::Postgres => assert_error(writer.start().await, &["UncapturedParent"]),
+        Backend::MySql => assert_error(writer.start().await, &["HiddenParent"]),
+        _ => assert!(warnings(&role.db).await.contains("grant `REFERENCES`")),
+    }
     role.drop().await;
 }
 

@@ -15,6 +15,7 @@ mod secret_names;
 mod server_writes;
 mod triggers;
 
+use itertools::Itertools;
 use sea_orm::{DbBackend, DbErr};
 
 use super::catalog::{self, Diversion, DiversionKind};
@@ -126,9 +127,8 @@ impl Checker<'_> {
         }
     }
 
-    /// Returns those of `entities` whose tables exist with all their columns, and reports the
-    /// others. A relay takes these for the entities of another database or version, because their
-    /// writes would fail with an error.
+    /// Returns those of `entities` whose tables and keys exist, and reports what is missing. A relay
+    /// takes that for a sign of another database or version, because writes fail with an error.
     pub(super) async fn in_this_database(
         &mut self,
         entities: &[&'static AnyEntity],
@@ -143,10 +143,11 @@ impl Checker<'_> {
         let mut found = Vec::new();
         for &entity in entities {
             let AnyEntity { label, table, .. } = entity;
-            let existing = self.table(table).await?.columns;
+            let found_table = self.table(table).await?;
+            let existing = found_table.columns;
             let required: Vec<_> = entity.columns.iter().map(|column| column.name).collect();
             let missing = self.missing_columns(&existing, &required);
-            if existing.is_empty() {
+            if existing.is_empty() || found_table.is_out_of_reach {
                 let message = format!(
                     "the table `{table}` of `{label}` is missing: unless it is in another database \
                      or hidden from this role, run the application's migrations"
@@ -156,6 +157,10 @@ impl Checker<'_> {
             } else if missing.is_empty() {
                 found.push(entity);
             } else {
+                // Cascades and triggers still change its rows.
+                if entity.key().all(|key| !missing.contains(&key.name)) {
+                    found.push(entity);
+                }
                 let message = format!(
                     "the table `{table}` has no column {}, which `{label}` declares: run the \
                      application's migrations",
@@ -166,6 +171,13 @@ impl Checker<'_> {
             }
         }
         Ok(found)
+    }
+
+    /// Returns true if the entity's table has all its columns.
+    async fn has_all_columns(&mut self, entity: &AnyEntity) -> Result<bool, DbErr> {
+        let existing = self.table(&entity.table).await?.columns;
+        let required = Vec::from_iter(entity.columns.iter().map(|column| column.name));
+        Ok(self.missing_columns(&existing, &required).is_empty())
     }
 
     /// Returns true if the role may insert into the table of one of `entities`.
@@ -226,8 +238,8 @@ impl Checker<'_> {
     }
 
     /// Reports the trigger or rule `diversion` if it fires for an operation that `entity` captures.
-    /// It is a problem if its SQL writes other rows, which produce no events. Otherwise it is a
-    /// warning, because a function or dynamic SQL may write them.
+    /// It is a problem if its SQL writes other rows and never returns the captured one. Otherwise it
+    /// is a warning, because the text does not show whether any row replaces the captured one.
     fn check_diversion(&mut self, entity: &AnyEntity, diversion: &Diversion) {
         let mut affected_operations = Vec::new();
         for (operation, description) in [
@@ -273,48 +285,78 @@ impl Checker<'_> {
         let cause = format!("{effect} during {affected_operations:?}");
         let object = format!("`{}` on `{}`", diversion.name, diversion.table);
         let case = Case::of(&entity.label).detail(object);
-        let level = if tables_written_in_body(&diversion.sql, self.conn.backend()).is_empty() {
-            Level::Warning
-        } else {
+        let words = diversion.sql.to_lowercase();
+        let words = words
+            .split(|it: char| !it.is_alphanumeric())
+            .filter(|it| !it.is_empty());
+        let can_keep_row = words
+            .tuple_windows()
+            .any(|pair| matches!(pair, ("return", "new" | "old")));
+        let writes = !tables_written_in_body(&diversion.sql, self.conn.backend()).is_empty();
+        let level = if writes && !can_keep_row {
             Level::Silent(Finding::TriggerWrite)
+        } else {
+            Level::Warning
         };
         self.add_case(level, &cause, case, message);
     }
 
     /// Reports the foreign keys through which a write to an uncaptured table cascades to the table
     /// of one of `entities`. A capturing connection follows them, unless the write is raw SQL.
+    ///
+    /// A key is only a warning if MariaDB hides its actions, or if it is normal during a deploy or
+    /// until capture triggers are installed.
     pub(super) fn check_cascades(&mut self, entities: &[&'static AnyEntity], keys: &ForeignKeys) {
         let backend = self.conn.backend();
-        let mut cases = Vec::new();
+        let (mut certain, mut doubtful) = (Vec::new(), Vec::new());
         for entity in entities {
             for key in keys.all.iter() {
-                if key.child.is(&entity.table, backend)
-                    && key.parent.entities(backend).next().is_none()
+                if !key.child.is(&entity.table, backend)
+                    || key.parent.entities(backend).next().is_some()
                 {
-                    for action in captured_actions(entity, key, backend) {
-                        let detail = format!("{action} to `{}`", entity.label);
-                        cases.push(Case::of(&key.parent.name.table).detail(detail));
-                    }
+                    continue;
+                }
+                let fields = Vec::from_iter(entity.columns.iter().map(|it| it.name.to_owned()));
+                let columns = Vec::from_iter(key.columns.iter().map(String::as_str));
+                // A newer version, which may capture the parent, has added such a key.
+                let is_newer = self.is_relay && !self.missing_columns(&fields, &columns).is_empty();
+                let is_doubtful =
+                    is_newer || entity.uses_triggers(backend) || key.has_hidden_actions();
+                let cases = if is_doubtful && self.is_plain_writer() {
+                    &mut doubtful
+                } else {
+                    &mut certain
+                };
+                for action in captured_actions(entity, key, backend) {
+                    let detail = format!("{action} to `{}`", entity.label);
+                    cases.push(Case::of(&key.parent.name.table).detail(detail));
                 }
             }
         }
-        if cases.is_empty() {
-            return;
+        let silent = Level::Silent(Finding::UncapturedParent);
+        for (level, cases) in [(silent, certain), (Level::Warning, doubtful)] {
+            if !cases.is_empty() {
+                self.report_uncaptured_parents(level, &format_cases(&cases));
+            }
         }
-        let parents = format_cases(&cases);
-        if !self.is_plain_writer() {
-            self.add(Level::Note, format!(
-                "raw SQL on these uncaptured tables cascades to captured rows without an event: \
-                 {parents}; write to them with entities or sea-query statements on a \
-                 `hare_seaorm::Connection`"
-            ));
-        } else {
-            self.add(Level::Silent(Finding::UncapturedParent), format!(
+    }
+
+    fn report_uncaptured_parents(&mut self, level: Level, parents: &str) {
+        if self.is_plain_writer() {
+            let message = format!(
                 "these uncaptured tables cascade to captured rows, which produces no events on a \
                  plain connection: {parents}; write to them through a `hare_seaorm::Connection` \
                  and pass that to the relay, or derive `ChangeCapture` on their entities (with an \
                  empty `operations()` if they need no events of their own)"
-            ));
+            );
+            self.add(level, message);
+        } else {
+            let message = format!(
+                "raw SQL on these uncaptured tables cascades to captured rows without an event: \
+                 {parents}; write to them with entities or sea-query statements on a \
+                 `hare_seaorm::Connection`"
+            );
+            self.add(Level::Note, message);
         }
     }
 }

@@ -47,6 +47,14 @@ impl Checker<'_> {
     async fn check_mysql_key(&mut self, key: &ForeignKey) -> Result<(), DbErr> {
         let (parent, child) = (&key.parent.name.table, &key.child.name.table);
         let parent_table = self.table(&key.parent.name).await?;
+        if key.has_hidden_actions() {
+            let message = format!(
+                "this role cannot see whether the foreign key from `{child}` to `{parent}` cascades: \
+                 grant `REFERENCES` on the whole database"
+            );
+            self.add_case(Level::Warning, "hidden actions", Case::of(child), message);
+            return Ok(());
+        }
         if !parent_table.exists() {
             let message = format!(
                 "this role cannot see `{parent}` or its foreign keys, so a cascade through it to \
@@ -73,7 +81,12 @@ impl Checker<'_> {
                      spaces: give both columns the same type"
                 );
                 let case = Case::of(child).part(column);
-                self.add_case(Level::Note, "mixed padding", case, message);
+                self.add_case(
+                    Level::Silent(Finding::MixedPadding),
+                    "padding",
+                    case,
+                    message,
+                );
             }
         }
         Ok(())

@@ -21,7 +21,11 @@ impl Checker<'_> {
     ) -> Result<(Vec<&'static AnyEntity>, Vec<&'static AnyEntity>), DbErr> {
         let (mut covered, mut uncovered) = (Vec::new(), Vec::new());
         for &entity in entities {
-            if entity.has_triggers && self.has_working_triggers(entity).await? {
+            // Triggers cannot be compared with an entity of another version of the table.
+            if entity.has_triggers
+                && self.has_all_columns(entity).await?
+                && self.has_working_triggers(entity).await?
+            {
                 covered.push(entity);
             } else {
                 uncovered.push(entity);

@@ -5,8 +5,6 @@
 
 use std::time::Duration;
 
-use itertools::Itertools;
-
 use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns};
 use crate::store::operate::cleanup::{CleanupFilter, FinalState};
 

@@ -125,10 +125,12 @@ pub(in crate::relay) struct SubscriptionStates {
 }
 
 impl SubscriptionStates {
-    /// Returns whether the relay has stored its subscriptions, or is storing them.
-    pub(in crate::relay) fn is_registered(&self) -> bool {
+    /// Returns whether the relay has stored its subscriptions, is storing them or has been refused.
+    pub(in crate::relay) fn has_tried_to_register(&self) -> bool {
         let registration = self.registration.try_lock();
-        registration.map_or(true, |state| state.confirmed_at.is_some())
+        registration.map_or(true, |state| {
+            state.confirmed_at.is_some() || state.refusal.is_some()
+        })
     }
 
     /// Returns the ids of the subscriptions that this relay serves, in ascending order.

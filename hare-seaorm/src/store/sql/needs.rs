@@ -99,7 +99,7 @@ impl Needs {
     /// Cancelling a scheduled event.
     pub(crate) const CANCEL: Self = Self::STATUS
         .and(Table::Outbox, &[Update, Delete])
-        .and(Table::Delivery, &[Update, Delete])
+        .and(Table::Delivery, &Privilege::ALL)
         .and(Table::Schedule, &Privilege::ALL);
 
     const fn and(self, table: Table, privileges: &[Privilege]) -> Self {

@@ -77,8 +77,8 @@ impl Store {
             .values()
             .any(|backlog| backlog.pending + backlog.dead_lettered > 0)
         {
-            let problem = "events are still being dispatched during the switch back: stop or \
-                           upgrade the relays of version 0.1.0, and switch back again";
+            let problem = "events are still being dispatched during the switch back: stop the \
+                           relays with subscriptions, and switch back again";
             return Err(ConfigError::new(problem).into());
         }
         let is_finished = self.execute_guarded(DURING, finish).await? > 0;

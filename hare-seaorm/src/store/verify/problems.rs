@@ -10,14 +10,18 @@ use crate::store::sql::schema::Table;
 use crate::store::sql::table::{TableNames, quoted, table_ref};
 
 const UPGRADE_HINT: &str = "run a migration that calls `OutboxTable::upgrade` for this outbox";
+const ATTACHED_HINT: &str =
+    "open that file as the main database, and call `OutboxTable::upgrade` for this outbox";
 
 /// Returns one problem per migration that has not been run, with all that it would add.
 pub(super) fn of_schema(names: &TableNames, lookups: &[Lookup]) -> Vec<String> {
     let is_custom = names.schema.is_some() || library_tables().all(|it| it != names.name);
+    let is_attached = names.backend == DbBackend::Sqlite && names.schema.is_some();
     let mut faults = Vec::new();
     for lookup in lookups {
         let fix = match lookup.table {
             Table::Outbox if !lookup.exists() => migration_hint(&names.name),
+            table if is_attached && table.is_with_outbox() => ATTACHED_HINT,
             table if is_custom && table.is_with_outbox() => UPGRADE_HINT,
             _ => migration_hint("hare_outbox"),
         };
