@@ -3,6 +3,5 @@
 pub(super) mod cleanup;
 pub(super) mod dead_letters;
 pub(super) mod descriptions;
-pub(super) mod needs;
 pub(super) mod outbox_handle;
 pub(super) mod retry;

@@ -33,7 +33,7 @@ mod failures;
 mod handlers;
 mod inboxes;
 mod monitor;
-mod needs;
+pub(super) mod needs;
 mod poll;
 mod registration;
 mod served;

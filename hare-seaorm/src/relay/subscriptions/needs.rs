@@ -1,9 +1,9 @@
-//! Works out which tables and privileges the declared subscriptions need.
+//! Works out which tables and privileges deliveries and declared subscriptions need.
 
 use super::declarations::Declarations;
+use crate::delivery::OutboxDelivery;
 use crate::event::subscription::Start;
 use crate::outbox::OutboxEvent;
-use crate::relay::operations::needs::of_delivery;
 use crate::relay::options::RelayOptions;
 use crate::store::verify::Needs;
 
@@ -19,5 +19,15 @@ impl<M: OutboxEvent> Declarations<M> {
             }
         }
         needs
+    }
+}
+
+/// Returns the needs that the receivers of `delivery` add.
+pub(in crate::relay) fn of_delivery<M: OutboxEvent>(delivery: &dyn OutboxDelivery<M>) -> Needs {
+    let receivers = delivery.receivers().resolve();
+    if receivers.iter().any(|it| it.rate_limit.is_some()) {
+        Needs::RATE_LIMIT
+    } else {
+        Needs::default()
     }
 }
