@@ -12,12 +12,15 @@ use super::OutboxRelay;
 use super::background::notices::warn_of_topics;
 use super::mode::Mode;
 use super::shared::context::RunContext;
+use super::subscriptions::needs::of_delivery;
 use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::{Finding, TableName};
 use crate::check::check_for_relay;
 use crate::check::deploys::Writers;
 use crate::error::Error;
 use crate::outbox::OutboxEntity;
+use crate::outbox::topics::TopicFilter;
+use crate::store::verify::Needs;
 
 /// The check runs dozens of statements under one deadline, so a short `statement_timeout` does not
 /// apply to it.
@@ -49,6 +52,22 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// Verifies the tables, privileges and entities, unless an earlier call has succeeded.
     pub(super) async fn verify(&self) -> Result<(), Error> {
         (self.loops.verify)(self).await
+    }
+
+    /// Fails with [`Error::Config`] if a table, a column or a privilege that this relay needs is
+    /// missing.
+    async fn verify_schema(&self) -> Result<(), Error> {
+        let options = &self.outbox.options;
+        let mut needs = Needs::RELAY;
+        needs |= match &self.mode {
+            Mode::Direct(consumer) => of_delivery(&*consumer.delivery),
+            Mode::Subscriptions(all) => all.declarations.needs(options),
+        };
+        let cleanups = options.retentions.cleanup_filters(&TopicFilter::default());
+        if !cleanups.is_empty() {
+            needs |= Needs::CLEANUP;
+        }
+        self.context().store.verify(needs).await
     }
 }
 
