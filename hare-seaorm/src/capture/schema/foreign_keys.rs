@@ -194,7 +194,7 @@ pub(crate) struct ForeignKey {
 impl ForeignKey {
     /// Returns true if the current role cannot see the key's actions. Checking `on_delete` is
     /// enough, because the two actions are always hidden together.
-    pub(super) fn has_hidden_actions(&self) -> bool {
+    pub(crate) fn has_hidden_actions(&self) -> bool {
         self.on_delete == Action::Hidden
     }
 
