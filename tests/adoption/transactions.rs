@@ -161,12 +161,14 @@ async fn the_relay_opens_no_connection_beside_a_transaction(t: TestDb) {
     let transaction = db.begin().await.unwrap();
     read(&transaction).await.unwrap();
     let size = pool.size();
-    let running = relay.start().await.unwrap();
-    // The transaction lasts for several polls.
-    tokio::time::sleep(10 * POLL_INTERVAL).await;
-    assert_eq!(pool.size(), size);
-    new_team(1, 1).update(&transaction).await.unwrap();
-    transaction.commit().await.unwrap();
+    let (running, ()) = tokio::join!(relay.start(), async {
+        // The transaction lasts for several polls.
+        tokio::time::sleep(10 * POLL_INTERVAL).await;
+        assert_eq!(pool.size(), size);
+        new_team(1, 1).update(&transaction).await.unwrap();
+        transaction.commit().await.unwrap();
+    });
+    let running = running.unwrap();
     for events in 2..=20 {
         within(delivery.wait_for(events)).await;
         read_then_write(&db).await.unwrap();

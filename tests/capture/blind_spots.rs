@@ -199,9 +199,10 @@ async fn a_view_with_a_hidden_definition_is_a_note(t: Market) {
 }
 
 #[on_backends(sqlite)]
-async fn a_sensitive_field_that_fields_lists_is_a_problem(t: TestDb) {
+async fn a_sensitive_field_that_fields_lists_is_a_warning(t: TestDb) {
     t.create_table(login::Entity).await;
-    assert_problem(&t.db, "blind.Login", &["contain `token`, although"]).await;
+    let warnings = check(&t.db, "blind.Login").await.warnings().concat();
+    assert!(warnings.contains("contain `token`, although"), "{warnings}");
 }
 
 #[on_backends(postgres)]
@@ -228,6 +229,7 @@ async fn an_isolation_level_that_hides_new_foreign_keys_is_a_note(t: Shop) {
 
 #[on_backends(sqlite)]
 async fn the_limits_of_a_plain_connection_are_notes(t: Market) {
+    t.create_table(login::Entity).await;
     let capturing = Connection::new(t.db.clone());
     for (label, part) in [
         ("shop.Volume", "`BypassDetector`"),

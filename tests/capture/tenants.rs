@@ -199,7 +199,7 @@ async fn no_write_moves_a_row_to_another_tenant(t: Saas) {
 
 #[on_every_backend]
 async fn a_subscription_gets_only_the_rows_of_its_tenant(t: Saas) {
-    let mut relay = OutboxRelay::with_subscriptions(t.db.clone());
+    let mut relay = OutboxRelay::with_subscriptions(hare_seaorm::Connection::new(t.db.clone()));
     let mut deliveries = Vec::new();
     for (id, tenant) in (0..).zip(TENANTS) {
         t.execute(&format!(

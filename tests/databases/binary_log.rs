@@ -69,15 +69,15 @@ async fn statement_based_logging_allows_captured_writes_but_rejects_claims(backe
 }
 
 #[on_backends(mariadb)]
-async fn rollback_on_timeout_is_a_warning_on_a_plain_connection(backend: Private) {
+async fn rollback_on_timeout_is_a_problem_on_a_plain_connection(backend: Private) {
     let server = Server::start_with(backend, &["--innodb-rollback-on-timeout"]).await;
     let t = TestDb::on_server(backend, server.url()).await;
     let report = check_only(&t.db, |_| false).await.unwrap();
     assert!(
-        matches!(report.warnings(), [warning] if warning.contains("innodb_rollback_on_timeout")),
+        matches!(report.problems(), [problem] if problem.contains("innodb_rollback_on_timeout")),
         "{report}"
     );
     let capturing = hare_seaorm::Connection::new(t.db.clone());
     let report = check_only(&capturing, |_| false).await.unwrap();
-    assert!(report.warnings().is_empty(), "{report}");
+    assert!(report.problems().is_empty(), "{report}");
 }

@@ -12,7 +12,10 @@ async fn assert_reported(db: &DatabaseConnection, text: &str) {
 
     let relay = OutboxRelay::new(db.clone(), MemoryDelivery::new());
     assert_error(relay.start().await, &["[Finding::UntestedEngine]", text]);
-    let accepting = relay.accept(Finding::UntestedEngine);
+    // TiDB also caches ids.
+    let accepting = relay
+        .accept(Finding::UntestedEngine)
+        .accept(Finding::UnorderedSequence);
     accepting.start().await.unwrap().stop().await;
 }
 

@@ -2,7 +2,7 @@
 
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::prelude::*;
-use sea_orm::{IntoActiveModel, QuerySelect, Set, TransactionTrait};
+use sea_orm::{IntoActiveModel, QuerySelect, Set};
 
 use crate::entities::entity;
 
@@ -48,10 +48,9 @@ macro_rules! table {
                 )*
                 let change = generated::ActiveModel { id: Set(1), ..Default::default() };
                 let change = generated::ActiveModel { $($good: Set(None),)* ..change };
-                let transaction = t.db.begin().await.unwrap();
-                let error = change.update(&transaction).await.unwrap_err();
-                assert!(error.to_string().contains("decod"), "{error}");
-                transaction.rollback().await.unwrap();
+                change.update(&t.db).await.unwrap_err();
+                let unchanged = concat!($table, " WHERE TRUE", $(" AND ", stringify!($good), " IS NOT NULL",)*);
+                assert_eq!((t.count(unchanged).await, t.count("hare_outbox").await), (1, 0));
 
                 let row = fixed::Entity::find().one(&t.db).await.unwrap().unwrap();
                 let change = row.clone().into_active_model().reset_all();

@@ -101,14 +101,28 @@ fn relay_process() {
             );
         };
         if Mode::of(number) == Mode::Inline {
-            relay.run_until(input_ends).await.unwrap();
+            tokio::pin!(input_ends);
+            while let Err(error) = relay.run_until(&mut input_ends).await {
+                before_restart(error).await;
+            }
         } else {
-            let handle = relay.start().await.unwrap();
+            let handle = loop {
+                match relay.start().await {
+                    Ok(handle) => break handle,
+                    Err(error) => before_restart(error).await,
+                }
+            };
             input_ends.await;
             handle.stop().await;
         }
     });
     std::process::exit(0);
+}
+
+/// Backs off like a supervisor, because a relay cannot start while the database is unavailable.
+async fn before_restart(error: hare_seaorm::Error) {
+    assert!(!matches!(error, hare_seaorm::Error::Config(_)), "{error}");
+    tokio::time::sleep(Duration::from_millis(100)).await;
 }
 
 fn log_lost_lease(token: Uuid) {

@@ -397,6 +397,11 @@ async fn the_outbox_table_can_be_in_another_schema(t: TestDb) {
     t.execute("CREATE SCHEMA accounts").await;
     t.execute("ALTER TABLE hare_outbox SET SCHEMA accounts")
         .await;
+    let table = hare_seaorm_migration::OutboxTable::new("hare_outbox").schema("accounts");
+    table
+        .upgrade(&sea_orm_migration::SchemaManager::new(&t.db))
+        .await
+        .unwrap();
     let admin = OutboxAdmin::new(t.db.clone()).table("accounts.hare_outbox");
     assert_eq!(admin.status().await.unwrap(), Default::default());
     let report = admin.check().await.unwrap();

@@ -93,6 +93,11 @@ async fn a_relay_of_the_affected_outbox_does_not_start() {
 #[tokio::test]
 async fn a_relay_of_another_outbox_starts() {
     let t = TestDb::new(Backend::Sqlite).await;
+    let table = hare_seaorm_migration::OutboxTable::new("other_outbox");
+    table
+        .create(&sea_orm_migration::SchemaManager::new(&t.db))
+        .await
+        .unwrap();
     let delivery = MemoryDelivery::<other_outbox::Model>::default();
     let relay = OutboxRelay::for_outbox::<other_outbox::Entity>(t.db.clone(), delivery);
     relay.start().await.unwrap().stop().await;

@@ -13,7 +13,7 @@ use hare_seaorm_tests::bench::{
 };
 use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -107,20 +107,21 @@ async fn a_poll_that_cannot_record_an_attempt_fails_and_keeps_the_outcome(t: Tes
 }
 
 #[on_backends(sqlite)]
-async fn a_failure_to_record_an_attempt_is_logged(t: TestDb) {
-    logs::listen();
+async fn a_failure_to_record_an_attempt_fails_the_poll_but_keeps_the_outcome(t: TestDb) {
     t.execute(
         "CREATE TRIGGER refuse BEFORE INSERT ON hare_attempt \
          BEGIN SELECT RAISE(ABORT, 'no room for attempts'); END",
     )
     .await;
-    write(&t, "mail.sent", None).await;
+    let event = write(&t, "mail.sent", None).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_next(1);
-    assert_eq!(relay(&t.db, receiver).flush(10).await.unwrap().failed, 1);
-    let lines = logs::about(&"no room for attempts");
-    let names = Vec::from_iter(lines.iter().map(|line| line.name));
-    assert_eq!(names, ["hare.statement_failed"]);
+    let error = relay(&t.db, receiver).flush(10).await.unwrap_err();
+    assert!(
+        error.to_string().contains("recording failed attempts"),
+        "{error}"
+    );
+    assert_eq!(row(&t, event).await.attempts, 1);
 }
 
 /// Makes the first attempt at each event fail with an error that quotes personal data.

@@ -521,10 +521,11 @@ async fn a_batch_costs_a_claim_a_check_and_one_statement_per_outcome(t: TestDb) 
     let [_, _, failing, _, _] = write_keys(&t, ["a", "a", "b", "b", ""]).await;
     let mut db = t.another_pool(2).await;
     let mut seen = Seen::watch(&mut db);
-    let outcome = OutboxRelay::new(db.clone(), Batches::refusing(&[failing]))
-        .poll_once()
-        .await
-        .unwrap();
+    let relay = OutboxRelay::new(db.clone(), Batches::refusing(&[failing]));
+    // This only verifies the setup.
+    relay.flush(0).await.unwrap();
+    seen.drain();
+    let outcome = relay.poll_once().await.unwrap();
     assert_eq!(
         (
             outcome.claimed,
@@ -541,9 +542,7 @@ async fn a_batch_costs_a_claim_a_check_and_one_statement_per_outcome(t: TestDb) 
         "hare_attempt",
         "o.place = 1",
         "default_transaction_isolation",
-        "pg_attribute",
-        "information_schema.columns",
-        "table_xinfo",
+        "AS qualified",
         "SHOW INDEX",
     ];
     let mut statements = seen.drain();
@@ -566,11 +565,6 @@ async fn a_batch_costs_a_claim_a_check_and_one_statement_per_outcome(t: TestDb) 
         Backend::Sqlite => 5,
     };
     let lookup = usize::from(t.backend.is_mysql_family());
-    // A relay's first claim is followed by a query for subscriptions.
     assert_eq!(count("checking claimed keys"), 1);
-    assert_eq!(
-        statements.len(),
-        claim + 1 + 1 + 4 + lookup,
-        "{statements:#?}"
-    );
+    assert_eq!(statements.len(), claim + 1 + 4 + lookup, "{statements:#?}");
 }

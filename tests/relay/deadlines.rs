@@ -72,7 +72,17 @@ async fn a_connection_that_goes_silent_in_the_schema_check_is_replaced(t: TestDb
     } else {
         "information_schema"
     };
-    survives_silence_at(&t, catalogue).await;
+    write_keys(&t, ["a"]).await;
+    let (pool, silence) = Silence::pool(&t, 1).await;
+    silence.at(catalogue);
+    let receiver = MemoryDelivery::new();
+    let relay = relay(&pool, receiver.clone()).statement_timeout(2 * SECOND);
+    let error = within(relay.start()).await.unwrap_err();
+    assert!(error.is_retryable(), "{error}");
+    silence.until_closed(1).await;
+    let handle = relay.start().await.unwrap();
+    within(receiver.wait_for(1)).await;
+    within(handle.stop()).await;
 }
 
 #[on_backends(postgres, mariadb, matrix(mysql))]

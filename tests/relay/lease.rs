@@ -87,6 +87,7 @@ async fn the_spare_connection_has_the_session_settings_of_the_pool() {
     let mut options = ConnectOptions::new(&t.url);
     options.max_connections(1).set_schema_search_path("tenant");
     let pool = Database::connect(options).await.unwrap();
+    hare_seaorm_migration::install(&pool).await.unwrap();
     let (delivery, mut sends) = manual_delivery();
     let (relay, clock) = relay_with_clock(&pool, delivery);
     let relay = relay.lease(3 * MINUTE);

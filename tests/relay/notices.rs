@@ -79,7 +79,12 @@ async fn an_outbox_without_retention_logs_a_warning_at_a_million_events(t: TestD
     .await;
     let run = async |relay: OutboxRelay, receiver: &MemoryDelivery, clock: TestClock| {
         write_keys(&t, [""]).await;
-        let relay = relay.clock(clock.clone()).start().await.unwrap();
+        let relay = relay
+            .accept(hare_seaorm::capture::Finding::MissingUniqueKey)
+            .clock(clock.clone())
+            .start()
+            .await
+            .unwrap();
         within(receiver.wait_for(1)).await;
         clock.advance(Duration::from_secs(60));
         relay

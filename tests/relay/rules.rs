@@ -1,42 +1,35 @@
-//! A relay refuses a policy or route that an earlier one overrides.
+//! A policy or route that an earlier one overrides causes a warning.
 
 use std::sync::Arc;
 
 use hare_seaorm::relay::DeadLetterPolicy::{Block, Skip};
-use hare_seaorm::{MemoryDelivery, Receiver, TopicRouter};
+use hare_seaorm::{MemoryDelivery, TopicRouter};
 use hare_seaorm_tests::bench::relay;
-use hare_seaorm_tests::{TestDb, config_problems, on_backends};
-
-fn router(patterns: &[&str]) -> TopicRouter {
-    let add = |router: TopicRouter, pattern: &&str| router.route(*pattern, MemoryDelivery::new());
-    patterns.iter().fold(TopicRouter::new(), add)
-}
+use hare_seaorm_tests::{TestDb, logs, on_backends};
 
 #[on_backends(sqlite)]
-async fn shadowed_policies_and_routes_are_refused(t: TestDb) {
-    let inner = Receiver::new("shop", router(&["shop.*", "shop.*.paid"]));
-    let shadowed = relay(&t.db, TopicRouter::new().default_route(inner))
-        .dead_letter_policy("mail.*", Skip)
-        .dead_letter_policy("mail.bill.*", Block);
-    let problems = config_problems(shadowed.start().await.unwrap_err()).join("\n");
-    for part in [
-        "`dead_letter_policy` for `mail.bill.*` never applies, because `mail.*` precedes it",
-        "the route `shop.*.paid` gets no events, because `shop.*` precedes it",
-    ] {
-        assert!(problems.contains(part), "{problems}");
-    }
-}
-
-#[on_backends(sqlite)]
-async fn reachable_and_redundant_rules_are_accepted(t: TestDb) {
+async fn only_shadowed_policies_and_routes_are_reported(t: TestDb) {
+    logs::listen();
     let shared = Arc::new(MemoryDelivery::new());
-    let routes = router(&["mail.a.*", "*.paid", "mail.*", "mail.paid"])
+    let router = ["mail.a.*", "*.paid", "mail.*", "mail.paid", "mail.*.sent"]
+        .into_iter()
+        .fold(TopicRouter::new(), |router, pattern| {
+            router.route(pattern, MemoryDelivery::new())
+        })
         .route("shop.*", shared.clone())
         .route("shop.eu.*", shared);
-    let relay = relay(&t.db, routes)
-        .dead_letter_policy("mail.bill.*", Block)
+    let _relay = relay(&t.db, router)
+        .dead_letter_policy("mail.a.*", Block)
         .dead_letter_policy("mail.*", Skip)
         .dead_letter_policy("mail.news.*", Skip)
+        .dead_letter_policy("mail.bill.*", Block)
         .dead_letter_policy("mail.exact", Block);
-    relay.start().await.unwrap().stop().await;
+    let lines = logs::take_own("hare.rule_never_matches");
+    assert_eq!(
+        Vec::from_iter(lines.iter().map(|line| &line.fields["problem"])),
+        [
+            "`route` for `mail.*.sent` is shadowed by `mail.*`",
+            "`dead_letter_policy` for `mail.bill.*` is shadowed by `mail.*`",
+        ]
+    );
 }

@@ -255,6 +255,7 @@ async fn run_checks(
             checker.check_declared_outbox(outbox, declared).await?;
         }
     }
+    checker.check_rollback_on_timeout().await?;
     if entities.is_empty() {
         return Ok(());
     }
@@ -297,7 +298,6 @@ async fn check_entities(
     }
     checker.check_exposure(entities).await?;
     checker.note_catalog_snapshot().await?;
-    checker.check_rollback_on_timeout().await?;
     checker.check_stored_values(entities).boxed().await
 }
 

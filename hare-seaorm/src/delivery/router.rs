@@ -25,6 +25,7 @@ use crate::error::ConfigError;
 use crate::event::glob::Glob;
 use crate::event::routes::RouteFilter;
 use crate::event::topics::FAILURES;
+use crate::event::topics::warn_of_shadowed_rule;
 use crate::outbox::{self, OutboxEvent};
 
 /// The name of the receiver whose pipeline fails the events that have no route.
@@ -142,9 +143,9 @@ impl<M: OutboxEvent> TopicRouter<M> {
     /// Sends the events whose topic matches `pattern` to `delivery`.
     ///
     /// `pattern` is an exact topic or a [glob pattern](Self#patterns). It is invalid if it is
-    /// empty, has an unclosed `[`, has a reversed range, duplicates an earlier route, or follows a
-    /// route of the form `prefix*` that takes all its topics. [`check`](OutboxDelivery::check)
-    /// reports invalid patterns when the relay starts.
+    /// empty, has an unclosed `[`, has a reversed range or duplicates an earlier route.
+    /// [`check`](OutboxDelivery::check) reports invalid patterns when the relay starts. This method
+    /// logs `hare.rule_never_matches` if an earlier route `prefix*` takes all the topics.
     #[must_use]
     pub fn route(mut self, pattern: impl Into<String>, delivery: impl OutboxDelivery<M>) -> Self {
         let pattern = pattern.into();
@@ -165,11 +166,7 @@ impl<M: OutboxEvent> TopicRouter<M> {
                             .starts_with(earlier.glob.literal_prefix())
                 };
                 if let Some(earlier) = self.patterns.iter().find(is_shadowing) {
-                    self.problems.push(format!(
-                        "the route `{pattern}` gets no events, because `{}` precedes it: add the \
-                         narrower pattern first",
-                        earlier.pattern
-                    ));
+                    warn_of_shadowed_rule("route", &pattern, &earlier.pattern);
                 }
                 self.patterns.push(PatternRoute {
                     pattern,

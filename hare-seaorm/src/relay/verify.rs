@@ -82,8 +82,10 @@ pub(super) fn verify<E: OutboxEntity>(relay: &OutboxRelay<E>) -> BoxFuture<'_, R
 }
 
 async fn verify_once<E: OutboxEntity>(relay: &OutboxRelay<E>) -> Result<(), Error> {
-    run_check(relay).await?;
     let context = relay.context();
+    // If the outbox is locked, fail within `statement_timeout`.
+    context.store.newest_sequence().await?;
+    run_check(relay).await?;
     context.require_rows().await?;
     if let Mode::Subscriptions(all) = &relay.mode {
         all.declarations.require_inboxes().await?;

@@ -11,7 +11,7 @@ use sea_orm::{
 
 use super::Citus;
 use crate::entities::{COLUMNS, brief, label, line, note, region, row, sale, set_text, upsert};
-use crate::{assert_mirrored, assert_refused, check};
+use crate::{assert_mirrored, assert_refused};
 
 fn request(name: &str) -> ContextHeaders {
     ContextHeaders::new().header("request", name).unwrap()

@@ -27,8 +27,8 @@ const MIGRATE_HINT: &str = "run `hare_seaorm_migration::recommended_migrations()
                             outbox, `OutboxTable::upgrade`)";
 
 impl Checker<'_> {
-    /// Checks that an outbox's table matches its declaration. If one of `entities` writes to it,
-    /// also checks its wakeup, and compares its events and subscriptions with those entities.
+    /// Checks that an outbox's table matches its declaration, and compares its events and
+    /// subscriptions with `entities`. Also checks its wakeup, except for a relay, which has its own.
     pub(super) async fn check_declared_outbox(
         &mut self,
         outbox: &AnyOutbox,
@@ -40,7 +40,7 @@ impl Checker<'_> {
             .filter(|entity| entity.outboxes().any(|used| used.id == outbox.id));
         let labels = format_names(writers.map(|entity| &entity.label).dedup());
         let used_by = Some(labels.as_str()).filter(|labels| !labels.is_empty());
-        if used_by.is_some()
+        if !self.is_relay
             && let Some(wakeup) = (outbox.wakeup)()
             && let Err(error) = wakeup.check(self.conn.backend())
         {
@@ -51,19 +51,19 @@ impl Checker<'_> {
                 ),
             );
         }
-        // On PostgreSQL, a query on a missing column would abort the caller's transaction.
-        if self
+        let is_complete = self
             .check_outbox_columns(table, &outbox.columns, used_by)
-            .await?
-        {
-            self.check_definition(table, &outbox.conflict_columns)
-                .await?;
+            .await?;
+        self.check_definition(table, &outbox.conflict_columns)
+            .await?;
+        // On PostgreSQL, a query on a missing column would abort the caller's transaction.
+        if is_complete {
             self.check_deploys(table, entities).await;
         }
         Ok(())
     }
 
-    /// Checks everything about an outbox table but the names of its columns.
+    /// Checks everything about an outbox table but the names of its columns, if it exists.
     ///
     /// `conflict_columns` are the columns of the unique key that deduplicates events. If the slice
     /// is empty, that key is not required.
@@ -72,9 +72,12 @@ impl Checker<'_> {
         table: &TableName,
         conflict_columns: &[&'static str],
     ) -> Result<(), DbErr> {
-        let indexes = self.table(table).await?.indexes;
-        self.check_indexes(table, &indexes, conflict_columns);
-        self.check_column_definitions(table, &indexes).await?;
+        let found = self.table(table).await?;
+        if !found.exists() {
+            return Ok(());
+        }
+        self.check_indexes(table, &found.indexes, conflict_columns);
+        self.check_column_definitions(table, &found.indexes).await?;
         self.check_sequence(table).await?;
         self.check_citus_outbox(table).await?;
         if !self.is_relay {
@@ -92,7 +95,8 @@ impl Checker<'_> {
     pub(super) async fn check_outbox_by_name(&mut self, table: &TableName) -> Result<(), DbErr> {
         const KEY_COLUMN: &str = "idempotency_key";
         let columns = required_columns();
-        if !self.check_outbox_columns(table, &columns, None).await? {
+        self.check_outbox_columns(table, &columns, None).await?;
+        if !self.table(table).await?.exists() {
             return Ok(());
         }
         let is_built_in = is_built_in_outbox(table);

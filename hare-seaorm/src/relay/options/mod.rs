@@ -483,8 +483,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// each pattern. An exact topic name takes precedence, regardless of the order of the calls.
     /// Otherwise the first matching pattern applies. The default is [`DeadLetterPolicy::Block`].
     ///
-    /// Add narrower patterns first, such as `mail.bill.*` before `mail.*`. The relay does not start
-    /// if a policy can never apply.
+    /// Add narrower patterns first, such as `mail.bill.*` before `mail.*`. Otherwise, this method
+    /// logs `hare.rule_never_matches`.
     pub fn dead_letter_policy(self, pattern: impl AsRef<str>, policy: DeadLetterPolicy) -> Self {
         self.with(|options| options.dead_letter_policies.add(pattern.as_ref(), policy))
     }

@@ -2,7 +2,8 @@
 
 use itertools::Itertools;
 
-use crate::outbox::topics::{TopicPattern, quote};
+use crate::event::topics::warn_of_shadowed_rule;
+use crate::outbox::topics::TopicPattern;
 
 /// Determines whether a dead letter blocks the later events of its ordering key.
 ///
@@ -25,27 +26,21 @@ pub enum DeadLetterPolicy {
 pub(in crate::relay) struct Policies(Vec<(Result<TopicPattern, String>, DeadLetterPolicy)>);
 
 impl Policies {
-    pub(in crate::relay) fn add(&mut self, pattern: &str, policy: DeadLetterPolicy) {
-        self.0.push((TopicPattern::parse(pattern), policy));
+    pub(in crate::relay) fn add(&mut self, text: &str, policy: DeadLetterPolicy) {
+        self.0.push((TopicPattern::parse(text), policy));
+        if let Ok(pattern) = TopicPattern::parse(text)
+            && let Some((first, applied)) = self.by_precedence().find(|(it, _)| it.covers(&pattern))
+            && applied != policy
+        {
+            warn_of_shadowed_rule("dead_letter_policy", text, &first.to_string());
+        }
     }
 
-    /// Returns a message for each invalid pattern, and for each policy that another overrides.
     pub(in crate::relay) fn problems(&self) -> impl Iterator<Item = String> {
-        let invalid = self
-            .0
+        self.0
             .iter()
-            .filter_map(|(pattern, _)| pattern.clone().err());
-        let shadowed = self.by_precedence().filter_map(|(pattern, policy)| {
-            let (first, applied) = self.by_precedence().find(|(it, _)| it.covers(pattern))?;
-            (applied != policy).then(|| {
-                format!(
-                    "for {} never applies, because {} precedes it: add the narrower pattern first",
-                    quote(&pattern.to_string()),
-                    quote(&first.to_string())
-                )
-            })
-        });
-        (invalid.chain(shadowed)).map(|problem| format!("`dead_letter_policy` {problem}"))
+            .filter_map(|(pattern, _)| pattern.as_ref().err())
+            .map(|problem| format!("`dead_letter_policy` {problem}"))
     }
 
     /// Returns the policy for `topic`.
@@ -80,7 +75,7 @@ mod tests {
         assert_eq!(policies.of("mail.x"), Block);
         assert_eq!(policies.of("other"), Block);
         assert_eq!(Policies::default().of("other"), Block);
-        assert_eq!(policies.problems().count(), 1);
+        assert_eq!(policies.problems().count(), 0);
         policies.add("a*b", Skip);
         let problem = policies.problems().next().unwrap();
         assert!(problem.contains("`dead_letter_policy` contains the invalid pattern `a*b`"));

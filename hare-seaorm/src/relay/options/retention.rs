@@ -208,6 +208,8 @@ impl Retentions {
 
 #[cfg(test)]
 mod tests {
+    use itertools::Itertools;
+
     use super::*;
     use crate::relay::options::DAY;
 
