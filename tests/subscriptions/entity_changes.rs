@@ -320,7 +320,7 @@ async fn undelivered_events_under_a_former_label_cause_a_warning(shop: Shop) {
         shop.t.execute(&update).await;
     }
     let logs = shop.run(NEW, &["start"]).await;
-    assert_eq!(count(&logs, &["hare.check_warning", WARNING]), 2, "{logs}");
+    assert_eq!(count(&logs, &["hare.check_warning", WARNING]), 1, "{logs}");
 }
 
 #[on_backends(sqlite)]

@@ -126,7 +126,9 @@ async fn a_table_whose_changes_triggers_cannot_see_is_refused(t: TestDb) {
     for (ddl, reason) in cases {
         t.execute(ddl).await;
         assert_refused(&t, &["Loan"], reason).await;
-        assert_finding(&t.db, "Loan", "problem", reason).await;
+        let report = hare_seaorm::capture::check_only(&t.db, named(&["Loan"])).await;
+        let problems = report.unwrap().problems().concat();
+        assert!(problems.contains(reason), "{problems}");
         t.execute("DROP TABLE IF EXISTS other CASCADE; DROP TABLE IF EXISTS loan")
             .await;
     }
@@ -156,6 +158,8 @@ async fn on_other_databases_the_option_only_causes_a_warning(t: TestDb) {
         assert_eq!(setup.sql(&t.db).await.unwrap(), "");
     }
     assert_finding(&t.db, "Loan", "warning", "needs PostgreSQL").await;
+    t.execute("CREATE TABLE timed_notice (id int PRIMARY KEY, sent_at text)")
+        .await;
     assert_finding(&t.db, "TimedNotice", "problem", "only Rust can encode").await;
 
     let row = |id| loan::ActiveModel {

@@ -70,9 +70,8 @@ async fn a_relay_names_the_migration_that_is_missing(t: Empty) {
     let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
     let refused = relay.flush(10).await.unwrap_err().to_string();
     assert!(
-        refused.contains(
-            "`hare_outbox` is missing: run `hare_seaorm_migration::recommended_migrations()`"
-        ),
+        refused.contains("`hare_outbox` is missing")
+            && refused.contains("run `hare_seaorm_migration::recommended_migrations()`"),
         "{refused}"
     );
     // The same relay works once the migrations have run.

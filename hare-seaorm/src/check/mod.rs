@@ -257,7 +257,8 @@ async fn run_checks(
     }
     checker.check_rollback_on_timeout().await?;
     if entities.is_empty() {
-        return Ok(());
+        // The library's own tables may still have triggers.
+        return checker.check_triggers(&[]).await.map(drop);
     }
     check_entities(checker, &entities).boxed().await
 }

@@ -180,11 +180,12 @@ pub(super) fn is_interrupted(error: &DbErr) -> bool {
 /// Returns true if a write failed because the server or the session is read-only.
 ///
 /// SQLSTATE `25006` is `read_only_sql_transaction` on PostgreSQL and error 1792 on MySQL. MySQL
-/// reports 1290 under `read_only` and 1836 under `innodb_read_only`
+/// reports 1290 under `read_only`, and 1836 or 1036 under `innodb_read_only`
 /// (<https://dev.mysql.com/doc/mysql-errors/8.4/en/server-error-reference.html>).
 pub(crate) fn is_read_only(error: &DbErr) -> bool {
     let details = driver_details(error);
-    details.code.as_deref() == Some("25006") || matches!(details.mysql_number, Some(1290 | 1836))
+    details.code.as_deref() == Some("25006")
+        || matches!(details.mysql_number, Some(1036 | 1290 | 1836))
 }
 
 /// Returns true for `SQLITE_READONLY`, which a write gets under `PRAGMA query_only`.
