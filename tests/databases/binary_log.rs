@@ -35,14 +35,8 @@ async fn statement_based_logging_allows_captured_writes_but_rejects_claims(backe
 
     let receiver = MemoryDelivery::new();
     let relay = OutboxRelay::new(t.db.clone(), receiver.clone());
-    let error = relay.flush(10).await.unwrap_err();
-    let text = std::error::Error::source(&error)
-        .expect("the server's error")
-        .to_string();
-    assert!(
-        text.contains("BINLOG_FORMAT = STATEMENT"),
-        "{error}: {text}"
-    );
+    let error = relay.flush(10).await.unwrap_err().to_string();
+    assert!(error.contains("`binlog_format` is STATEMENT"), "{error}");
     let check = async |db| {
         check_only(db, |label| label == "shop.Customer")
             .await

@@ -1,7 +1,10 @@
 //! The examples of `docs/reference/check.md`.
 
+use std::sync::Arc;
+
 use hare_seaorm::capture::Finding;
-use hare_seaorm::{Error, MemoryDelivery, OutboxRelay};
+use hare_seaorm::{Error, InProcessWakeup, MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::shop::outbox::Notifying;
 use hare_seaorm_tests::subscriptions::assert_error;
 use hare_seaorm_tests::{Backend, Shop, TestDb};
 use sea_orm::DatabaseConnection;
@@ -32,5 +35,6 @@ async fn start_writer(db: DatabaseConnection) -> Result<(), Error> {
 #[tokio::test]
 async fn a_writer_fails_without_its_tables() {
     let t = TestDb::new(Backend::Sqlite).await;
+    let _wakeup = Notifying::through(Arc::new(InProcessWakeup::new())).await;
     assert_error(start_writer(t.db.clone()).await, &["is missing"]);
 }

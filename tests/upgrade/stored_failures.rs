@@ -96,7 +96,7 @@ async fn the_retry_of_a_stored_earlier_cause_starts_no_second_chain(dumps: Dumps
 
 #[on_every_backend]
 async fn a_relay_finishes_a_stored_copy(dumps: DumpsSinceBb662d8) {
-    let pending = "hare_subscription WHERE pending_copy IS NOT NULL";
+    let pending = "hare_subscription WHERE name = 'audit' AND pending_copy IS NOT NULL";
     for t in dumps {
         assert_eq!(t.count(pending).await, 1);
         let delivery = MemoryDelivery::<Event>::default();

@@ -155,10 +155,16 @@ pub(super) async fn definitions(
         Statement::from_sql_and_values(backend, sql, [schema.map(str::to_owned).into()])
     };
     let query = match backend {
-        // `tgparentid = 0` skips the copies of a trigger on partitions.
+        // `tgparentid = 0` skips the copies of a trigger on partitions. A capture trigger is cut to
+        // the targets of its inserts, because parsing it would take most of the check's time.
         DbBackend::Postgres => in_schema(
             "SELECT d.kind, d.name::text, c.relname::text, d.body FROM (\
-                SELECT 'trigger', t.tgname, t.tgrelid, f.prosrc FROM pg_catalog.pg_trigger t \
+                SELECT 'trigger', t.tgname, t.tgrelid, \
+                    CASE WHEN starts_with(f.proname, 'hare_capture_') THEN (\
+                        SELECT string_agg(found[1] || ' DEFAULT VALUES', '; ') \
+                        FROM regexp_matches(f.prosrc, '(INSERT INTO [^(]+)', 'g') AS found\
+                    ) ELSE f.prosrc END \
+                FROM pg_catalog.pg_trigger t \
                 JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid \
                 WHERE NOT t.tgisinternal AND t.tgenabled IN ('O', 'A') AND t.tgparentid = 0 \
                 UNION ALL \
