@@ -4,7 +4,8 @@
 ///
 /// Such a problem keeps a relay from starting, and its message starts with the variant. If it
 /// cannot affect your application, pass that variant to
-/// [`OutboxRelay::accept`](crate::OutboxRelay::accept) or [`Report::accept`](super::Report::accept).
+/// [`OutboxRelay::accept`](crate::OutboxRelay::accept) or
+/// [`Report::accept`](super::Report::accept).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Finding {

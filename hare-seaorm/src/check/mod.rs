@@ -138,8 +138,8 @@ pub async fn check_only<C: ConnectionTrait>(
 /// Runs the check for a starting relay of `outbox`.
 ///
 /// It covers the entities of that outbox, and those of `hare_history`, which has no relay. It skips
-/// an entity whose table is not in this database. If the role cannot insert into any entity's table,
-/// the application writes through another connection.
+/// an entity whose table is not in this database. If the role cannot insert into any entity's
+/// table, the application writes through another connection.
 pub(crate) async fn check_for_relay(db: AnyPool, outbox: AnyOutbox) -> Result<Report, DbErr> {
     let entities = sorted_entities(|entity| {
         entity.outbox.table == outbox.table || entity.outbox.table.is_history()

@@ -193,11 +193,11 @@ impl Dashboard {
 
     /// Sets the outbox tables to show. The default is `hare_outbox`.
     ///
-    /// Names have the same form as in [`table`](crate::admin::OutboxAdmin::table). The dashboard opens on the first
-    /// table. An empty list is ignored.
+    /// Names have the same form as in [`table`](crate::admin::OutboxAdmin::table). The dashboard
+    /// opens on the first table. An empty list is ignored.
     ///
-    /// `hare_history` is shown as an [audit log](crate::admin::OutboxAdmin::is_audit_log), without a backlog,
-    /// alerts or actions.
+    /// `hare_history` is shown as an [audit log](crate::admin::OutboxAdmin::is_audit_log), without
+    /// a backlog, alerts or actions.
     pub fn tables<T: Into<String>>(mut self, names: impl IntoIterator<Item = T>) -> Self {
         let outboxes: Vec<_> = names
             .into_iter()

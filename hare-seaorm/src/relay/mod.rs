@@ -226,9 +226,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// The relay verifies its tables and privileges, and runs the
     /// [startup check](crate::capture::check()) for the captured entities that write to its outbox
-    /// or only to `hare_history`. It logs the check's warnings and notes. An entity's missing table or
-    /// column is no problem, because it may belong to another database or version. A relay verifies
-    /// only once, however often it is started or polled.
+    /// or only to `hare_history`. It logs the check's warnings and notes. An entity's missing table
+    /// or column is no problem, because it may belong to another database or version. A relay
+    /// verifies only once, however often it is started or polled.
     ///
     /// Once this method has returned, each subscription gets every later event of its topics, even
     /// if the relay of another process dispatches it. The exception is a start during a

@@ -153,7 +153,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
             Mode::Subscriptions(subscriptions) => {
                 change(&mut subscriptions.declarations);
                 self.verified.take();
-                // A relay stores its subscriptions, or is refused, only once, so it must start again.
+                // A relay stores its subscriptions, or is refused, only once, so start afresh.
                 if subscriptions.states.has_tried_to_register() {
                     subscriptions.states = Arc::default();
                     self.state = Arc::new(RelayState::new(self.mode.states()));

@@ -127,8 +127,9 @@ impl Checker<'_> {
         }
     }
 
-    /// Returns those of `entities` whose tables and keys exist, and reports what is missing. A relay
-    /// takes that for a sign of another database or version, because writes fail with an error.
+    /// Returns those of `entities` whose tables and keys exist, and reports what is missing. A
+    /// relay takes that for a sign of another database or version, because writes fail with an
+    /// error.
     pub(super) async fn in_this_database(
         &mut self,
         entities: &[&'static AnyEntity],
@@ -238,8 +239,8 @@ impl Checker<'_> {
     }
 
     /// Reports the trigger or rule `diversion` if it fires for an operation that `entity` captures.
-    /// It is a problem if its SQL writes other rows and never returns the captured one. Otherwise it
-    /// is a warning, because the text does not show whether any row replaces the captured one.
+    /// It is a problem if its SQL writes other rows and never returns the captured one. Otherwise
+    /// it is a warning, because the text does not show whether any row replaces the captured one.
     fn check_diversion(&mut self, entity: &AnyEntity, diversion: &Diversion) {
         let mut affected_operations = Vec::new();
         for (operation, description) in [

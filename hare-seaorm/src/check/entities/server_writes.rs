@@ -79,8 +79,9 @@ impl Checker<'_> {
         }))
     }
 
-    /// Reports a problem if a trigger or rule writes captured rows, directly or through a foreign key. With
-    /// `uses_triggers`, a cascade must reach `entities`, because triggers may capture other rows.
+    /// Reports a problem if a trigger or rule writes captured rows, directly or through a foreign
+    /// key. With `uses_triggers`, a cascade must reach `entities`, because triggers may capture
+    /// other rows.
     async fn check_trigger_writes(
         &mut self,
         trigger: &Definition,
@@ -126,8 +127,8 @@ impl Checker<'_> {
         Ok(())
     }
 
-    /// Reports a problem if a SQLite trigger can fail a generic insert or delete without undoing it. SeaORM
-    /// then skips the hook that writes the event.
+    /// Reports a problem if a SQLite trigger can fail a generic insert or delete without undoing
+    /// it. SeaORM then skips the hook that writes the event.
     async fn check_raise_fail(
         &mut self,
         trigger: &Definition,
@@ -158,7 +159,8 @@ impl Checker<'_> {
         Ok(())
     }
 
-    /// Reports a problem if a constraint of a SQLite table deletes rows whose deletion should produce events.
+    /// Reports a problem if a constraint of a SQLite table deletes rows whose deletion should
+    /// produce events.
     async fn check_replacing_constraint(
         &mut self,
         Definition { table, sql, .. }: &Definition,
@@ -188,8 +190,8 @@ impl Checker<'_> {
         Ok(())
     }
 
-    /// Reports a problem if `entity` is declared on a view, and capture misses the cascades of a table that the
-    /// view selects from, directly or through other views.
+    /// Reports a problem if `entity` is declared on a view, and capture misses the cascades of a
+    /// table that the view selects from, directly or through other views.
     pub(in crate::check) async fn check_view(
         &mut self,
         entity: &AnyEntity,

@@ -28,7 +28,8 @@ const MIGRATE_HINT: &str = "run `hare_seaorm_migration::recommended_migrations()
 
 impl Checker<'_> {
     /// Checks that an outbox's table matches its declaration, and compares its events and
-    /// subscriptions with `entities`. Also checks its wakeup, except for a relay, which has its own.
+    /// subscriptions with `entities`. Also checks its wakeup, except for a relay, which has its
+    /// own.
     pub(super) async fn check_declared_outbox(
         &mut self,
         outbox: &AnyOutbox,

@@ -53,8 +53,8 @@ impl DeadLetterFilter {
 
     /// Restricts the filter to topics that match one of the patterns.
     ///
-    /// The patterns have the same syntax as for [`OutboxRelay::topics`]. The list must not be
-    /// empty.
+    /// The patterns have the same syntax as for
+    /// [`OutboxRelay::topics`](crate::OutboxRelay::topics). The list must not be empty.
     ///
     /// Each call replaces the patterns of the previous call, so pass them all at once.
     pub fn topics<T: Into<String>>(mut self, patterns: impl IntoIterator<Item = T>) -> Self {

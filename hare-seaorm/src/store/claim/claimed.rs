@@ -35,7 +35,8 @@ pub(crate) struct Claimed {
 pub(crate) enum Ownership {
     #[default]
     Certain,
-    /// They are from an outbox that has a subscription, or in which row-level security may hide one.
+    /// They are from an outbox that has a subscription, or in which row-level security may hide
+    /// one.
     Contested,
     /// Their subscription has been removed or renamed, is switching back or has a pending copy.
     Withdrawn,
