@@ -145,10 +145,8 @@ impl Checker<'_> {
         for &entity in entities {
             let AnyEntity { label, table, .. } = entity;
             let found_table = self.table(table).await?;
-            let existing = found_table.columns;
-            let required: Vec<_> = entity.columns.iter().map(|column| column.name).collect();
-            let missing = self.missing_columns(&existing, &required);
-            if existing.is_empty() || found_table.is_out_of_reach {
+            let missing = self.columns_missing_for(entity).await?;
+            if !found_table.exists() || found_table.is_out_of_reach {
                 let message = format!(
                     "the table `{table}` of `{label}` is missing: unless it is in another database \
                      or hidden from this role, run the application's migrations"
@@ -174,11 +172,14 @@ impl Checker<'_> {
         Ok(found)
     }
 
-    /// Returns true if the entity's table has all its columns.
-    async fn has_all_columns(&mut self, entity: &AnyEntity) -> Result<bool, DbErr> {
+    /// Returns the columns of `entity` that its table lacks.
+    async fn columns_missing_for(
+        &mut self,
+        entity: &AnyEntity,
+    ) -> Result<Vec<&'static str>, DbErr> {
         let existing = self.table(&entity.table).await?.columns;
         let required = Vec::from_iter(entity.columns.iter().map(|column| column.name));
-        Ok(self.missing_columns(&existing, &required).is_empty())
+        Ok(self.missing_columns(&existing, &required))
     }
 
     /// Returns true if the role may insert into the table of one of `entities`.

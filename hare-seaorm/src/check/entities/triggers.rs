@@ -23,7 +23,7 @@ impl Checker<'_> {
         for &entity in entities {
             // Triggers cannot be compared with an entity of another version of the table.
             if entity.has_triggers
-                && self.has_all_columns(entity).await?
+                && self.columns_missing_for(entity).await?.is_empty()
                 && self.has_working_triggers(entity).await?
             {
                 covered.push(entity);
