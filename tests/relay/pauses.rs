@@ -158,7 +158,7 @@ async fn pause_rejects_invalid_topics_and_needs_its_table(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn new_events_wait_behind_a_replay_that_holds_them(t: TestDb) {
+async fn new_events_wait_behind_a_replay(t: TestDb) {
     let [first, held] = write_keys(&t, ["a", "b"]).await;
     relay(&t.db, MemoryDelivery::new()).flush(10).await.unwrap();
     // Another relay is still delivering this event.
@@ -170,13 +170,8 @@ async fn new_events_wait_behind_a_replay_that_holds_them(t: TestDb) {
     set(&t, held, &lease).await;
     let (delivery, mut sends) = manual_delivery();
     let db = t.db.clone();
-    let replay = tokio::spawn(async move {
-        relay(&db, delivery)
-            .topics(["shop.*"])
-            .replay()
-            .hold_new_events()
-            .await
-    });
+    let replay =
+        tokio::spawn(async move { relay(&db, delivery).topics(["shop.*"]).replay().await });
     let send = sends.next().await;
     assert_eq!(send.event.sequence, first);
     assert_eq!(

@@ -11,6 +11,7 @@ mod cloud_events;
 mod compacted_topic;
 mod databases;
 mod deduplication;
+mod destinations;
 mod headers;
 mod inbox;
 mod kafka;

@@ -2,17 +2,23 @@
 #![cfg(unix)]
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may panic")]
 
+use std::future::Ready;
+use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use futures_util::StreamExt;
 use hare_seaorm::delivery::webhook::Target;
 use hare_seaorm::testing::event;
 use hare_seaorm::{
     KafkaDelivery, OutboxDelivery, RabbitMqDelivery, RedisStreamsDelivery, WebhookDelivery, outbox,
 };
 use hare_seaorm_tests::service::kafka_broker;
-use hare_seaorm_tests::unique_name;
-use lapin::options::{BasicPublishOptions, ConfirmSelectOptions, QueueDeclareOptions};
+use hare_seaorm_tests::{unique_name, within};
+use lapin::options::{
+    BasicConsumeOptions, BasicPublishOptions, BasicQosOptions, ConfirmSelectOptions,
+    QueueDeclareOptions, QueueDeleteOptions,
+};
 use lapin::types::FieldTable;
 use lapin::{BasicProperties, Connection, ConnectionProperties};
 use rdkafka::ClientConfig;
@@ -21,7 +27,7 @@ use rdkafka::client::DefaultClientContext;
 use sea_orm::{Database, EntityTrait};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 
 /// The Python interpreter for which `scripts/services up` installs the broker clients.
 const PYTHON: &str = "/var/tmp/hare-taskiq/bin/python";
@@ -69,17 +75,11 @@ async fn deliver(delivery: &dyn OutboxDelivery, event: &outbox::Model) {
         .unwrap();
 }
 
-/// Sends an event, a duplicate of it and a second event, then checks the consumer's output.
-///
-/// The queue of a Rust consumer must already have the message [`NOT_JSON`].
-async fn assert_processed_once(mut program: Command, queue: &str, delivery: impl OutboxDelivery) {
-    let is_rust = program.as_std().get_program() != PYTHON;
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("reminders.db");
-    let url = format!("sqlite:{}?mode=rwc", file.display());
+/// Starts a consumer of `queue`, whose database is `file`.
+fn spawn(mut program: Command, queue: &str, file: &Path) -> Child {
     program
-        .env("DATABASE", &file)
-        .env("DATABASE_URL", &url)
+        .env("DATABASE", file)
+        .env("DATABASE_URL", sqlite_url(file))
         .env("KAFKA_BROKERS", kafka_broker())
         .env("RABBITMQ_URL", rabbitmq())
         .env("REDIS_URL", redis())
@@ -87,8 +87,31 @@ async fn assert_processed_once(mut program: Command, queue: &str, delivery: impl
         .env("QUEUE", queue)
         .stdout(Stdio::piped())
         .kill_on_drop(true);
-    let mut program = program.spawn().expect("run `scripts/services up` first");
-    let mut lines = BufReader::new(program.stdout.take().unwrap()).lines();
+    program.spawn().expect("run `scripts/services up` first")
+}
+
+fn sqlite_url(file: &Path) -> String {
+    format!("sqlite:{}?mode=rwc", file.display())
+}
+
+/// Sends an event, a duplicate of it and a second event, then checks the consumer's output.
+///
+/// The queue of a Rust consumer must already have the message [`NOT_JSON`].
+async fn assert_processed_once(program: Command, queue: &str, delivery: impl OutboxDelivery) {
+    assert_processed_once_after(None::<Ready<()>>, program, queue, delivery).await;
+}
+
+/// Like [`assert_processed_once`]. With a `delay`, the consumer starts only after the events have
+/// been sent and `delay` has completed.
+async fn assert_processed_once_after(
+    delay: Option<impl Future<Output = ()>>,
+    program: Command,
+    queue: &str,
+    delivery: impl OutboxDelivery,
+) {
+    let is_rust = program.as_std().get_program() != PYTHON;
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("reminders.db");
     let change = |status: &str| {
         let payload = json!({
             "model": "library.Loan", "operation": "update", "pk": 7, "changed": ["status"],
@@ -100,9 +123,21 @@ async fn assert_processed_once(mut program: Command, queue: &str, delivery: impl
         event
     };
     let (overdue, returned) = (change("overdue"), change("returned"));
-    for sent in [&overdue, &overdue, &returned] {
-        deliver(&delivery, sent).await;
-    }
+    let sending = async {
+        for sent in [&overdue, &overdue, &returned] {
+            deliver(&delivery, sent).await;
+        }
+    };
+    let mut program = if let Some(delay) = delay {
+        sending.await;
+        delay.await;
+        spawn(program, queue, &file)
+    } else {
+        let program = spawn(program, queue, &file);
+        sending.await;
+        program
+    };
+    let mut lines = BufReader::new(program.stdout.take().unwrap()).lines();
     let mut output = vec!["loan 7 is overdue", "loan 7 is returned"];
     if !is_rust {
         output.insert(1, "loan 7: duplicate skipped");
@@ -112,7 +147,7 @@ async fn assert_processed_once(mut program: Command, queue: &str, delivery: impl
         assert_eq!(line.unwrap().unwrap().as_deref(), Some(wanted));
     }
     if is_rust {
-        let db = Database::connect(url).await.unwrap();
+        let db = Database::connect(sqlite_url(&file)).await.unwrap();
         let mut stored = outbox::Entity::find().all(&db).await.unwrap();
         stored.sort_by_key(|event| event.sequence);
         let [invalid, first, _] = <[_; 3]>::try_from(stored).unwrap();
@@ -124,8 +159,33 @@ async fn assert_processed_once(mut program: Command, queue: &str, delivery: impl
     }
 }
 
+/// Waits until `queue` exists and has this number of consumers.
+async fn until_consumers(connection: &Connection, queue: &str, count: u32) {
+    let options = QueueDeclareOptions {
+        passive: true,
+        ..Default::default()
+    };
+    let waiting = async {
+        loop {
+            // The broker closes the channel if the queue is missing.
+            let channel = connection.create_channel().await.unwrap();
+            let found = channel.queue_declare(queue.into(), options, FieldTable::default());
+            if found
+                .await
+                .is_ok_and(|found| found.consumer_count() == count)
+            {
+                return;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    let waited = tokio::time::timeout(Duration::from_secs(30), waiting).await;
+    waited.expect("the consumer should declare its queue");
+}
+
+/// RabbitMQ 4 drops a message after 20 redeliveries, unless the queue has another limit.
 #[tokio::test]
-async fn rabbitmq_consumers_skip_duplicates() {
+async fn rabbitmq_consumers_declare_a_queue_that_survives_restarts_and_skip_duplicates() {
     let url = rabbitmq();
     let connection = Connection::connect(&url, ConnectionProperties::default())
         .await
@@ -133,14 +193,16 @@ async fn rabbitmq_consumers_skip_duplicates() {
     let channel = connection.create_channel().await.unwrap();
     let confirming = channel.confirm_select(ConfirmSelectOptions::default());
     confirming.await.unwrap();
-    for (program, is_rust) in [(rust("rabbitmq"), true), (python("from_rabbitmq"), false)] {
-        let queue = unique_name();
-        let options = QueueDeclareOptions {
-            auto_delete: true,
-            ..Default::default()
+    for is_rust in [true, false] {
+        let program = || match is_rust {
+            true => rust("rabbitmq"),
+            false => python("from_rabbitmq"),
         };
-        let declared = channel.queue_declare(queue.as_str().into(), options, FieldTable::default());
-        declared.await.unwrap();
+        let (queue, folder) = (unique_name(), tempfile::tempdir().unwrap());
+        let mut first = spawn(program(), &queue, &folder.path().join("reminders.db"));
+        until_consumers(&connection, &queue, 1).await;
+        first.kill().await.unwrap();
+        until_consumers(&connection, &queue, 0).await;
         if is_rust {
             let (options, properties) =
                 (BasicPublishOptions::default(), BasicProperties::default());
@@ -148,8 +210,24 @@ async fn rabbitmq_consumers_skip_duplicates() {
             let sent = channel.basic_publish("".into(), key, options, NOT_JSON, properties);
             sent.await.unwrap().await.unwrap();
         }
+        let restart_often = async {
+            for _ in 0..25 {
+                let crashing = connection.create_channel().await.unwrap();
+                let options = BasicQosOptions::default();
+                crashing.basic_qos(2, options).await.unwrap();
+                let (options, arguments) = (BasicConsumeOptions::default(), FieldTable::default());
+                let name = queue.as_str().into();
+                let consuming = crashing.basic_consume(name, "".into(), options, arguments);
+                let mut messages = consuming.await.unwrap();
+                within(messages.next()).await.unwrap().unwrap();
+                crashing.close(200, "".into()).await.unwrap();
+            }
+        };
         let delivery = RabbitMqDelivery::new(&url).routing_key(&queue);
-        assert_processed_once(program, &queue, delivery).await;
+        assert_processed_once_after(Some(restart_often), program(), &queue, delivery).await;
+        let options = QueueDeleteOptions::default();
+        let deleting = channel.queue_delete(queue.as_str().into(), options);
+        deleting.await.unwrap();
     }
 }
 

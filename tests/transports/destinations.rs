@@ -1,0 +1,87 @@
+//! The default destination of a captured change, on a broker where it decides the order.
+
+use hare_seaorm::{OutboxMessage, OutboxRelay, RedisStreamsDelivery, outbox};
+use hare_seaorm_tests::{Backend, TestDb};
+use redis::streams::StreamRangeReply;
+use sea_orm::{IntoActiveModel, Set};
+use serde_json::Value;
+
+use crate::redis_server::RedisServer;
+
+mod order {
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
+    #[sea_orm(table_name = "store_order")]
+    #[hare(capture(app = "store"))]
+    pub struct Model {
+        #[sea_orm(primary_key)]
+        pub id: i32,
+        pub status: String,
+    }
+}
+
+mod order_line {
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
+    #[sea_orm(table_name = "store_order_line")]
+    #[hare(capture(app = "store", envelope = "cloudevents"))]
+    #[hare(capture(ordering_key = "store.Order:{order_id}"))]
+    pub struct Model {
+        #[sea_orm(primary_key)]
+        pub id: i32,
+        pub order_id: i32,
+    }
+}
+
+/// Returns the topics of the events in a stream.
+async fn topics(server: &RedisServer, stream: &str) -> Vec<String> {
+    let reply: StreamRangeReply = server.query(&format!("XRANGE {stream} - +")).await;
+    let topics = reply.ids.iter().map(|entry| {
+        let event: Value = serde_json::from_str(&entry.get::<String>("event").unwrap()).unwrap();
+        event["topic"].as_str().unwrap().to_owned()
+    });
+    topics.collect()
+}
+
+#[tokio::test]
+async fn an_order_and_its_lines_share_a_stream_and_a_custom_event_has_its_own() {
+    let t = TestDb::new(Backend::Sqlite).await;
+    t.create_table(order::Entity).await;
+    t.create_table(order_line::Entity).await;
+    let order = order::ActiveModel {
+        status: Set("open".to_owned()),
+        ..Default::default()
+    };
+    let order = order.insert(&t.db).await.unwrap();
+    let line = order_line::ActiveModel {
+        order_id: Set(order.id),
+        ..Default::default()
+    };
+    let line = line.insert(&t.db).await.unwrap();
+    let mut paid = order.into_active_model();
+    paid.status = Set("paid".to_owned());
+    let order = paid.update(&t.db).await.unwrap();
+    let custom = OutboxMessage::new("store.stock.updated", &1).unwrap();
+    let custom = custom.ordering_key("store.Order:1");
+    outbox::enqueue(&t.db, custom).await.unwrap();
+    line.delete(&t.db).await.unwrap();
+    order.delete(&t.db).await.unwrap();
+
+    let server = RedisServer::start(&[]).await;
+    let relay = OutboxRelay::new(t.db.clone(), RedisStreamsDelivery::new(server.url()));
+    assert_eq!(relay.flush(10).await.unwrap().delivered, 6);
+    let changes = [
+        "store.order.inserted",
+        "store.orderline.inserted",
+        "store.order.updated",
+        "store.orderline.deleted",
+        "store.order.deleted",
+    ];
+    assert_eq!(topics(&server, "store.order").await, changes);
+    let custom = "store.stock.updated";
+    assert_eq!(topics(&server, custom).await, [custom]);
+}
