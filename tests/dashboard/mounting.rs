@@ -59,3 +59,19 @@ async fn the_refusal_of_a_host_explains_how_to_allow_it(t: TestDb) {
         );
     }
 }
+
+#[on_backends(sqlite)]
+async fn a_request_that_nobody_admits_is_refused_with_the_fix(t: TestDb) {
+    let dashboard = || Dashboard::new(t.db.clone());
+    for dashboard in [dashboard(), dashboard().operator(|_| None)] {
+        let site = Site::serve(Router::new().nest("/ops/outbox", dashboard.into_router())).await;
+        for response in [site.get("").await, site.post("act=pause", &[]).await] {
+            assert_eq!(response.status(), StatusCode::FORBIDDEN);
+            let text = response.text().await.unwrap();
+            assert!(
+                text.contains("`Dashboard::viewer`") && !text.contains("hare_outbox"),
+                "{text}"
+            );
+        }
+    }
+}

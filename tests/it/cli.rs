@@ -307,6 +307,36 @@ async fn the_dashboard_is_served_on_loopback_and_rejects_other_host_names(t: Tes
     server.kill().await.unwrap();
 }
 
+#[tokio::test]
+async fn serving_on_another_address_than_loopback_needs_a_password() {
+    // The database has no outbox, so the program never gets to bind the address.
+    let mut serve = program("sqlite::memory:", &["serve", "--listen", "192.0.2.1:0"]);
+    let serve = serve.env("HARE_DASHBOARD_PASSWORD", "").output();
+    let errors = String::from_utf8(within(serve).await.unwrap().stderr).unwrap();
+    assert!(errors.contains("HARE_DASHBOARD_PASSWORD"), "{errors}");
+}
+
+#[on_backends(sqlite)]
+async fn the_served_dashboard_asks_for_its_password(t: TestDb) {
+    let mut server = program(&t.url, &["serve", "--listen", "127.0.0.1:0"])
+        .env("HARE_DASHBOARD_PASSWORD", "open:sesame")
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut stderr = BufReader::new(server.stderr.take().unwrap()).lines();
+    let line = within(stderr.next_line()).await.unwrap().unwrap();
+    let url = line.strip_prefix("Serving the dashboard on ").unwrap();
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let anonymous = within(client.get(url).send()).await.unwrap();
+    assert_eq!(anonymous.status(), 401);
+    assert!(anonymous.headers().contains_key("www-authenticate"));
+    for (password, status) in [("", 401), ("open", 401), ("open:sesame", 200)] {
+        let request = client.get(url).basic_auth("ada", Some(password));
+        assert_eq!(within(request.send()).await.unwrap().status(), status);
+    }
+    server.kill().await.unwrap();
+}
+
 #[on_every_backend]
 async fn tail_follows_until_it_is_stopped(t: TestDb) {
     let [_, last] = write_keys(&t, ["", "key"]).await;

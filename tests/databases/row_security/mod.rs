@@ -1,6 +1,7 @@
 //! Row-level security and grants on the library's tables, with roles like those of Supabase.
 
 mod exposure;
+mod public_roles;
 mod readers;
 mod relays;
 
