@@ -2,11 +2,11 @@
 //! Each call is captured or bypasses capture, as the table says.
 
 use futures_util::TryStreamExt;
-use hare_seaorm::Connection;
 use hare_seaorm::capture::{BypassDetector, BypassKind};
+use hare_seaorm::{Connection, without_capture};
 use hare_seaorm_tests::shop::customer;
 use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
-use sea_orm::sea_query::{Expr, ExprTrait, Query};
+use sea_orm::sea_query::{Expr, ExprTrait, Query, Table};
 use sea_orm::{
     ActiveModelAction, ActiveModelBehavior, ActiveModelTrait, ConnectionTrait, DatabaseConnection,
     DbErr, Deleter, EntityTrait, FromQueryResult, Insert, Inserter, IntoActiveModel, QueryTrait,
@@ -14,6 +14,7 @@ use sea_orm::{
 };
 
 use super::bulk::part::{self, ActiveModel as Part, Column, Entity};
+use super::cascade::Market;
 
 fn new(code: &str) -> Part {
     Part {
@@ -185,7 +186,7 @@ async fn typed_statements_are_captured_on_a_capturing_connection(t: Shop) {
 }
 
 #[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
-async fn raw_statements_bypass_capture_on_every_connection(t: Shop) {
+async fn raw_sql_bypasses_capture_on_a_plain_connection_and_inside_without_capture(t: Shop) {
     let (db, detector) = watched(&t).await;
     let plain = db.begin().await.unwrap();
     write_raw(&plain, t.backend).await;
@@ -193,14 +194,67 @@ async fn raw_statements_bypass_capture_on_every_connection(t: Shop) {
     assert_eq!(kinds(&detector), RAW);
     let capturing = Connection::new(db.clone());
     let txn = capturing.begin().await.unwrap();
-    write_raw(&txn, t.backend).await;
+    without_capture(write_raw(&txn, t.backend)).await;
     txn.rollback().await.unwrap();
-    // A capturing connection also shows `execute_unprepared` to the detector.
-    let with_unprepared = [&RAW[..], &[BypassKind::Delete]].concat();
-    assert_eq!(kinds(&detector), with_unprepared);
-    write_raw(&capturing, t.backend).await;
-    assert_eq!(kinds(&detector), with_unprepared);
+    without_capture(write_raw(&capturing, t.backend)).await;
     assert_eq!(operations(&t).await, Vec::<String>::new());
+}
+
+/// Asserts that each of SeaORM's methods for raw SQL refuses `sql`, and names `label` and a fix.
+async fn assert_refused<C: ConnectionTrait + StreamTrait>(db: &C, sql: &str, label: &str) {
+    let statement = || Statement::from_string(ConnectionTrait::get_database_backend(db), sql);
+    let errors = [
+        db.execute_unprepared(sql).await.err(),
+        db.execute_raw(statement()).await.err(),
+        db.query_one_raw(statement()).await.err(),
+        db.query_all_raw(statement()).await.err(),
+        db.stream_raw(statement()).await.map(drop).err(),
+    ];
+    for error in errors {
+        let text = error.expect(sql).to_string();
+        assert!(
+            text.contains(label) && text.contains("without_capture") && !text.contains("secret"),
+            "{sql}: {text}"
+        );
+    }
+}
+
+#[on_every_backend]
+async fn a_capturing_connection_refuses_raw_sql_that_writes_captured_rows(t: Market) {
+    async fn check<C: ConnectionTrait + StreamTrait>(db: &C, backend: Backend) {
+        for (sql, label) in [
+            ("UPDATE volume SET shelf_id = 2 -- secret", "shop.Volume"),
+            ("INSERT INTO volume VALUES (4, 1)", "shop.Volume"),
+            ("SELECT 1; DELETE FROM volume", "shop.Volume"),
+            ("TRUNCATE TABLE volume", "shop.Volume"),
+            // These cascade. `shelf` captures no operation, and `wagon` has no entity.
+            ("DELETE FROM shelf", "shop.Volume"),
+            ("DELETE FROM wagon", "shop.Seal"),
+        ] {
+            assert_refused(db, sql, label).await;
+        }
+        if backend == Backend::Postgres {
+            assert_refused(db, "TRUNCATE wagon CASCADE", "shop.Seal").await;
+        }
+        let read = match backend {
+            Backend::Sqlite => "SELECT 'DELETE FROM volume' FROM volume",
+            _ => "SELECT * FROM volume FOR UPDATE",
+        };
+        for sql in [read, "UPDATE shelf SET room = (SELECT MAX(id) FROM volume)"] {
+            db.execute_unprepared(sql).await.expect(sql);
+        }
+    }
+    let db = Connection::new(t.db.clone());
+    check(&db, t.backend).await;
+    let truncate = Table::truncate().table("volume").take();
+    if t.backend != Backend::Sqlite {
+        db.execute(&truncate).await.unwrap_err();
+    }
+    let txn = db.begin().await.unwrap();
+    check(&txn, t.backend).await;
+    txn.commit().await.unwrap();
+    assert_eq!((t.count("volume").await, t.count("seal").await), (3, 2));
+    assert_eq!(t.count("shelf WHERE room = 3").await, 2);
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]

@@ -248,3 +248,18 @@ async fn the_bypass_detector_reports_only_tables_without_triggers(t: TestDb) {
         assert_eq!(tables, ["shelf", "renewal"]);
     }
 }
+
+#[on_backends(postgres, sqlite)]
+async fn a_connection_accepts_a_raw_write_only_once_the_triggers_are_installed(t: TestDb) {
+    const INSERT: &str = "INSERT INTO loan (id) VALUES (1)";
+    t.execute(CREATE_LOAN).await;
+    let db = hare_seaorm::Connection::new(t.db.clone());
+    let error = db.execute_unprepared(INSERT).await.unwrap_err().to_string();
+    assert!(error.contains("`library.Loan`"), "{error}");
+    if t.is(DbBackend::Postgres) {
+        assert!(error.contains("triggers::install"), "{error}");
+        install(&t, "SELECT", &["Loan"]).await;
+        db.execute_unprepared(INSERT).await.unwrap();
+        assert_events(&t, "insert Loan:1").await;
+    }
+}
