@@ -254,8 +254,7 @@ async fn with_key_warns_if_an_erasure_has_removed_a_former_key(t: Library) {
 }
 
 #[on_backends(sqlite)]
-async fn erase_warns_about_a_computed_ordering_key(t: Library) {
-    logs::listen();
+async fn erase_refuses_to_leave_values_in_a_computed_ordering_key(t: Library) {
     let loan = keyed::ActiveModel {
         id: Set(1),
         status: Set("open".to_owned()),
@@ -263,10 +262,8 @@ async fn erase_warns_about_a_computed_ordering_key(t: Library) {
     };
     in_request("one", loan.insert(&t.db)).await.unwrap();
     deliver(&t.db).await;
-    history::erase(&changes_of(&t.db, "one").await, &t.db)
-        .await
-        .unwrap();
-    assert_eq!(warnings("archive.KeyedLoan", "erase_with"), 1);
+    let result = history::erase(&changes_of(&t.db, "one").await, &t.db).await;
+    assert_unsupported(&result.unwrap_err(), "erase_with");
 
     let changes = history::with_key::<keyed::Entity>(1, &t.db).await.unwrap();
     history::erase_with(&changes, EraseOptions::new().keys(), &t.db)

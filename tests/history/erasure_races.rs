@@ -7,11 +7,11 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::history::{self, Change};
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
-use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, IsolationLevel, TransactionTrait};
 use tokio::sync::oneshot;
 
-use crate::entities::{add_item, item, item_history};
+use crate::entities::{add_item, assert_unsupported, item, item_history};
 
 /// A part of an erasure's query for subscriptions that copy the retained events. It follows the
 /// check of the outbox.
@@ -194,19 +194,19 @@ async fn an_erasure_sees_the_rows_of_a_transaction_that_it_has_waited_for(t: Mis
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn an_erasure_in_an_older_snapshot_fails_or_warns(t: Missed) {
-    logs::listen();
+async fn an_erasure_in_an_older_snapshot_fails(t: Missed) {
     let level = Some(IsolationLevel::RepeatableRead);
     let txn = t.db.begin_with_config(level, None).await.unwrap();
     let changes = item_history(&txn, 1).await.changes;
     catch_up(&t.db).await;
     let result = history::erase(&changes, &txn).await;
     txn.commit().await.unwrap();
+    assert_mail_gets_the_note(&t).await;
+    let error = result.unwrap_err();
     if t.backend == Backend::Postgres {
-        result.unwrap();
-        assert_eq!(logs::take_own("hare.erasure_unverified").len(), 1);
+        assert_unsupported(&error, "READ COMMITTED");
     } else {
-        assert_mail_gets_the_note(&t).await;
-        assert!(result.unwrap_err().is_retryable());
+        assert!(error.is_retryable());
     }
+    history::erase(&changes, &t.db).await.unwrap();
 }

@@ -13,7 +13,7 @@ use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, ConnectionTrait, DbErr, EntityTrait, QueryFilter, Set, Statement};
 use sea_orm_migration::SchemaManager;
 
-use crate::entities::{assert_unsupported, replace_in_payloads, warnings};
+use crate::entities::{assert_unsupported, refused_undo, replace_in_payloads, warnings};
 
 macro_rules! entity {
     ($name:ident, $table:tt, [$($options:tt)*], {$($fields:tt)*}, {$($relations:tt)*}) => {
@@ -517,8 +517,7 @@ async fn a_change_that_another_service_has_sent_is_in_no_family_but_can_be_erase
 }
 
 #[on_every_backend]
-async fn an_undo_reports_the_dependent_rows_that_it_does_not_restore(t: TestDb) {
-    logs::listen();
+async fn an_undo_refuses_to_leave_out_the_rows_of_a_cascade(t: TestDb) {
     let db = &t.db;
     create_orders(&t, &[7, 8, 9]).await;
     t.create_table(serial::Entity).await;
@@ -549,19 +548,22 @@ async fn an_undo_reports_the_dependent_rows_that_it_does_not_restore(t: TestDb) 
     };
     let (of_7, of_9) = (last_of_serial(7).await, last_of_serial(9).await);
     let review = history::of_id::<review::Entity>(7, db).await.unwrap();
-    let events = [&of_7[0], &review.changes[1], &of_9[0]].map(|change| change.event_id);
-    let reported = || events.map(|id| warnings(id, "not part of the undo"));
 
     // Order 8 has no grandchildren, and those of order 9 are in the list.
     history::undo(&deletes(8).await, db).await.unwrap();
     history::undo(&[of_9, deletes(9).await].concat(), db)
         .await
         .unwrap();
-    assert_eq!(reported(), [0, 0, 0]);
 
-    history::undo(&deletes(7).await, db).await.unwrap();
-    assert_eq!(reported(), [1, 1, 0]);
-    history::undo(&of_7, db).await.unwrap();
+    let mut changes = deletes(7).await;
+    let error = refused_undo(&t, &changes).await;
+    assert!(error.contains("not part of the undo"), "{error}");
+    changes.extend(of_7);
+    let error = refused_undo(&t, &changes).await;
+    let unlinking = review.changes[1].clone();
+    assert!(error.contains(&unlinking.event_id.to_string()), "{error}");
+    changes.push(unlinking);
+    history::undo(&changes, db).await.unwrap();
     assert_eq!(t.count("family_serial").await, 2);
 }
 

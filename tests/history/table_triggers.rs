@@ -63,8 +63,7 @@ async fn changes(t: &TestDb, id: i32) -> Vec<Change> {
 }
 
 #[on_every_backend]
-async fn columns_that_the_entity_lacks_are_reported(t: Items) {
-    logs::listen();
+async fn an_undo_refuses_to_lose_a_column_that_the_entity_lacks(t: Items) {
     let storage = match t.backend {
         Backend::Postgres => "STORED",
         _ => "VIRTUAL",
@@ -77,16 +76,14 @@ async fn columns_that_the_entity_lacks_are_reported(t: Items) {
     add_item(&t.db, 1, 0).await;
     move_item(&t.db, 1, 1).await;
     item::Entity::delete_many().exec(&t.db).await.unwrap();
-    for change in changes(&t, 1).await.chunks(1).rev() {
-        history::undo(change, &t.db).await.unwrap();
-        assert_eq!(warnings(change[0].event_id, "`total`"), 1);
-        assert_eq!(warnings(change[0].event_id, "undo"), 1);
-    }
+    let changes = changes(&t, 1).await;
+    let error = refused_undo(&t, &changes[2..]).await;
+    assert!(error.contains("total"), "{error}");
+    assert_eq!(t.count("cases_item").await, 0);
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn a_value_that_a_trigger_overwrites_is_reported(t: Items) {
-    logs::listen();
+async fn an_undo_fails_if_a_trigger_overwrites_a_restored_value(t: Items) {
     let mut id = 0;
     for operation in ["UPDATE", "INSERT"] {
         for timing in timings(&t) {
@@ -99,9 +96,9 @@ async fn a_value_that_a_trigger_overwrites_is_reported(t: Items) {
             }
             set_trigger(&t, timing, operation, "note", &format!("'secret {id}'")).await;
             let changes = changes(&t, id).await;
-            history::undo(&changes[1..], &t.db).await.unwrap();
-            let found = ["`note`", "`pos`", "secret"].map(|s| warnings(changes[1].event_id, s));
-            assert_eq!(found, [1, 0, 0], "{timing} {operation}");
+            let error = refused_undo(&t, &changes[1..]).await;
+            let found = ["note", "secret"].map(|text| error.contains(text));
+            assert_eq!(found, [true, false], "{timing} {operation}: {error}");
         }
     }
 }

@@ -5,11 +5,11 @@ use std::time::Duration;
 use hare_seaorm::{enable_transaction_ids, history};
 use hare_seaorm_tests::shop::{customer, line, order};
 use hare_seaorm_tests::subscriptions::admin;
-use hare_seaorm_tests::{Shop, logs, on_backends, on_every_backend};
+use hare_seaorm_tests::{Shop, on_backends, on_every_backend};
 use sea_orm::prelude::Decimal;
 use sea_orm::{DatabaseConnection, EntityTrait, Set};
 
-use crate::entities::warnings;
+use crate::entities::assert_unsupported;
 use crate::library::{Library, add_book, add_shelf, book, loan, rows, shelf};
 
 /// Inserts an order and its two lines in one transaction.
@@ -84,9 +84,8 @@ async fn a_delete_on_a_pool_is_undone_with_its_cascade(t: Library) {
 }
 
 #[on_backends(sqlite)]
-async fn a_partly_deleted_transaction_is_reported(t: Library) {
+async fn loading_a_partly_deleted_transaction_fails(t: Library) {
     enable_transaction_ids();
-    logs::listen();
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     let loan = loan::ActiveModel {
         status: Set("open".to_owned()),
@@ -97,16 +96,16 @@ async fn a_partly_deleted_transaction_is_reported(t: Library) {
     txn.commit().await.unwrap();
     let of_shelf = history::of(&cellar, &t.db).await.unwrap();
     let id = of_shelf.changes[0].transaction_id().unwrap();
-    let load = async || {
-        let changes = history::with_transaction_id(id, &t.db).await.unwrap();
-        (changes.len(), warnings(id, "cleanup"))
-    };
-    assert_eq!(load().await, (2, 0));
+    let changes = history::with_transaction_id(id, &t.db).await.unwrap();
+    assert_eq!(changes.len(), 2);
 
     t.execute("UPDATE hare_outbox SET published_at = '2020-01-01 00:00:00.000000'")
         .await;
     let admin = admin(&t);
     let retention = Duration::from_secs(3600);
     admin.cleanup_published(retention).await.unwrap();
-    assert_eq!(load().await, (1, 1));
+    let error = history::with_transaction_id(id, &t.db).await.unwrap_err();
+    assert_unsupported(&error, "with_header");
+    let remaining = history::with_header("hare-outbox-transaction-id", &id, &t.db).await;
+    assert_eq!(remaining.unwrap().len(), 1);
 }

@@ -2,12 +2,10 @@
 
 use hare_seaorm::history::{self, Change};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{Backend, TestDb, logs, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
 use sea_orm::sea_query::{ColumnDef, Expr, OnConflict};
 use sea_orm::{EntityTrait, NotSet, QueryOrder, Set};
 use sea_orm_migration::SchemaManager;
-
-use crate::entities::warnings;
 
 mod tenant_outbox {
     #[hare_seaorm::outbox_event(table_name = "unchanged_outbox")]
@@ -215,18 +213,17 @@ async fn without_history_an_ignored_column_is_unknown(t: Pages) {
 }
 
 #[on_every_backend]
-async fn undo_warns_if_it_deletes_a_column_that_can_change_without_an_event(t: Pages) {
-    logs::listen();
+async fn undo_refuses_to_delete_a_column_that_can_change_without_an_event(t: Pages) {
     page::row("draft", 0).insert(&t.db).await.unwrap();
     let annotate = page::Entity::update_many().col_expr(page::Column::Notes, Expr::val("keep"));
     annotate.exec(&t.db).await.unwrap();
     kept_page::row("draft", 0).insert(&t.db).await.unwrap();
     let untracked = history::of_id::<page::Entity>(1, &t.db).await.unwrap();
     let tracked = history::of_id::<kept_page::Entity>(1, &t.db).await.unwrap();
-    for (changes, expected) in [(untracked.changes, 1), (tracked.changes, 0)] {
-        history::undo(&changes, &t.db).await.unwrap();
-        assert_eq!(warnings(changes[0].event_id, "`notes`"), expected);
-    }
+    history::undo(&tracked.changes, &t.db).await.unwrap();
+    let error = history::undo(&untracked.changes, &t.db).await.unwrap_err();
+    assert!(error.to_string().contains("notes"), "{error}");
+    assert_eq!(t.count("unchanged_page WHERE notes = 'keep'").await, 1);
 }
 
 #[on_every_backend]

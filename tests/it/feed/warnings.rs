@@ -17,7 +17,7 @@ use tracing::instrument::WithSubscriber;
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 
-use super::{insert, listen, on_demand, with_many_gaps};
+use super::{insert, on_demand, with_many_gaps};
 
 const INCOMPLETE: [&str; 1] = ["hare.tail_incomplete"];
 
@@ -117,17 +117,15 @@ async fn a_tail_that_may_not_read_the_horizon_fails(t: TestDb) {
 }
 
 #[on_backends(postgres)]
-async fn a_feed_warns_of_a_cached_sequence(t: TestDb) {
-    logs::listen();
-    let name = unique_name();
-    t.execute(&format!(
-        "ALTER SEQUENCE hare_outbox_sequence_seq RENAME TO {name}"
-    ))
-    .await;
-    t.execute(&format!("ALTER SEQUENCE {name} CACHE 100")).await;
-    drop(listen(&on_demand(&t)).await);
-    let names = Vec::from_iter(logs::about(&name).iter().map(|line| line.name));
-    assert_eq!(names, ["hare.sequence_misconfigured"]);
+async fn a_feed_and_a_tail_refuse_a_cached_sequence(t: TestDb) {
+    t.execute("ALTER SEQUENCE hare_outbox_sequence_seq CACHE 100")
+        .await;
+    let of_feed = on_demand(&t).listen().start().await.err();
+    let of_tail = OutboxAdmin::new(t.db.clone()).tail(0).next().await.err();
+    for error in [of_feed, of_tail] {
+        let error = error.expect("the start fails").to_string();
+        assert!(error.contains("_seq CACHE 1`"), "{error}");
+    }
 }
 
 #[on_backends(mariadb, mysql)]
