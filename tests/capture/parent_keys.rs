@@ -462,3 +462,20 @@ async fn a_float_is_refused_as_a_part_of_the_key(t: TestDb) {
     let text = Error::report(&error).to_string();
     assert!(text.contains("cannot use `price`"), "{text}");
 }
+
+#[on_every_backend]
+async fn an_update_of_the_primary_key_is_refused_by_default(t: Trips) {
+    t.execute("DELETE FROM trip_booking WHERE id = 675").await;
+    let renumber = |id: i32| {
+        booking::Entity::update_many()
+            .col_expr(booking::Column::Id, Expr::val(id))
+            .exec(&t.db)
+    };
+    let text = Error::report(&renumber(8).await.unwrap_err()).to_string();
+    assert!(text.contains("it changes `id`"), "{text}");
+    assert!(text.contains("`ordering_key_may_change`"), "{text}");
+    assert_eq!(t.count("trip_booking WHERE id = 7").await, 1);
+
+    renumber(7).await.unwrap();
+    assert_eq!(take_keys(&t).await, [BOOKING_7]);
+}
