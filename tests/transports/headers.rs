@@ -4,7 +4,9 @@ use hare_seaorm::json::JsonText;
 use hare_seaorm::testing::deliveries::{Arrived, TestedDelivery};
 use hare_seaorm::testing::event;
 use hare_seaorm::{OutboxDelivery, outbox};
-use hare_seaorm_tests::within;
+use hare_seaorm_tests::bench::{at, set, write, write_keys};
+use hare_seaorm_tests::cli::{objects, redis_url, run};
+use hare_seaorm_tests::{TestDb, on_backends, unique_name, within};
 use serde_json::json;
 
 /// The list under test. Its case differs from that of the event's header.
@@ -59,5 +61,34 @@ pub(crate) fn assert_rejects_pattern(delivery: &dyn OutboxDelivery) {
     assert!(
         problems.len() == 1 && problems[0].contains("`trace*` in `forward_headers`"),
         "{problems:?}"
+    );
+}
+
+#[on_backends(sqlite_with_services)]
+async fn a_replay_of_events_with_headers_sends_nothing_without_an_allow_list(t: TestDb) {
+    // The event with a header is not in the first batch.
+    let keys = write_keys(&t, ["a"; 101]).await;
+    let last = write(&t, "mail.sent", None).await;
+    set(&t, last, r#"headers = '{"user":"ada"}'"#).await;
+    let published = format!("UPDATE hare_outbox SET published_at = {}", at(&t, 0.0));
+    t.execute(&published).await;
+    let (redis, stream) = (redis_url(), unique_name());
+    let replay = ["replay", "--to", &redis, "--destination", &stream];
+    let (code, _, errors) = run(&t.url, &replay).await;
+    assert!(
+        code == 2 && errors.contains("--forward-headers") && errors.contains("`user`"),
+        "{errors}"
+    );
+    let client = redis::Client::open(&*redis).unwrap();
+    let mut connection = client.get_multiplexed_async_connection().await.unwrap();
+    let arrived: usize = redis::cmd("XLEN")
+        .arg(&stream)
+        .query_async(&mut connection)
+        .await
+        .unwrap();
+    assert_eq!(arrived, 0);
+    assert_eq!(
+        objects(&t.url, &[&replay[..], &["--key", "a"]].concat()).await,
+        [json!({"replayed": keys.len(), "skipped": 0})]
     );
 }

@@ -17,6 +17,11 @@ use tokio::sync::watch;
 
 use super::receiver::{ClosedPort, IntoReply, Peer, Receiver, read_head};
 
+/// Returns the default policy of `with_target`, with an exception for the tests' receivers.
+pub(super) fn allow_loopback() -> PublicUrlPolicy {
+    PublicUrlPolicy::new().except(|address| address.is_loopback())
+}
+
 /// Returns a delivery with a target per event, which is always `url`.
 pub(super) fn with_target(url: impl Into<String>) -> WebhookDelivery {
     let url = url.into();
@@ -24,6 +29,7 @@ pub(super) fn with_target(url: impl Into<String>) -> WebhookDelivery {
         let target = Target::new(&url);
         async move { Ok::<_, std::io::Error>(target) }
     })
+    .url_policy(allow_loopback())
 }
 
 async fn error_of(delivery: &WebhookDelivery) -> DeliveryError {
@@ -183,7 +189,9 @@ async fn only_a_fixed_url_is_unavailable_when_it_cannot_be_reached() {
     for (case, url, configure, is_unavailable) in table {
         let error = error_of(&configure(WebhookDelivery::new(&*url))).await;
         assert_eq!(error.is_unavailable(), is_unavailable, "{case}: {error}");
-        let error = error_of(&configure(with_target(url))).await;
+        // Without a policy's addresses, the client uses the resolver that `configure` sets.
+        let per_event = with_target(url).url_policy(|_: Url| async { true });
+        let error = error_of(&configure(per_event)).await;
         assert!(!error.is_unavailable(), "{case}: {error}");
         assert!(!error.to_string().is_empty());
     }
@@ -355,6 +363,7 @@ async fn the_circuit_opens_only_for_the_unresponsive_endpoint() {
         let url = format!("{}?{}", urls[usize::from(event.topic == "alive")], event.id);
         async move { Ok::<_, std::io::Error>(Target::new(url)) }
     })
+    .url_policy(allow_loopback())
     .circuit_breaker(3, Duration::from_secs(4));
     let to_dead = || async { within(delivery.deliver(&event("dead", &1))).await };
     for _ in 0..3 {

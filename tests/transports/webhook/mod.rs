@@ -24,6 +24,7 @@ use crate::headers::{
     FORWARDED, assert_filtered, assert_ordering_key_arrives, assert_rejects_pattern,
     with_mixed_headers,
 };
+use failures::{allow_loopback, with_target};
 use receiver::Receiver;
 
 struct Tested {
@@ -133,6 +134,14 @@ async fn event_headers_override_target_headers_which_override_delivery_headers()
             .header("HARE-outbox-topic", "forged");
         async move { Ok::<_, std::io::Error>(target) }
     })
+    .url_policy(allow_loopback())
+    .forward_headers([
+        "x-three",
+        "content-type",
+        "content-length",
+        "host",
+        "transfer-encoding",
+    ])
     .header("X-Three", "delivery")
     .header("X-Two", "delivery")
     .header("X-One", "delivery")
@@ -222,6 +231,7 @@ async fn the_target_lookup_sees_the_headers_that_an_enclosing_receiver_allows() 
             "{url}{tenant}"
         ))))
     })
+    .url_policy(allow_loopback())
     .forward_headers(["traceparent", "user"]);
     let event = with_headers(json!({"tenant": "acme", "user": "ada", "traceparent": "00-1"}));
 
@@ -411,7 +421,8 @@ async fn each_event_uses_the_url_and_secret_of_its_target() {
             _ => Err("nobody subscribed"),
         };
         async move { target }
-    });
+    })
+    .url_policy(allow_loopback());
     delivery.check().unwrap();
     let events = ["first", "nobody", "second", "broken"].map(|topic| event(topic, topic));
     let limits = BatchLimits::new(10, Duration::from_secs(30));
@@ -548,55 +559,22 @@ async fn the_report_of_a_success_keeps_the_plain_words_of_the_url() {
 }
 
 #[tokio::test]
-async fn forwarding_headers_to_customers_without_an_allow_list_is_reported_once() {
-    async fn warnings(delivery: impl OutboxDelivery, headers: &serde_json::Value) -> Vec<String> {
-        crate::logs::listen();
-        let events = [with_headers(headers.clone()), with_headers(headers.clone())];
-        let limits = BatchLimits::new(1, Duration::from_secs(30));
-        let results = within(delivery.deliver_batch(&events, limits)).await;
-        assert!(results.iter().all(Result::is_ok), "{results:?}");
-        crate::logs::containing("hare.headers_forwarded")
-    }
+async fn a_target_per_event_gets_only_the_listed_headers() {
+    const KEY: &str = "hare-outbox-ordering-key";
     let receiver = Receiver::new().await;
-    let customers = || {
-        let target = Target::new(receiver.url("/"));
-        WebhookDelivery::with_target(move |_: outbox::Model| {
-            std::future::ready(Ok::<_, std::io::Error>(target.clone()))
-        })
+    let mut sent = with_headers(json!({"user": "ada", "tenant": "7", "hare-outbox-replay": true}));
+    sent.ordering_key = Some("k".to_owned());
+    let arrived = async |delivery: &dyn OutboxDelivery| {
+        within(delivery.deliver(&sent)).await.unwrap();
+        let request = receiver.next().await.event;
+        ["user", "tenant", KEY, "hare-outbox-replay"].map(|name| request.header(name).is_some())
     };
-    let private = json!({"actor": "hidden"});
-    let public = json!({"traceparent": "00-1", "hare-outbox-replay": true});
-    let wrapped = hare_seaorm::Receiver::new("customers", customers()).forward_headers(["actor"]);
-    for lines in [
-        warnings(customers(), &public).await,
-        warnings(customers().forward_headers(["actor"]), &private).await,
-        warnings(wrapped, &private).await,
-        warnings(WebhookDelivery::new(receiver.url("/")), &private).await,
-    ] {
-        assert_eq!(lines, [""; 0]);
-    }
-    let lines = warnings(customers(), &private).await;
-    assert!(
-        matches!(&lines[..], [line] if line.contains("actor") && !line.contains("hidden")),
-        "{lines:?}"
-    );
-}
-
-#[tokio::test]
-async fn sending_the_ordering_key_to_customers_without_an_allow_list_is_reported() {
-    crate::logs::listen();
-    let receiver = Receiver::new().await;
-    let target = Target::new(receiver.url("/"));
-    let customers = WebhookDelivery::with_target(move |_: outbox::Model| {
-        std::future::ready(Ok::<_, std::io::Error>(target.clone()))
-    });
-    let mut sent = event("a", &1);
-    sent.ordering_key = Some("customer:ada@example.com".to_owned());
-    let limits = BatchLimits::new(1, Duration::from_secs(30));
-    let results = within(customers.deliver_batch(&[sent], limits)).await;
-    assert!(results.iter().all(Result::is_ok), "{results:?}");
-    let lines = crate::logs::containing("hare.headers_forwarded");
-    assert_eq!(lines.len(), 1, "{lines:?}");
-    assert!(lines[0].contains("hare-outbox-ordering-key"), "{lines:?}");
-    assert!(!lines[0].contains("ada@"), "{lines:?}");
+    let customers = with_target(receiver.url("/"));
+    assert_eq!(arrived(&customers).await, [false, false, false, true]);
+    let listing = customers.clone().forward_headers(["tenant", KEY]);
+    assert_eq!(arrived(&listing).await, [false, true, true, true]);
+    let outer = hare_seaorm::Receiver::new("customers", customers).forward_headers(["tenant", KEY]);
+    assert_eq!(arrived(&outer).await, [false, true, true, true]);
+    let fixed = WebhookDelivery::new(receiver.url("/"));
+    assert_eq!(arrived(&fixed).await, [true; 4]);
 }

@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use hare_seaorm::delivery::webhook::PublicUrlPolicy;
+use hare_seaorm::delivery::webhook::{PublicUrlPolicy, Target};
 use hare_seaorm::testing::event;
 use hare_seaorm::{OutboxDelivery, WebhookDelivery, outbox};
 use hare_seaorm_tests::within;
@@ -30,6 +30,21 @@ fn counting_clients(url: &str, policy: PublicUrlPolicy) -> (WebhookDelivery, Arc
             client
         });
     (delivery, clients)
+}
+
+#[tokio::test]
+async fn only_a_target_per_event_must_be_public_by_default() {
+    let receiver = Receiver::new().await;
+    let target = Target::new(receiver.url("/"));
+    let fixed = WebhookDelivery::new(target.clone());
+    let per_event = WebhookDelivery::with_target(move |_: outbox::Model| {
+        std::future::ready(Ok::<_, std::io::Error>(target.clone()))
+    });
+    let sent = event("a", &1);
+    let error = within(per_event.deliver(&sent)).await.unwrap_err();
+    assert!(error.to_string().contains("`url_policy`"), "{error}");
+    assert!(receiver.is_empty().await);
+    within(fixed.deliver(&sent)).await.unwrap();
 }
 
 #[tokio::test]

@@ -15,7 +15,7 @@ use sea_orm_migration::SchemaManager;
 use sea_orm_migration::prelude::ColumnDef;
 use serde_json::{Value, json};
 
-use super::failures::dead_until;
+use super::failures::{allow_loopback, dead_until, with_target};
 use super::receiver::{ClosedPort, IntoReply, Receiver};
 
 mod reported {
@@ -116,6 +116,22 @@ async fn the_response_to_a_rejected_event_is_in_the_last_error(t: TestDb) {
     );
 }
 
+#[on_backends(sqlite_with_services)]
+async fn a_response_that_quotes_one_segment_of_the_path_stores_no_token(t: TestDb) {
+    create(&t, &["a"]).await;
+    let page = "no services for s3cret, see http://127.0.0.1/help/t0ken";
+    let receiver = Receiver::responding(move |_| (404, page)).await;
+    let delivery =
+        WebhookDelivery::new(receiver.url("/services/T0/B0/s3cret")).store_reports_in("result");
+    let relay = OutboxRelay::for_outbox::<reported::Entity>(t.db.clone(), delivery);
+    relay.poll_once().await.unwrap();
+    let stored = "no services for [redacted], see http://127.0.0.1/…";
+    let event = reported::Entity::find().one(&t.db).await.unwrap().unwrap();
+    let error = event.last_error.unwrap();
+    assert!(error.ends_with(stored), "{error}");
+    assert_eq!(event.result.unwrap()["body"], stored);
+}
+
 #[on_every_backend]
 async fn a_dropped_report_column_does_not_undo_a_delivery(t: TestDb) {
     create(&t, &["a"]).await;
@@ -131,6 +147,7 @@ async fn a_dropped_report_column_does_not_undo_a_delivery(t: TestDb) {
             Ok::<_, sea_orm::DbErr>(Target::new(url))
         }
     })
+    .url_policy(allow_loopback())
     .store_reports_in("result");
     let relay = OutboxRelay::for_outbox::<reported::Entity>(t.db.clone(), delivery);
     assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
@@ -169,6 +186,7 @@ async fn a_deferral_without_a_request_keeps_the_last_report() {
         let target = Target::new(&url);
         async move { Ok::<_, std::io::Error>(target) }
     })
+    .url_policy(allow_loopback())
     .store_reports_in("result");
     let clock = hare_seaorm::testing::TestClock::new();
     let relay =
@@ -261,11 +279,7 @@ async fn an_open_circuit_does_not_dead_letter_an_unsent_event() {
     let is_back = Arc::new(AtomicBool::new(false));
     let dead = dead_until(Arc::clone(&is_back)).await;
     let url = format!("http://{}/", dead.address);
-    let delivery = WebhookDelivery::with_target(move |_: outbox::Model| {
-        let target = Target::new(&url);
-        async move { Ok::<_, std::io::Error>(target) }
-    })
-    .circuit_breaker(1, Duration::from_secs(4));
+    let delivery = with_target(url).circuit_breaker(1, Duration::from_secs(4));
     let relay = OutboxRelay::new(t.db.clone(), delivery)
         .concurrency(1)
         .poll_interval(Duration::from_millis(100));
@@ -310,11 +324,7 @@ async fn a_retry_sends_the_backlog_of_an_endpoint_whose_circuit_is_open() {
     })
     .await;
     let url = receiver.url("/");
-    let delivery = WebhookDelivery::with_target(move |_: outbox::Model| {
-        let target = Target::new(&url);
-        async move { Ok::<_, std::io::Error>(target) }
-    })
-    .circuit_breaker(1, HOUR);
+    let delivery = with_target(url).circuit_breaker(1, HOUR);
     let relay = OutboxRelay::new(t.db.clone(), delivery)
         .concurrency(1)
         .retry_base(HOUR)
@@ -364,8 +374,9 @@ async fn a_handlers_own_request_stores_no_token(t: TestDb) {
         Ok(())
     }
     let closed = ClosedPort::new();
-    let url = format!("http://{}/charge", closed.address);
-    let payments = Subscription::with_state("payments", format!("{url}?token=s3cret"), charge);
+    let origin = format!("http://{}", closed.address);
+    let url = format!("{origin}/services/T0/B0/s3cret?token=s3cret");
+    let payments = Subscription::with_state("payments", url, charge);
     let relay = OutboxRelay::with_subscriptions(t.db.clone()).subscribe(payments);
     outbox::enqueue(&t.db, OutboxMessage::new("charge", &1).unwrap())
         .await
@@ -377,7 +388,7 @@ async fn a_handlers_own_request_stores_no_token(t: TestDb) {
         .pending;
     let error = pending.assert_one("charge", ()).last_error.clone().unwrap();
     assert!(
-        error.contains(&format!("({url}?…): ")) && !error.contains("s3cret"),
+        error.contains(&format!("({origin}/…): ")) && !error.contains("s3cret"),
         "{error}"
     );
 }

@@ -21,7 +21,7 @@ use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, within};
 use tokio::sync::watch;
 
-use super::failures::{http, respond, with_target};
+use super::failures::{allow_loopback, http, respond, with_target};
 use super::receiver::{IntoReply, Peer, Receiver};
 
 /// The relay's default `concurrency`.
@@ -306,6 +306,7 @@ async fn a_hanging_endpoint_does_not_stop_the_events_of_another_customer() {
         let target = Target::new(&urls[usize::from(event.topic == "healthy")]);
         async move { Ok::<_, std::io::Error>(target) }
     })
+    .url_policy(allow_loopback())
     .time_limit(HOUR);
     let relay = OutboxRelay::new(t.db.clone(), delivery)
         .concurrency(5)
