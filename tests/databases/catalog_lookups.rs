@@ -1,10 +1,11 @@
-//! On MySQL, a catalog query starts the snapshot of its transaction. A `Transaction` therefore runs
-//! such queries on a side connection.
+//! On MySQL, a catalog query starts the snapshot of its transaction. A captured write therefore
+//! runs such queries on a side connection.
 
 use futures_util::future::join_all;
-use hare_seaorm::{Connection, Transaction, is_retryable};
+use hare_seaorm::capture::check_only;
+use hare_seaorm::{Connection, MemoryDelivery, OutboxRelay, Transaction, is_retryable};
 use hare_seaorm_tests::statements::pool_interrupted_by;
-use hare_seaorm_tests::{TestDb, logs, on_backends};
+use hare_seaorm_tests::{TestDb, logs, on_backends, start_all};
 use sea_orm::{ConnectionTrait, DbBackend, Statement, TransactionTrait};
 
 use crate::entities::entity;
@@ -78,6 +79,32 @@ async fn a_lock_protects_a_count_after_a_delete_although_the_pool_is_full(t: Tes
     join_all(transactions.into_iter().enumerate().map(book)).await;
     assert_eq!(t.count("booking").await, 1);
     assert_eq!(t.count("hare_outbox").await, 4);
+}
+
+#[on_backends(mysql)]
+async fn a_delete_starts_no_snapshot_in_a_plain_transaction_of_a_known_pool(t: TestDb) {
+    create_carts(&t).await;
+    for id in 1..=3 {
+        let pool = t.another_pool(2).await;
+        match id {
+            1 => drop(Connection::new(pool.clone())),
+            2 => drop(check_only(&pool, |_| false).await.unwrap()),
+            _ => {
+                let relay = OutboxRelay::new(pool.clone(), MemoryDelivery::new());
+                for relay in start_all([relay]).await {
+                    relay.stop().await;
+                }
+            }
+        }
+        let txn = pool.begin().await.unwrap();
+        cart::Entity::delete_by_id(id).exec(&txn).await.unwrap();
+        t.execute(&format!("INSERT INTO cart VALUES (100 + {id})"))
+            .await;
+        let seen = number(&txn, "SELECT COUNT(*) FROM cart WHERE id > 100").await;
+        assert_eq!(seen, i64::from(id));
+        txn.commit().await.unwrap();
+        pool.close().await.unwrap();
+    }
 }
 
 #[on_backends(mysql)]

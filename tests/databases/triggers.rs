@@ -433,3 +433,32 @@ async fn a_view_with_instead_of_triggers_is_captured(t: TestDb) {
     new("nut").insert(&t.db).await.unwrap_err();
     assert_eq!((t.events().await.len(), t.count("entries").await), (0, 1));
 }
+
+#[on_backends(sqlite)]
+async fn an_event_has_the_values_that_an_after_trigger_sets_in_its_row(t: TestDb) {
+    let touch = "BEGIN UPDATE chest SET name = upper(NEW.name) WHERE id = NEW.id; END";
+    t.execute(&format!(
+        "CREATE TABLE chest (id int PRIMARY KEY, name text NOT NULL); \
+         CREATE TRIGGER inserted AFTER INSERT ON chest {touch}; \
+         CREATE TRIGGER updated AFTER UPDATE ON chest {touch}"
+    ))
+    .await;
+    on_every_write_path!(t, chest, |db| {
+        let row = |name: &str| ActiveModel {
+            id: Set(1),
+            name: Set(name.to_owned()),
+        };
+        row("a").insert(db).await.unwrap();
+        row("b").update(db).await.unwrap();
+        let rename = OnConflict::column(Column::Id)
+            .update_column(Column::Name)
+            .to_owned();
+        let upsert = Entity::insert(row("c")).on_conflict(rename);
+        upsert.exec(db).await.unwrap();
+        Entity::delete_by_id(1).exec(db).await.unwrap();
+    });
+    let events = t.events().await;
+    let names = events.iter().map(|it| it.payload["after"]["name"].clone());
+    let expected = [json!("A"), json!("B"), json!("C"), json!(null)];
+    assert_eq!(Vec::from_iter(names), repeat_per_write_path(&expected));
+}

@@ -112,6 +112,28 @@ async fn a_raw_child_never_gets_the_id_of_an_event(t: TestDb) {
     assert_eq!(t.count("link").await, i64::from(result.is_some()));
 }
 
+#[on_backends(mariadb, mysql)]
+async fn a_plain_transaction_keeps_the_id_of_its_row(t: TestDb) {
+    create(&t, "seat").await;
+    let txn = t.db.begin().await.unwrap();
+    let id = async || -> i64 {
+        let row = txn.query_one_raw(select(&t, last_id(&t))).await.unwrap();
+        row.unwrap().try_get_by_index(0).unwrap()
+    };
+    row!(seat, code: 3).insert(&txn).await.unwrap();
+    assert_eq!(id().await, 101);
+    let generic = sea_orm::ActiveModelTrait::insert(row!(seat, code: 4), &txn);
+    generic.await.unwrap();
+    assert_eq!(id().await, 102);
+
+    row!(seat, id: 7, code: 7).insert(&txn).await.unwrap();
+    row!(seat, id: 99, n: 1).update(&txn).await.unwrap();
+    seat::Entity::delete_by_id(100).exec(&txn).await.unwrap();
+    let message = OutboxMessage::new("booked", &1).unwrap();
+    outbox::enqueue(&txn, message).await.unwrap();
+    assert_eq!(id().await, 102);
+}
+
 #[on_backends(postgres, mariadb, sqlite)]
 async fn a_stream_never_gets_the_id_of_an_event(t: TestDb) {
     let txn = after_insert(&t).await;
