@@ -307,15 +307,6 @@ async fn the_dashboard_is_served_on_loopback_and_rejects_other_host_names(t: Tes
     server.kill().await.unwrap();
 }
 
-#[tokio::test]
-async fn serving_on_another_address_than_loopback_needs_a_password() {
-    // The database has no outbox, so the program never gets to bind the address.
-    let mut serve = program("sqlite::memory:", &["serve", "--listen", "192.0.2.1:0"]);
-    let serve = serve.env("HARE_DASHBOARD_PASSWORD", "").output();
-    let errors = String::from_utf8(within(serve).await.unwrap().stderr).unwrap();
-    assert!(errors.contains("HARE_DASHBOARD_PASSWORD"), "{errors}");
-}
-
 #[on_backends(sqlite)]
 async fn the_served_dashboard_asks_for_its_password(t: TestDb) {
     let mut server = program(&t.url, &["serve", "--listen", "127.0.0.1:0"])

@@ -85,16 +85,10 @@ mod tests {
     }
 
     #[test]
-    fn any_other_address_gets_a_warning_and_allows_no_changes() {
+    fn another_address_than_loopback_needs_a_password() {
         for address in ["0.0.0.0:8080", "[::]:8080", "192.0.2.1:8080"] {
-            let listen = address.parse().unwrap();
-            let warning = exposure_warning(listen, false).unwrap().unwrap();
-            assert!(
-                warning.contains(address) && warning.contains("payloads"),
-                "{warning}"
-            );
-            let error = exposure_warning(listen, true).unwrap_err().to_string();
-            assert!(error.contains("--allow-changes"), "{error}");
+            let error = exposure_warning(address.parse().unwrap(), false).unwrap_err();
+            assert!(error.to_string().contains("HARE_DASHBOARD_PASSWORD"));
         }
     }
 }
