@@ -263,7 +263,6 @@ async fn no_event_vanishes_in_a_rollback(shop: Shop) {
 
 #[on_backends(sqlite, matrix(postgres, mariadb, mysql))]
 async fn a_handler_gets_true_values_if_a_field_is_deployed_before_its_values(t: TestDb) {
-    const WARNING: &str = "hare.field_substituted";
     let shop = Shop::without_rows(t).await;
     // The migration has given each row the value that its handler substitutes.
     let rows = "INSERT INTO orders (id, kind, note) VALUES (1, '', NULL), (2, '', 'none')";
@@ -276,16 +275,17 @@ async fn a_handler_gets_true_values_if_a_field_is_deployed_before_its_values(t: 
         let output = shop.run(NEW, &["flush"]).await;
         let calls = ["note: None", r#"note: "none""#, "gift"];
         let calls = calls.map(|model| count(&output, &["handled ", model]));
-        (calls, count(&output, &[WARNING, r#"field="note""#]))
+        let failed = "hare_delivery WHERE last_error LIKE '%`note`%earlier event%'";
+        (calls, shop.t.count(failed).await)
     };
 
     // The guide's order: values are stored only after the last old process has stopped.
     let in_two_deploys = [(NEW, "update"), (OLD, "update"), (NEW, "store")];
     assert_eq!(deliver(&in_two_deploys).await, ([2, 2, 2], 0));
 
-    // Both rows have `gift` throughout, which the handlers do not get from the old version.
+    // Both rows have `gift` throughout, which the old version's events lack.
     let in_one_deploy = [(NEW, "store"), (OLD, "update")];
-    assert_eq!(deliver(&in_one_deploy).await, ([1, 1, 2], 2));
+    assert_eq!(deliver(&in_one_deploy).await, ([0, 0, 2], 2));
 }
 
 #[on_every_backend]

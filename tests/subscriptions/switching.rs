@@ -10,7 +10,7 @@ use hare_seaorm_tests::subscriptions::{
     HOUR, admin, assert_error, empty_relay, flush, permanent, relay_for, relay_of, status_of,
     taken, write_bulk,
 };
-use hare_seaorm_tests::{TestDb, logs, on_backends};
+use hare_seaorm_tests::{TestDb, on_backends};
 
 /// Has a cleanup delete the only event, which must be published.
 async fn expire_the_event(t: &TestDb) {
@@ -90,50 +90,49 @@ async fn a_direct_relay_that_deletes_on_delivery_prevents_the_switch(t: TestDb) 
     assert_error(billing.register_subscriptions().await, &["`mail.welcome`"]);
 }
 
-fn assert_switch_warning(words: &str) {
-    let lines = logs::take_own("hare.switch_unverified");
-    assert!(
-        matches!(&lines[..], [line] if line.text.contains(words)),
-        "{lines:?}"
-    );
-}
-
-/// Has a direct relay deliver and delete a `mail.welcome`, and then stay idle for an hour.
-async fn leave_only_a_horizon(t: &TestDb) {
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn an_idle_direct_relay_that_deletes_on_delivery_prevents_the_switch(t: TestDb) {
     let retention = Retention::new().published(Duration::ZERO);
-    write(t, "mail.welcome", None).await;
+    write(&t, "mail.welcome", None).await;
     flush(&relay(&t.db, MemoryDelivery::new()).retention(retention)).await;
-    let long_ago = at(t, -3600.0);
+    let long_ago = at(&t, -3600.0);
     t.execute(&format!(
         "UPDATE hare_horizon SET deleted_until = {long_ago}"
     ))
     .await;
-}
 
-#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn a_switch_warns_of_an_idle_direct_relay_that_deletes_on_delivery(t: TestDb) {
-    logs::listen();
-    leave_only_a_horizon(&t).await;
+    let parts = ["`mail.welcome`", "abandon_topics"];
     let (billing, _) = relay_of(&t, "billing", &["billing.*"]);
-    billing.register_subscriptions().await.unwrap();
-    assert_switch_warning("`mail.welcome`");
+    assert_error(billing.register_subscriptions().await, &parts);
+    let admin = admin(&t);
+    let create = |name: &'static str| admin.create_subscription(name).topics(["order"]);
+    assert_error(create("first").await, &parts);
+    create("first").abandon_topics(["mail.*"]).await.unwrap();
+    // The second switch is not concerned with events from before the first.
+    admin.remove_subscription("first").await.unwrap();
+    assert!(create("second").await.unwrap());
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn a_first_run_time_subscription_warns_of_the_topics_of_deleted_events(t: TestDb) {
-    logs::listen();
-    leave_only_a_horizon(&t).await;
-    let admin = admin(&t);
-    // The second switch is not concerned with events from before the first.
-    for name in ["first", "second"] {
-        admin
-            .create_subscription(name)
-            .topics(["order"])
-            .await
-            .unwrap();
-        admin.remove_subscription(name).await.unwrap();
+async fn a_relay_without_any_subscription_yields_to_a_later_direct_relay(t: TestDb) {
+    for retention in [Retention::new(), Retention::new().published(Duration::ZERO)] {
+        let customers = empty_relay(&t.db)
+            .serve_subscriptions("*", |name| Subscription::new(name, MemoryDelivery::new()));
+        write(&t, "unwanted", None).await;
+        flush(&customers).await;
+
+        let mail = MemoryDelivery::new();
+        let direct = relay(&t.db, mail.clone()).retention(retention);
+        let first = write(&t, "mail.welcome", None).await;
+        flush(&direct).await;
+        let second = write(&t, "mail.reset", None).await;
+        for _ in 0..2 {
+            assert_error(customers.poll_once().await, &["`mail.welcome`"]);
+        }
+        flush(&direct).await;
+        assert_eq!(taken(&mail), [first, second]);
+        t.execute("DELETE FROM hare_outbox").await;
     }
-    assert_switch_warning("`mail.welcome`");
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]

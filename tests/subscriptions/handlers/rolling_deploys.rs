@@ -1,15 +1,13 @@
-//! The warning for a handler that gets a substitute for a field that may have another value.
+//! A handler gets no substitute for a field that has another value.
 
 use hare_seaorm::inbox::ChangeDelivery;
 use hare_seaorm::{EntityChange, OutboxDelivery, PartialChange, Subscription, Transaction, outbox};
 use hare_seaorm_tests::subscriptions::{empty_relay, flush};
-use hare_seaorm_tests::{TestDb, logs, on_backends};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::DbErr;
 use serde_json::{Value as Json, json};
 
 use super::fixtures::{Calls, record, relay, write_update};
-
-const WARNING: &str = "hare.field_substituted";
 
 mod dues {
     use sea_orm::entity::prelude::*;
@@ -63,48 +61,38 @@ fn whole(name: &str) -> Subscription {
     ))
 }
 
-/// Returns the fields that the warnings of a subscription name.
-fn reported(subscription: &str) -> Vec<String> {
-    let mut lines = logs::about(&subscription);
-    lines.retain(|line| line.name == WARNING);
-    for line in &lines {
-        let values = ["USD", "EUR", "secret"];
-        assert!(!values.iter().any(|it| line.text.contains(it)), "{line:?}");
-    }
-    Vec::from_iter(lines.iter().map(|line| line.fields["field"].clone()))
-}
-
 #[on_backends(sqlite)]
-async fn each_kind_of_handler_warns_once_per_substituted_field(t: TestDb) {
+async fn each_kind_of_handler_fails_on_a_wrong_substitute(t: TestDb) {
     async fn bill(_: &Transaction, _: Whole) -> Result<(), DbErr> {
         Ok(())
     }
-    logs::listen();
-    by_new_version(&t).await;
-    for _ in 0..3 {
-        by_old_version(&t).await;
-    }
     let calls = Calls::<PartialChange<dues::Entity>>::new();
-    let partial = Subscription::with_state("dues-partial", calls, record);
+    let partial = |name: &str| Subscription::with_state(name, calls.clone(), record);
     // Its condition skips the only event that has the fields.
     let once = Subscription::once("dues-once", t.db.clone(), bill)
         .when_becomes(dues::Column::Status, "paid");
     let relay = empty_relay(&t.db)
         .subscribe(whole("dues-whole"))
-        .subscribe(with_default(partial))
+        .subscribe(with_default(partial("dues-partial")))
+        // Its fields are `NotSet`, which is true.
+        .subscribe(partial("dues-unset").topics(["club.*"]))
         .subscribe(with_default(once.concurrency(1)));
+    by_new_version(&t).await;
+    flush(&relay).await;
+    by_old_version(&t).await;
     flush(&relay).await;
 
-    assert_eq!(t.count("hare_delivery WHERE published_at IS NULL").await, 0);
-    assert_eq!(reported("dues-whole"), ["currency", "note"]);
-    assert_eq!(reported("dues-once"), ["currency", "note"]);
-    // The `Option` is `NotSet`, which is true.
-    assert_eq!(reported("dues-partial"), ["currency"]);
+    let pending = "hare_delivery WHERE published_at IS NULL";
+    assert_eq!(t.count(pending).await, 3);
+    let explained = format!(
+        "{pending} AND last_error LIKE '%`currency`%`PartialChange`%' \
+         AND last_error NOT LIKE '%USD%'"
+    );
+    assert_eq!(t.count(&explained).await, 3);
 }
 
 #[on_backends(sqlite)]
-async fn events_from_before_the_first_other_value_cause_no_warning(t: TestDb) {
-    logs::listen();
+async fn events_from_before_the_first_other_value_get_substitutes(t: TestDb) {
     by_old_version(&t).await;
     update(&t, "open", json!({"currency": "EUR", "note": null})).await;
     by_old_version(&t).await;
@@ -117,36 +105,39 @@ async fn events_from_before_the_first_other_value_cause_no_warning(t: TestDb) {
     t.execute("UPDATE hare_delivery SET published_at = NULL WHERE sequence > 0")
         .await;
     assert_eq!(flush(&relay).await.delivered, 4);
-    assert!(reported("dues-safe").is_empty());
 }
 
 #[on_backends(sqlite)]
-async fn the_warning_follows_the_order_of_events_and_not_of_calls(t: TestDb) {
-    logs::listen();
+async fn only_the_last_known_value_of_the_same_row_causes_a_failure(t: TestDb) {
+    let without_fields = |operation: &str, id: i32| {
+        let after = json!({"id": id, "status": "open"});
+        json!({"model": "club.Dues", "operation": operation, "pk": id, "after": after})
+    };
     let events = [
         by_old_version(&t).await,
         update(&t, "open", json!({"unit": "USD", "note": null})).await,
         by_old_version(&t).await,
         update(&t, "open", json!({"currency": "USD", "note": null})).await,
+        write_update(&t, without_fields("insert", 1)).await,
+        write_update(&t, without_fields("update", 2)).await,
+        update(&t, "open", json!({"currency": "EUR", "note": null})).await,
+        by_old_version(&t).await,
     ];
-    let cases: [(&[usize], bool); 5] = [
-        (&[1, 0], false),
-        (&[3, 2, 0], false),
-        (&[2, 1], true),
-        (&[2, 0, 3, 1], true),
-        (&[1, 3, 2, 2], true),
+    let cases: [(&[usize], usize); 6] = [
+        (&[1, 0], 0),
+        (&[3, 2, 0], 0),
+        (&[1, 4, 7], 0),
+        (&[1, 5], 0),
+        (&[1, 6, 7], 0),
+        (&[1, 0, 2, 2], 2),
     ];
-    for (calls, warns) in cases {
+    for (calls, expected) in cases {
         let delivery = ChangeDelivery::new(|_: Whole| async { Ok::<_, DbErr>(()) })
             .default_value(dues::Column::Currency, "EUR");
+        let mut failures = 0;
         for &index in calls {
-            delivery.deliver(&events[index]).await.unwrap();
+            failures += usize::from(delivery.deliver(&events[index]).await.is_err());
         }
-        let lines = logs::take_own(WARNING);
-        assert_eq!(lines.len(), usize::from(warns), "{calls:?}: {lines:?}");
-        for line in lines {
-            let sequences = ["earlier_sequence", "sequence"].map(|name| line.fields[name].clone());
-            assert_eq!(sequences, [1, 2].map(|at| events[at].sequence.to_string()));
-        }
+        assert_eq!(failures, expected, "{calls:?}");
     }
 }

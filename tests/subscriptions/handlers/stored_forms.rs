@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::fixtures::{Calls, record};
 
-const WARNING: &str = "hare.condition_nearly_met";
+const FAILURE: &str = "hare.delivery_failed";
 
 fn decimal(text: &str) -> Decimal {
     text.parse().unwrap()
@@ -88,16 +88,16 @@ macro_rules! offers {
                     edit.clone().update(&t.db).await.unwrap();
                 }
                 let pads = t.is(sea_orm::DbBackend::Postgres);
-                let (matches, warns, differs) = ((1, 0), (0, 1), (0, 0));
+                let (matches, fails, differs) = ((1, 0), (0, 1), (0, 0));
                 let cases: [(Column, Value, super::Counts); 10] = [
                     (Column::Plan, "free".into(), matches),
                     (Column::Plan, "fre".into(), differs),
-                    (Column::Code, "free".into(), if pads { warns } else { matches }),
-                    (Column::Note, "free".into(), warns),
+                    (Column::Code, "free".into(), if pads { fails } else { matches }),
+                    (Column::Note, "free".into(), fails),
                     (Column::Price, decimal("1.5000").into(), matches),
-                    (Column::Price, decimal("1.504").into(), warns),
+                    (Column::Price, decimal("1.504").into(), fails),
                     (Column::Due, time("2026-12-01T07:00:00-05:00").into(), matches),
-                    (Column::Due, time("2026-12-01T12:00:00.25Z").into(), warns),
+                    (Column::Due, time("2026-12-01T12:00:00.25Z").into(), fails),
                     (Column::Rate, 0.1_f32.into(), matches),
                     (Column::Terms, terms().into(), matches),
                 ];
@@ -121,7 +121,7 @@ macro_rules! offers {
 offers!(offer, "club_offer", strategy = "auto");
 offers!(portable_offer, "club_portable_offer", strategy = "portable");
 
-/// The numbers of calls and of warnings.
+/// The numbers of calls and of failed attempts.
 type Counts = (usize, usize);
 
 async fn assert_counts<T>(t: &TestDb, cases: Vec<(String, Subscription, Calls<T>, Counts)>) {
@@ -133,17 +133,16 @@ async fn assert_counts<T>(t: &TestDb, cases: Vec<(String, Subscription, Calls<T>
         expectations.push((name, calls, expected));
     }
     flush(&relay).await;
-    assert_eq!(t.count("hare_delivery WHERE published_at IS NULL").await, 0);
     for (name, calls, expected) in expectations {
         let mut lines = logs::about(&name);
-        lines.retain(|line| line.name == WARNING);
+        lines.retain(|line| line.name == FAILURE);
         assert_eq!((calls.take().len(), lines.len()), expected, "{name}");
         assert!(!lines.iter().any(|line| line.text.contains("free")));
     }
 }
 
 #[on_every_backend]
-async fn a_condition_matches_the_stored_form_or_warns(t: TestDb) {
+async fn a_condition_matches_the_stored_form_or_fails(t: TestDb) {
     offer::check(&t).await;
 }
 
