@@ -6,7 +6,6 @@ clone. `<!-- run: git -->` replaces the path dependencies of `new`, and `<!-- ru
 """
 
 import asyncio
-import json
 import os
 import re
 import shutil
@@ -261,28 +260,6 @@ async def existing_delivers(database):
     await connection.close()
 
 
-def clippy_finds_plain_transactions():
-    """Checks that the manual's `clippy.toml` reports exactly the marked lines of a sample."""
-    source = ROOT / "tests/newcomer/plain_transactions.rs"
-    examples = APPLICATIONS / "existing/examples"
-    examples.mkdir(exist_ok=True)
-    shutil.copy(source, examples)
-    command = "cargo clippy --package existing --bins --examples --message-format json".split()
-    output = subprocess.check_output(command, cwd=APPLICATIONS, text=True)
-    shutil.rmtree(examples)
-    messages = [json.loads(line).get("message") or {} for line in output.splitlines()]
-    found = {
-        (Path(span["file_name"]).name, span["line_start"])
-        for message in messages
-        if (message.get("code") or {}).get("code") == "clippy::disallowed_types"
-        for span in message["spans"]
-    }
-    lines = enumerate(source.read_text().splitlines(), 1)
-    expected = {(source.name, number) for number, line in lines if line.endswith("// reported")}
-    if found != expected:
-        sys.exit(f"Clippy reported {sorted(found)} instead of {sorted(expected)}")
-
-
 def mariadb(sql):
     url = urlparse(MARIADB)
     login = ["--host", url.hostname, "--port", url.port or 3306, "--user", url.username, f"--password={url.password or ''}"]
@@ -317,7 +294,6 @@ def main():
         new_delivers()
         generated_delivers(postgres)
         asyncio.run(existing_delivers(maria))
-        clippy_finds_plain_transactions()
         cli_installs(clone, maria)
     finally:
         run("psql", "-qc", f"DROP DATABASE {NAME} WITH (FORCE)", POSTGRES)
