@@ -993,7 +993,7 @@ async fn the_last_character_of_a_password_is_hidden_too() {
         let url = format!("postgres://127.0.0.1:port/shop?password=s3cret{last}");
         let (code, _, errors) = run(&url, &["status"]).await;
         assert!(
-            code == 2 && errors.contains("password=\u{2026} "),
+            code == 2 && errors.contains("'postgres://\u{2026}' "),
             "{errors}"
         );
     }
@@ -1136,16 +1136,6 @@ async fn a_replay_reports_its_first_failure_while_it_retries(t: TestDb) {
             .unwrap()
             .stdout
             .is_empty()
-    );
-}
-
-#[on_backends(sqlite_with_services)]
-async fn a_replay_without_an_allow_list_warns_before_it_starts(t: TestDb) {
-    let (code, _, errors) = run(&t.url, &["replay", "--to", &redis_url()]).await;
-    let (before, _) = errors.split_once("Replaying events").unwrap();
-    assert!(
-        code == 0 && before.starts_with("warning: ") && before.contains("--forward-headers"),
-        "{errors}"
     );
 }
 

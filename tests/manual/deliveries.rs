@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use aws_sdk_sqs::config::BehaviorVersion;
-use hare_seaorm::delivery::webhook::{PublicUrlPolicy, Target};
+use hare_seaorm::delivery::webhook::Target;
 use hare_seaorm::delivery::{DeliveryError, Receipt};
 use hare_seaorm::{
     CallableDelivery, KafkaDelivery, MemoryDelivery, NatsDelivery, OutboxDelivery, OutboxMessage,
@@ -57,7 +57,6 @@ fn all() -> Vec<Box<dyn OutboxDelivery>> {
     let customers = WebhookDelivery::with_target(|event: outbox::Model| async move {
         find_customers_url(&event.topic).await.map(Target::new)
     })
-    .url_policy(PublicUrlPolicy::new())
     .forward_headers(["traceparent"]);
 
     let print = CallableDelivery::new(|event: outbox::Model| async move {

@@ -269,7 +269,7 @@ async fn the_error_of_a_replay_omits_the_secrets_of_a_url(t: TestDb) {
     });
     let error = replay_relay(&t, &receiver).replay().await.unwrap_err();
     let text = format!("{error:?}");
-    assert!(text.contains("/charge?…"), "{text}");
+    assert!(text.contains("http://127.0.0.1/…"), "{text}");
     assert!(!text.contains("s3cret"), "{text}");
 }
 

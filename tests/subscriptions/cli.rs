@@ -506,7 +506,8 @@ async fn the_commands_switch_rename_and_switch_back(t: TestDb) {
 async fn a_replay_warns_of_the_events_that_it_leaves_out(t: TestDb) {
     write_scheduled(&t, "reminder", "k").await;
     flush(&relay_for(&t.db, ["mail"]).0).await;
-    let (code, _, errors) = run(&t.url, &["replay", "--to", &redis_url()]).await;
+    let replay = ["replay", "--to", &redis_url(), "--forward-headers"];
+    let (code, _, errors) = run(&t.url, &replay).await;
     assert!(
         code == 0 && errors.contains("warning: the replay left out"),
         "{errors}"

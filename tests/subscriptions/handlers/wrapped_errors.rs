@@ -228,14 +228,14 @@ async fn a_transaction_hides_neither_the_kind_nor_the_causes(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn the_credentials_and_query_of_a_url_are_neither_stored_nor_logged(t: TestDb) {
-    const URL: &str = "http://ada:s3cret@127.0.0.1/charge?token=s3cret";
+async fn the_credentials_path_and_query_of_a_url_are_neither_stored_nor_logged(t: TestDb) {
+    const URL: &str = "http://ada:s3cret@127.0.0.1/charge/s3cret-path?token=s3cret";
     async fn charge(event: Model) -> anyhow::Result<()> {
         let cause = anyhow::anyhow!("error sending request for url ({URL})").context("charging");
         Err(match event.topic.as_str() {
             "a" => cause,
             "b" => DeliveryError::throttled(cause, WAIT).into(),
-            "c" => DeliveryError::failed("moved").answer(URL).into(),
+            "c" => DeliveryError::failed(cause).answer("no s3cret-path").into(),
             _ => DeliveryError::unavailable(cause).into(),
         })
     }
@@ -246,12 +246,12 @@ async fn the_credentials_and_query_of_a_url_are_neither_stored_nor_logged(t: Tes
         Subscription::typed("charge", charge).concurrency(1),
     ))
     .await;
-    let url = "http://…@127.0.0.1/charge?…";
+    let url = "http://…@127.0.0.1/…";
     let error = format!("charging: error sending request for url ({url})");
     let expected = [
         error.clone(),
         format!("deferred: {error}"),
-        format!("moved: {url}"),
+        format!("{error}: no [redacted]"),
         format!("receiver unavailable: {error}"),
     ];
     assert_eq!(errors(&t).await, expected);
