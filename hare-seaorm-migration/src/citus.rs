@@ -1,7 +1,8 @@
 //! Makes Citus commit rows and their events together.
 
 use sea_orm_migration::prelude::*;
-use sea_orm_migration::sea_orm::DbBackend;
+
+use crate::ddl::run_on_postgres;
 
 /// Makes Citus use two-phase commit for every transaction that writes an event. It does nothing on
 /// a database without Citus.
@@ -37,11 +38,4 @@ pub async fn disable_two_phase_commit(manager: &SchemaManager<'_>) -> Result<(),
     let sql = "DROP FUNCTION IF EXISTS hare_two_phase_commit() CASCADE; \
                DROP TABLE IF EXISTS hare_two_phase_commit";
     run_on_postgres(manager, sql).await
-}
-
-async fn run_on_postgres(manager: &SchemaManager<'_>, sql: &str) -> Result<(), DbErr> {
-    if manager.get_database_backend() == DbBackend::Postgres {
-        manager.get_connection().execute_unprepared(sql).await?;
-    }
-    Ok(())
 }

@@ -80,7 +80,10 @@ mod m20270101_000004_hare_vacuum_delivery;
 mod m20270103_000001_hare_add_earlier_causes;
 mod m20270103_000002_hare_add_pending_copy;
 mod m20270105_000001_hare_convert_to_utf8mb4;
+mod m20270106_000001_hare_restrict_inbox;
+mod m20270106_000002_hare_restrict_tables;
 mod outbox_table;
+mod privileges;
 #[cfg(feature = "sql")]
 mod sql;
 mod utf8mb4;
@@ -128,6 +131,8 @@ pub fn recommended_migrations() -> Vec<Box<dyn MigrationTrait>> {
         Box::new(m20270101_000001_hare_extend_schedule::Migration),
         Box::new(m20270103_000001_hare_add_earlier_causes::Migration),
         Box::new(m20270105_000001_hare_convert_to_utf8mb4::Migration),
+        Box::new(m20270106_000001_hare_restrict_inbox::Migration),
+        Box::new(m20270106_000002_hare_restrict_tables::Migration),
     ]
 }
 
@@ -148,10 +153,13 @@ pub fn recommended_migrations() -> Vec<Box<dyn MigrationTrait>> {
 ///         hare_seaorm_migration::inbox_migrations()
 ///     }
 /// }
-/// # assert_eq!(Migrator::migrations().len(), 1);
+/// # assert_eq!(Migrator::migrations().len(), 2);
 /// ```
 #[doc(alias = "dedupe", alias = "deduplication")]
 #[must_use]
 pub fn inbox_migrations() -> Vec<Box<dyn MigrationTrait>> {
-    vec![Box::new(m20261201_000002_hare_create_inbox::Migration)]
+    vec![
+        Box::new(m20261201_000002_hare_create_inbox::Migration),
+        Box::new(m20270106_000001_hare_restrict_inbox::Migration),
+    ]
 }

@@ -83,7 +83,7 @@ async fn statements(backend: DbBackend, version: &str) -> String {
     let created = log(db);
     let last = created
         .iter()
-        .rposition(|sql| sql.contains("billing_outbox"));
+        .rposition(|sql| sql.contains("billing_outbox") && !sql.starts_with("DO "));
     record("an outbox of one's own", &created[..=last.unwrap()]);
     let db = server(backend, version, false);
     own()

@@ -63,7 +63,10 @@ async fn the_refusal_of_a_host_explains_how_to_allow_it(t: TestDb) {
 #[on_backends(sqlite)]
 async fn a_request_that_nobody_admits_is_refused_with_the_fix(t: TestDb) {
     let dashboard = || Dashboard::new(t.db.clone());
-    for dashboard in [dashboard(), dashboard().operator(|_| None)] {
+    for dashboard in [
+        dashboard(),
+        dashboard().viewer(|_| false).operator(|_| None),
+    ] {
         let site = Site::serve(Router::new().nest("/ops/outbox", dashboard.into_router())).await;
         for response in [site.get("").await, site.post("act=pause", &[]).await] {
             assert_eq!(response.status(), StatusCode::FORBIDDEN);
@@ -73,5 +76,19 @@ async fn a_request_that_nobody_admits_is_refused_with_the_fix(t: TestDb) {
                 "{text}"
             );
         }
+    }
+}
+
+#[on_backends(sqlite)]
+async fn only_loopback_host_names_are_served_by_default(t: TestDb) {
+    let dashboard = || Dashboard::new(t.db.clone()).operator(user_from_header);
+    let headers = [("host", "admin.test"), ("x-user", "ada")];
+    for (dashboard, expected) in [
+        (dashboard(), StatusCode::FORBIDDEN),
+        (dashboard().allowed_hosts(["*"]), StatusCode::SEE_OTHER),
+    ] {
+        let site = Site::of(dashboard).await;
+        let response = site.post("act=resume&topic=mail", &headers).await;
+        assert_eq!(response.status(), expected);
     }
 }

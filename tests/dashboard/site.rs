@@ -23,8 +23,9 @@ pub(crate) fn user_from_header(request: &Parts) -> Option<String> {
 }
 
 impl Site {
-    /// Serves `dashboard` at `/ops/outbox`.
+    /// Serves `dashboard` at `/ops/outbox`, and lets everyone read it.
     pub(crate) async fn of(dashboard: Dashboard) -> Self {
+        let dashboard = dashboard.viewer(|_| true);
         Self::serve(Router::new().nest("/ops/outbox", dashboard.into_router())).await
     }
 

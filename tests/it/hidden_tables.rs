@@ -20,13 +20,6 @@ async fn install_in_front(t: &TestDb) -> (String, DatabaseConnection) {
     (schema, db)
 }
 
-/// Returns the warnings of `install` about `schema`.
-fn install_warnings(schema: &str) -> Vec<logs::Line> {
-    let mut lines = logs::about(&format!("{schema}.hare_"));
-    lines.retain(|line| line.name == "hare.tables_hidden");
-    lines
-}
-
 /// Returns the warnings of `check` about the tables in `public`.
 async fn check_warnings(db: &DatabaseConnection) -> String {
     let report = OutboxAdmin::new(db.clone()).check().await.unwrap();
@@ -44,12 +37,6 @@ async fn a_second_outbox_that_hides_pending_events_is_reported(t: Empty) {
         write(&t, "mail", None).await;
     }
     let (schema, db) = install_in_front(&t).await;
-    install(&db).await.unwrap();
-    let lines = install_warnings(&schema);
-    assert_eq!(lines.len(), 1, "{lines:?}");
-    assert_eq!(lines[0].fields["tables"], format!("{schema}.hare_outbox"));
-    assert_eq!(lines[0].fields["hidden"], "public.hare_outbox");
-
     let both = format!("`{schema}.hare_outbox` hides `public.hare_outbox`");
     let warnings = check_warnings(&db).await;
     assert!(warnings.contains(&both), "{warnings}");
@@ -60,7 +47,6 @@ async fn a_second_outbox_that_hides_pending_events_is_reported(t: Empty) {
 
 #[on_backends(postgres)]
 async fn hidden_events_of_a_subscription_are_reported(t: Empty) {
-    logs::listen();
     install(&t.db).await.unwrap();
     let subscribed = OutboxRelay::with_subscriptions(t.db.clone())
         .subscribe(Subscription::new("mail", MemoryDelivery::new()));
@@ -71,9 +57,6 @@ async fn hidden_events_of_a_subscription_are_reported(t: Empty) {
         .await;
 
     let (schema, db) = install_in_front(&t).await;
-    let lines = install_warnings(&schema);
-    let subscriptions = "public.hare_subscription";
-    assert!(lines.iter().any(|line| line.text.contains(subscriptions)));
     let both = format!("`{schema}.hare_delivery` hides `public.hare_delivery`");
     let warnings = check_warnings(&db).await;
     assert!(warnings.contains(&both), "{warnings}");
@@ -81,10 +64,8 @@ async fn hidden_events_of_a_subscription_are_reported(t: Empty) {
 
 #[on_backends(postgres)]
 async fn a_tenant_gets_no_warning_about_an_unused_or_served_outbox(t: Empty) {
-    logs::listen();
     install(&t.db).await.unwrap();
-    let (schema, db) = install_in_front(&t).await;
-    assert!(install_warnings(&schema).is_empty());
+    let (_, db) = install_in_front(&t).await;
     assert_eq!(check_warnings(&db).await, "");
 
     write(&t, "mail", None).await;

@@ -149,6 +149,8 @@ async fn released_sql_steps_keep_their_numbers() {
         "17 m20270101_000004_hare_vacuum_delivery",
         "18 m20270103_000001_hare_add_earlier_causes",
         "19 m20270103_000002_hare_add_pending_copy",
+        "21 m20270106_000001_hare_restrict_inbox",
+        "22 m20270106_000002_hare_restrict_tables",
     ];
     assert_eq!(steps("0").await, released);
     assert_eq!(steps("3").await, released[3..]);

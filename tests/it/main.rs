@@ -9,7 +9,6 @@
 mod admin;
 mod cli;
 mod connection;
-mod dashboard_warnings;
 mod error;
 mod feed;
 mod fixtures;

@@ -5,7 +5,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{Report, check_only};
 use hare_seaorm::{OutboxMessage, outbox};
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{Backend, Shop, TestDb, logs, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::{DbErr, Schema};
 use sea_orm_migration::SchemaManager;
 
@@ -24,14 +24,6 @@ async fn check(t: &TestDb) -> Report {
 async fn migrate(t: &TestDb) -> Result<(), DbErr> {
     let manager = SchemaManager::new(&t.db);
     OutboxTable::new("hare_outbox").create(&manager).await
-}
-
-/// Reruns the outbox's migration, and returns the columns that it warns of.
-async fn inexact_columns(t: &TestDb) -> String {
-    logs::listen();
-    migrate(t).await.unwrap();
-    let warning = logs::take_own("hare.existing_columns_inexact").pop();
-    warning.map_or_else(String::new, |line| line.fields["columns"].clone())
 }
 
 /// Runs the SQL that ends each finding.
@@ -85,8 +77,7 @@ async fn an_outbox_created_from_its_entity_is_rejected_until_it_is_fixed(t: Shop
         apply_fixes(&t, &missing).await;
     }
     // The table can be written now, so the migration accepts it whatever its types.
-    let inexact = inexact_columns(&t).await;
-    assert_eq!(inexact.contains("ordering_key"), is_mysql, "{inexact}");
+    migrate(&t).await.unwrap();
     let report = check(&t).await;
     let expected: &[&str] = match t.backend {
         Backend::MySql => &["byte for byte", "as `json`", "other than `datetime(6)`"],
@@ -98,7 +89,6 @@ async fn an_outbox_created_from_its_entity_is_rejected_until_it_is_fixed(t: Shop
 
     apply_fixes(&t, report.problems()).await;
     assert_findings(check(&t).await.problems(), &[]);
-    assert_eq!(inexact_columns(&t).await, "");
     let message = OutboxMessage::new("a", &1).unwrap();
     outbox::enqueue(&t.db, message).await.unwrap();
 }
@@ -112,11 +102,6 @@ async fn lossy_types_and_a_missing_identity_are_problems(t: Shop) {
              ALTER payload TYPE jsonb, ALTER lease_until TYPE timestamptz(0)",
     )
     .await;
-    let inexact = inexact_columns(&t).await;
-    assert_eq!(
-        inexact,
-        "payload json, ordering_key varchar(255), lease_until timestamp with time zone"
-    );
     t.execute("ALTER TABLE hare_outbox ALTER sequence DROP IDENTITY")
         .await;
     let report = check(&t).await;

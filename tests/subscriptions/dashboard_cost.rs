@@ -83,7 +83,7 @@ async fn analyze(t: &TestDb) {
 async fn assert_costs(t: &TestDb, pages: &[(&str, &str, usize)]) {
     let mut one = t.another_pool(1).await;
     let statements = Statements::watch(&mut one);
-    let router = Dashboard::new(one.clone()).into_router();
+    let router = Dashboard::new(one.clone()).viewer(|_| true).into_router();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
     tokio::spawn(async move { axum::serve(listener, router).await });

@@ -62,10 +62,11 @@ async fn main() -> Result<(), BoxError> {
 
     let shutdown = ctrl_c().boxed().shared();
     let handle = relay.clone();
-    // Without an `operator`, the dashboard is read-only.
+    // The server listens only on loopback, so everyone may read. Without an `operator`, nobody can
+    // make changes.
     let dashboard = Dashboard::new(db.clone())
         .tables(["hare_outbox", "hare_history"])
-        .allowed_hosts(["localhost", "127.0.0.1"]);
+        .viewer(|_| true);
     let feed = LiveFeed::new(db.clone());
     let app = api::routes(db.clone())
         .merge(live::routes(feed, shutdown.clone()))

@@ -47,9 +47,8 @@ async fn create_tables(db: &Connection) -> Result<(), DbErr> {
 /// Builds the router, which serves the dashboard at `/outbox` and requires a login.
 fn app(db: Connection, account: Account) -> Router {
     let dashboard = Dashboard::new(db)
-        .allowed_hosts(["localhost", "127.0.0.1", "[::1]"])
+        .viewer(|request| request.extensions.get::<User>().is_some()) // set by `require_login`
         .operator(|request| {
-            // `require_login` has authenticated the user. Only administrators can make changes.
             let user = request.extensions.get::<User>()?;
             user.is_admin.then(|| user.name.clone())
         });

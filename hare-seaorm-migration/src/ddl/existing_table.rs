@@ -1,8 +1,8 @@
 //! Checks the columns of a table that a migration finds instead of creating it.
 //!
-//! A table that SeaORM created from an entity has all the column names, but no defaults. On MariaDB
-//! and MySQL, it also has the wrong types and collations. The library's startup check applies the
-//! same rules, and prints the statements that fix the table. Tested in `tests/it/schema_sync.rs`.
+//! A table that SeaORM created from an entity has all the column names, but no defaults. The
+//! library's startup check applies the same rule, also rejects wrong types and collations, and
+//! prints the statements that fix the table. Tested in `tests/it/schema_sync.rs`.
 
 use sea_orm_migration::prelude::*;
 use sea_orm_migration::sea_orm::DbBackend;
@@ -11,54 +11,28 @@ use super::catalog::name_values;
 use super::{TableDdl, contains_column};
 
 impl TableDdl<'_> {
-    /// Compares the existing table with the columns of `table` that are not in `unchecked`.
-    ///
-    /// Fails if a default or an auto-increment is missing. Only warns of a type or collation that
-    /// breaks a guarantee, because such a table can be written. Also only warns of a missing
-    /// default if a [hidden trigger](Self::may_have_hidden_trigger) may set the column.
+    /// Fails if the existing table lacks the default or auto-increment of a column, unless
+    /// it is in `unchecked` or a [hidden trigger](Self::may_have_hidden_trigger) may set it.
     pub(super) async fn check_columns(
         &self,
         table: &TableCreateStatement,
         unchecked: &[String],
     ) -> Result<(), DbErr> {
-        let select =
-            |found: &[String], describe: fn(&ColumnDef) -> Option<String>| -> Vec<String> {
-                let columns = table.get_columns().iter().filter(|column| {
-                    let name = column.get_column_name();
-                    contains_column(found, &name) && !unchecked.contains(&name)
-                });
-                columns.filter_map(describe).collect()
-            };
-        let unfilled = select(&self.columns_without_default().await?, name_if_defaulted);
-        if !unfilled.is_empty() {
-            if !self.may_have_hidden_trigger().await {
-                return Err(DbErr::Migration(format!(
-                    "table `{}` already exists without a default or auto-increment for `{}`, so it \
-                     cannot be written (was it created from an entity, as schema sync does?): drop \
-                     it if it is empty, or else fix it as `hare-outbox check` advises, then rerun \
-                     the migration",
-                    self.name,
-                    unfilled.join("`, `")
-                )));
-            }
-            tracing::warn!(
-                name: "hare.existing_defaults_missing",
-                table = self.name, columns = unfilled.join(", "),
-                "the existing table lacks defaults, so it cannot be written unless a trigger sets \
-                 these columns; `hare-outbox check` prints the statements that fix an outbox"
-            );
+        let found = self.columns_without_default().await?;
+        let defaulted = table.get_columns().iter().filter_map(name_if_defaulted);
+        let unfilled: Vec<_> = defaulted
+            .filter(|name| contains_column(&found, name) && !unchecked.contains(name))
+            .collect();
+        if unfilled.is_empty() || self.may_have_hidden_trigger().await {
+            return Ok(());
         }
-        let inexact = select(&self.inexact_columns().await?, name_and_dialect_type);
-        if !inexact.is_empty() {
-            tracing::warn!(
-                name: "hare.existing_columns_inexact",
-                table = self.name, columns = inexact.join(", "),
-                "the existing table has types or collations that can merge keys, rewrite JSON or \
-                 round times; `columns` has the expected types, and `hare-outbox check` prints the \
-                 statements that fix an outbox"
-            );
-        }
-        Ok(())
+        Err(DbErr::Migration(format!(
+            "table `{}` already exists without a default or auto-increment for `{}`, so it cannot \
+             be written (was it created from an entity, as schema sync does?): drop it if it is \
+             empty, or else fix it as `hare-outbox check` advises, then rerun the migration",
+            self.name,
+            unfilled.join("`, `")
+        )))
     }
 
     /// Returns true for a MariaDB or MySQL table that has a row. These servers hide triggers from
@@ -120,46 +94,10 @@ impl TableDdl<'_> {
         };
         name_values(&self.query_catalog(sql, &names).await?)
     }
-
-    /// Returns the columns that do not compare text byte for byte, keep JSON text unchanged, or
-    /// store an instant with microseconds. SQLite's declared types affect none of that.
-    async fn inexact_columns(&self) -> Result<Vec<String>, DbErr> {
-        let sql = match self.backend() {
-            DbBackend::Postgres => {
-                "SELECT a.attname::text AS name FROM pg_catalog.pg_attribute a \
-                 JOIN pg_catalog.pg_class t ON t.oid = a.attrelid \
-                 JOIN pg_catalog.pg_namespace n ON n.oid = t.relnamespace \
-                 JOIN pg_catalog.pg_type y ON y.oid = a.atttypid \
-                 LEFT JOIN pg_catalog.pg_collation l ON l.oid = a.attcollation \
-                 WHERE n.nspname = COALESCE($1, current_schema()) AND t.relname = $2 \
-                 AND (y.typname IN ('citext', 'jsonb', 'timestamp') OR NOT l.collisdeterministic \
-                     OR y.typname = 'timestamptz' AND a.atttypmod NOT IN (-1, 6))"
-            }
-            DbBackend::MySql => {
-                "SELECT CAST(COLUMN_NAME AS CHAR) AS name FROM information_schema.COLUMNS \
-                 WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ? \
-                 AND (DATA_TYPE IN ('json', 'timestamp') \
-                     OR DATA_TYPE = 'datetime' AND DATETIME_PRECISION < 6 \
-                     OR DATA_TYPE IN ('char', 'varchar') AND COLLATION_NAME NOT LIKE '%nopad_bin' \
-                         AND COLLATION_NAME NOT LIKE '%0900_bin')"
-            }
-            _ => return Ok(Vec::new()),
-        };
-        let names = [self.schema, Some(self.name)];
-        name_values(&self.query_catalog(sql, &names).await?)
-    }
 }
 
 /// Returns the column's name if it has a default or an auto-increment.
 fn name_if_defaulted(column: &ColumnDef) -> Option<String> {
     let spec = column.get_column_spec();
     (spec.default.is_some() || spec.auto_increment).then(|| column.get_column_name())
-}
-
-/// Returns the column's name and type if `Dialect` chose the type, as for keys, JSON and times.
-fn name_and_dialect_type(column: &ColumnDef) -> Option<String> {
-    let Some(ColumnType::Custom(sql_type)) = column.get_column_type() else {
-        return None;
-    };
-    Some(format!("{} {sql_type}", column.get_column_name()))
 }

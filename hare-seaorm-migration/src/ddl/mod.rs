@@ -73,7 +73,7 @@ impl<'a> TableDdl<'a> {
     }
 
     /// Like [`create`](Self::create), but does not check the columns in `unchecked`, because the
-    /// library does not rely on their defaults and types.
+    /// library does not rely on their defaults.
     pub(crate) async fn create_with_unchecked(
         &self,
         mut table: TableCreateStatement,
@@ -336,6 +336,14 @@ impl<'a> TableDdl<'a> {
         };
         format!("{quote}{}{quote}", name.replace(quote, &quote.repeat(2)))
     }
+}
+
+/// Runs `sql` on PostgreSQL, and does nothing on other databases.
+pub(crate) async fn run_on_postgres(manager: &SchemaManager<'_>, sql: &str) -> Result<(), DbErr> {
+    if manager.get_database_backend() == DbBackend::Postgres {
+        manager.get_connection().execute_unprepared(sql).await?;
+    }
+    Ok(())
 }
 
 /// Returns true if `columns` contains `name`. Ignores case, as MySQL and SQLite do.

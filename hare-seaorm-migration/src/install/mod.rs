@@ -4,7 +4,6 @@
 //! an early migration recreates an index that a later one drops, and an older release does not know
 //! the later one. Tested in `tests/it/install.rs`.
 
-mod hidden_tables;
 mod lock;
 mod records;
 
@@ -41,8 +40,7 @@ use crate::recommended_migrations;
 /// [`pxc_strict_mode`](https://docs.percona.com/percona-xtradb-cluster/8.4/strict-mode.html) is
 /// `ENFORCING`.
 ///
-/// On PostgreSQL, it creates the tables in the first schema of the `search_path`. If they hide
-/// tables of a later schema that have been written to, it logs the warning `hare.tables_hidden`.
+/// On PostgreSQL, it creates the tables in the first schema of the `search_path`.
 ///
 /// # Errors
 ///
@@ -74,7 +72,6 @@ pub async fn install(db: &DatabaseConnection) -> Result<(), DbErr> {
 async fn apply_pending(db: &DatabaseConnection) -> Result<(), DbErr> {
     let manager = SchemaManager::new(db);
     let mut pending = recommended_migrations();
-    let total = pending.len();
     // A `Migrator`'s records count too, because the application may have changed the result of a
     // migration since, for example with `OutboxTable::index_topic`.
     for table in [records::TABLE, records::MIGRATOR_TABLE] {
@@ -83,10 +80,6 @@ async fn apply_pending(db: &DatabaseConnection) -> Result<(), DbErr> {
         if pending.is_empty() {
             break;
         }
-    }
-    // With a schema per tenant, hiding is intended, so later starts and upgrades do not warn again.
-    if pending.len() == total {
-        hidden_tables::warn(db).await;
     }
     for migration in pending {
         apply(db, migration.as_ref()).await?;

@@ -146,13 +146,12 @@ impl OutboxTable {
     /// Creates the table and its indexes, and then runs [`upgrade`](Self::upgrade), which adds the
     /// side tables.
     ///
-    /// If the table already exists with a type or collation that breaks a guarantee, the method
-    /// logs the warning `hare.existing_columns_inexact`, except on SQLite. A missing default is an
-    /// error, with two exceptions:
+    /// If the table already exists, the startup check verifies its types and collations. A missing
+    /// default is an error here, with two exceptions:
     ///
     /// - Except on SQLite, a table with an enabled `BEFORE INSERT` trigger needs no defaults.
-    /// - MariaDB and MySQL can hide triggers from a user without the `TRIGGER` privilege. If the
-    ///   table has a row, the method therefore only logs `hare.existing_defaults_missing` there.
+    /// - MariaDB and MySQL can hide triggers from a user without the `TRIGGER` privilege, so a
+    ///   table that has a row is accepted there.
     ///
     /// # Errors
     ///

@@ -14,7 +14,7 @@ use crate::m20261222_000002_hare_create_operation::Migration as CreateOperation;
 use crate::m20261222_000004_hare_create_attempt::Migration as CreateAttempt;
 use crate::m20261226_000001_hare_create_horizon::Migration as CreateHorizon;
 use crate::m20261227_000001_hare_create_rate_limit::Migration as CreateRateLimit;
-use crate::utf8mb4;
+use crate::{privileges, utf8mb4};
 
 /// The side tables that the library names without a schema, whichever schema the outbox is in.
 const SHARED_TABLES: [(&str, &dyn MigrationTrait); 4] = [
@@ -37,7 +37,8 @@ impl OutboxTable {
     ///   connection's current schema, unless PostgreSQL finds them on the `search_path`.
     /// - On PostgreSQL, it sets the [`fillfactor`](Self::set_fillfactor) and the
     ///   [autovacuum parameters](Self::set_autovacuum) of the outbox and `hare_delivery`, but keeps
-    ///   any value that they already have.
+    ///   any value that they already have. It leaves `PUBLIC`, `anon` and `authenticated` no
+    ///   privilege on these tables but `INSERT` on the outbox, and fails if it cannot revoke one.
     /// - On MariaDB and MySQL, it converts the library's text columns to `utf8mb4`. From `utf8mb3`,
     ///   the server usually changes only the table's metadata. From other character sets, it copies
     ///   the table and blocks writers meanwhile.
@@ -121,34 +122,35 @@ impl OutboxTable {
                 .await?
             {
                 migration.up(manager).await?;
-                utf8mb4::convert(manager, None, name).await?;
+                Self::new(name).convert_and_restrict(manager).await?;
             }
         }
 
         let subscriptions = self.side_table(SUBSCRIPTIONS);
         subscriptions.create_subscription_tables(manager).await?;
         subscriptions.add_pending_copy(manager).await?;
-        subscriptions.convert_to_utf8mb4(manager).await?;
+        subscriptions.convert_and_restrict(manager).await?;
 
         let schedule = self.side_table(SCHEDULE);
         schedule.create_schedule_table(manager).await?;
         schedule.extend_schedule_table(manager).await?;
         schedule.add_earlier_causes(manager).await?;
-        schedule.convert_to_utf8mb4(manager).await
+        schedule.convert_and_restrict(manager).await
     }
 
-    /// Tunes and converts a table that relays claim from: an outbox or `hare_delivery`.
+    /// Upgrades a table that relays claim from: an outbox or `hare_delivery`.
     pub(super) async fn upgrade_queue(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
         let is_unset = "strpos(concat(t.reloptions), 'fillfactor=') = 0";
         if self.ddl(manager).is_postgres_table(is_unset).await? {
             self.set_fillfactor(manager).await?;
         }
         self.set_autovacuum(manager).await?;
-        self.convert_to_utf8mb4(manager).await
+        self.convert_and_restrict(manager).await
     }
 
-    async fn convert_to_utf8mb4(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
-        utf8mb4::convert(manager, self.schema.as_deref(), &self.name).await
+    async fn convert_and_restrict(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        utf8mb4::convert(manager, self.schema.as_deref(), &self.name).await?;
+        privileges::restrict(manager, self.schema.as_deref(), &self.name).await
     }
 
     /// Describes the table `name` in this outbox's schema.

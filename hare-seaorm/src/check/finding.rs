@@ -41,6 +41,11 @@ pub enum Finding {
     ColumnType,
     /// An outbox's sequence is cached, descending or cyclic, or is behind its table.
     UnorderedSequence,
+    /// A tenant's policy on `hare_subscription` or `hare_delivery` differs from the outbox's.
+    HiddenSubscription,
+    /// `PUBLIC`, `anon` or `authenticated` can read, forge or suppress the events of rows that
+    /// row-level security protects.
+    PublicEvents,
     /// `innodb_rollback_on_timeout` is on, and the connection is a plain one.
     RollbackOnTimeout,
     /// The database is an untested engine, such as CockroachDB.

@@ -9,17 +9,14 @@ use axum::http::request::Parts;
 use axum::http::uri::Authority;
 
 /// Returns true if the request is addressed to one of `hosts`. An entry without a port allows
-/// every port.
-pub(super) fn is_allowed(hosts: &[impl AsRef<str>], request: &Parts) -> bool {
+/// every port, and `*` allows every host.
+pub(super) fn is_allowed(hosts: &[String], request: &Parts) -> bool {
     // HTTP/2 has the host in the URI instead of a header.
     let from_header = || Authority::try_from(request.headers.get(header::HOST)?.as_bytes()).ok();
-    let Some(authority) = request.uri.authority().cloned().or_else(from_header) else {
-        return false;
-    };
-    let matches = |host: &str| {
-        host.eq_ignore_ascii_case(authority.host()) || host.eq_ignore_ascii_case(authority.as_str())
-    };
-    hosts.iter().map(AsRef::as_ref).any(matches)
+    let authority = request.uri.authority().cloned().or_else(from_header);
+    let names = authority.iter().flat_map(|it| [it.host(), it.as_str()]);
+    let is_named = |host: &str| names.clone().any(|name| name.eq_ignore_ascii_case(host));
+    hosts.iter().any(|host| host == "*" || is_named(host))
 }
 
 #[cfg(test)]

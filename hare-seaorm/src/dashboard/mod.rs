@@ -9,7 +9,8 @@
 //! use hare_seaorm::dashboard::Dashboard;
 //!
 //! # fn app(db: sea_orm::DatabaseConnection) -> Router {
-//! let dashboard = Dashboard::new(db).allowed_hosts(["localhost", "127.0.0.1"]);
+//! // Admits every request, so listen only on a loopback address.
+//! let dashboard = Dashboard::new(db).viewer(|_| true);
 //! Router::new().nest_service("/outbox", dashboard.into_router())
 //! # }
 //! ```
@@ -19,15 +20,10 @@
 //!
 //! # Security
 //!
-//! The dashboard has no built-in authentication, and anyone who can reach it can read payloads and
-//! errors. Put it behind your application's login, as a
-//! [layer](https://docs.rs/axum/0.8/axum/middleware/index.html), and set
-//! [`Dashboard::allowed_hosts`] to prevent DNS rebinding. The dashboard is read-only unless you set
-//! [`Dashboard::operator`].
-//!
-//! The dashboard logs `hare.dashboard_without_login` at the first request that has neither an
-//! `Authorization` nor a `Cookie` header, unless its host is `localhost`, `127.0.0.1` or `[::1]`.
-//! Ignore that warning if you authenticate in another way, such as with client certificates.
+//! The dashboard shows payloads and errors, so it answers `403 Forbidden` unless
+//! [`Dashboard::viewer`] or [`Dashboard::operator`] admits the request. Authenticate users in a
+//! [layer](https://docs.rs/axum/0.8/axum/middleware/index.html), and check its result in these
+//! functions. To serve a host name other than loopback, set [`Dashboard::allowed_hosts`].
 //!
 //! # Alerts
 //!
@@ -118,15 +114,14 @@ use axum::routing::get;
 use sea_orm::DatabaseConnection;
 
 use crate::connection::AnyPool;
-use crate::logs::WarningLatch;
 use outbox::Outbox;
 use params::Params;
 use view::{Reply, Scope, View};
 
 const MAX_FORM_BYTES: usize = 64 * 1024;
 
-/// Returns the name of the request's user if they may make changes, or `None` for read-only access.
-type Authorizer = dyn Fn(&Parts) -> Option<String> + Send + Sync;
+/// A function that decides on a request's access.
+type Authorizer<T> = Box<dyn Fn(&Parts) -> T + Send + Sync>;
 
 /// A builder for the web UI of one or more outboxes.
 ///
@@ -147,6 +142,7 @@ type Authorizer = dyn Fn(&Parts) -> Option<String> + Send + Sync;
 /// Dashboard::new(db)
 ///     .tables(["hare_outbox", "billing_outbox"])
 ///     .allowed_hosts(["admin.example.com"])
+///     .viewer(|request: &Parts| request.extensions.get::<User>().is_some())
 ///     .operator(|request: &Parts| {
 ///         let user = request.extensions.get::<User>()?;
 ///         user.is_admin.then(|| user.name.clone())
@@ -160,11 +156,9 @@ pub struct Dashboard {
     db: DatabaseConnection,
     /// Never empty. The first one is shown by default.
     outboxes: Vec<Outbox>,
-    /// `None` makes the dashboard read-only for everyone.
-    authorizer: Option<Box<Authorizer>>,
-    /// `None` allows every host.
-    allowed_hosts: Option<Vec<String>>,
-    login_warning: WarningLatch,
+    viewer: Authorizer<bool>,
+    operator: Authorizer<Option<String>>,
+    allowed_hosts: Vec<String>,
 }
 
 impl fmt::Debug for Dashboard {
@@ -172,22 +166,21 @@ impl fmt::Debug for Dashboard {
         let tables: Vec<_> = self.outboxes.iter().map(|outbox| &outbox.table).collect();
         f.debug_struct("Dashboard")
             .field("tables", &tables)
-            .field("is_read_only", &self.authorizer.is_none())
             .field("allowed_hosts", &self.allowed_hosts)
             .finish_non_exhaustive()
     }
 }
 
 impl Dashboard {
-    /// Creates a read-only dashboard for the built-in outbox, `hare_outbox`.
+    /// Creates a dashboard for the built-in outbox, `hare_outbox`, which admits nobody.
     pub fn new(db: impl Into<AnyPool>) -> Self {
         let db = db.into().plain().clone();
         Self {
             outboxes: vec![Outbox::new(&db, "hare_outbox")],
             db,
-            authorizer: None,
-            allowed_hosts: None,
-            login_warning: WarningLatch::new(),
+            viewer: Box::new(|_| false),
+            operator: Box::new(|_| None),
+            allowed_hosts: ["localhost", "127.0.0.1", "[::1]"].map(String::from).into(),
         }
     }
 
@@ -209,41 +202,48 @@ impl Dashboard {
         self
     }
 
-    /// Sets the function that decides who can retry events, delete dead letters, and pause and
-    /// resume topics. By default the dashboard is read-only.
+    /// Sets the function that decides who can read the dashboard, including payloads. By default
+    /// only an [`operator`](Self::operator) can.
     ///
-    /// The function is called for every page and form, with the request's headers and
-    /// [extensions](Parts::extensions). It returns the user's name to allow changes, or `None` for
-    /// read-only access. The name is recorded in the audit log with each action. Cross-site form
-    /// submissions (CSRF) are always rejected.
+    /// The function is called with the request's headers and [extensions](Parts::extensions).
+    #[doc(alias = "authentication", alias = "login", alias = "read_only")]
+    pub fn viewer(mut self, admit: impl Fn(&Parts) -> bool + Send + Sync + 'static) -> Self {
+        self.viewer = Box::new(admit);
+        self
+    }
+
+    /// Sets the function that decides who can retry events, delete dead letters, and pause and
+    /// resume topics. By default nobody can.
+    ///
+    /// The function is called for every request. It returns the user's name to allow reading and
+    /// changes, or `None` to let [`viewer`](Self::viewer) decide. The name is recorded in the audit
+    /// log with each action. Cross-site form submissions (CSRF) are always rejected.
     ///
     /// Return a name only for a request that your application has authenticated and authorised. A
     /// function that always returns a name lets every visitor delete events.
-    #[doc(alias = "authorization", alias = "permissions", alias = "read_only")]
+    #[doc(alias = "authorization", alias = "permissions")]
     pub fn operator(
         mut self,
         authorize: impl Fn(&Parts) -> Option<String> + Send + Sync + 'static,
     ) -> Self {
-        self.authorizer = Some(Box::new(authorize));
+        self.operator = Box::new(authorize);
         self
     }
 
-    /// Restricts the dashboard to these host names. By default every host is allowed, and
-    /// [`into_router`](Self::into_router) logs `hare.dashboard_accepts_all_hosts`.
-    ///
-    /// Requests for any other host get `403 Forbidden`.
+    /// Sets the host names that the dashboard serves. The default is `localhost`, `127.0.0.1` and
+    /// `[::1]`. Requests for any other host get `403 Forbidden`.
     ///
     /// Without this check, any website that you visit can reach a dashboard that has no login, even
     /// on `127.0.0.1`, by [DNS rebinding](https://en.wikipedia.org/wiki/DNS_rebinding).
     ///
     /// Each entry is compared with the `Host` header, ignoring case: `admin.example.com`,
-    /// `127.0.0.1` or `[::1]` for any port, or `localhost:3000` for that port only. There are no
-    /// wildcards. A reverse proxy must forward the original `Host` header.
+    /// `127.0.0.1` or `[::1]` for any port, or `localhost:3000` for that port only. The entry `*`
+    /// allows every host. A reverse proxy must forward the original `Host` header.
     ///
     /// Each call replaces the previous one.
     #[doc(alias = "DNS rebinding", alias = "trusted_hosts")]
     pub fn allowed_hosts<T: Into<String>>(mut self, hosts: impl IntoIterator<Item = T>) -> Self {
-        self.allowed_hosts = Some(hosts.into_iter().map(Into::into).collect());
+        self.allowed_hosts = hosts.into_iter().map(Into::into).collect();
         self
     }
 
@@ -254,57 +254,34 @@ impl Dashboard {
     /// path exactly as you wrote it.
     #[doc(alias = "mount")]
     pub fn into_router(self) -> Router {
-        if self.allowed_hosts.is_none() {
-            tracing::warn!(
-                name: "hare.dashboard_accepts_all_hosts",
-                outbox = self.outboxes[0].table,
-                "the dashboard accepts all hosts, so without a login any website can read \
-                 payloads through DNS rebinding; set `Dashboard::allowed_hosts`"
-            );
-        }
         Router::new()
             .route("/", get(handle_get).post(handle_post))
             .with_state(Arc::new(self))
     }
 
-    /// Returns a `403 Forbidden` response if the request's host is not allowed, or `None` if it is.
+    /// Returns the request's operator, or `None` for a viewer. Fails with the text of a refusal.
     ///
-    /// The response is plain text. The usual HTML error page shows the outbox table names in its
-    /// header, which would reveal them to the rejected site.
-    fn host_rejection(&self, parts: &Parts) -> Option<Response> {
-        const TEXT: &str = "Host not allowed: the dashboard does not accept the Host header of this request.\n\n\
+    /// That text is plain, because the HTML error page shows the names of the outbox tables.
+    fn admit(&self, parts: &Parts) -> Result<Option<String>, &'static str> {
+        const HOST: &str = "Host not allowed: the dashboard does not accept the Host header of this request.\n\n\
             To allow this host, add it to `Dashboard::allowed_hosts`. A reverse proxy must forward the \
             original Host header.\n\n\
             `hare-outbox serve` on a loopback address accepts only localhost, 127.0.0.1, [::1] and its \
             listen address. Use one of those, or configure your proxy to send `Host: localhost`.\n";
-        let is_allowed = hosts::is_allowed(self.allowed_hosts.as_deref()?, parts);
-        (!is_allowed).then(|| (StatusCode::FORBIDDEN, TEXT).into_response())
-    }
-
-    /// Warns once if a request for a remote host has reached the dashboard without credentials.
-    fn warn_if_anonymous(&self, parts: &Parts) {
-        let is_anonymous = !parts.headers.contains_key(header::AUTHORIZATION)
-            && !parts.headers.contains_key(header::COOKIE)
-            && !hosts::is_allowed(&["localhost", "127.0.0.1", "[::1]"], parts);
-        if is_anonymous && self.login_warning.allows() {
-            tracing::warn!(
-                name: "hare.dashboard_without_login",
-                outbox = self.outboxes[0].table,
-                "the dashboard served a request without an `Authorization` or `Cookie` header; \
-                 unless you authenticate users in another way, anyone who can reach it can read \
-                 payloads, so put it behind a login"
-            );
+        const USER: &str = "Access denied: the application has not admitted this request with \
+            `Dashboard::viewer` or `Dashboard::operator`.\n";
+        if !hosts::is_allowed(&self.allowed_hosts, parts) {
+            return Err(HOST);
+        }
+        match (self.operator)(parts) {
+            None if !(self.viewer)(parts) => Err(USER),
+            operator => Ok(operator),
         }
     }
 
-    /// Resolves the outbox and the operator of a request. If the `outbox` parameter is missing or
-    /// unknown, the first outbox is used. [`View::select_scope`] then resolves the subscription.
-    fn view<'r>(&'r self, params: &'r Params, parts: &Parts) -> View<'r> {
-        self.warn_if_anonymous(parts);
-        let operator = self
-            .authorizer
-            .as_ref()
-            .and_then(|authorize| authorize(parts));
+    /// Resolves the outbox of a request. If the `outbox` parameter is missing or unknown, the first
+    /// outbox is used. [`View::select_scope`] then resolves the subscription.
+    fn view<'r>(&'r self, params: &'r Params, operator: Option<String>) -> View<'r> {
         let outbox = self
             .outboxes
             .iter()
@@ -328,14 +305,15 @@ impl Dashboard {
 
 /// Serves a page, or the static asset that the `file` parameter names.
 async fn handle_get(State(dashboard): State<Arc<Dashboard>>, parts: Parts) -> Response {
-    if let Some(rejection) = dashboard.host_rejection(&parts) {
-        return rejection;
-    }
+    let operator = match dashboard.admit(&parts) {
+        Ok(operator) => operator,
+        Err(refusal) => return (StatusCode::FORBIDDEN, refusal).into_response(),
+    };
     let params = Params::parse(parts.uri.query().unwrap_or_default());
     if let Some(file) = params.get("file") {
         return serve_asset(file);
     }
-    to_response(pages::render(dashboard.view(&params, &parts)).await)
+    to_response(pages::render(dashboard.view(&params, operator)).await)
 }
 
 /// Handles a form submission. Checks the host, the origin, the outbox and the user's permission
@@ -345,14 +323,15 @@ async fn handle_post(
     parts: Parts,
     body: Body,
 ) -> Response {
-    if let Some(rejection) = dashboard.host_rejection(&parts) {
-        return rejection;
-    }
+    let operator = match dashboard.admit(&parts) {
+        Ok(operator) => operator,
+        Err(refusal) => return (StatusCode::FORBIDDEN, refusal).into_response(),
+    };
     // A form that is too large or unreadable is treated as empty. An empty form names no action, so
     // the user gets an error page.
     let form = to_bytes(body, MAX_FORM_BYTES).await.unwrap_or_default();
     let params = Params::parse(&String::from_utf8_lossy(&form));
-    let view = dashboard.view(&params, &parts);
+    let view = dashboard.view(&params, operator);
     let authority = parts.uri.authority().map(|authority| authority.as_str());
     let reply = if !csrf::is_allowed(&parts.headers, authority) {
         view.error_page(

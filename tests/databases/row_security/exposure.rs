@@ -1,4 +1,4 @@
-//! The check warns if the library's tables undermine row-level security on an entity.
+//! The check reports if the library's tables undermine row-level security on an entity.
 
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::{TestDb, on_backends};
@@ -9,9 +9,12 @@ use super::{Payroll, TABLES, check, granted_role, pay, protect, statement_in};
 /// Returns the statements that the check recommends.
 async fn fixes(t: &TestDb) -> Vec<String> {
     let report = check(&t.db).await;
-    assert!(report.problems().is_empty(), "{report}");
-    let warnings = report.warnings().iter();
-    Vec::from_iter(warnings.map(|warning| statement_in(warning, "REVOKE")))
+    let findings = report.problems().iter().chain(report.warnings());
+    let fixes = Vec::from_iter(findings.map(|finding| statement_in(finding, "REVOKE")));
+    // Only the privileges of a public role keep a relay from starting.
+    let public = fixes.iter().filter(|fix| fix.contains("FROM PUBLIC"));
+    assert_eq!(report.problems().len(), public.count(), "{report}");
+    fixes
 }
 
 /// Runs the only statement that the check recommends, which must satisfy it.

@@ -1,12 +1,12 @@
 //! The migrations close the library's tables to `PUBLIC` and to the API roles of Supabase.
 
-use hare_seaorm_migration::{OutboxTable, install};
+use hare_seaorm_migration::{OutboxTable, inbox_migrations, install};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::{Empty, Migrator, TestDb, on_backends};
 use sea_orm::ConnectionTrait;
 use sea_orm_migration::{MigratorTrait, SchemaManager};
 
-use super::{pay, payslip, protect, statement_in};
+use super::{direct, flush, pay, payslip, protect, statement_in};
 
 /// Returns what other roles than the owner may do with the tables, columns and sequences.
 async fn privileges(t: &TestDb) -> Vec<String> {
@@ -33,6 +33,10 @@ async fn supabases_default_grants_allow_only_captured_writes(t: Empty) {
         ))
         .await;
     }
+    for migration in inbox_migrations() {
+        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
+    }
+    assert_eq!(privileges(&t).await, [""; 0]);
     install(&t.db).await.unwrap();
     let mut expected = vec!["INSERT hare_history", "INSERT hare_outbox"];
     assert_eq!(privileges(&t).await, expected);
@@ -44,7 +48,12 @@ async fn supabases_default_grants_allow_only_captured_writes(t: Empty) {
     assert_eq!(privileges(&t).await, expected);
 
     t.create_table(payslip::Entity).await;
-    protect(&t, "payslip", &["USING (employee = 'ada')"]).await;
+    protect(
+        &t,
+        "payslip",
+        &["TO authenticated USING (employee = 'ada')"],
+    )
+    .await;
     let user = t.another_pool(1).await;
     let role = user.execute_unprepared("SET ROLE authenticated").await;
     role.unwrap();
@@ -52,6 +61,12 @@ async fn supabases_default_grants_allow_only_captured_writes(t: Empty) {
     assert_eq!(t.count("hare_outbox").await, 1);
     let read = user.execute_unprepared("SELECT FROM hare_outbox").await;
     read.unwrap_err();
+
+    // `anon` cannot write a payslip, so it could use its `INSERT` only to forge events.
+    let error = flush(&direct(&t.db)).await.unwrap_err().to_string();
+    assert!(error.contains("Finding::PublicEvents"), "{error}");
+    t.execute(&statement_in(&error, "REVOKE")).await;
+    assert_eq!(flush(&direct(&t.db)).await.unwrap(), 1);
 }
 
 #[on_backends(postgres)]

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use hare_seaorm::capture::Finding;
 use hare_seaorm::outbox::enqueue;
 use hare_seaorm::relay::Retention;
 use hare_seaorm::testing::TestClock;
@@ -280,6 +281,9 @@ async fn one_relay_per_tenant_keeps_working(t: Payroll) {
     write(&t, &topics).await;
     for tenant in &tenants {
         let relay = subscriber(&tenant.db, &tenant.name);
+        let error = flush(&relay).await.unwrap_err().to_string();
+        assert!(error.contains("Finding::HiddenSubscription"), "{error}");
+        let relay = relay.accept(Finding::HiddenSubscription);
         assert_eq!(flush(&relay).await.unwrap(), 1);
         assert_eq!(clean_up(&tenant.db).await.unwrap(), 1);
     }
@@ -287,7 +291,7 @@ async fn one_relay_per_tenant_keeps_working(t: Payroll) {
     // The tenant sees an event that a hidden subscription still needs.
     write(&t, &topics[..1]).await;
     dispatch_unserved(&t).await;
-    let relay = subscriber(&tenants[0].db, topics[0]);
+    let relay = subscriber(&tenants[0].db, topics[0]).accept(Finding::HiddenSubscription);
     assert_eq!(flush(&relay).await.unwrap(), 1);
     assert_hidden(clean_up(&tenants[0].db).await, "hare_subscription");
     assert_eq!(t.count("hare_outbox").await, 1);

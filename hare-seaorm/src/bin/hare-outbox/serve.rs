@@ -1,14 +1,23 @@
 //! The `serve` command, which runs the dashboard as a standalone HTTP server.
 
-use std::net::{IpAddr, SocketAddr};
+use std::ffi::OsString;
+use std::net::SocketAddr;
 
+use axum::extract::{Request, State};
+use axum::http::{StatusCode, header};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::{ListenNotifyWakeup, outbox};
 use sea_orm::{DatabaseConnection, DbBackend};
+use sha2::{Digest, Sha256};
 use tokio::net::TcpListener;
 
 use crate::errors::BoxError;
 use crate::terminal::write_stderr;
+
+const PASSWORD: &str = "HARE_DASHBOARD_PASSWORD";
 
 /// Serves the dashboard for `table` until the process is terminated.
 ///
@@ -20,54 +29,65 @@ pub(crate) async fn serve(
     listen: SocketAddr,
     operator: Option<String>,
 ) -> Result<(), BoxError> {
-    if let Some(warning) = exposure_warning(listen, operator.is_some())? {
-        write_stderr(&warning);
-    }
+    let password = password_for(listen, std::env::var_os(PASSWORD))?;
     // Install a wakeup, so that a dashboard action such as a retry notifies the relays that listen
     // on the default `LISTEN`/`NOTIFY` channel. Other relays find the events at their next poll.
     if db.get_database_backend() == DbBackend::Postgres {
         outbox::set_wakeup(ListenNotifyWakeup::new(&db))?;
     }
-    let mut dashboard = Dashboard::new(db).operator(move |_| operator.clone());
+    let mut dashboard = Dashboard::new(db).viewer(|_| true).allowed_hosts(["*"]);
     // Restricting the `Host` header protects a loopback server against DNS rebinding.
     if listen.ip().is_loopback() {
-        dashboard = dashboard.allowed_hosts(loopback_hosts(listen.ip()));
+        let own = listen.ip().to_string();
+        dashboard = dashboard.allowed_hosts(["localhost", "127.0.0.1", "[::1]", &own]);
+    }
+    let dashboard = dashboard.operator(move |_| operator.clone());
+    let mut router = dashboard.tables([table]).into_router();
+    if let Some(password) = password {
+        router = router.layer(from_fn_with_state(password, require_password));
     }
     let listener = TcpListener::bind(listen)
         .await
         .map_err(|error| format!("cannot listen on {listen}: {error}"))?;
     let address = listener.local_addr()?;
     write_stderr(&format!("Serving the dashboard on http://{address}\n"));
-    axum::serve(listener, dashboard.tables([table]).into_router()).await?;
+    axum::serve(listener, router).await?;
     Ok(())
 }
 
-/// Checks whether `listen` exposes the dashboard to other machines.
-///
-/// Returns `None` for a loopback address. For any other address, returns a warning if the dashboard
-/// is read-only, and an error if it allows changes.
-fn exposure_warning(listen: SocketAddr, allows_changes: bool) -> Result<Option<String>, BoxError> {
-    if listen.ip().is_loopback() {
-        return Ok(None);
+/// Returns the password unless it is empty. Fails without one if other machines can reach `listen`.
+fn password_for(listen: SocketAddr, value: Option<OsString>) -> Result<Option<OsString>, String> {
+    match value.filter(|password| !password.is_empty()) {
+        None if !listen.ip().is_loopback() => Err(format!(
+            "cannot serve the dashboard on {listen} without a password, because it shows payloads\n\
+             hint: set {PASSWORD}, or listen on 127.0.0.1"
+        )),
+        password => Ok(password),
     }
-    if allows_changes {
-        return Err(format!(
-            "cannot use --allow-changes on {listen}: the dashboard has no login\n\
-             hint: listen on a loopback address such as 127.0.0.1, or omit --allow-changes"
-        )
-        .into());
-    }
-    Ok(Some(format!(
-        "warning: the dashboard has no login, so anyone who can reach {listen} can read event payloads, \
-         headers and errors\n\
-         hint: listen on 127.0.0.1 and use an SSH tunnel, or allow access only through an authenticating \
-         proxy\n"
-    )))
 }
 
-/// Returns the host names under which a browser reaches the loopback address `listen`.
-fn loopback_hosts(listen: IpAddr) -> [String; 4] {
-    ["localhost", "127.0.0.1", "[::1]", &listen.to_string()].map(str::to_owned)
+/// Requires [Basic authentication](https://www.rfc-editor.org/rfc/rfc7617) with any user name.
+async fn require_password(
+    State(password): State<OsString>,
+    request: Request,
+    next: Next,
+) -> Response {
+    // Comparing digests keeps the response time from revealing a prefix of the password.
+    if password_of(&request).map(Sha256::digest)
+        == Some(Sha256::digest(password.as_encoded_bytes()))
+    {
+        return next.run(request).await;
+    }
+    let challenge = r#"Basic realm="hare-outbox", charset="UTF-8""#;
+    let headers = [(header::WWW_AUTHENTICATE, challenge)];
+    (StatusCode::UNAUTHORIZED, headers).into_response()
+}
+
+fn password_of(request: &Request) -> Option<String> {
+    let value = request.headers().get(header::AUTHORIZATION)?;
+    let encoded = value.as_bytes().strip_prefix(b"Basic ")?;
+    let credentials = String::from_utf8(BASE64_STANDARD.decode(encoded).ok()?).ok()?;
+    Some(credentials.split_once(':')?.1.to_owned())
 }
 
 #[cfg(test)]
@@ -75,20 +95,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_loopback_address_needs_no_warning() {
+    fn a_loopback_address_needs_no_password() {
         for address in ["127.0.0.1:8080", "127.0.0.2:8080", "[::1]:8080"] {
-            assert_eq!(
-                exposure_warning(address.parse().unwrap(), true).unwrap(),
-                None
-            );
+            assert_eq!(password_for(address.parse().unwrap(), None), Ok(None));
         }
     }
 
     #[test]
     fn another_address_than_loopback_needs_a_password() {
         for address in ["0.0.0.0:8080", "[::]:8080", "192.0.2.1:8080"] {
-            let error = exposure_warning(address.parse().unwrap(), false).unwrap_err();
-            assert!(error.to_string().contains("HARE_DASHBOARD_PASSWORD"));
+            let listen = address.parse().unwrap();
+            for missing in [None, Some(OsString::new())] {
+                let error = password_for(listen, missing).unwrap_err();
+                assert!(error.contains("HARE_DASHBOARD_PASSWORD"), "{error}");
+            }
+            let password = Some(OsString::from("sesame"));
+            assert_eq!(password_for(listen, password.clone()), Ok(password));
         }
     }
 }

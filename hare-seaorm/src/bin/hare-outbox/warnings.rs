@@ -40,8 +40,6 @@ impl Subscriber for WarningPrinter {
         match metadata.name() {
             // The program's pool has no application transactions to protect.
             "hare.pool_not_reserved" => false,
-            // `serve` has its own warning, with advice that applies to it.
-            "hare.dashboard_accepts_all_hosts" | "hare.dashboard_without_login" => false,
             // `catch-up` has its own warning, which names its flag.
             "hare.catch_up_outdated" => false,
             "hare.replay_withheld" => true,

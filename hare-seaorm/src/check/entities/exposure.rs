@@ -1,4 +1,4 @@
-//! Warns if the library's tables let a role get around an entity's row-level security.
+//! Finds grants on the library's tables that let a role get around an entity's row-level security.
 //!
 //! Events copy an entity's rows, but not its [policies]. Default privileges can open the outbox to
 //! a role that the policies restrict, which can then read every row, or forge and suppress events.
@@ -12,6 +12,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::{TableName, table_ref};
 use crate::capture::sql::{literal, regclass};
 use crate::check::checker::{Checker, format_names};
+use crate::check::finding::Finding;
 use crate::check::report::Level;
 use crate::error::library_tables;
 use crate::store::sql::table::quoted;
@@ -32,7 +33,8 @@ struct OpenGrant {
 }
 
 impl Checker<'_> {
-    /// Adds one warning for each grantee that the library's tables are open to.
+    /// Adds one finding for each grantee that the library's tables are open to. It is a problem
+    /// only for a public role, because the application's own roles may need their privileges.
     pub(in crate::check) async fn check_exposure(
         &mut self,
         entities: &[&'static AnyEntity],
@@ -47,14 +49,18 @@ impl Checker<'_> {
         }
         found.sort_by(|(_, a), (_, b)| a.grantee.cmp(&b.grantee));
         for grants in found.chunk_by(|(_, a), (_, b)| a.grantee == b.grantee) {
-            self.add(Level::Warning, warning(grants));
+            let level = match grants[0].1.grantee.as_str() {
+                "PUBLIC" | "anon" | "authenticated" => Level::Silent(Finding::PublicEvents),
+                _ => Level::Warning,
+            };
+            self.add(level, describe(grants));
         }
         Ok(())
     }
 }
 
-/// Returns the warning about the grants of one grantee.
-fn warning(grants: &[(&AnyEntity, OpenGrant)]) -> String {
+/// Returns the finding about the grants of one grantee.
+fn describe(grants: &[(&AnyEntity, OpenGrant)]) -> String {
     let grantee = &grants[0].1.grantee;
     let labels = format_names(grants.iter().map(|(entity, _)| &entity.label).unique());
     let tables = |is_wanted: fn(&OpenGrant) -> bool| {

@@ -198,12 +198,15 @@ impl Checker<'_> {
         ));
     }
 
-    /// Warns if row-level security hides rows of the table, or of those that go with it. That is
-    /// not a problem, because a role that only writes events needs to see none.
+    /// Reports the rows of the table, or of those that go with it, that row-level security hides.
+    /// Most are only warnings, because a role that only writes events needs to see none.
     async fn check_policies(&mut self, table: &TableName) -> Result<(), DbErr> {
         let policies = row_security::policies(self.conn, &self.names_of(table)).await?;
         for finding in policies.findings(!table.is_history()) {
             match finding {
+                row_security::Finding::Problem(problem) => {
+                    self.add(Level::Silent(Finding::HiddenSubscription), problem);
+                }
                 row_security::Finding::Warning(warning) => self.add(Level::Warning, warning),
                 row_security::Finding::Note(note) => self.add(Level::Note, note),
             }

@@ -3,8 +3,8 @@
 //! A policy filters the rows of a `SELECT`, `UPDATE` or `DELETE` without an error, so an operation
 //! states which commands it needs, and this module compares that with the role's policies.
 //!
-//! Invariant: no operation takes hidden rows for missing ones without reporting it. A relay only
-//! logs the policies that divide the outbox between tenants. Tested in
+//! Invariant: no operation takes hidden rows for missing ones without reporting it. The startup
+//! check reports the policies that divide the outbox between tenants. Tested in
 //! `tests/databases/row_security/`.
 //!
 //! | Hidden table | Effect |

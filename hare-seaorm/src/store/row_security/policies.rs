@@ -180,7 +180,9 @@ impl ProtectedTable {
 /// What a role should know about its policies.
 #[derive(Debug)]
 pub(crate) enum Finding {
-    /// An operation is refused, or could give a wrong result.
+    /// A subscription can lose events without an error.
+    Problem(String),
+    /// An operation is refused.
     Warning(String),
     /// The role deliberately works on a part of the outbox.
     Note(String),
@@ -258,7 +260,7 @@ impl Policies {
 
     /// Returns the finding about a table of which the role deliberately sees a part.
     fn partial_finding(&self, table: &ProtectedTable) -> Option<Finding> {
-        let visible = table.admitted(Command::Select);
+        let (visible, events) = (table.admitted(Command::Select), self.visible(Table::Outbox));
         match table.kind {
             _ if visible == Admitted::Everything => None,
             Table::Outbox => Some(Finding::Note(format!(
@@ -268,9 +270,10 @@ impl Policies {
             ))),
             Table::Subscription | Table::Delivery
                 if !self.is_divided_by_outbox(table.kind)
-                    && visible != self.visible(Table::Outbox) =>
+                    && events != Admitted::Nothing
+                    && events != visible =>
             {
-                Some(Finding::Warning(format!(
+                Some(Finding::Problem(format!(
                     "a subscription loses events if a role sees the events, but not the \
                      subscription or its queue, and {}",
                     table.describe(Command::Select)

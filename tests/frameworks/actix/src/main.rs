@@ -49,7 +49,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let listener = TcpListener::bind(env_or("DASHBOARD_LISTEN", "127.0.0.1:8081")).await?;
     println!("dashboard on http://{}", listener.local_addr()?);
-    let dashboard = Dashboard::new(db.clone()).allowed_hosts(["localhost", "127.0.0.1"]);
+    // Admits every request, so keep the address on loopback.
+    let dashboard = Dashboard::new(db.clone()).viewer(|_| true);
     let dashboard = axum::serve(listener, dashboard.into_router());
 
     println!("listening on http://{}", server.addrs()[0]);

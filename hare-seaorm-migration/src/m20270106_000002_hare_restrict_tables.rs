@@ -1,0 +1,23 @@
+//! Closes the library's tables and the custom outboxes on the `search_path` to PostgreSQL's public
+//! roles.
+
+use sea_orm_migration::prelude::*;
+
+const TABLES: &str = "(t.relname IN ('hare_attempt', 'hare_horizon', 'hare_migration', \
+    'hare_operation', 'hare_rate_limit', 'hare_schedule', 'hare_subscription') OR s.has_events) \
+    AND t.relkind IN ('r', 'p') AND NOT t.relispartition AND pg_catalog.pg_table_is_visible(t.oid)";
+
+#[derive(DeriveMigrationName)]
+pub(crate) struct Migration;
+
+#[async_trait::async_trait]
+impl MigrationTrait for Migration {
+    async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
+        crate::privileges::restrict_all(manager, TABLES).await
+    }
+
+    /// Grants nothing, because the former privileges are unknown.
+    async fn down(&self, _: &SchemaManager) -> Result<(), DbErr> {
+        Ok(())
+    }
+}
