@@ -15,7 +15,7 @@ use hare_seaorm_tests::{Backend, TestDb};
 
 use crate::site::Site;
 
-const REJECTION: &str = "https://mail.example.org/v3/domains/shop.example.org/messages answered \
+const REJECTION: &str = "https://mail.example.org answered \
     422 Unprocessable Entity: the sender's domain is not verified";
 
 async fn repair(width: u32) {

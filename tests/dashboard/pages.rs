@@ -56,7 +56,7 @@ async fn the_overview_shows_alerts_for_failed_events(t: TestDb) {
             "<b>2 dead letters</b> to retry or delete",
             "<strong>2</strong>",
             "the bank answered 503",
-            "no such address, see amqp://\u{2026}@mail/x",
+            "no such address, see amqp://\u{2026}@mail/\u{2026}",
             "mail.a and 1 more",
             "No charts yet",
         ],
@@ -584,7 +584,7 @@ async fn a_row_shows_the_response_body_and_the_users_headers_and_links_its_key(t
     write(&t, "order", "k592", "fine").await;
     deliver(&t).await;
     let error = format!(
-        "https://partner.test/{} answered 422: no seat",
+        "https://partner.test answered 422: {}no seat",
         "a/".repeat(60)
     );
     t.execute(&format!("UPDATE hare_outbox SET last_error = '{error}'"))
