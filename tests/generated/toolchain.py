@@ -20,8 +20,6 @@ CRATES = [
     "sea_orm_migration",
     "serde_json",
     "tokio",
-    "tracing",
-    "tracing_subscriber",
 ]
 
 

@@ -3,11 +3,11 @@
 use chrono::{DateTime, Utc};
 use hare_seaorm::capture::{Operation, UndoWrite};
 use hare_seaorm::history::{self, Change};
-use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::{Expr, ExprTrait};
 use sea_orm::{ColumnTrait, DbErr, EntityTrait, QueryFilter};
 
-use crate::entities::{refused_undo, warnings};
+use crate::entities::refused_undo;
 
 macro_rules! entity {
     ($name:ident, $table:literal, $function:path) => {
@@ -88,7 +88,6 @@ async fn undone(t: &TestDb, id: i32) -> (i32, i32) {
 
 #[on_every_backend]
 async fn an_undo_advances_the_version_in_its_own_write(t: TestDb) {
-    logs::listen();
     let db = &t.db;
     t.create_table(page::Entity).await;
     page::row(1, 10, 1).insert(db).await.unwrap();
@@ -109,7 +108,6 @@ async fn an_undo_advances_the_version_in_its_own_write(t: TestDb) {
     assert_eq!(undone(&t, 1).await, (10, 6));
     history::undo(&changes(&t, 1).await, db).await.unwrap();
     assert_eq!(t.count("guarded_page").await, 0);
-    assert_eq!(warnings("guarded.Page", "`version`"), 0);
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]

@@ -402,6 +402,6 @@ async fn an_event_that_predates_the_column_can_still_be_undone(t: Items) {
     in_request("delete", row.delete(&t.db)).await.unwrap();
     replace_in_payloads(&t, "hare_outbox", r#","note":"private""#, "").await;
     erase_notes(&t).await;
-    undo_request(&t.db, "delete").await;
+    undo_losing(&t, &changes_of(&t.db, "delete").await, "cases_item.note").await;
     assert_eq!(t.count("cases_item").await, 1);
 }

@@ -159,6 +159,21 @@ async fn a_post_is_restored_with_its_comments_and_their_replies(t: TestDb) {
     assert_reversible(&t, "comment", delete_comment(&t, 3)).await;
 }
 
+#[on_backends(sqlite)]
+async fn earlier_deletes_of_comments_are_not_taken_for_a_cascade(t: TestDb) {
+    create_thread(&t, Schema::Plain, &[(1, None)]).await;
+    for _ in 0..2 {
+        delete_post(&t).await;
+        let post = history::of_id::<post::Entity>(1, &t.db).await.unwrap();
+        let comment = history::of_id::<comment::Entity>(1, &t.db).await.unwrap();
+        let deletes = [post.changes, comment.changes].map(|mut all| all.pop().unwrap());
+        history::undo(&deletes, &t.db).await.unwrap();
+    }
+    add_comments(&t, &[(2, None)]).await;
+    in_request("comment", delete_comment(&t, 2)).await;
+    assert_reversible(&t, "post", delete_post(&t)).await;
+}
+
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_reply_chain_longer_than_one_statement_is_restored(t: TestDb) {
     // Ids fall along the chain and are shuffled in blocks of eight. The delete then starts near

@@ -144,6 +144,16 @@ pub(crate) async fn refused_undo(t: &TestDb, changes: &[Change]) -> String {
     error.to_string()
 }
 
+/// Asserts that `undo` refuses to lose `column`, and then undoes the changes accepting that loss.
+/// Returns the message of the refusal.
+pub(crate) async fn undo_losing(t: &TestDb, changes: &[Change], column: &str) -> String {
+    let error = refused_undo(t, changes).await;
+    assert!(error.contains(&format!("`{column}`")), "{error}");
+    let accepted = history::undo_accepting_loss(changes, &[column], &t.db).await;
+    accepted.unwrap();
+    error
+}
+
 /// Asserts that `error` is an `Error::Unsupported` whose message contains `text`.
 #[track_caller]
 pub(crate) fn assert_unsupported(error: &Error, text: &str) {

@@ -273,8 +273,7 @@ async fn erase_refuses_to_leave_values_in_a_computed_ordering_key(t: Library) {
 }
 
 #[on_every_backend]
-async fn undo_warns_if_a_cascade_may_respell_references(t: TestDb) {
-    logs::listen();
+async fn undo_refuses_a_cascade_that_may_respell_references(t: TestDb) {
     let key = create_members(&t, true).await;
     t.execute(&format!(
         "CREATE TABLE card (name {key}, \
@@ -284,13 +283,13 @@ async fn undo_warns_if_a_cascade_may_respell_references(t: TestDb) {
     add_member(&t, "zoe").await;
     // Not `ZOE`, because MySQL 9.6 abandons an update whose cascade leaves a row unchanged.
     t.execute("INSERT INTO card VALUES ('Zoe')").await;
-    for (name, expected) in [("ZOE", 1), ("max", 0)] {
+    for name in ["ZOE", "max"] {
         let rename = member::Entity::update_many().col_expr(member::Column::Name, Expr::val(name));
         in_request(name, rename.exec(&t.db)).await.unwrap();
-        undo_request(&t.db, name).await;
-        assert_eq!(
-            warnings(changes_of(&t.db, name).await[0].event_id, "spelling"),
-            expected
-        );
+        if name == "ZOE" {
+            undo_losing(&t, &changes_of(&t.db, name).await, "cases_member.name").await;
+        } else {
+            undo_request(&t.db, name).await;
+        }
     }
 }

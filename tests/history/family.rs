@@ -605,8 +605,7 @@ async fn a_polymorphic_child_belongs_only_to_the_parent_of_its_type(t: TestDb) {
 }
 
 #[on_backends(postgres, mysql, matrix(mariadb))]
-async fn an_undo_that_may_not_read_the_events_of_dependent_rows_succeeds_and_warns(t: TestDb) {
-    logs::listen();
+async fn an_undo_that_may_not_read_the_events_of_dependent_rows_is_refused(t: TestDb) {
     create_orders(&t, &[7]).await;
     t.create_table(serial::Entity).await;
     new_line(1, 7, "").insert(&t.db).await.unwrap();
@@ -624,8 +623,11 @@ async fn an_undo_that_may_not_read_the_events_of_dependent_rows_succeeds_and_war
         "INSERT ON hare_outbox",
     ])
     .await;
-    let result = history::undo(&changes[1..], &role.db).await;
+    let refused = history::undo(&changes[1..], &role.db).await;
+    let column = "family_serial.line_id";
+    let accepted = history::undo_accepting_loss(&changes[1..], &[column], &role.db).await;
     role.drop().await;
-    result.unwrap();
-    assert_eq!(warnings(changes[1].event_id, "family.Serial"), 1);
+    let error = refused.unwrap_err().to_string();
+    assert!(error.contains(column), "{error}");
+    accepted.unwrap();
 }

@@ -3,11 +3,11 @@
 use hare_seaorm::capture::{CaptureProfile, Payload};
 use hare_seaorm::history::{self, Change};
 use hare_seaorm::{EntityChange, outbox};
-use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::{Expr, ExprTrait, OnConflict};
 use sea_orm::{EntityTrait, NotSet, Set};
 
-use crate::entities::{edit_envelopes, refused_undo, replace_in_payloads, warnings};
+use crate::entities::{edit_envelopes, refused_undo, replace_in_payloads};
 
 const VIEWS: i32 = 100;
 
@@ -167,13 +167,11 @@ macro_rules! assert_life {
         increment!($t, $module, Views);
         history::undo(&changes[..1], &$t.db).await.unwrap();
         assert_eq!(stored().await, None);
-        assert!(changes.iter().all(|c| warnings(c.event_id, "undo") == 0));
     }};
 }
 
 #[on_every_backend]
 async fn a_view_counter_neither_fills_the_history_nor_blocks_an_undo(t: TestDb) {
-    logs::listen();
     Box::pin(async { assert_life!(t, product, [1, 1]) }).await;
     if t.backend == Backend::Postgres {
         Box::pin(async { assert_life!(t, portable, [1, 1]) }).await;
@@ -182,7 +180,6 @@ async fn a_view_counter_neither_fills_the_history_nor_blocks_an_undo(t: TestDb) 
 
 #[on_backends(postgres, sqlite)]
 async fn ignore_works_with_a_single_event_table(t: TestDb) {
-    logs::listen();
     Box::pin(async { assert_life!(t, audited, [0, 1]) }).await;
     Box::pin(async { assert_life!(t, delivered, [1, 0]) }).await;
 }
@@ -241,7 +238,6 @@ async fn stored_updates_of_only_ignored_columns_are_skipped(t: TestDb) {
 
 #[on_backends(postgres, sqlite)]
 async fn ignore_combines_with_omitted_and_uncompared_columns(t: TestDb) {
-    logs::listen();
     t.create_table(account::Entity).await;
     // On SQLite, the nanoseconds are recorded in `hare_exact`.
     let row = |level, visit: u8| account::ActiveModel {
@@ -273,7 +269,6 @@ async fn ignore_combines_with_omitted_and_uncompared_columns(t: TestDb) {
     refused_undo(&t, &changes[..1]).await;
     history::undo(&changes[..2], &t.db).await.unwrap();
     assert_eq!(t.count("account").await, 0);
-    assert!(changes.iter().all(|c| warnings(c.event_id, "undo") == 0));
 }
 
 #[on_backends(sqlite)]

@@ -212,7 +212,7 @@ async fn a_removed_field_is_not_mistaken_for_a_renamed_one(t: Loans) {
         history.at(history.changes[0].occurred_at).unwrap(),
         Some(expected)
     );
-    undo_request(&t.db, "one").await;
+    undo_losing(&t, &changes_of(&t.db, "one").await, "cases_loan.reader").await;
     assert_eq!(
         loans(&t).await,
         [loan::Model {

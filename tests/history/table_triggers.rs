@@ -1,12 +1,12 @@
 //! Undo on tables that have the application's own triggers, or more columns than their entity.
 
 use hare_seaorm::history::{self, Change};
-use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::TransactionTrait;
 use sea_orm::sea_query::Expr;
 
 use crate::entities::{
-    Items, add_item, count_events, item, item_history, move_item, refused_undo, warnings,
+    Items, add_item, count_events, item, item_history, move_item, refused_undo, undo_losing,
 };
 
 /// Returns the timings at which a trigger can change its own row.
@@ -77,8 +77,11 @@ async fn an_undo_refuses_to_lose_a_column_that_the_entity_lacks(t: Items) {
     move_item(&t.db, 1, 1).await;
     item::Entity::delete_many().exec(&t.db).await.unwrap();
     let changes = changes(&t, 1).await;
-    let error = refused_undo(&t, &changes[2..]).await;
-    assert!(error.contains("total"), "{error}");
+    let other = history::undo_accepting_loss(&changes[2..], &["cases_item.pos"], &t.db).await;
+    other.unwrap_err();
+    undo_losing(&t, &changes[2..], "cases_item.total").await;
+    history::undo(&changes[1..2], &t.db).await.unwrap();
+    undo_losing(&t, &changes[..1], "cases_item.total").await;
     assert_eq!(t.count("cases_item").await, 0);
 }
 
@@ -96,9 +99,8 @@ async fn an_undo_fails_if_a_trigger_overwrites_a_restored_value(t: Items) {
             }
             set_trigger(&t, timing, operation, "note", &format!("'secret {id}'")).await;
             let changes = changes(&t, id).await;
-            let error = refused_undo(&t, &changes[1..]).await;
-            let found = ["note", "secret"].map(|text| error.contains(text));
-            assert_eq!(found, [true, false], "{timing} {operation}: {error}");
+            let error = undo_losing(&t, &changes[1..], "cases_item.note").await;
+            assert!(!error.contains("secret"), "{timing} {operation}: {error}");
         }
     }
 }
@@ -186,7 +188,7 @@ mod visit {
 
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "stamped_visit")]
-    #[hare(capture(app = "stamped"))]
+    #[hare(capture(app = "stamped", payload = "before_and_after"))]
     pub struct Model {
         #[sea_orm(primary_key)]
         pub id: i32,
@@ -199,8 +201,7 @@ mod visit {
 }
 
 #[on_backends(sqlite)]
-async fn a_time_that_may_change_its_text_is_reported(t: Items) {
-    logs::listen();
+async fn an_undo_refuses_to_change_the_text_of_a_time(t: Items) {
     t.execute(
         "CREATE TABLE stamped_visit (id integer PRIMARY KEY,
             began_at timestamp_text DEFAULT CURRENT_TIMESTAMP, ended_at timestamp_text);
@@ -212,9 +213,23 @@ async fn a_time_that_may_change_its_text_is_reported(t: Items) {
         .await
         .unwrap()
         .changes;
-    history::undo(&changes, &t.db).await.unwrap();
-    assert_eq!(
-        ["`began_at`", "`ended_at`"].map(|name| warnings(changes[0].event_id, name)),
-        [1, 0]
-    );
+    undo_losing(&t, &changes, "stamped_visit.began_at").await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn on_update_may_advance_a_time_that_the_undone_update_kept(t: Items) {
+    t.execute(
+        "CREATE TABLE stamped_visit (id int PRIMARY KEY,
+            began_at timestamp NULL, ended_at timestamp NULL ON UPDATE CURRENT_TIMESTAMP);
+        INSERT INTO stamped_visit VALUES (1, '2020-01-01', '2020-01-01')",
+    )
+    .await;
+    let update = visit::Entity::update_many()
+        .col_expr(visit::Column::BeganAt, Expr::cust("'2021-01-01'"))
+        .col_expr(visit::Column::EndedAt, Expr::col("ended_at"));
+    update.exec(&t.db).await.unwrap();
+    let history = history::of_id::<visit::Entity>(1, &t.db).await.unwrap();
+    history::undo(&history.changes, &t.db).await.unwrap();
+    let restored = "stamped_visit WHERE began_at = '2020-01-01' AND ended_at > began_at";
+    assert_eq!(t.count(restored).await, 1);
 }

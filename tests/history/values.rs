@@ -369,7 +369,7 @@ async fn undo_omits_a_nullable_column_that_was_added_later(t: Samples) {
     t.execute("UPDATE cases_sample SET body = 'set by the migration'")
         .await;
 
-    undo_request(&t.db, "one").await;
+    undo_losing(&t, &changes_of(&t.db, "one").await, "cases_sample.body").await;
     let body = Some("set by the migration".to_owned());
     assert_eq!(
         samples(&t).await,
@@ -385,9 +385,9 @@ async fn undo_restores_rows_deleted_before_and_after_a_column_was_added(t: Sampl
     let new = with_body(2, "kept").insert(&t.db).await.unwrap();
     delete_all(&t, "one").await;
     let changes = changes_of(&t.db, "one").await;
-    let error = refused_undo(&t, &changes).await;
+    let error = undo_losing(&t, &changes, "cases_sample.body").await;
     assert!(error.contains(&changes[0].event_id.to_string()), "{error}");
-    let _ = (old, new);
+    assert_eq!(samples(&t).await, [old, new]);
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]

@@ -429,6 +429,11 @@ async fn insert_from(t: &TestDb, first: i64, events: i64) -> Vec<i64> {
         "INSERT INTO hare_outbox (sequence, id, topic, payload, headers) VALUES {rows}"
     ))
     .await;
+    // A tail does not start while the counter is behind the table.
+    if t.backend == Backend::Postgres {
+        t.execute("SELECT setval('hare_outbox_sequence_seq', max(sequence)) FROM hare_outbox")
+            .await;
+    }
     sequences
 }
 

@@ -167,6 +167,14 @@ async fn a_rows_history_can_be_read_undone_and_erased() -> Result<(), Box<dyn st
         std::slice::from_ref(&loan)
     );
 
+    db.execute_unprepared("ALTER TABLE loan ADD notes text")
+        .await?;
+    loan::Entity::delete_by_id(loan.id).exec(&db).await?;
+    let mut changes = history::of(&loan, &db).await?.changes;
+    changes.drain(..changes.len() - 1);
+    history::undo(&changes, &db).await.unwrap_err();
+    history::undo_accepting_loss(&changes, &["loan.notes"], &db).await?;
+
     let events = history::cleanup(Duration::from_secs(10 * 365 * 24 * 60 * 60), &db).await?;
     assert_eq!(events, 0);
     OutboxRelay::new(db.clone(), MemoryDelivery::new())
@@ -182,7 +190,7 @@ async fn a_rows_history_can_be_read_undone_and_erased() -> Result<(), Box<dyn st
     );
     let erased = history::of(&loan, &db).await?;
     assert!(
-        erased.changes.len() == 3 && erased.changes.iter().all(|change| change.after.is_none())
+        erased.changes.len() == 5 && erased.changes.iter().all(|change| change.after.is_none())
     );
     Ok(())
 }

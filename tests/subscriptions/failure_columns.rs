@@ -9,7 +9,7 @@ use hare_seaorm::{
 };
 use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::subscriptions::permanent;
-use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::{EntityTrait, QueryOrder, Set};
 use sea_orm_migration::prelude::{ColumnDef, SchemaManager};
 
@@ -135,7 +135,6 @@ async fn a_dead_letter_without_its_event_is_recorded_although_a_column_is_requir
 
 #[on_every_backend]
 async fn an_erasure_overwrites_the_copied_column(t: TestDb) {
-    logs::listen();
     // This database does not have the outbox yet.
     let options = EraseOptions::new().column::<billing::Entity>(billing::Column::Email, "");
     let erased = history::erase_with(&[], options.clone(), &t.db);
@@ -158,7 +157,7 @@ async fn an_erasure_overwrites_the_copied_column(t: TestDb) {
 
     let changes = history::with_key::<payer::Entity>(7, &t.db).await.unwrap();
     let erased = history::erase_with(&changes, options.clone(), &t.db);
-    erased.await.unwrap();
+    assert!(!erased.await.unwrap().remaining_columns.contains("email"));
     let blank = |tenant| (tenant, Some(String::new()));
     assert_eq!(reported(&t).await, [blank(7), of_tenant(8)]);
 
@@ -166,10 +165,8 @@ async fn an_erasure_overwrites_the_copied_column(t: TestDb) {
     let changes = history::with_key::<payer::Entity>(8, &t.db).await.unwrap();
     t.execute("DELETE FROM charges_outbox WHERE topic LIKE 'charges.%'")
         .await;
-    assert!(logs::take_own("hare.failure_events_not_erased").is_empty());
     let erased = history::erase_with(&[], options.clone(), &t.db);
-    erased.await.unwrap();
-    assert_eq!(logs::take_own("hare.failure_events_not_erased").len(), 1);
+    assert!(erased.await.unwrap().remaining_columns.contains("email"));
     history::erase_with(&changes, options, &t.db).await.unwrap();
     assert_eq!(reported(&t).await, [7, 8].map(blank));
 }

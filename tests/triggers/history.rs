@@ -170,15 +170,14 @@ async fn undo_names_a_later_raw_write(t: TestDb) {
 }
 
 #[on_backends(postgres, matrix(postgres18))]
-async fn an_undo_reports_the_rows_of_a_raw_cascade_that_it_leaves_out(t: TestDb) {
-    crate::logs::listen();
+async fn an_undo_refuses_to_leave_out_the_rows_of_a_raw_cascade(t: TestDb) {
     let ddl = "CREATE TABLE gallery (id int PRIMARY KEY, name text);
         CREATE TABLE exhibit (gallery_id int REFERENCES gallery ON DELETE CASCADE, number int,
             PRIMARY KEY (gallery_id, number), lender_id int);
         INSERT INTO gallery VALUES (2, 'a'); INSERT INTO exhibit VALUES (2, 1, NULL)";
     install(&t, ddl, &["Gallery", "Exhibit"]).await;
     let changes = changes_of(&t, "DELETE FROM gallery").await;
-    history::undo(&changes[..1], &t.db).await.unwrap();
-    let lines = crate::logs::containing(&changes[1].event_id.to_string());
-    assert!(lines[0].contains("not part of the undo"), "{lines:?}");
+    let error = history::undo(&changes[..1], &t.db).await.unwrap_err();
+    let expected = format!("`exhibit.gallery_id` (event {})", changes[1].event_id);
+    assert!(error.to_string().contains(&expected), "{error}");
 }

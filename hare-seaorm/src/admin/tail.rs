@@ -105,9 +105,9 @@ impl<'r> Tail<'r> {
     /// is limited, so more events may be available immediately.
     ///
     /// # Errors
-    /// Returns [`Error::Config`] if a topic pattern is invalid, or if the tail was created with
-    /// more than 10,000 events. Returns [`Error::Database`] if a query fails. The next call then
-    /// continues from the same position.
+    /// Returns [`Error::Config`] if a topic pattern is invalid, if the tail was created with more
+    /// than 10,000 events, or if the database does not allocate sequences in order. Returns
+    /// [`Error::Database`] if a query fails. The next call then continues from the same position.
     ///
     /// # Cancel safety
     /// This method is cancel safe. Cancelling it skips no events.

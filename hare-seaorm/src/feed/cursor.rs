@@ -24,7 +24,7 @@ use super::paging::{IsWanted, Pager};
 use super::position::{Anchor, Position, Progress};
 use super::seen::Seen;
 use super::sequences::Sequences;
-use crate::error::Error;
+use crate::error::{ConfigError, Error};
 use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::feed::{Scan, ScannedRow, Visibility};
@@ -78,8 +78,9 @@ impl Cursor {
     /// A missing sequence stays open for at least `grace` on MariaDB and MySQL, and on a PostgreSQL
     /// standby.
     pub(crate) async fn start(store: &Store, grace: Duration) -> Result<Self, Error> {
+        // The database must not allocate a sequence that the cursor has already passed.
+        ConfigError::check(store.inspect_sequence().await?.problems)?;
         let gaps = Gaps::start(store, grace).await?;
-        log_sequence_problems(store).await;
         let head = gaps.unread().head();
         let mut seen = Seen::new(head);
         // `find_survivor` would take this event for a new one.
@@ -274,18 +275,5 @@ impl Cursor {
             is_reused,
             presumed_id: None,
         })
-    }
-}
-
-/// Warns if the database can allocate a sequence that a reader has already passed.
-async fn log_sequence_problems(store: &Store) {
-    // The check is advisory, as in a relay. The next read reports an unavailable database.
-    let findings = store.ok_or_log(store.inspect_sequence().await);
-    for problem in findings.unwrap_or_default().problems {
-        tracing::warn!(
-            name: "hare.sequence_misconfigured",
-            outbox = store.outbox(), %problem,
-            "a live feed or tail can miss events"
-        );
     }
 }

@@ -281,7 +281,8 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
     /// # Errors
     ///
     /// - [`Error::Config`] if an option, a topic pattern or the wakeup is invalid, if an entity
-    ///   does not write to this outbox, or if a table or a privilege is missing.
+    ///   does not write to this outbox, if a table or a privilege is missing, or if the database
+    ///   does not allocate sequences in order.
     /// - [`Error::Unsupported`] if the database is a read-only replica.
     /// - [`Error::Database`] or [`Error::Retryable`] if the database is unavailable.
     ///

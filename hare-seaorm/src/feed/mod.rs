@@ -75,8 +75,7 @@
 //!   or the event's transaction is older than the feed.
 //! - A failover loses hundreds of events, the new server's clock is behind, and a relay deletes
 //!   events on delivery.
-//! - The database does not allocate sequences in order. The feed logs
-//!   `hare.sequence_misconfigured`.
+//! - The database stops allocating sequences in order after the feed has started.
 
 // Each module uses only the modules listed above it.
 mod missed;

@@ -154,4 +154,4 @@ pub use read::paging::{
 pub use read::timeline::History;
 pub use read::transaction_search::with_transaction_id;
 pub use retention::cleanup;
-pub use undo::undo;
+pub use undo::{undo, undo_accepting_loss};

@@ -24,13 +24,6 @@ const MAX_SAMPLED_EVENTS: u64 = 1_000;
 /// How many of the sampled topics are checked for a former template, with one event each.
 const MAX_SAMPLED_TOPICS: usize = 16;
 
-/// Returns the entity's label, followed by its former labels.
-pub(super) fn labels_of(entity: &AnyEntity) -> impl Iterator<Item = &str> {
-    std::iter::once(&entity.label)
-        .chain(&entity.former_labels)
-        .map(String::as_str)
-}
-
 /// Returns a sample of the table that holds the entity's history.
 pub(super) async fn oldest_events(
     conn: Conn<'_>,
@@ -63,7 +56,8 @@ pub(super) async fn has_former_template(
     let events = store::events_at(conn, &table_names(conn, table), &sequences).await?;
     let is_hidden = |change: Change| {
         key_from_pk(entity, &change.pk).is_some_and(|key| {
-            labels_of(entity)
+            entity
+                .labels()
                 .filter_map(|label| history_key(entity, label, key.clone()).ok())
                 .all(|expected| expected != change.location.ordering_key)
         })
@@ -77,7 +71,8 @@ pub(super) async fn has_former_template(
 
 /// Returns the entity's topics under all of its labels, or `None` if a function computes them.
 pub(super) fn topics_of(entity: &AnyEntity) -> Option<Vec<String>> {
-    labels_of(entity)
+    entity
+        .labels()
         .map(|label| topics_for_label(entity, label))
         .collect::<Option<Vec<_>>>()
         .map(|topics_per_label| topics_per_label.concat())
@@ -109,12 +104,7 @@ pub(super) async fn find_undeclared_label(
         return Ok(None);
     }
     let row_key = key_text(entity, key.clone())?;
-    let search = EventSearch {
-        filter: EventFilter::Keys(candidate_keys),
-        after: 0,
-        before: i64::MAX,
-        direction: Direction::NewestFirst,
-    };
+    let search = EventSearch::all(EventFilter::Keys(candidate_keys), Direction::NewestFirst);
     let mut scanner = Scanner::new(conn, table, search, usize::MAX);
     let mut seen_labels = HashSet::new();
     while let Some(changes) = scanner.next_changes().await? {
@@ -133,7 +123,7 @@ pub(super) async fn find_undeclared_label(
 
 /// Returns true if `label` is the current or a former label of any captured entity.
 fn is_declared(label: &str) -> bool {
-    capture::all_captured().flat_map(labels_of).contains(label)
+    capture::all_captured().any(|entity| entity.labels().any(|it| it == label))
 }
 
 /// Returns true if a change under another label seems to belong to the row of `entity` whose

@@ -9,7 +9,6 @@ use hare_seaorm::outbox;
 use sea_orm::{DatabaseConnection, DbErr, EntityTrait, IdenStatic, Iterable, ModelTrait};
 use serde_json::{Map, Value, value::Serializer};
 
-use crate::inexact;
 use crate::sample::{Sample, Seed, StoredRow};
 use crate::table::{Route, Table, WRITES, Write};
 
@@ -104,13 +103,11 @@ impl Comparison<'_> {
         let changes = self.compare_event::<E>(step, before).await?;
 
         let result = history::undo(&changes, db).await;
-        let warnings = inexact::take();
         let restored = sample.stored(db).await?;
         let message = match result {
             Err(error) if restored != stored => format!("a failed undo changed the row: {error}"),
             Err(error) if self.is_strict() => format!("undo failed: {error}"),
-            Ok(()) if self.is_strict() && !warnings.is_empty() => format!("inexact: {warnings}"),
-            Ok(()) if restored != original && !sample.is_named_in(&warnings) => {
+            Ok(()) if restored != original => {
                 format!("undo silently left {restored:?} instead of {original:?}")
             }
             _ => return Ok(()),

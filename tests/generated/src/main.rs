@@ -5,7 +5,6 @@
 mod compare;
 #[rustfmt::skip]
 mod entity;
-mod inexact;
 mod migrator;
 mod sample;
 mod table;
@@ -36,7 +35,6 @@ profile!(patched, triggers = false);
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), BoxError> {
-    inexact::install();
     let db = migrator::connect().await?;
     let samples: &'static str = std::fs::read_to_string("samples.tsv")?.leak();
     let samples: Vec<_> = samples.lines().map(Sample::parse).collect();

@@ -228,9 +228,9 @@ impl Table {
     pub fn fields(self) -> Vec<Field> {
         const DECIMAL: [&str; 3] = ["numeric(12, 4)", "decimal(12, 4)", "real"];
         const DATE: [&str; 3] = ["date", "date", "text"];
-        const TIME: [&str; 3] = ["time", "time(6)", "text"];
-        const NAIVE: [&str; 3] = ["timestamp", "datetime(6)", "text"];
-        const AWARE: [&str; 3] = ["timestamptz", "timestamp(6) NULL", "text"];
+        const TIME: [&str; 3] = ["time", "time(6)", "time_text"];
+        const NAIVE: [&str; 3] = ["timestamp", "datetime(6)", "datetime_text"];
+        const AWARE: [&str; 3] = ["timestamptz", "timestamp(6) NULL", "timestamp_text"];
         const JSON: [&str; 3] = ["jsonb", "json", "text"];
         let decimals = ["1.50", "0", "-12345.6789"];
         let documents = [

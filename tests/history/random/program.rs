@@ -303,7 +303,10 @@ impl<'a> Program<'a> {
         self.log.push(format!("undo request {number}"));
         let views = Box::pin(self.views()).await?;
         let expected = self.undo_views(views, changes);
-        in_request("undo", Box::pin(history::undo(changes, self.db))).await?;
+        // Events cannot show that undoing a key's new spelling is exact, but the dump does.
+        let keys = ["random_tag.code", "random_link.code"];
+        let undo = history::undo_accepting_loss(changes, &keys, self.db);
+        in_request("undo", Box::pin(undo)).await?;
         let time = Utc::now();
         let found = Box::pin(self.views()).await?;
         if found != expected {

@@ -103,6 +103,12 @@ async fn insert(t: &TestDb, db: &impl ConnectionTrait, sequences: &[i64]) {
     let sql =
         format!("INSERT INTO hare_outbox (sequence, id, topic, payload, headers) VALUES {rows}");
     db.execute_unprepared(&sql).await.unwrap();
+    // A feed does not start while the counter is behind the table.
+    if t.backend == Backend::Postgres {
+        let (name, last) = ("hare_outbox_sequence_seq", sequences.iter().max().unwrap());
+        let sql = format!("SELECT setval('{name}', GREATEST({last}, last_value)) FROM {name}");
+        db.execute_unprepared(&sql).await.unwrap();
+    }
 }
 
 /// Returns the odd sequences from 3 to 3,001, which leave more gaps than a feed tracks.

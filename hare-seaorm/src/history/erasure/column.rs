@@ -22,7 +22,6 @@ use crate::connection::{Conn, attribution};
 use crate::error::Error;
 use crate::history::change::image::parse_object;
 use crate::history::entity::Entity;
-use crate::history::renames::labels_of;
 use crate::history::scanner::Scanner;
 use crate::history::source::{check_erasable, check_readable, check_source, table_names};
 use crate::store::catalog::table_exists;
@@ -102,8 +101,8 @@ impl ColumnErasureReport {
 /// # Errors
 ///
 /// - [`Error::Validation`] if the field is unknown or part of the primary key. Nothing is erased.
-/// - [`Error::Unsupported`] if several tenants share a table, or if another entity now has one of
-///   the entity's labels. Nothing is erased.
+/// - [`Error::Unsupported`] if several tenants share a table, if another entity now has one of the
+///   entity's labels, or in a PostgreSQL transaction above `READ COMMITTED`. Nothing is erased.
 /// - [`Error::Config`] if the outbox has subscriptions whose tables the role cannot see.
 /// - [`Error::Database`] or [`Error::Retryable`] if a statement fails. Call it again.
 ///
@@ -127,7 +126,7 @@ async fn erase_on(
     field: &str,
 ) -> Result<ColumnErasureReport, Error> {
     let column = ErasedColumn {
-        labels: labels_of(entity).map(str::to_owned).collect(),
+        labels: entity.labels().cloned().collect(),
         fields: field_names(entity, field)?,
     };
     let mut report = initial_report(entity, &column);
@@ -151,6 +150,7 @@ async fn erase_on(
         check_labels(entity, &column.labels, table)?;
         check_source(conn, entity, table).await?;
         check_erasable(conn, table).await?;
+        ErasedTable::new(conn, table).check_snapshot(conn).await?;
     }
     for table in tables {
         erase_in_table(conn, table, &column, &mut report).await?;
@@ -233,16 +233,8 @@ async fn erase_in_table(
     report: &mut ColumnErasureReport,
 ) -> Result<(), Error> {
     let target = ErasedTable::new(conn, table);
-    target.check_snapshot(conn).await.map_err(erase_error)?;
-    let search = EventSearch {
-        filter: EventFilter::Text {
-            labels: column.labels.clone(),
-            words: Vec::new(),
-        },
-        after: 0,
-        before: i64::MAX,
-        direction: Direction::OldestFirst,
-    };
+    let (labels, words) = (column.labels.clone(), Vec::new());
+    let search = EventSearch::all(EventFilter::Text { labels, words }, Direction::OldestFirst);
     let mut scanner = Scanner::new(conn, table, search, store::MAX_LOCKED_EVENTS);
     while let Some(found) = scanner.next_events().await.map_err(erase_error)? {
         let (mut events, erased) = with_column(found, column, report);

@@ -4,8 +4,7 @@
 //! after an erasure has checked it. Each locks the event to do so, and the first two then skip it
 //! if it is erased. An erasure therefore repeats its check once it has the lock.
 //!
-//! Invariant: an erasure changes no event that a consumer awaits. The exception is a caller's
-//! PostgreSQL transaction that reads from a snapshot, which causes a warning. Tested in
+//! Invariant: an erasure changes no event that a consumer awaits. Tested in
 //! `tests/history/erasure_races.rs`.
 
 use std::collections::BTreeSet;
@@ -16,8 +15,9 @@ use uuid::Uuid;
 
 use crate::capture::TableName;
 use crate::connection::{Conn, Kind, session_defaults};
+use crate::error::Error;
 use crate::history::entity::Entity;
-use crate::history::source::table_names;
+use crate::history::source::{read_error, table_names};
 use crate::store::history::{self as store, ReadMode, StoredPayload};
 use crate::store::queue::publish::EventRef;
 use crate::store::sql::table::TableNames;
@@ -48,17 +48,19 @@ impl ErasedTable {
         }
     }
 
-    /// Warns if `conn` cannot see the latest deliveries.
-    pub(super) async fn check_snapshot(&self, conn: Conn<'_>) -> Result<(), DbErr> {
+    /// Fails if `conn` cannot see the latest deliveries.
+    pub(super) async fn check_snapshot(&self, conn: Conn<'_>) -> Result<(), Error> {
         if self.is_outbox
             && !matches!(conn.kind(), Kind::Pool(_))
-            && deliveries::misses_later_commits(conn).await?
+            && deliveries::misses_later_commits(conn)
+                .await
+                .map_err(read_error)?
         {
-            tracing::warn!(
-                name: "hare.erasure_unverified",
-                "the erasure cannot see whether a catch-up or a new subscription has queued its \
-                 events since this transaction began; erase on a pool, or in READ COMMITTED"
-            );
+            return Err(Error::cannot(
+                "erase events in this transaction",
+                "its snapshot hides the events that a subscription has queued since it began; \
+                 erase on a pool, or in READ COMMITTED",
+            ));
         }
         Ok(())
     }

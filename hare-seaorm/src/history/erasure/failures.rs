@@ -9,24 +9,23 @@ use uuid::Uuid;
 use crate::capture::{TableName, table_ref};
 use crate::connection::Conn;
 use crate::history::source::table_names;
-use crate::history::warnings::warn_of_orphaned_failures;
 use crate::store::catalog::table_exists;
 use crate::store::history as store;
 use crate::store::write::insert::ExtraValue;
 
 /// Stores `values` in the failure events of the events `ids`, which may be deleted.
 ///
-/// Warns of other failure events whose events are deleted. They may belong to the same rows, and
-/// without `history`, the caller cannot find their ids.
+/// Returns true if there are other failure events whose events are deleted. They may belong to the
+/// same rows, and without `history`, the caller cannot find their ids.
 pub(super) async fn erase_columns(
     conn: Conn<'_>,
     table: &TableName,
     ids: &HashSet<Uuid>,
     values: &[ExtraValue],
-) -> Result<(), DbErr> {
+) -> Result<bool, DbErr> {
     let names = table_names(conn, table);
     if !table_exists(conn, &names).await? {
-        return Ok(());
+        return Ok(false);
     }
     let failures = store::failure_events(conn, &names).await?;
     let (erased, kept): (Vec<_>, Vec<_>) =
@@ -35,9 +34,5 @@ pub(super) async fn erase_columns(
     store::overwrite_columns(conn, table_ref(table), &erased, values).await?;
 
     let events = kept.iter().map(|it| it.event_id).unique().collect_vec();
-    let deleted = events.len() - store::existing_ids(conn, &names, &events).await?.len();
-    if deleted > 0 {
-        warn_of_orphaned_failures(table, deleted);
-    }
-    Ok(())
+    Ok(store::existing_ids(conn, &names, &events).await?.len() < events.len())
 }

@@ -23,10 +23,9 @@ use self::options::{EraseOptions, ErasureReport};
 use self::subscriptions::{check_received, unlisted_snapshots};
 use super::change::Change;
 use super::change::image::{Image, parse_object, to_json_text};
-use super::entity::{Column, Entity};
+use super::entity::Column;
 use super::scanner::Scanner;
 use super::source::{check_erasable, check_sources};
-use super::warnings::warn_if_values_remain;
 #[cfg(feature = "rbac")]
 use crate::capture::check_permission;
 use crate::capture::{AnyEntity, Operation, TableName, table_ref};
@@ -55,12 +54,12 @@ use crate::store::subscriptions::erasure as deliveries;
 /// With `capture(history)`, both copies of each event are erased. So are the snapshots of the same
 /// rows from a [subscription's backfill](crate::Start::Backfill), which `hare_history` omits.
 ///
-/// The call logs `hare.erasure_incomplete` if the entity copies values to `outbox_columns`, its
-/// topic or its ordering key. In a PostgreSQL transaction above `READ COMMITTED`, it cannot see
-/// that a subscription has just queued an event, and logs `hare.erasure_unverified`.
-///
 /// # Errors
 ///
+/// - [`Error::Unsupported`] if the entity copies values to `outbox_columns`, its topic or its
+///   ordering key, where they would remain. Nothing is erased. Use [`erase_with`].
+/// - [`Error::Unsupported`] in a PostgreSQL transaction above `READ COMMITTED`, which cannot see
+///   that a subscription has just queued an event. Nothing is erased.
 /// - [`Error::Unsupported`] if several tenants share the outbox. Nothing is erased.
 /// - [`Error::Unsupported`] if an event outside `hare_history` has not been delivered yet, because
 ///   its consumers would receive it without the values. Nothing is erased.
@@ -83,9 +82,17 @@ use crate::store::subscriptions::erasure as deliveries;
     alias = "forget"
 )]
 pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), Error> {
-    erase_with(changes, EraseOptions::new(), db).await?;
-    entities_of(changes).for_each(warn_if_values_remain);
-    Ok(())
+    let copies_values = |it: &&AnyEntity| {
+        !it.copied_columns.is_empty() || it.ordering_key_needs_row() || it.topic_with.is_some()
+    };
+    if let Some(entity) = entities_of(changes).find(copies_values) {
+        return Err(Error::cannot(
+            format!("erase all values of `{}`", entity.label),
+            "the entity copies values to `outbox_columns`, its topic or its ordering key; use \
+             `history::erase_with` to remove or review them",
+        ));
+    }
+    erase_with(changes, EraseOptions::new(), db).await.map(drop)
 }
 
 /// Like [`erase`], but can also remove headers, keys and custom outbox columns, and reports which
@@ -93,7 +100,7 @@ pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), 
 ///
 /// # Errors
 ///
-/// Returns the errors of [`erase`]. In these cases too, nothing is erased:
+/// Returns the errors of [`erase`], except the first. In these cases too, nothing is erased:
 ///
 /// - [`Error::Validation`] if the options are invalid.
 /// - [`Error::Unsupported`] if [`keys`](EraseOptions::keys) is set, and `changes` omits an event
@@ -143,18 +150,22 @@ async fn erase_on(
         erasures.push(erasure);
     }
     let ids = ids_by_table.values().flatten().copied().collect();
+    let mut report = report(&erasures, changes, options);
     for (table, columns) in &options.columns {
         // A row whose changes are all deleted can still have failure events.
         if !conn.is_mock() {
             let values = columns.clone().into_values();
             let erased = failures::erase_columns(conn, table, &ids, &values);
-            erased.await.map_err(erase_error)?;
+            if erased.await.map_err(erase_error)? {
+                let names = values.iter().map(|value| value.column.to_string());
+                report.remaining_columns.extend(names);
+            }
         }
     }
     for erasure in &erasures {
         erasure.write(conn, options).await?;
     }
-    Ok(report(&erasures, changes, options))
+    Ok(report)
 }
 
 pub(super) fn erase_error(source: DbErr) -> Error {
@@ -200,10 +211,18 @@ impl<'t> TableErasure<'t> {
             .await
             .map_err(erase_error)?;
         events.sort_by_key(|event| event.sequence);
-        check_delivered(table, &events)?;
+        if target.is_outbox
+            && let Some(undelivered) = events.iter().find(|event| event.published_at.is_none())
+        {
+            return Err(Error::cannot(
+                format!("erase event {}", undelivered.id),
+                "it is not delivered yet, so consumers would receive it without its values; wait \
+                 until it is delivered, or discard it first if it is a dead letter",
+            ));
+        }
         // A mock has no results for these queries.
         if target.is_outbox && !events.is_empty() && !conn.is_mock() {
-            target.check_snapshot(conn).await.map_err(erase_error)?;
+            target.check_snapshot(conn).await?;
             // A dispatch adds an event's rows before it publishes the event, so they are visible.
             let references = events.iter().map(reference).collect_vec();
             check_received(conn, &target.names, &references).await?;
@@ -231,12 +250,7 @@ impl<'t> TableErasure<'t> {
             .unique()
             .collect_vec();
         for keys in keys.chunks(deliveries::MAX_SEARCHED_KEYS) {
-            let search = EventSearch {
-                filter: EventFilter::Keys(keys.to_vec()),
-                after: 0,
-                before: i64::MAX,
-                direction: Direction::OldestFirst,
-            };
+            let search = EventSearch::all(EventFilter::Keys(keys.to_vec()), Direction::OldestFirst);
             let mut scanner = Scanner::new(conn, self.table, search, usize::MAX);
             let mut previous_ids = HashMap::new();
             while let Some(mut found) = scanner.next_changes().await.map_err(erase_error)? {
@@ -409,21 +423,6 @@ fn tables_of(change: &Change) -> impl Iterator<Item = &TableName> {
         .into_iter()
         .flatten()
         .chain([&change.location.outbox])
-}
-
-/// Fails if one of the events has not been delivered yet. `hare_history` is exempt, because its
-/// events are never delivered.
-fn check_delivered(outbox: &TableName, events: &[StoredPayload]) -> Result<(), Error> {
-    if *outbox != TableName::of::<Entity>()
-        && let Some(undelivered) = events.iter().find(|event| event.published_at.is_none())
-    {
-        return Err(Error::cannot(
-            format!("erase event {}", undelivered.id),
-            "it is not delivered yet, so consumers would receive it without its values; wait \
-             until it is delivered, or discard it first if it is a dead letter",
-        ));
-    }
-    Ok(())
 }
 
 /// Returns a change's payload with only the [`KEPT_KEYS`], which drops `before`, `after` and

@@ -35,8 +35,8 @@ impl EraseOptions {
     /// `outbox_columns`. Pass `None` or a placeholder that the column's constraints accept.
     ///
     /// It also overwrites the copies in the [failure events](crate::Subscription::failures_of) of
-    /// these changes, which scans the outbox. It logs `hare.failure_events_not_erased` if it keeps
-    /// a failure event whose change is deleted, because that may belong to the same row.
+    /// these changes, which scans the outbox. The report still lists the column if another failure
+    /// event's change is deleted, because that may belong to the same row.
     pub fn column<O: OutboxEntity>(mut self, column: O::Column, value: impl Into<Value>) -> Self {
         let columns = self.columns.entry(TableName::of::<O>()).or_default();
         columns.set::<O>(column, value.into());
@@ -90,8 +90,8 @@ pub struct ErasureReport {
     pub events: usize,
     /// The names of the remaining headers.
     pub remaining_headers: BTreeSet<String>,
-    /// The custom columns of the entities' outboxes that this call did not overwrite, and `topic`
-    /// if an entity uses `topic_with`.
+    /// The custom columns of the entities' outboxes that this call did not overwrite everywhere,
+    /// and `topic` if an entity uses `topic_with`.
     pub remaining_columns: BTreeSet<String>,
     /// Whether this call left the primary keys and ordering keys in place.
     pub has_remaining_keys: bool,

@@ -10,7 +10,6 @@ use crate::connection::Conn;
 use crate::error::Error;
 use crate::history::change::Change;
 use crate::history::change::keys::{key_from_pk, key_text_from_pk};
-use crate::history::renames::labels_of;
 use crate::history::source::table_names;
 use crate::store::queue::publish::EventRef;
 use crate::store::sql::table::TableNames;
@@ -128,7 +127,7 @@ fn ordering_keys(
     for change in changes.iter().filter(|change| change.model == entity.label) {
         if let Some(key) = key_from_pk(entity, &change.pk) {
             let row = RowChange::deleted_key(entity, key);
-            for label in labels_of(entity) {
+            for label in entity.labels() {
                 keys.extend(row.templated_ordering_key_for_label(label)?);
             }
         }

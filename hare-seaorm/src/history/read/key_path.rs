@@ -18,12 +18,10 @@ use crate::error::Error;
 use crate::history::change::Change;
 use crate::history::change::image::parse_object;
 use crate::history::change::keys::{key_from_image, key_from_pk, key_text, key_text_from_pk};
-use crate::history::renames::labels_of;
 use crate::history::scanner::Scanner;
 use crate::history::source::{
     check_readable, check_stored, history_table, read_error, table_names,
 };
-use crate::history::warnings::{EARLIER_OWNER, warn_incomplete};
 use crate::store::history::{self as store, Direction, EventFilter, EventSearch, ReadMode};
 
 /// Returns the changes of the row that has this key or had it last, oldest first.
@@ -117,37 +115,20 @@ impl KeyPath {
         // The changes that `Fetch::WholeKey` loaded but did not visit, by key text. The walk can
         // return to a key, for example if the row's key went from 1 to 2 and back to 1.
         let mut unvisited: HashMap<String, Vec<Change>> = HashMap::new();
-        // The last event under `key` before the row took that key, unless it is the row's own.
-        let mut foreign_id = None;
         path.after = loop {
             let mut scan = match fetch {
                 Fetch::Bounded => path.scan_oldest_key(conn, Direction::NewestFirst, usize::MAX)?,
                 Fetch::WholeKey => path.load_oldest_key(conn, &mut unvisited).await?,
             };
-            let start = scan
-                .walk_back(|change| {
-                    foreign_id = foreign_id.filter(|id| *id != change.event_id);
-                    visit(change);
-                })
-                .await?;
-            let key_change = match start {
+            let key_change = match scan.walk_back(&mut visit).await? {
                 Start::KeyChange(key_change) => key_change,
                 Start::After(sequence) => break sequence,
             };
-            if path.key_changes.is_empty()
-                && let Some(earlier) = scan.next_change().await?
-            {
-                foreign_id = Some(earlier.event_id);
-                scan.fetched.push(earlier);
-            }
             path.key_changes.push(key_change);
             if fetch == Fetch::WholeKey {
                 unvisited.insert(scan.key_text, scan.fetched);
             }
         };
-        if foreign_id.is_some() {
-            warn_incomplete(entity, EARLIER_OWNER);
-        }
         Ok(path)
     }
 
@@ -431,10 +412,10 @@ fn ordering_keys(entity: &'static AnyEntity, key: &Key) -> Result<Vec<String>, E
              `history::with_key` finds a row's events, by a scan",
         ));
     }
-    let ordering_key = |label| {
+    let ordering_key = |label: &String| {
         history_key(entity, label, key.clone())?.ok_or_else(|| {
             cannot_load("the entity is `unordered`, so its events have no ordering key")
         })
     };
-    labels_of(entity).map(ordering_key).collect()
+    entity.labels().map(ordering_key).collect()
 }

@@ -19,7 +19,7 @@ use crate::error::Error;
 use crate::history::change::Change;
 use crate::history::change::keys::{is_respelling, key_from_pk, key_text};
 use crate::history::change::order::sort_changes;
-use crate::history::renames::{labels_of, oldest_events};
+use crate::history::renames::oldest_events;
 use crate::history::scanner::Scanner;
 use crate::history::source::{check_readable, check_source, check_stored, read_error};
 use crate::history::warnings::{UNKNOWN_FORMER_KEY, warn_incomplete};
@@ -201,7 +201,7 @@ impl<'c> KeySearch<'c> {
 /// Returns a filter for the entity's events that may mention `key`. It scans the table.
 pub(super) fn text_filter(entity: &AnyEntity, key: &Key) -> EventFilter {
     EventFilter::Text {
-        labels: labels_of(entity).map(str::to_owned).collect(),
+        labels: entity.labels().cloned().collect(),
         words: key.iter().flat_map(words).take(MAX_WORDS).collect(),
     }
 }

@@ -42,6 +42,7 @@ use crate::store::row_security::Command;
 /// Loads the history of a row from the events that are still stored.
 ///
 /// With `payload = "before_and_after"`, the history reaches back past changes of the primary key.
+/// It omits an earlier row whose key this row took in an update.
 ///
 /// The result is unbounded: it holds all of the row's changes in memory. To read a long history,
 /// use [`of_paged`](crate::history::of_paged).
@@ -56,7 +57,6 @@ use crate::store::row_security::Command;
 /// - The row cannot be read. [`History::at`] then assumes no change since the last event.
 /// - The entity lacks `history`, and its `ordering_key` template has changed. Only
 ///   [`with_key`](crate::history::with_key) finds the older events.
-/// - The row was updated to the key of an earlier row, which the history omits.
 ///
 /// # Errors
 ///
@@ -413,7 +413,7 @@ impl CurrentRow {
 /// If `has_events` is false, every failure is an error. If it is true, the history is useful even
 /// without the row, so three failures are tolerated. Missing RBAC permission and a failed query on
 /// a pool give [`RowState::Unknown`]. A row that the entity cannot decode gives
-/// [`RowState::WithoutValues`].
+/// [`RowState::WithoutValues`]. These errors are not logged, because they can quote values.
 pub(super) async fn load_current_row(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
@@ -422,7 +422,7 @@ pub(super) async fn load_current_row(
 ) -> Result<CurrentRow, Error> {
     let permission = check_readable(conn, &entity.table);
     if has_events && permission.is_err() {
-        log_unreadable_row(entity, "the RBAC user may not read the table");
+        warn_incomplete(entity, UNREADABLE_ROW);
         return Ok(CurrentRow::without_key(RowState::Unknown));
     }
     permission?;
@@ -432,30 +432,18 @@ pub(super) async fn load_current_row(
         // Tolerate a failed query only on a pool. In a transaction, PostgreSQL rejects all
         // statements after an error, so the caller's next query would fail anyway.
         Err(_) if has_events && matches!(conn.kind(), Kind::Pool(_)) => {
-            log_unreadable_row(entity, "the query failed");
+            warn_incomplete(entity, UNREADABLE_ROW);
             return Ok(CurrentRow::without_key(RowState::Unknown));
         }
         Err(source) => return Err(read_error(source)),
     };
     match CurrentRow::decode(entity, &result) {
         Err(_) if has_events => {
-            log_unreadable_row(entity, "the entity cannot decode the row");
+            warn_incomplete(entity, UNREADABLE_ROW);
             Ok(CurrentRow::without_key(RowState::WithoutValues))
         }
         decoded => decoded,
     }
-}
-
-/// Logs that a history is loaded without its row. The error itself is not logged, because it can
-/// quote the primary key or a column value.
-fn log_unreadable_row(entity: &AnyEntity, reason: &str) {
-    warn_incomplete(entity, UNREADABLE_ROW);
-    tracing::debug!(
-        name: "hare.history_row_unreadable",
-        model = %entity.label,
-        reason,
-        "could not read the current row; loading its history from the events alone"
-    );
 }
 
 /// Selects the row with this primary key, without locking it.

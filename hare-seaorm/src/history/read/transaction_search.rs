@@ -28,14 +28,13 @@ const MAX_LEAD: TimeDelta = TimeDelta::minutes(1);
 /// It has the cost of [`with_header`](crate::history::with_header). The writer must have called
 /// [`enable_transaction_ids`](crate::enable_transaction_ids).
 ///
-/// The result omits the changes whose events were deleted or have no id, so an undo can revert only
-/// a part of the transaction. The call logs `hare.transaction_incomplete` if a cleanup has reached
-/// the transaction's time. Give all entities the `history` option to keep their changes equally
-/// long.
+/// The result omits the changes that have no id.
 ///
 /// # Errors
 ///
-/// Returns the same errors as [`with_header`](crate::history::with_header).
+/// - The errors of [`with_header`](crate::history::with_header).
+/// - [`Error::Unsupported`] if a cleanup of any entity's history has reached the transaction's
+///   time, because an undo could then revert only a part of it.
 ///
 /// # Cancel safety
 ///
@@ -60,18 +59,17 @@ async fn load(conn: Conn<'_>, id: Uuid) -> Result<Vec<Change>, Error> {
     for table in tables {
         let (names, topics) = (table_names(conn, table), topics_in(table));
         let horizon = horizon::read(conn, &names, topics.as_deref()).await;
-        let may_be_incomplete = match horizon.map_err(read_error)? {
-            Horizon::None => false,
-            Horizon::At(deleted_until) => first_at - deleted_until <= MAX_LEAD,
-        };
-        if may_be_incomplete {
-            tracing::warn!(
-                name: "hare.transaction_incomplete",
-                outbox = %table,
-                transaction_id = %id,
-                "a cleanup may have deleted some changes of the transaction, which an undo would \
-                 not revert; add `history` to the capture options to keep changes for longer"
-            );
+        if let Horizon::At(deleted_until) = horizon.map_err(read_error)?
+            && first_at - deleted_until <= MAX_LEAD
+        {
+            return Err(Error::cannot(
+                format!("load all changes of the transaction {id}"),
+                format!(
+                    "a cleanup of `{table}` may have deleted some; give all entities the `history` \
+                     option, or load the rest with `history::with_header` and \
+                     `{TRANSACTION_ID_HEADER}`"
+                ),
+            ));
         }
     }
     Ok(changes)

@@ -42,8 +42,7 @@ const MAX_BATCH_BYTES: usize = 512 * 1024;
 /// retry. The limit keeps an undo that cannot succeed from taking quadratic time.
 const MAX_BLOCKED_PER_NEW_STEP: usize = 64;
 
-/// Runs the steps, which must be sorted newest change first. Returns true if any statement was
-/// blocked, in which case the steps may have run in a different order.
+/// Runs the steps, which must be sorted newest change first.
 ///
 /// # Errors
 /// Fails if a step stays blocked or a statement fails. The caller must then roll back.
@@ -51,7 +50,7 @@ pub(super) async fn apply_steps(
     conn: Conn<'_>,
     foreign_keys: &[ForeignKey],
     steps: Vec<Step>,
-) -> Result<bool, DbErr> {
+) -> Result<(), DbErr> {
     let mut runner = StepRunner::new(conn, foreign_keys, &steps);
     let mut steps_since_retry = 0;
     for mut group in independent_groups(steps) {
@@ -77,11 +76,10 @@ pub(super) async fn apply_steps(
     {
         return Err(error);
     }
-    let Some(deferred) = runner.deferred_constraints else {
-        return Ok(false);
-    };
-    store::check_constraints(conn, &deferred).await?;
-    Ok(true)
+    if let Some(deferred) = runner.deferred_constraints {
+        store::check_constraints(conn, &deferred).await?;
+    }
+    Ok(())
 }
 
 /// Identifies a row by its entity and the values of its primary key.

@@ -9,26 +9,25 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use itertools::Itertools;
-use sea_orm::{DbBackend, DbErr};
+use sea_orm::DbErr;
 use uuid::Uuid;
 
 use super::errors::{REVERT_MANUALLY, skipped_update_hint, undo_error};
+use super::losses::Losses;
 use super::rows::lock_rows;
 use super::stamps::{Candidate, are_stamps};
-use super::step::column_named;
-use super::unwritable::UnwritableColumns;
-use super::warnings::{OVERWRITTEN, UndoWarnings};
+use super::unwritable::Tables;
 use crate::capture::{
-    AnyEntity, Column, ForeignKey, Key, Operation, TableName, history_key, keys_per_chunk,
-    same_name,
+    AnyEntity, Column, Key, Operation, TableName, history_key, keys_per_chunk, same_name,
 };
 use crate::connection::Conn;
 use crate::history::change::Change;
 use crate::history::change::keys::{key_from_image, key_from_pk, key_text, key_text_from_pk};
 use crate::history::change::recorded::RecordedRow;
-use crate::history::renames::labels_of;
 use crate::history::source::table_names;
 use crate::store::history::{self as store, ReadMode};
+
+const OVERWRITTEN: &str = "a trigger or a foreign key changed the row during the undo";
 
 /// The state that a row must have before the undo. If the row's primary key was changed, there is
 /// one `ExpectedRow` for each key that has undone changes.
@@ -152,7 +151,6 @@ pub(super) async fn lock_and_check(
     conn: Conn<'_>,
     rows: &[ExpectedRow],
     undone_ids: &HashSet<Uuid>,
-    warnings: &mut UndoWarnings,
 ) -> Result<(), DbErr> {
     let mut locked_rows = HashMap::new();
     let unmoved = rows
@@ -174,7 +172,6 @@ pub(super) async fn lock_and_check(
     let later_changes = load_later_changes(conn, rows, undone_ids).await?;
     let mut current = CurrentRows {
         rows: locked_rows,
-        warnings,
         later: later_changes
             .iter()
             .map(|later| (later.row.id(), &later.change))
@@ -216,20 +213,20 @@ pub(super) async fn lock_and_check(
 
 /// Reads the restored rows back after the undo, and fails if the entity cannot decode one.
 ///
-/// Each row must also have its restored values in the columns that reference a parent through
-/// `foreign_keys`. A difference in another column only adds to `warnings`, because a trigger may
-/// legitimately overwrite a restored value, such as `updated_at`.
+/// A column without its restored value is a loss, unless it is generated or a stamp. The cause can
+/// be a trigger, or a postponed write to a parent that cascades to a restored child.
 pub(super) async fn check_restored(
     conn: Conn<'_>,
     rows: &[RestoredRow],
-    foreign_keys: &[ForeignKey],
-    unwritable: &UnwritableColumns,
-    warnings: &mut UndoWarnings,
+    tables: &Tables,
+    losses: &mut Losses,
 ) -> Result<(), DbErr> {
     let existing = rows.iter().filter(|row| row.row.is_some()).collect_vec();
     for group in group_by_entity(existing, |row| row.entity) {
         let entity = group[0].entity;
-        let columns = foreign_key_columns(entity, foreign_keys, conn.backend());
+        let table = &tables[&entity.id];
+        // A probe takes several statements, so each column is probed only once.
+        let mut known = [&table.generated[..], &table.auto_updated[..]].concat();
         for chunk in group.chunks(keys_per_chunk(entity)) {
             let keys = chunk.iter().map(|row| row.key.clone()).collect();
             // Reading the rows also checks that the entity can decode them.
@@ -238,24 +235,21 @@ pub(super) async fn check_restored(
                 .map_err(|error| chunk[0].change.redact_decode_error(error))?;
             for restored in chunk {
                 let text = key_text(entity, restored.key.clone()).map_err(undo_error)?;
-                let both = locked.get(&text).zip(restored.row.as_ref());
-                let overwritten = match both {
-                    Some((current, row)) => current.differing_columns(row, entity),
-                    None => entity.key().collect(),
-                };
-                for column in overwritten {
-                    let mut generated = unwritable.generated(entity).iter();
-                    if !generated.any(|name| same_name(name, column.name, conn.backend())) {
-                        warnings.add(entity, &restored.change, column.field, OVERWRITTEN);
-                    }
-                }
-                let has_references = both.is_some_and(|(current, row)| {
-                    current.agrees_with(row, columns.iter().copied())
-                });
-                if !columns.is_empty() && !has_references {
-                    let reason =
-                        format!("a foreign key changed the row during the undo; {REVERT_MANUALLY}");
+                let Some((current, recorded)) = locked.get(&text).zip(restored.row.as_ref()) else {
+                    let reason = format!("{OVERWRITTEN}; {REVERT_MANUALLY}");
                     return Err(undo_error(restored.change.cannot_undo(reason)));
+                };
+                for column in current.differing_columns(recorded, entity) {
+                    let is_named = |name: &String| same_name(name, column.name, conn.backend());
+                    if known.iter().any(is_named) {
+                        continue;
+                    }
+                    known.push(column.name.to_owned());
+                    let candidates = [Candidate { column, recorded }];
+                    let test = are_stamps(conn, entity, &restored.key, current, &candidates, &[]);
+                    if !Box::pin(test).await? {
+                        losses.add(entity, &restored.change, column.name, OVERWRITTEN);
+                    }
                 }
             }
         }
@@ -310,7 +304,7 @@ impl ExpectedRow {
     fn ordering_keys(&self) -> Vec<String> {
         let mut keys = Vec::new();
         if !self.entity.former_labels.is_empty() || self.entity.history.is_none() {
-            keys.extend(labels_of(self.entity).filter_map(|label| {
+            keys.extend(self.entity.labels().filter_map(|label| {
                 history_key(self.entity, label, self.key.clone())
                     .ok()
                     .flatten()
@@ -346,7 +340,6 @@ struct CurrentRows<'r> {
     rows: HashMap<(TypeId, &'r str), Option<RecordedRow>>,
     /// The [later changes](LaterChange) of each row that has any.
     later: HashMap<(TypeId, &'r str), Vec<&'r Change>>,
-    warnings: &'r mut UndoWarnings,
 }
 
 impl<'r> CurrentRows<'r> {
@@ -373,9 +366,6 @@ impl<'r> CurrentRows<'r> {
         }
         for column in differing {
             current.copy_column(row, column);
-            // The row may be deleted next, and `check_restored` would then report nothing.
-            self.warnings
-                .add(entity, &expected.newest_change, column.field, OVERWRITTEN);
         }
         Ok(true)
     }
@@ -533,20 +523,6 @@ fn may_have_written_hidden_column(expected: &ExpectedRow, change: &Change) -> bo
         // An insert, a delete or a move to this key replaces the whole row.
         _ => hidden.next().is_some(),
     }
-}
-
-/// Returns the entity's columns that reference a parent through one of `foreign_keys`.
-fn foreign_key_columns(
-    entity: &'static AnyEntity,
-    foreign_keys: &[ForeignKey],
-    backend: DbBackend,
-) -> Vec<&'static Column> {
-    foreign_keys
-        .iter()
-        .filter(|key| key.child.is(&entity.table, backend))
-        .flat_map(|key| &key.columns)
-        .filter_map(|name| column_named(entity, name, backend))
-        .collect()
 }
 
 /// Groups rows by entity, in the order in which the entities first appear.

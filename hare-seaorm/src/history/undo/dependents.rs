@@ -4,18 +4,20 @@
 //! and an event's id starts with its time, so a range of the index of ids has them all. Tested in
 //! `tests/history/family.rs`.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
 use itertools::Itertools;
 use sea_orm::{DbBackend, DbErr};
 use uuid::Uuid;
 
+use super::losses::Losses;
 use super::step::{Step, column_named};
-use super::warnings::UndoWarnings;
 use crate::capture::{Action, AnyEntity, Code, ForeignKey, Operation};
 use crate::connection::Conn;
 use crate::error::is_denied;
+use crate::event::transaction::TRANSACTION_ID_HEADER;
 use crate::history::change::Change;
+use crate::history::change::image::{json_eq, parse_object};
 use crate::history::change::recorded::RecordedRow;
 use crate::history::source::{check_readable, history_table, table_names};
 use crate::store::{catalog, history as store};
@@ -24,17 +26,17 @@ use crate::store::{catalog, history as store};
 /// UUIDv7 has the milliseconds above its lowest 80 bits.
 const WINDOW: u128 = 60_000 << 80;
 
-const MISSING: &str = "a foreign key may have deleted or unlinked rows of this entity together \
-    with a restored row, and their changes are not part of the undo; undo those too";
+const MISSING: &str = "the foreign key may have deleted or unlinked rows together with a restored \
+    row, and their changes are not part of the undo, so add them to the list";
 
-/// Warns about each entity whose rows were deleted or unlinked together with a row that `steps`
+/// Adds a loss for each entity whose rows were deleted or unlinked together with a row that `steps`
 /// restore, unless those events are all `undone`.
 pub(super) async fn report_missing(
     conn: Conn<'_>,
     steps: &[Step],
     foreign_keys: &[ForeignKey],
     undone: &HashSet<Uuid>,
-    warnings: &mut UndoWarnings,
+    losses: &mut Losses,
 ) -> Result<(), DbErr> {
     let backend = conn.backend();
     for key in foreign_keys {
@@ -52,9 +54,10 @@ pub(super) async fn report_missing(
             if !parents.is_empty()
                 && child.code != Code::Sink
                 && child.operations.contains(operation)
-                && let Some(change) = find(conn, key, &parents, child, operation, undone).await?
+                && let Some(change) =
+                    find(conn, key, steps, &parents, child, operation, undone).await?
             {
-                warnings.add(child, &change, &key.columns.join(", "), MISSING);
+                losses.add(child, &change, &key.columns[0], MISSING);
             }
         }
     }
@@ -66,6 +69,7 @@ pub(super) async fn report_missing(
 async fn find(
     conn: Conn<'_>,
     key: &ForeignKey,
+    steps: &[Step],
     parents: &[&Step],
     child: &'static AnyEntity,
     operation: Operation,
@@ -81,19 +85,22 @@ async fn find(
     {
         return Ok(Some(unknown));
     }
-    let transactions: HashMap<_, _> = HashMap::from_iter(parents.iter().map(|step| {
-        let referenced = values(step.entity, &step.to, &key.referenced, backend);
-        (referenced, step.change.transaction_id())
-    }));
+    let referenced = |step: &&Step| values(step.entity, &step.to, &key.referenced, backend);
+    let parents_by_values = parents.iter().copied().into_group_map_by(referenced);
     let is_effect = |change: &Change| {
+        if change.model != child.label || change.operation != operation {
+            return false;
+        }
         let [before, after] = [change.recorded_before(), change.recorded_after()]
             .map(|row| values(child, &row?, &key.columns, backend));
-        let Some(&of_parent) = transactions.get(&before) else {
+        let Some(causes) = parents_by_values.get(&before) else {
             return before.is_none() && operation == Operation::Delete;
         };
-        let both = of_parent.zip(change.transaction_id());
-        before != after && both.is_none_or(|(one, other)| one == other)
+        before != after && !causes.iter().all(|it| has_other_context(it, child, change))
     };
+    // A row that the undo restores can have events from an earlier delete that was undone.
+    let effects = steps.iter().filter(|step| is_effect(&step.change));
+    let restored: HashSet<&str> = effects.map(|step| step.change.pk.as_str()).collect();
     let labels = child.labels().cloned().collect_vec();
     for mut ids in id_ranges(parents) {
         loop {
@@ -106,14 +113,26 @@ async fn find(
             let others = events.into_iter().filter(|it| !undone.contains(&it.id));
             let found = others
                 .filter_map(|event| Change::from_stored(table, event))
-                .filter(|it| !it.location.is_received)
-                .find(|it| it.model == child.label && it.operation == operation && is_effect(it));
+                .filter(|it| !it.location.is_received && !restored.contains(it.pk.as_str()))
+                .find(is_effect);
             if found.is_some() {
                 return Ok(found);
             }
         }
     }
     Ok(None)
+}
+
+/// Returns true if a header shows that `change` and the change of `parent` come from different
+/// statements. Within one, only tracing and `extend` functions can give a header several values.
+fn has_other_context(parent: &Step, child: &AnyEntity, change: &Change) -> bool {
+    let is_plain = parent.entity.code == Code::None && child.code == Code::None;
+    let headers = parse_object(Some(&parent.change.headers));
+    let mut others = parse_object(Some(&change.headers)).into_iter();
+    others.any(|(name, value)| {
+        (name == TRANSACTION_ID_HEADER || (is_plain && !name.starts_with("trace")))
+            && headers.get(&name).is_some_and(|it| !json_eq(it, &value))
+    })
 }
 
 /// Returns the ranges of ids around the events of `steps`, without overlaps.

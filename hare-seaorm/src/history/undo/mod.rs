@@ -3,7 +3,7 @@
 //!
 //! - [`step`] builds the steps, and [`step_order`] and [`cascade_order`] sort them.
 //! - [`conflicts`] checks the rows before and after the undo.
-//! - [`dependents`] finds the rows of a cascade that the undo leaves out.
+//! - [`losses`] collects the values that the undo may lose, and [`dependents`] the rows.
 //! - [`apply`] runs the steps, and retries those that violate a constraint.
 //!
 //! Invariant: a row is written only if it is still in the state in which the newest undone change
@@ -20,13 +20,13 @@ mod cascade_order;
 mod conflicts;
 mod dependents;
 mod errors;
+mod losses;
 mod parsed_change;
 mod rows;
 mod stamps;
 mod step;
 mod step_order;
 mod unwritable;
-mod warnings;
 
 use std::any::TypeId;
 use std::collections::{HashMap, HashSet};
@@ -42,11 +42,11 @@ use self::conflicts::{
     ExpectedRow, Gap, RestoredRow, check_restored, lock_and_check, rows_agree, use_history_copies,
 };
 use self::errors::undo_error;
+use self::losses::Losses;
 use self::parsed_change::ParsedChange;
 use self::stamps::may_be_stamp;
 use self::step::Step;
-use self::unwritable::UnwritableColumns;
-use self::warnings::UndoWarnings;
+use self::unwritable::{Tables, load_tables};
 use super::change::Change;
 use super::change::keys::key_text;
 use super::change::order::sort_changes;
@@ -109,9 +109,9 @@ use crate::transaction::{Written, atomic};
 ///
 /// # Triggers
 ///
-/// If a row differs from its events only in times and integers, the undo tests for an `updated_at`
-/// trigger with two writes, which it rolls back. They run your triggers and capture callbacks. The
-/// newer value still makes the undo fail in these cases:
+/// If a row differs from its events only in times and integers, before or after the undo, the undo
+/// tests for an `updated_at` trigger with two writes, which it rolls back. They run your triggers
+/// and capture callbacks. The newer value still makes the undo fail in these cases:
 ///
 /// - The trigger fires only for inserts, or only for updates of certain columns.
 /// - The row's last event changed the column, and the row now has another value. That indicates an
@@ -121,25 +121,6 @@ use crate::transaction::{Written, atomic};
 ///   or given another key. Undo those changes one at a time.
 /// - MySQL's `ON UPDATE` set it while undoing an update that had left it unchanged, such as the
 ///   second update within one second. Undo both updates in one call.
-///
-/// # Warnings
-///
-/// In these cases the undo proceeds, and logs `hare.undo_inexact` once per column:
-///
-/// - A trigger overwrites a restored value. This is not detected for a column that events omit, or
-///   for a trigger that is deferred until the commit.
-/// - Captured rows were deleted or unlinked within a minute of a restored row that they referenced,
-///   and their changes are not in the list. The warning has one of their events, which you can undo
-///   afterwards. It has the restored row's event if the role may not read theirs.
-/// - A delete event lacks a nullable column. The restored row gets the default.
-/// - The entity lacks or ignores a column that is not generated. Undoing a delete or an insert
-///   loses its value, and an update of it is not undone.
-/// - `skip_unchanged` hides the updates of an omitted column. Undoing the insert discards them.
-/// - A column was erased from an update. A trigger's change to it is not undone.
-/// - A referenced key changed only in case. All references get the old spelling.
-/// - On SQLite, a time column has a default, or a type name that is not SeaORM's. The time is
-///   restored in SeaORM's text format.
-/// - On SQLite, every `select_as` field of a delete event is `null`. The row may have had values.
 ///
 /// # Errors
 ///
@@ -155,7 +136,8 @@ use crate::transaction::{Written, atomic};
 ///   So is a newer value in a column that a trigger advances on every update, such as `updated_at`.
 /// - The events lack values that the undo needs. Undoing an update requires
 ///   `payload = "before_and_after"` and every column that the update set. Undoing a delete requires
-///   every column, except generated columns and nullable columns that were added later.
+///   every column that is not generated.
+/// - The undo may lose data. [`undo_accepting_loss`] lists the cases.
 /// - The entity cannot read a restored row, for example because an enum variant was removed.
 /// - The entity has both `history` and `skip_unchanged`, and a change that was loaded from the
 ///   outbox has no copy in `hare_history`.
@@ -175,24 +157,55 @@ use crate::transaction::{Written, atomic};
 /// rolled back.
 #[doc(alias = "revert", alias = "restore", alias = "undelete")]
 pub async fn undo<C: ConnectionTrait>(changes: &[Change], db: &C) -> Result<(), DbErr> {
+    undo_accepting_loss(changes, &[], db).await
+}
+
+/// Like [`undo`], but accepts that the undo may lose values of `columns`.
+///
+/// Name each column as the error of `undo` does, such as `loan.notes`. That error lists all columns
+/// to which one of these cases applies:
+///
+/// - The entity has no field for the column, and the undo inserts or deletes a row, or reverts an
+///   update that set no field. Generated columns and those in `removed_fields` are exempt.
+/// - A delete event lacks a nullable column, for example because the column was added later. The
+///   restored row gets the default.
+/// - A trigger overwrites a restored value, other than an [`updated_at`](undo#triggers). This is
+///   not detected for a column that events omit, or for a trigger deferred until the commit.
+/// - Captured rows were deleted or unlinked within a minute of a restored row that they referenced,
+///   and their changes are not in the list. The column is the first of their foreign key. Changes
+///   with another transaction id or value of a context header do not count. If the role may not
+///   read their events, the undo assumes that there are such rows.
+/// - `skip_unchanged` hides the updates of an omitted column. Undoing the insert discards them.
+/// - A referenced key changed only in case. All references get the old spelling.
+/// - On SQLite, a time column has a default, or a type name that is not SeaORM's. The time is
+///   restored in SeaORM's text format.
+///
+/// # Errors
+///
+/// Returns the errors of [`undo`], and has the same cancel safety.
+pub async fn undo_accepting_loss<C: ConnectionTrait>(
+    changes: &[Change],
+    columns: &[&str],
+    db: &C,
+) -> Result<(), DbErr> {
     let conn = Conn::new(db);
     let headers = ContextHeaders::new().header(UNDO_HEADER, &true);
-    let work = adapt_to_citus(conn, || undo_on(conn, changes).boxed());
+    let work = adapt_to_citus(conn, || undo_on(conn, changes, columns).boxed());
     with_context(headers.map_err(undo_error)?, work)
         .boxed()
         .await
 }
 
 /// Implements [`undo`].
-async fn undo_on(conn: Conn<'_>, changes: &[Change]) -> Result<(), DbErr> {
+async fn undo_on(conn: Conn<'_>, changes: &[Change], accepted: &[&str]) -> Result<(), DbErr> {
     if changes.is_empty() || conn.is_mock() {
         return Ok(());
     }
     let changes = Box::pin(use_history_copies(conn, changes)).await?;
     check_sources(conn, &changes).await.map_err(undo_error)?;
     let changes = sort_changes(conn, changes).await?;
-    let unwritable = UnwritableColumns::load(conn, &changes).await?;
-    let plan = UndoPlan::new(changes, unwritable, conn.backend()).map_err(undo_error)?;
+    let tables = load_tables(conn, &changes).await?;
+    let plan = UndoPlan::new(changes, tables, accepted, conn.backend()).map_err(undo_error)?;
     // Check permissions and capture settings before anything is locked or written.
     for step in &plan.steps {
         route(conn, step.entity, step.operation)?;
@@ -226,8 +239,10 @@ struct UndoPlan {
     restored: Vec<RestoredRow>,
     /// The ids of the events that are undone.
     event_ids: HashSet<Uuid>,
-    unwritable: UnwritableColumns,
-    warnings: UndoWarnings,
+    tables: Tables,
+    losses: Losses,
+    /// The columns whose loss the caller accepts.
+    accepted: Vec<String>,
 }
 
 impl UndoPlan {
@@ -235,76 +250,51 @@ impl UndoPlan {
     /// only ignored columns are skipped, because there is nothing to revert.
     fn new(
         changes: Vec<Change>,
-        unwritable: UnwritableColumns,
+        tables: Tables,
+        accepted: &[&str],
         backend: DbBackend,
     ) -> Result<Self, Error> {
         let event_ids = changes.iter().map(|change| change.event_id).collect();
         let mut steps = Vec::new();
-        let mut warnings = UndoWarnings::default();
+        let mut losses = Losses::default();
         let mut rows = RowTracker::default();
         let writes = changes.into_iter().filter(|change| !change.is_snapshot);
         for change in writes.filter_map(Change::without_ignored_columns).rev() {
             let parsed = ParsedChange::new(change)?;
             rows.track(&parsed)?;
-            warnings.add_unmapped(&parsed, unwritable.unmapped(parsed.entity));
-            let generated = unwritable.generated(parsed.entity);
+            losses.add_unmapped(&parsed, &tables);
+            let generated = &tables[&parsed.entity.id].generated;
             steps.extend(Step::reversing(parsed, generated, backend)?);
-        }
-        for step in &steps {
-            warnings.add_reformatted(step, unwritable.reformatted(step.entity));
         }
         Ok(Self {
             steps,
             expected: rows.expected,
             restored: rows.restored.into_values().collect(),
             event_ids,
-            unwritable,
-            warnings,
+            tables,
+            losses,
+            accepted: accepted.iter().map(ToString::to_string).collect(),
         })
     }
 
     /// Locks and checks the rows, runs the steps, and checks the result. The caller must provide a
     /// transaction or savepoint, and roll it back on an error.
-    async fn run(mut self, conn: Conn<'_>) -> Result<(), DbErr> {
+    async fn run(self, conn: Conn<'_>) -> Result<(), DbErr> {
+        let (mut steps, mut losses, undone) = (self.steps, self.losses, &self.event_ids);
         // Box the nested futures. Unboxed, they could make the caller's future type exceed the
         // compiler's recursion limit.
-        Box::pin(lock_and_check(
-            conn,
-            &self.expected,
-            &self.event_ids,
-            &mut self.warnings,
-        ))
-        .await?;
+        Box::pin(lock_and_check(conn, &self.expected, undone)).await?;
         let foreign_keys = Box::pin(all_foreign_keys(conn)).await?;
-        self.warnings
-            .add_steps(&self.steps, &foreign_keys, conn.backend());
-        let (undone, warnings) = (&self.event_ids, &mut self.warnings);
-        let search = dependents::report_missing(conn, &self.steps, &foreign_keys, undone, warnings);
+        losses.add_steps(&steps, &self.tables, &foreign_keys, conn.backend());
+        let search = dependents::report_missing(conn, &steps, &foreign_keys, undone, &mut losses);
         Box::pin(search).await?;
-        let has_trigger_events = self.steps.iter().any(|step| step.change.is_from_trigger());
-        if has_trigger_events {
-            self.steps = undo_causes_first(self.steps, &foreign_keys);
+        if steps.iter().any(|step| step.change.is_from_trigger()) {
+            steps = undo_causes_first(steps, &foreign_keys);
         }
-        let was_reordered = Box::pin(apply_steps(conn, &foreign_keys, self.steps)).await?;
-        // `apply_steps` postpones a step that violates a constraint. A postponed write to a parent
-        // can cascade to a child that was already restored. So if the steps were reordered, have
-        // `check_restored` also compare the rows' foreign key columns. The same applies to the
-        // events of triggers, because `undo_causes_first` cannot move every step.
-        let foreign_keys_to_verify = if was_reordered || has_trigger_events {
-            &foreign_keys[..]
-        } else {
-            &[]
-        };
-        Box::pin(check_restored(
-            conn,
-            &self.restored,
-            foreign_keys_to_verify,
-            &self.unwritable,
-            &mut self.warnings,
-        ))
-        .await?;
-        self.warnings.log();
-        Ok(())
+        Box::pin(apply_steps(conn, &foreign_keys, steps)).await?;
+        let check = check_restored(conn, &self.restored, &self.tables, &mut losses);
+        Box::pin(check).await?;
+        losses.check(&self.accepted).map_err(undo_error)
     }
 }
 

@@ -8,67 +8,52 @@ use sea_orm::sea_query::ArrayType;
 use sea_orm::{DbBackend, DbErr};
 
 use super::step::column_named;
-use crate::capture::{AnyEntity, Column};
+use crate::capture::Column;
 use crate::connection::Conn;
 use crate::history::change::Change;
 use crate::history::source::table_names;
 use crate::json::has_time_of_day;
 use crate::store::catalog;
 
-/// The names of the columns that an undo cannot write, by entity.
+/// The columns of the changed tables, by entity.
+pub(super) type Tables = HashMap<TypeId, UnwritableColumns>;
+
 #[derive(Default)]
 pub(super) struct UnwritableColumns {
-    generated: HashMap<TypeId, Vec<String>>,
-    unmapped: HashMap<TypeId, Vec<String>>,
-    reformatted: HashMap<TypeId, Vec<&'static Column>>,
+    pub(super) generated: Vec<String>,
+    /// The columns with MySQL's `ON UPDATE CURRENT_TIMESTAMP`.
+    pub(super) auto_updated: Vec<String>,
+    /// The columns that are not generated, and that have neither a field nor a removed one.
+    pub(super) unmapped: Vec<String>,
+    /// The time columns whose stored text may differ from what an undo writes.
+    pub(super) reformatted: Vec<String>,
 }
 
-impl UnwritableColumns {
-    /// Reads the columns of the changed tables from the catalog.
-    pub(super) async fn load(conn: Conn<'_>, changes: &[Change]) -> Result<Self, DbErr> {
-        let entities = changes
-            .iter()
-            .filter_map(Change::entity)
-            .unique_by(|entity| entity.id)
-            .collect_vec();
-        let mut columns = Self::default();
-        for entity in entities {
-            let names = table_names(conn, &entity.table);
-            let generated = catalog::generated_columns(conn, &names).await?;
-            let mut unmapped = catalog::column_names(conn, &names).await?;
-            unmapped.retain(|name| {
-                !generated.contains(name) && column_named(entity, name, conn.backend()).is_none()
-            });
-            if conn.backend() == DbBackend::Sqlite && entity.model_columns().any(has_own_format) {
-                let names = catalog::sqlite_foreign_formats(conn, &names).await?;
-                let found = names
-                    .iter()
-                    .filter_map(|name| column_named(entity, name, conn.backend()));
-                columns.reformatted.insert(
-                    entity.id,
-                    found.filter(|column| has_own_format(column)).collect(),
-                );
-            }
-            columns.generated.insert(entity.id, generated);
-            columns.unmapped.insert(entity.id, unmapped);
+/// Reads the columns of the changed tables from the catalog.
+pub(super) async fn load_tables(conn: Conn<'_>, changes: &[Change]) -> Result<Tables, DbErr> {
+    let entities = changes.iter().filter_map(Change::entity);
+    let entities = entities.unique_by(|entity| entity.id).collect_vec();
+    let mut tables = Tables::new();
+    for entity in entities {
+        let (names, backend) = (table_names(conn, &entity.table), conn.backend());
+        let table = tables.entry(entity.id).or_default();
+        table.generated = catalog::generated_columns(conn, &names).await?;
+        table.unmapped = catalog::column_names(conn, &names).await?;
+        table.unmapped.retain(|name| {
+            !table.generated.contains(name)
+                && !entity.removed_fields.contains(&name.as_str())
+                && column_named(entity, name, backend).is_none()
+        });
+        if backend == DbBackend::MySql {
+            table.auto_updated = catalog::mysql_auto_updated(conn, &names).await?;
         }
-        Ok(columns)
+        if backend == DbBackend::Sqlite && entity.model_columns().any(has_own_format) {
+            let mut found = catalog::sqlite_foreign_formats(conn, &names).await?;
+            found.retain(|name| column_named(entity, name, backend).is_some_and(has_own_format));
+            table.reformatted = found;
+        }
     }
-
-    /// Returns the time columns whose stored text may differ from what an undo writes.
-    pub(super) fn reformatted(&self, entity: &AnyEntity) -> &[&'static Column] {
-        self.reformatted.get(&entity.id).map_or(&[], Vec::as_slice)
-    }
-
-    /// Returns the generated columns, which only the database can write.
-    pub(super) fn generated(&self, entity: &AnyEntity) -> &[String] {
-        self.generated.get(&entity.id).map_or(&[], Vec::as_slice)
-    }
-
-    /// Returns the columns that are not generated, and that the entity has no field for.
-    pub(super) fn unmapped(&self, entity: &AnyEntity) -> &[String] {
-        self.unmapped.get(&entity.id).map_or(&[], Vec::as_slice)
-    }
+    Ok(tables)
 }
 
 /// Returns true for a time that sqlx does not write in the format of

@@ -150,6 +150,20 @@ fn generated_columns_statement(names: &TableNames) -> Statement {
     statement!(names, template)
 }
 
+/// Returns the columns of a MariaDB or MySQL table that have `ON UPDATE CURRENT_TIMESTAMP`:
+/// <https://dev.mysql.com/doc/refman/8.4/en/information-schema-columns-table.html>.
+pub(crate) async fn mysql_auto_updated(
+    conn: Conn<'_>,
+    names: &TableNames,
+) -> Result<Vec<String>, DbErr> {
+    let statement = statement!(
+        names,
+        "SELECT column_name AS name FROM information_schema.columns\
+         \nWHERE table_schema = COALESCE({schema_name}, DATABASE()) AND table_name = {table_name} AND extra LIKE '%on update%'",
+    );
+    conn.catalog_rows(statement, CatalogScope::OneTable).await
+}
+
 /// Returns the columns of a SQLite table that probably have values that SeaORM did not format:
 /// those with a default, and those without one of the `_text` types of SeaORM's migrations.
 pub(crate) async fn sqlite_foreign_formats(

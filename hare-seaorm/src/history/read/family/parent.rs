@@ -10,7 +10,6 @@ use crate::history::change::keys::{key_text, key_text_from_pk};
 use crate::history::read::key_search::text_filter;
 use crate::history::read::load::{check_earlier_events, load_current_row};
 use crate::history::read::timeline::RowState;
-use crate::history::renames::labels_of;
 use crate::history::scanner::Scanner;
 use crate::history::source::{history_table, is_in_history, read_error};
 use crate::history::warnings::warn_incomplete;
@@ -33,7 +32,8 @@ pub(in crate::history::read) struct Parent<'f> {
 
 impl<'f> Parent<'f> {
     pub(crate) fn new(entity: &'static AnyEntity, key: &'f Key) -> Result<Self, Error> {
-        let ordering_keys: Option<Vec<String>> = labels_of(entity)
+        let ordering_keys: Option<Vec<String>> = entity
+            .labels()
             .map(|label| history_key(entity, label, key.clone()))
             .collect::<Result<_, _>>()?;
         Ok(Self {

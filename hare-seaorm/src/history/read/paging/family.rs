@@ -31,7 +31,7 @@ const UNDECLARED_LABEL: &str = "a family's history omits events that have its ke
 
 /// Returns the changes of a parent row and its children, oldest first. See [`Family`] for an
 /// example. The result can be passed to [`undo`](crate::history::undo()). It has no grandchildren,
-/// so the undo logs `hare.undo_inexact` if a cascade has deleted any.
+/// so the undo fails if a cascade has deleted any.
 ///
 /// A child's change is included if the row had the parent's key before or after it. So a deleted
 /// child is included, and a move appears in the histories of both parents. Each entity is read from
