@@ -6,8 +6,6 @@ pub use inventory;
 pub use sea_orm;
 pub use uuid::Uuid;
 
-#[cfg(feature = "dashboard")]
-pub use crate::admin::logins::without_logins;
 pub use crate::capture::declaration::template::{
     check_ordering_key, check_topic, ordering_key_pieces, topic_pieces,
 };
@@ -25,6 +23,7 @@ pub use crate::capture::{
 pub use crate::connection::wrapper::{ConnectionWrapper, Wrapped};
 pub use crate::history::Entity as HistoryEntity;
 pub use crate::json::JsonText;
+pub use crate::logs::{error_chain, redaction::redact};
 pub use crate::outbox::{OutboxEntity, OutboxEvent};
 pub use crate::wakeup::OutboxWakeup;
 

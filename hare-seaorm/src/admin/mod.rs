@@ -49,8 +49,6 @@ mod audit_log;
 pub(crate) mod bulk_actions;
 mod catch_up;
 mod in_transaction;
-#[cfg(feature = "dashboard")]
-pub(crate) mod logins;
 mod pauses;
 mod queues;
 mod receiver;

@@ -1,25 +1,28 @@
 //! Event search and recent activity for the dashboard.
 //!
-//! Every operation does a bounded amount of work, however large the table is. Results indicate when
-//! they are incomplete, so that the dashboard can show a notice.
+//! The dashboard's operations do a bounded amount of work, however large the table is. Results
+//! indicate when they are incomplete, so that the dashboard can show a notice.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
+use sea_orm::prelude::DateTimeUtc;
 use tokio::time::Instant;
 
 use super::{ListedEvent, OutboxAdmin};
+use crate::delivery::header_filter::{has_library_prefix, parse_headers};
 use crate::error::Error;
 use crate::store::Store;
-use crate::store::inspect::events::ListOptions;
+use crate::store::inspect::events::{DeliveredFilter, ListOptions};
 use crate::store::inspect::operations::Operation;
 use crate::store::inspect::search::{Cursor, SearchFilter, SearchHit, SearchScope, State};
 use crate::store::inspect::statistics::{
     CountsByMinute, FinishedCount, MAX_COUNTED_EVENTS, RetainedRange,
 };
 use crate::store::operate::cleanup::FinalState;
+use crate::store::verify::Needs;
 
 /// After this time, a search starts no further query and returns a partial page.
 const SEARCH_TIMEOUT: Duration = Duration::from_millis(250);
@@ -109,6 +112,39 @@ impl OutboxAdmin {
         let recent = recent.into_iter().map(|event| event.topic);
         let undelivered = undelivered.into_iter().map(|counts| counts.topic);
         Ok(recent.chain(undelivered).collect())
+    }
+
+    /// Scans the events of a replay until it finds headers that an allow-list could remove, and
+    /// returns their names. Only `hare-outbox` may call this: it is not a stable API.
+    #[doc(hidden)]
+    pub async fn replayed_headers(
+        &self,
+        ordering_key: Option<String>,
+        since: Option<DateTimeUtc>,
+        after: i64,
+    ) -> Result<BTreeSet<String>, Error> {
+        let (store, topics) = self.outbox.checked_store()?;
+        store.verify(Needs::REPLAY).await?;
+        let mut filter = DeliveredFilter {
+            topics,
+            ordering_key,
+            since,
+            after,
+            ..DeliveredFilter::default()
+        };
+        loop {
+            let events = store.delivered_headers(&filter).await?;
+            let names: BTreeSet<String> = events
+                .iter()
+                // Invalid headers fail the event when it is sent.
+                .flat_map(|(_, headers)| parse_headers(headers).unwrap_or_default().into_keys())
+                .filter(|name| !has_library_prefix(name))
+                .collect();
+            match events.last() {
+                Some((last, _)) if names.is_empty() => filter.after = *last,
+                _ => return Ok(names),
+            }
+        }
     }
 
     /// Returns up to `limit` events that match `filter` and follow its cursor, newest first.

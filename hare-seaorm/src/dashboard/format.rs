@@ -6,7 +6,7 @@ use chrono::{SecondsFormat, TimeDelta};
 use sea_orm::prelude::DateTimeUtc;
 
 use super::html::{Html, html};
-use crate::admin::logins::without_logins;
+use crate::logs::redaction::redact;
 
 /// The maximum length of a value in a one-line summary, in characters.
 const MAX_PREVIEW_CHARS: usize = 60;
@@ -127,7 +127,7 @@ fn time_element(time: DateTimeUtc, text: &str) -> Html {
 
 /// Returns the start of `error` for a list or an alert, with credentials redacted.
 pub(super) fn error_preview(error: &str) -> String {
-    truncate_to(&without_logins(error), MAX_LISTED_ERROR_CHARS)
+    truncate_to(&redact(error), MAX_LISTED_ERROR_CHARS)
 }
 
 /// Returns `text`, truncated to [`MAX_PREVIEW_CHARS`] characters for a one-line summary.

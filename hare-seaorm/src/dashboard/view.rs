@@ -8,7 +8,6 @@ use super::outbox::Outbox;
 use super::params::{Params, needs_quotes, outgoing_params, query_link};
 use super::widgets::{hidden_input, link_button, nav_link, text_input};
 use crate::admin::OutboxAdmin;
-use crate::admin::logins::without_logins;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionRef;
 use crate::logs::Chain;
@@ -456,7 +455,7 @@ impl View<'_> {
         if let Err(Error::Config(problem)) = self.admin.require_table().await {
             return self.unreadable_page(&problem);
         }
-        let text = without_logins(&Chain(error).to_string());
+        let text = Chain(error).to_string();
         self.error_page(StatusCode::INTERNAL_SERVER_ERROR, "Database error", &text)
     }
 

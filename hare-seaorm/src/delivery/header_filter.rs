@@ -135,7 +135,7 @@ impl HeaderFilter {
 /// # Errors
 ///
 /// Fails if `headers` is not a JSON object.
-pub(super) fn parse_headers(
+pub(crate) fn parse_headers(
     headers: &JsonText,
 ) -> Result<BTreeMap<String, &RawValue>, DeliveryError> {
     // Discard the parse error, because it can quote a value.
@@ -143,7 +143,7 @@ pub(super) fn parse_headers(
         .map_err(|_| DeliveryError::failed("the event's stored headers are not a JSON object"))
 }
 
-pub(super) fn has_library_prefix(name: &str) -> bool {
+pub(crate) fn has_library_prefix(name: &str) -> bool {
     name.get(..LIBRARY_PREFIX.len())
         .is_some_and(|prefix| prefix.eq_ignore_ascii_case(LIBRARY_PREFIX))
 }

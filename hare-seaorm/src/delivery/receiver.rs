@@ -190,7 +190,7 @@ impl<M: OutboxEvent> Receiver<M> {
     }
 
     /// Passes only the listed headers of each event to the delivery. By default, it gets all of
-    /// them.
+    /// them, although a webhook with a target per event then sends none.
     ///
     /// This works for any delivery, including a function. The delivery gets a copy of the event
     /// without the other headers, and the stored event is unchanged. Headers that start with

@@ -1,5 +1,6 @@
 #![doc = include_str!("../docs/logs.md")]
 
+pub(crate) mod redaction;
 #[cfg(test)]
 mod source_tests;
 
@@ -83,19 +84,26 @@ impl<K: Ord, const MAX_KEYS: usize> KeyedWarningLatch<K, MAX_KEYS> {
     }
 }
 
-/// Displays an error followed by its chain of sources, separated by `: `.
+/// Displays an error followed by its chain of sources, separated by `: `, without
+/// [secrets](redaction::redact).
 ///
 /// A source is skipped if the earlier messages already contain it as whole words.
 pub(crate) struct Chain<'a>(pub(crate) &'a (dyn Error + 'static));
 
 impl fmt::Display for Chain<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut chain = String::new();
-        for error in std::iter::successors(Some(self.0), |&error| error.source()) {
-            add_cause(&mut chain, &error.to_string());
-        }
-        f.write_str(&chain)
+        f.write_str(&redaction::redact(&error_chain(self.0)))
     }
+}
+
+/// Returns the text of a `Chain` before its secrets are redacted.
+#[doc(hidden)]
+pub fn error_chain(error: &(dyn Error + 'static)) -> String {
+    let mut chain = String::new();
+    for error in std::iter::successors(Some(error), |&error| error.source()) {
+        add_cause(&mut chain, &error.to_string());
+    }
+    chain
 }
 
 /// Appends `cause` to the text of a [`Chain`], unless that already contains it.

@@ -223,7 +223,7 @@ pub(crate) enum Command {
     },
     /// Serve the web dashboard
     Serve {
-        /// Address to listen on. There is no login: anyone who can reach it can read payloads
+        /// Address to listen on. Any but loopback needs a password in `HARE_DASHBOARD_PASSWORD`
         #[arg(
             long,
             value_name = "ADDRESS",
@@ -231,7 +231,7 @@ pub(crate) enum Command {
             value_parser = parse_listen
         )]
         listen: SocketAddr,
-        /// Allow retrying, deleting and pausing from the dashboard (loopback addresses only)
+        /// Allow retrying, deleting and pausing from the dashboard
         #[arg(long)]
         allow_changes: bool,
     },
@@ -474,7 +474,7 @@ pub(crate) struct ReplayOptions {
     /// RabbitMQ exchange, Kafka topic, NATS subject prefix or Redis stream to send to
     #[arg(long, value_name = "NAME")]
     pub(crate) destination: Option<String>,
-    /// Send only these event headers, separated by commas [default: all]
+    /// Event headers to send, separated by commas; required if the events have any
     ///
     /// The hare-outbox-* headers are always sent. Without a value, no other header is sent.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', num_args = 0..=1)]
@@ -552,7 +552,7 @@ fn parse_retry_id(text: &str) -> Result<Uuid, &'static str> {
 }
 
 /// Parses `HOST:PORT`, either part alone, or the URL that `serve` prints. A missing host means
-/// loopback, because the dashboard has no login.
+/// loopback, which needs no password.
 fn parse_listen(text: &str) -> Result<SocketAddr, &'static str> {
     let text = text.to_ascii_lowercase();
     let text = text.strip_prefix("http://").unwrap_or(&text);

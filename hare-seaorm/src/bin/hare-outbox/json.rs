@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use hare_seaorm::__private::without_logins;
+use hare_seaorm::__private::redact;
 use hare_seaorm::admin::{
     CombinedStatus, Counts, EventInSubscription, FailedAttempt, ListedEvent, Outage,
     RecordedChanges, RetryingEvent, SubscriptionStatus, TopicPause, WaitsFor,
@@ -77,7 +77,7 @@ impl<'a> OutageFields<'a> {
         Self {
             subscription: outage.subscription.as_deref(),
             topics: &outage.topics,
-            error: without_logins(&outage.error),
+            error: redact(&outage.error),
             waiting_since: format_time(outage.waiting_since),
         }
     }
@@ -252,7 +252,7 @@ impl<'a> EventLine<'a> {
             created_at: format_time(event.created_at),
             status,
             attempts: event.attempts,
-            last_error: event.last_error.as_deref().map(without_logins),
+            last_error: event.last_error.as_deref().map(redact),
             payload: with_payload.then_some(event.payload.as_ref()),
         }
     }
@@ -284,7 +284,7 @@ impl<'a> RetryingLine<'a> {
             ordering_key: event.ordering_key.as_deref(),
             created_at: format_time(event.created_at),
             attempts: event.attempts,
-            last_error: event.last_error.as_deref().map(without_logins),
+            last_error: event.last_error.as_deref().map(redact),
             next_attempt_at: event.next_attempt_at.map(format_time),
             leased: event.is_leased,
         }
@@ -320,7 +320,7 @@ impl<'a> DeadLetterLine<'a> {
             created_at: format_time(dead_letter.created_at),
             dead_lettered_at: Some(format_time(dead_letter.dead_lettered_at)),
             attempts: dead_letter.attempts,
-            last_error: dead_letter.last_error.as_deref().map(without_logins),
+            last_error: dead_letter.last_error.as_deref().map(redact),
             releases_key: dead_letter.releases_key,
             body: None,
         }
@@ -336,7 +336,7 @@ impl<'a> DeadLetterLine<'a> {
             created_at: format_time(dead_letter.created_at),
             dead_lettered_at: dead_letter.dead_lettered_at.map(format_time),
             attempts: dead_letter.attempts,
-            last_error: dead_letter.last_error.as_deref().map(without_logins),
+            last_error: dead_letter.last_error.as_deref().map(redact),
             releases_key: dead_letter.releases_key,
             body: Some(EventBody::new(dead_letter)),
         }
@@ -400,7 +400,7 @@ impl<'a> ShownEventLine<'a> {
                 created_at: format_time(event.created_at),
                 status,
                 attempts: event.attempts,
-                last_error: event.last_error.as_deref().map(without_logins),
+                last_error: event.last_error.as_deref().map(redact),
                 // `body` prints the payload. Both structs are flattened into one JSON object, so
                 // setting this field too would print the key `payload` twice.
                 payload: None,
@@ -438,7 +438,7 @@ impl<'a> SubscriptionEntry<'a> {
             name: &state.subscription,
             status: state.status.to_string(),
             attempts: state.attempts,
-            last_error: state.last_error.as_deref().map(without_logins),
+            last_error: state.last_error.as_deref().map(redact),
             published_at: state.published_at.map(format_time),
             dead_lettered_at: state.dead_lettered_at.map(format_time),
             waits_for: waits_for.as_ref().map(WaitReason::new),
@@ -460,7 +460,7 @@ impl<'a> FailedAttemptEntry<'a> {
             number: attempt.number,
             failed_at: format_time(attempt.failed_at),
             relay: &attempt.relay,
-            error: without_logins(&attempt.error),
+            error: redact(&attempt.error),
         }
     }
 }

@@ -1,9 +1,7 @@
 //! The `replay` command, which reports its progress on standard error.
 
-use std::sync::Arc;
-
 use hare_seaorm::admin::{OutboxAdmin, receiver};
-use hare_seaorm::{Error, Receiver};
+use hare_seaorm::{Error, OutboxDelivery, Receiver};
 
 use crate::arguments::ReplayOptions;
 use crate::errors::{BoxError, error_chain};
@@ -19,11 +17,10 @@ pub(crate) async fn replay(
     options: &ReplayOptions,
 ) -> Result<ReplayCounts, BoxError> {
     let url = options.to.as_str();
-    let mut delivery = receiver(url, options.destination.as_deref())?;
-    if let Some(names) = &options.forward_headers {
-        let filtered: Receiver = Receiver::new("default", delivery).forward_headers(names);
-        delivery = Arc::new(filtered);
-    }
+    let delivery = receiver(url, options.destination.as_deref())?;
+    // Without the flag, the list is empty. Events can be published after the scan below.
+    let allowed = options.forward_headers.iter().flatten();
+    let delivery: Receiver = Receiver::new("default", delivery).forward_headers(allowed);
     if let Err(problem) = delivery.check() {
         return Err(format!(
             "cannot replay: {}",
@@ -31,14 +28,19 @@ pub(crate) async fn replay(
         )
         .into());
     }
-    let relay = admin.relay_to(delivery);
     if options.forward_headers.is_none() {
-        write_stderr(
-            "warning: the replay sends all event headers, including any that your application's \
-             allow-list withholds\n\
-             hint: pass the allowed names to --forward-headers, or the flag alone to allow none\n",
-        );
+        let found = admin.replayed_headers(options.key.clone(), options.since, options.after);
+        let names = sanitize(&Vec::from_iter(found.await?).join("`, `"));
+        if !names.is_empty() {
+            return Err(format!(
+                "cannot replay: events have headers that the receiver may not be allowed to see, \
+                 such as `{names}`\n\
+                 hint: pass the allowed names to --forward-headers, or the flag alone to allow none"
+            )
+            .into());
+        }
     }
+    let relay = admin.relay_to(delivery);
 
     let bar = spinner(if options.hold_new {
         "Waiting for in-flight deliveries, then replaying events"

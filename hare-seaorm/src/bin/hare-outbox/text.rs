@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::SecondsFormat;
-use hare_seaorm::__private::without_logins;
+use hare_seaorm::__private::redact;
 use hare_seaorm::admin::{SubscriptionStatus, TopicPause};
 use sea_orm::prelude::DateTimeUtc;
 
@@ -46,7 +46,7 @@ pub(crate) fn sanitize(text: &str) -> String {
 
 /// Like [`sanitize`], but also redacts credentials, because an error may quote a URL.
 pub(crate) fn sanitize_error(error: &str) -> String {
-    sanitize(&without_logins(error))
+    sanitize(&redact(error))
 }
 
 /// Like [`sanitize`], but returns `-` for `None`.

@@ -43,7 +43,7 @@ pub(crate) fn explain_failure(url: &str, cause: &str) -> String {
 
 /// Returns true if the password in `url` seems to contain an unencoded `/`, `?` or `#`, at which a
 /// parser would split it. The evidence is an `@` somewhere after that character.
-pub(crate) fn has_split_password(url: &str) -> bool {
+fn has_split_password(url: &str) -> bool {
     addresses(url).into_iter().any(|address| {
         let (authority, rest) = address.split_at(authority(address).len());
         let Some((before_at, _)) = rest.split_once('@') else {

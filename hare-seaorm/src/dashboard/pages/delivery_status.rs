@@ -4,13 +4,13 @@ use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use super::outages::probe_button;
-use crate::admin::logins::without_logins;
 use crate::admin::{TopicPause, WaitsFor};
 use crate::dashboard::format::{pluralize, relative_time, truncated};
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::view::{Scope, View};
 use crate::dashboard::widgets::link_button;
+use crate::logs::redaction::redact;
 use crate::store::sql::conventions::last_error::{is_deferral, is_outage};
 
 /// The facts about an undelivered event that [`explain_status`] needs.
@@ -36,7 +36,7 @@ pub(super) fn explain_status(
 ) -> Html {
     let id = event.id.to_string();
     let attempts = u64::try_from(event.attempts).unwrap_or(0);
-    let render_error = |error: &str| html!("<p>Last error: <q>{}</q></p>", without_logins(error));
+    let render_error = |error: &str| html!("<p>Last error: <q>{}</q></p>", redact(error));
     let error = event.last_error.map(render_error);
     let delete_params = [("act", "delete"), ("state", "dead"), ("event", &id)];
     let dead_letter_params = [

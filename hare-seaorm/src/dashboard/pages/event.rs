@@ -11,7 +11,6 @@ use super::event_cancellation;
 use super::events::{dispatched_chip, event_row, status_chip};
 use super::filters::TRANSACTION;
 use super::{event_cause, event_resend, event_subscriptions};
-use crate::admin::logins::without_logins;
 use crate::admin::{ShownEvent, WaitsFor};
 use crate::dashboard::format::{
     absolute_time, format_latency, pluralize, preview, relative_time, truncated,
@@ -22,6 +21,7 @@ use crate::dashboard::payload::{CapturedChange, FieldDiff};
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
 use crate::event::transaction;
+use crate::logs::redaction::redact;
 use crate::outbox::{self, Status};
 use crate::store::inspect::search::{Cursor, SearchFilter};
 use crate::store::sql::conventions::dispatched::is_dispatched;
@@ -223,7 +223,7 @@ impl TimelineStep {
 
     /// Shows `error`, if any, below the step, with credentials redacted.
     fn with_error(mut self, error: Option<&str>) -> Self {
-        self.detail = error.map(|error| html!("<p class=\"error\">{}</p>", without_logins(error)));
+        self.detail = error.map(|error| html!("<p class=\"error\">{}</p>", redact(error)));
         self
     }
 

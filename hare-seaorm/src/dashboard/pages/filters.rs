@@ -2,9 +2,9 @@
 
 use uuid::Uuid;
 
-use crate::admin::logins::without_logins;
 use crate::dashboard::view::View;
 use crate::error::{ConfigError, Error};
+use crate::logs::redaction::redact;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
 use crate::store::inspect::search::{SearchFilter, State};
 
@@ -82,7 +82,7 @@ pub(super) fn topic_param(topic: &str) -> (&str, &str) {
 /// into a link, so it must not contain the credential. It cannot contain the `…` that replaces the
 /// credential either, because the search runs on the stored, unredacted error.
 pub(super) fn error_search_text(error: &str) -> String {
-    let prefix: String = without_logins(error)
+    let prefix: String = redact(error)
         .chars()
         .zip(error.chars())
         .take_while(|(redacted, original)| redacted == original)

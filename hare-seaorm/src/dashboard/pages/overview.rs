@@ -8,7 +8,6 @@ use super::filters::{error_search_text, topic_param};
 use super::topics::{self, count_cell};
 use super::{outages, subscription_alerts, subscriptions};
 use crate::admin::TopicPause;
-use crate::admin::logins::without_logins;
 use crate::admin::search::MAX_ACTIVITY_SEQUENCES;
 use crate::dashboard::chart;
 use crate::dashboard::format::{
@@ -21,6 +20,7 @@ use crate::dashboard::subscription_stats::SubscriptionStats;
 use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
+use crate::logs::redaction::redact;
 use crate::outbox::Status;
 use crate::store::inspect::statistics::{ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS};
 use crate::store::sql::conventions::last_error::is_outage;
@@ -393,7 +393,7 @@ fn top_errors_section(view: &View<'_>, errors: &[ErrorGroup]) -> Html {
             (group.subscriptions.as_ref()).map(|all| describe_set(&all.name, all.count));
         html!(
             "<tr><td class=\"wide error\">{}</td><td class=\"topic\">{}</td>{}{}{}</tr>",
-            without_logins(&group.error),
+            redact(&group.error),
             describe_set(&group.topic, group.topics),
             topics::subscription_cell(view, subscriptions.map(|text| html!("{}", text))),
             count_cell(

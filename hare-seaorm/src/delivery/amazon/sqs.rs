@@ -106,9 +106,11 @@ impl Service for Client {
     const NAME: &'static str = "SQS";
 
     fn destination_hint(&self, queue_url: &str) -> String {
+        // An error keeps no path of a URL, so name the queue separately.
+        let name = queue_url.rsplit('/').next().unwrap_or_default();
         format!(
-            "check that `{}` is the queue's URL, which ends in `.fifo` if and only if the queue is FIFO",
-            queue_url.escape_debug()
+            "check the URL of the queue `{}`, which ends in `.fifo` if and only if it is FIFO",
+            name.escape_debug()
         )
     }
 

@@ -1,6 +1,5 @@
 //! The error that a delivery returns for an event that it did not deliver.
 
-mod urls;
 mod wrapped;
 
 use std::any::{Any, type_name};
@@ -13,6 +12,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use crate::error::panic_message;
+use crate::logs::redaction::redact;
 
 /// The upper bound for a delay that a receiver requests with [`DeliveryError::retry_after`].
 pub(crate) const MAX_RETRY_AFTER: Duration = Duration::from_secs(60 * 60);
@@ -42,8 +42,8 @@ const MIN_THROTTLE_DELAY: Duration = Duration::from_millis(10);
 /// found.
 ///
 /// The relay logs the message with its chain of sources, stores that text in the event's
-/// `last_error` and passes it to observers. It omits the credentials, query and fragment of each
-/// URL, but not its path. Keep other secrets and payloads out of all these messages.
+/// `last_error` and passes it to observers. It keeps only the scheme, host and port of each URL,
+/// and no value of `password=`. Keep other secrets and payloads out of all these messages.
 pub struct DeliveryError {
     pub(super) source: Box<dyn StdError + Send + Sync>,
     /// The type name of `source`. It is shown instead of a blank error message.
@@ -213,10 +213,10 @@ impl DeliveryError {
         self.is_shared
     }
 
-    /// Returns a copy that has only the [text](Self::text) of the sources.
+    /// Returns a copy that has only the text of the sources.
     fn with_text_only(&self) -> Self {
         Self {
-            source: self.text().into(),
+            source: self.unredacted_text().into(),
             events: self.events.clone(),
             answer: self.answer.clone(),
             report: self.report.clone(),
@@ -274,8 +274,7 @@ impl DeliveryError {
     /// For a failed event, the requested delay is capped at the relay's `retry_max`, or at the
     /// longest of its `retry_delays` if that is longer. For an unavailable receiver, the relay
     /// sends nothing during the delay, which is capped at one hour. For a
-    /// [throttled](Self::throttled) event, this replaces the delay. The relay logs
-    /// `hare.retry_delay_cut` when a cap first applies.
+    /// [throttled](Self::throttled) event, this replaces the delay.
     #[doc(alias = "backoff", alias = "rate limit")]
     #[must_use]
     pub fn retry_after(mut self, wait: Duration) -> Self {
@@ -463,9 +462,13 @@ impl DeliveryError {
     }
 
     /// Returns the message with its chain of sources, or the type name of the source if they are
-    /// all blank. It omits the secrets in URLs.
+    /// all blank. Secrets are [redacted](redact).
     pub(crate) fn text(&self) -> String {
-        let text = urls::without_secrets(&wrapped::with_causes(&*self.source));
+        redact(&self.unredacted_text())
+    }
+
+    fn unredacted_text(&self) -> String {
+        let text = wrapped::with_causes(&*self.source);
         if text.trim().is_empty() {
             self.type_name.to_owned()
         } else {
@@ -477,8 +480,7 @@ impl DeliveryError {
     /// [`text`](Self::text), if that omits a secret.
     pub(crate) fn redacted(mut self) -> Self {
         (self.answer, self.report) = (None, None);
-        let text = wrapped::with_causes(&*self.source);
-        if urls::without_secrets(&text) != text {
+        if self.text() != self.unredacted_text() {
             self.source = self.text().into();
         }
         self
@@ -491,7 +493,8 @@ impl DeliveryError {
     /// be logged.
     pub(crate) fn text_with_answer(&self) -> String {
         match &self.answer {
-            Some(answer) => format!("{}: {}", self.text(), urls::without_secrets(answer)),
+            // The response can echo a part of a URL that is in the message.
+            Some(answer) => redact(&format!("{}: {answer}", self.unredacted_text())),
             None => self.text(),
         }
     }
@@ -499,7 +502,7 @@ impl DeliveryError {
 
 /// Returns the error message for a panic that was caught in a delivery.
 pub(crate) fn panic_text(panic: &(dyn Any + Send)) -> String {
-    format!("the delivery panicked: {}", panic_message(panic))
+    format!("the delivery panicked: {}", redact(panic_message(panic)))
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use std::cell::Cell;
 use std::error::Error as StdError;
 
 use super::DeliveryError;
-use crate::logs::{Chain, add_cause};
+use crate::logs::{add_cause, error_chain};
 
 thread_local! {
     static IS_SEARCHING: Cell<bool> = const { Cell::new(false) };
@@ -27,7 +27,7 @@ type AnyError = dyn StdError + 'static;
 
 /// Returns a copy of the outermost `DeliveryError` in `error`, with only the text of its source.
 pub(super) fn find(error: &AnyError) -> Option<DeliveryError> {
-    search(|| Chain(error).to_string()).or_else(|| {
+    search(|| error_chain(error)).or_else(|| {
         let last = last_transaction_error(error)?;
         search(|| format!("{last:#?}"))
     })
@@ -35,7 +35,7 @@ pub(super) fn find(error: &AnyError) -> Option<DeliveryError> {
 
 /// Returns the text of `error` and its sources, including those inside a `TransactionError`.
 pub(super) fn with_causes(error: &AnyError) -> String {
-    let mut text = Chain(error).to_string();
+    let mut text = error_chain(error);
     if let Some(last) = last_transaction_error(error) {
         let inner = search(|| format!("{last:#?}")).map(|inner| inner.text());
         let causes = format!("{last:#}: {}", inner.unwrap_or_default());

@@ -16,8 +16,9 @@ use super::target::{Target, origin};
 use super::{TargetSource, WebhookDelivery};
 use crate::delivery::cloud_events::Content;
 use crate::delivery::failure_events::is_unrequested;
+use crate::delivery::header_filter::HeaderFilter;
 use crate::delivery::limits::response_timeout;
-use crate::delivery::{BatchLimits, DeliveryError, Receipt};
+use crate::delivery::{BatchLimits, DeliveryError, HeaderNames, Receipt};
 use crate::logs::Chain;
 use crate::outbox::OutboxEvent;
 
@@ -29,7 +30,7 @@ struct CompletedRequest {
 }
 
 impl<M: OutboxEvent> WebhookDelivery<M> {
-    pub(super) fn has_target_per_event(&self) -> bool {
+    fn has_target_per_event(&self) -> bool {
         matches!(self.source, TargetSource::PerEvent(_))
     }
 
@@ -106,7 +107,9 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         let content = Content::of(event.payload().as_str(), options.is_binary_mode);
         let body = &*content.body;
         self.check_payload_size(body)?;
-        let headers = options.build_headers(event, &content, &target, Utc::now().timestamp())?;
+        let names = self.header_names();
+        let headers =
+            options.build_headers(event, &names, &content, &target, Utc::now().timestamp())?;
 
         let limits = RequestLimits {
             concurrency: self.concurrency_per_endpoint(batch),
@@ -140,6 +143,16 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             error = error.map(|error| error.into_throttled(wait));
         }
         Ok(CompletedRequest { response, error })
+    }
+
+    /// Returns the header names with their allow-list, which for a target per event is empty unless
+    /// the delivery or an enclosing receiver has one.
+    fn header_names(&self) -> HeaderNames {
+        let mut names = self.options.request.header_names.clone();
+        if self.has_target_per_event() && names.filter.and_enclosing().allows_all() {
+            names.filter = HeaderFilter::only([""; 0]);
+        }
+        names
     }
 
     /// Returns the total time for one attempt.
@@ -210,7 +223,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         if !self.has_target_per_event() {
             return Ok(None);
         }
-        let endpoints = &self.state.endpoints;
+        let endpoints = &self.endpoints;
         let mut result = endpoints.admit(url, limits).await;
         // An event that has failed before may be due because an operator has retried it.
         if matches!(result, Err(Rejection::CircuitOpen(_)))

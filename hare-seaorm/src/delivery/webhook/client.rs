@@ -124,8 +124,8 @@ impl Resolve for PinnedResolver {
                 Ok(Box::new(addresses.map(|address| SocketAddr::new(address, 0))) as Addrs)
             }
             // Refuse to connect. A request pins its host for as long as it is in flight, so the
-            // request that needed this connection has already ended.
-            None => Err("the host has no address that the URL policy allowed".into()),
+            // request that needed this connection has already ended, or the host is a proxy.
+            None => Err("the host was not checked: a proxy needs a custom `url_policy`".into()),
         };
         drop(hosts);
         Box::pin(std::future::ready(result))

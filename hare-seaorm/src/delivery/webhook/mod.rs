@@ -22,16 +22,13 @@ use std::time::Duration;
 use derive_where::derive_where;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, TryFutureExt};
-use itertools::Itertools;
 #[doc(no_inline)]
 pub use reqwest::{ClientBuilder, Url};
 
-use super::header_filter::{HeaderFilter, parse_headers};
+use super::header_filter::HeaderFilter;
 use super::one_by_one::deliver_one_by_one;
 use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use crate::error::ConfigError;
-use crate::event::abbreviate;
-use crate::logs::WarningLatch;
 use crate::outbox::{self, OutboxEvent};
 use client::{ClientCustomizer, Clients};
 use endpoints::Endpoints;
@@ -42,9 +39,6 @@ pub use target::Target;
 
 /// The upper bound for `time_limit` and for the pause of the circuit breaker.
 const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
-
-/// The maximum number of header names in the warning `hare.headers_forwarded`.
-const MAX_LOGGED_HEADERS: usize = 20;
 
 /// Sends each event as an HTTP POST request, with the unmodified payload as the body.
 ///
@@ -112,10 +106,9 @@ const MAX_LOGGED_HEADERS: usize = 20;
 /// # Headers
 ///
 /// Each request has the [event's headers](super::HeaderNames) and `content-type: application/json`.
-/// If the payload is a CloudEvent, the content type is `application/cloudevents+json`. Use
-/// [`forward_headers`](Self::forward_headers) to keep internal headers and the ordering key from
-/// the receiver. With a target per event and no such list, the delivery logs
-/// `hare.headers_forwarded` once.
+/// If the payload is a CloudEvent, the content type is `application/cloudevents+json`. With a
+/// target per event, the event's own headers and its ordering key are sent only if
+/// [`forward_headers`](Self::forward_headers) lists them.
 ///
 /// If several headers have the same name, ignoring case, only one is sent. The event's header takes
 /// precedence over the target's, and the target's over the delivery's. None of them can override
@@ -132,7 +125,8 @@ pub struct WebhookDelivery<M = outbox::Model> {
     options: Arc<Options>,
     /// Shared only by clones with the same client settings, timeout and URL policy.
     clients: Arc<Clients>,
-    state: Arc<SharedState>,
+    /// Shared by all clones. Unused with a fixed target, for which the relay handles outages.
+    endpoints: Arc<Endpoints>,
 }
 
 /// The user's function that looks up the target of an event.
@@ -162,14 +156,6 @@ struct Options {
     client_customizer: Option<ClientCustomizer>,
 }
 
-/// The state that all clones of a delivery share.
-#[derive(Default)]
-struct SharedState {
-    headers_warning: WarningLatch,
-    /// Unused with a fixed target, for which the relay itself handles outages.
-    endpoints: Endpoints,
-}
-
 impl<M> fmt::Debug for WebhookDelivery<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let target: &dyn fmt::Debug = match &self.source {
@@ -192,6 +178,9 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
 
     /// Creates a delivery that looks up the [`Target`] for each event.
     ///
+    /// Such targets usually belong to customers. By default, the delivery therefore calls only
+    /// [public addresses](PublicUrlPolicy), and [forwards](Self::forward_headers) no headers.
+    ///
     /// `target` is called with a clone of the event before each attempt. If it returns an error,
     /// only that event fails. If the error is [`permanent`](DeliveryError::permanent), the event
     /// becomes a dead letter immediately. If it is [`throttled`](DeliveryError::throttled), the
@@ -209,6 +198,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         Self::from_source(TargetSource::PerEvent(Arc::new(move |event| {
             target(event).map_err(DeliveryError::from_any).boxed()
         })))
+        .url_policy(PublicUrlPolicy::new())
     }
 
     fn from_source(source: TargetSource<M>) -> Self {
@@ -227,7 +217,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             source,
             options: Arc::new(options),
             clients: Arc::default(),
-            state: Arc::default(),
+            endpoints: Arc::default(),
         }
     }
 
@@ -242,47 +232,6 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     fn update_connection_options(mut self, update: impl FnOnce(&mut Options)) -> Self {
         self.clients = Arc::default();
         self.update_options(update)
-    }
-
-    /// Warns once if the application's headers or an ordering key go to per-event targets without
-    /// an allow-list. Such targets usually belong to third parties.
-    fn warn_of_forwarded_headers(&self, events: &[M]) {
-        let names = &self.options.request.header_names;
-        if !self.has_target_per_event()
-            || self.state.headers_warning.is_closed()
-            || !names.filter.and_enclosing().allows_all()
-        {
-            return;
-        }
-        let key_header = events
-            .iter()
-            .find_map(|event| names.ordering_key_header(event));
-        let harmless = HeaderFilter::only(["traceparent", "tracestate"]);
-        let own_names = events
-            .iter()
-            // Invalid headers fail the event when its request is built.
-            .flat_map(|event| {
-                parse_headers(event.headers())
-                    .unwrap_or_default()
-                    .into_keys()
-            })
-            .filter(|name| !harmless.allows(name));
-        let headers: Vec<String> = key_header
-            .into_iter()
-            .map(|(name, _)| name)
-            .chain(own_names)
-            .map(|name| abbreviate(&name))
-            .unique()
-            .take(MAX_LOGGED_HEADERS)
-            .collect();
-        if !headers.is_empty() && self.state.headers_warning.allows() {
-            tracing::warn!(
-                name: "hare.headers_forwarded",
-                ?headers,
-                "a webhook sends all event headers and the ordering key to per-event targets: list \
-                 the headers that the receivers may see with `forward_headers`"
-            );
-        }
     }
 
     /// Adds a header to every request.
@@ -300,7 +249,10 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         self.update_options(|options| options.request.header_names.prefix = prefix.into())
     }
 
-    /// Sends only the listed headers of each event. By default, all of them are sent.
+    /// Sends only the listed headers of each event.
+    ///
+    /// Without this list or that of an enclosing `Receiver` or `Subscription`, [one URL](Self::new)
+    /// gets all headers, and a [target per event](Self::with_target) gets only the library's.
     ///
     /// The ordering key is sent only if you list its header, `hare-outbox-ordering-key`. The
     /// library's other headers are always sent. See [`HeaderNames`](super::HeaderNames#allow-list)
@@ -368,6 +320,9 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// The policy can be an async function or a [`PublicUrlPolicy`]. If it rejects the URL, the
     /// event fails. The policy is checked again on the event's next attempt.
     ///
+    /// [One URL](Self::new) has no policy by default. For a [target per event](Self::with_target),
+    /// this replaces `PublicUrlPolicy::new()`, including its checks of addresses.
+    ///
     /// ```
     /// use hare_seaorm::delivery::webhook::Url;
     /// use hare_seaorm::{OutboxDelivery, WebhookDelivery};
@@ -390,9 +345,9 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// If the delivery succeeded, `error` is null.
     ///
     /// If the body echoes a signing secret, the value of a configured header, or the URL's
-    /// credentials, path or query, that text becomes `[redacted]`. Values shorter than six bytes
-    /// are kept. After a success, so is a path or query value that consists of short lower-case
-    /// words or numbers, such as `/v1/orders`.
+    /// credentials, path or query, that text becomes `[redacted]`. So does a path segment, unless
+    /// it has only up to eight lower-case letters. Values shorter than six bytes are kept. After a
+    /// success, so are short lower-case words and numbers, such as `/v1/orders`, and other URLs.
     #[must_use]
     pub fn store_reports_in(self, column: impl Into<String>) -> Self {
         self.update_options(|options| options.report_column = Some(column.into()))
@@ -451,7 +406,8 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// proxy.
     ///
     /// Redirects remain disabled. A proxy resolves host names itself, and so bypasses the address
-    /// checks of a [`PublicUrlPolicy`].
+    /// checks of a [`PublicUrlPolicy`]. That policy also prevents the lookup of the proxy's own
+    /// name, so [replace it](Self::url_policy) and let the proxy check the addresses.
     ///
     /// The client is built when the first event is sent. If it cannot be built, that event fails.
     ///
@@ -479,7 +435,6 @@ impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
         events: &[M],
         limits: BatchLimits,
     ) -> Vec<Result<Receipt, DeliveryError>> {
-        self.warn_of_forwarded_headers(events);
         // The relay's next batch waits until every clone of the permit is dropped, and this copy of
         // the limits lives until the last response.
         let mut event_limits = limits.clone();

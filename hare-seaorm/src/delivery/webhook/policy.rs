@@ -94,8 +94,8 @@ type AddressPredicate = dyn Fn(IpAddr) -> bool + Send + Sync;
 
 /// A [`UrlPolicy`] that allows only hosts on the public internet.
 ///
-/// Use it for URLs that customers provide, to prevent server-side request forgery (SSRF) against
-/// your own network.
+/// It prevents server-side request forgery (SSRF) against your own network, and is the default for
+/// a [target per event](super::WebhookDelivery::with_target).
 ///
 /// The policy resolves the host name and rejects the URL if any of its addresses is:
 ///
@@ -285,7 +285,9 @@ impl UrlPolicy for PublicUrlPolicy {
         {
             // Omit the address from the message. The person who supplied the URL may read the
             // message, and must not learn internal addresses from it.
-            return Err(rejection(url, "its host is not on the public internet"));
+            let reason = "its host is not on the public internet; \
+                          to allow it, pass a `PublicUrlPolicy` with `except` to `url_policy`";
+            return Err(rejection(url, reason));
         }
         Ok(Allowed::only_at(addresses))
     }

@@ -58,6 +58,7 @@ impl RequestOptions {
     pub(super) fn build_headers<M: OutboxEvent>(
         &self,
         event: &M,
+        names: &HeaderNames,
         content: &Content<'_>,
         target: &Target,
         timestamp: i64,
@@ -72,14 +73,13 @@ impl RequestOptions {
                     .iter()
                     .any(|reserved| reserved.eq_ignore_ascii_case(name))
         };
-        let (mut event_headers, ordering_key) =
-            self.header_names.headers_and_ordering_key(event)?;
+        let (mut event_headers, ordering_key) = names.headers_and_ordering_key(event)?;
         let topic = target.visible_topic(event.topic())?;
-        event_headers.push((self.header_names.topic(), topic.to_owned()));
+        event_headers.push((names.topic(), topic.to_owned()));
         // A list says what a third party may see, and the key can have a value that the payload
         // omits.
-        let filter = &self.header_names.filter;
-        let ordering_key = ordering_key.filter(|(name, _)| filter.and_enclosing().lists(name));
+        let ordering_key =
+            ordering_key.filter(|(name, _)| names.filter.and_enclosing().lists(name));
         let event_headers = event_headers
             .into_iter()
             .chain(ordering_key)

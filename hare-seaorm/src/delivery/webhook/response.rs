@@ -11,15 +11,13 @@ use tokio::time::{Instant, timeout_at};
 use super::endpoints::Outcome;
 use crate::delivery::DeliveryError;
 use crate::logs::Chain;
+use crate::logs::redaction::{redact_with, replace_secrets};
 
 /// The maximum length of a string in a report.
 const MAX_REPORT_CHARS: usize = 4000;
 
 /// The maximum length of the body excerpt in an error.
 const MAX_EXCERPT_CHARS: usize = 500;
-
-/// Secrets with fewer bytes are not redacted, because they can occur in any text by chance.
-const MIN_REDACTED_BYTES: usize = 6;
 
 /// The maximum size of the stored body. It fits [`MAX_REPORT_CHARS`] characters, each of which
 /// takes up to four bytes in UTF-8.
@@ -75,11 +73,14 @@ impl WebhookResponse {
         self.status.is_success()
     }
 
-    /// Redacts `secrets` in the body, which both the error and the report quote.
+    /// Redacts `secrets` in the body, which both the error and the report quote. The body of a
+    /// success keeps its URLs, because applications parse it.
     pub(super) fn redact(&mut self, secrets: Vec<String>) {
-        if !self.body.is_empty() {
-            self.body = redacted(&self.body, &secrets);
-        }
+        self.body = if self.is_success() {
+            replace_secrets(std::mem::take(&mut self.body), &secrets)
+        } else {
+            redact_with(&self.body, secrets)
+        };
     }
 
     /// Returns `true` for status 502, 503 or 504, which mean that the server behind a gateway or
@@ -183,31 +184,8 @@ pub(super) fn build_report(
     serde_json::json!({
         "status_code": response.map(|response| response.status.as_u16()),
         "body": response.map(|response| report_text(&response.body)),
-        "error": error.map(|error| report_text(&error.to_string())),
+        "error": error.map(|error| report_text(&error.text())),
     })
-}
-
-/// Returns `body` with `secrets` redacted.
-///
-/// Each word of a secret is also redacted separately, because a receiver may echo only the token of
-/// `Bearer <token>`.
-fn redacted(body: &str, secrets: &[String]) -> String {
-    let mut secrets: Vec<String> = secrets
-        .iter()
-        .flat_map(|secret| secret.split_whitespace().chain([secret.as_str()]))
-        .filter(|secret| secret.len() >= MIN_REDACTED_BYTES)
-        // Some JSON encoders escape slashes.
-        .flat_map(|secret| [secret.to_owned(), secret.replace('/', "\\/")])
-        .unique()
-        .collect();
-    // Replace the longest secrets first. If `abcdef` were replaced before `abcdef-123`, the longer
-    // secret would no longer match, and `-123` would stay visible.
-    secrets.sort_unstable_by_key(|secret| std::cmp::Reverse(secret.len()));
-    let mut text = body.to_owned();
-    for secret in secrets {
-        text = text.replace(&secret, "[redacted]");
-    }
-    text
 }
 
 /// Returns the first [`MAX_EXCERPT_CHARS`] of `body` as one line.
@@ -300,13 +278,8 @@ mod tests {
     }
 
     #[test]
-    fn an_excerpt_is_one_line_with_secrets_redacted() {
-        let secrets = ["Bearer s3cret/key", "s3cret", "/hooks/T0/B1", "a"];
-        let body = "<p>no\r\n\tkey  `s3cret/key` for /hooks/T0/B1</p>";
-        assert_eq!(
-            excerpt(&redacted(body, &secrets.map(String::from))),
-            "<p>no key `[redacted]` for [redacted]</p>"
-        );
+    fn an_excerpt_is_one_short_line() {
+        assert_eq!(excerpt("<p>no\r\n\tsuch  key</p>"), "<p>no such key</p>");
         let long = "é ".repeat(5000);
         assert_eq!(excerpt(&long).chars().count(), 500);
     }

@@ -10,6 +10,7 @@ use super::header::header_problems;
 use crate::capture::TenantTopics;
 use crate::delivery::{DeliveryError, signature};
 use crate::error::ConfigError;
+use crate::logs::redaction::possible_tokens;
 
 /// The URL of a webhook, with the headers and signing secrets for that receiver.
 ///
@@ -196,6 +197,7 @@ impl Target {
             }
             let values = url.query_pairs().map(|(_, value)| value.into_owned());
             let parts = values.chain([url.path().to_owned(), decode(url.path())]);
+            let parts = parts.chain(possible_tokens(url.path()));
             secrets.extend(parts.filter(|part| !is_success || !part.split('/').all(is_plain_word)));
             // The credentials as they appear in the `authorization` header.
             secrets.push(BASE64_STANDARD.encode(decode(&format!("{user}:{password}"))));

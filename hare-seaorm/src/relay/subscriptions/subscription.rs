@@ -174,8 +174,8 @@ impl<M: OutboxEvent> Subscription<M> {
     }
 
     /// Passes only the listed headers and `hare-outbox-*` to the delivery, like
-    /// [`Receiver::forward_headers`]. By default, it gets all headers. A webhook sends the ordering
-    /// key only if the list names `hare-outbox-ordering-key`.
+    /// [`Receiver::forward_headers`]. A webhook sends the ordering key only if the list names
+    /// `hare-outbox-ordering-key`.
     ///
     /// A handler of an entity's changes also gets `hare-undo`, which
     /// [`is_undo`](crate::EntityChange::is_undo) reads.

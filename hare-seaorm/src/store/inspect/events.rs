@@ -141,6 +141,18 @@ impl Store {
         }
     }
 
+    /// Returns the sequence and the headers of the first 1,000 events that match `filter`.
+    #[cfg(feature = "dashboard")]
+    pub(crate) async fn delivered_headers(
+        &self,
+        filter: &DeliveredFilter,
+    ) -> Result<Vec<(i64, crate::json::JsonText)>, Error> {
+        let columns = self.names.columns_except_payload();
+        let statement = delivered_statement(&self.names, &columns, filter, 1000);
+        let read = |row: &QueryResult| Ok((sequence(row)?, row.try_get("", "headers")?));
+        self.all("reading delivered events", statement, read).await
+    }
+
     /// Returns the ordering keys that have an event before the start of `filter` which was
     /// dispatched early and is still not due.
     pub(crate) async fn keys_waiting_before(
