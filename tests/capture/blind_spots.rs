@@ -98,11 +98,28 @@ async fn a_trigger_that_writes_captured_rows_is_a_problem(t: Market) {
     assert_problem(&t.db, "shop.Volume", &expected).await;
 }
 
-#[on_backends(postgres, sqlite)]
+#[on_backends(postgres)]
 async fn an_after_trigger_that_changes_the_row_is_a_problem(t: Market) {
     let body = "UPDATE volume SET shelf_id = 2 WHERE id = NEW.id";
     create_trigger(&t, "moves", "AFTER INSERT ON volume", body).await;
     assert_problem(&t.db, "shop.Volume", &["`before_save`"]).await;
+}
+
+#[on_backends(sqlite)]
+async fn an_after_trigger_may_change_only_its_own_row(t: Market) {
+    for (rest, expected) in [
+        ("WHERE id = NEW.id", &[][..]),
+        ("WHERE shelf_id <> 2 AND volume.rowid = old.rowid", &[]),
+        ("WHERE id = NEW.id OR id = 1", &["`moves`"]),
+        ("WHERE id = NEW.id + 1", &["`moves`"]),
+        ("WHERE shelf_id = NEW.shelf_id", &["`moves`"]),
+        (", id = 9 WHERE id = NEW.id", &["`moves`"]),
+    ] {
+        let body = format!("UPDATE volume SET shelf_id = 2 {rest}");
+        create_trigger(&t, "moves", "AFTER UPDATE ON volume", &body).await;
+        assert_problem(&t.db, "shop.Volume", expected).await;
+        t.execute("DROP TRIGGER moves").await;
+    }
 }
 
 #[on_backends(postgres, postgres18)]

@@ -828,7 +828,8 @@ async fn foreign_keys_are_queried_only_if_a_write_may_trigger_one(t: Market) {
     let max_lookups = match t.backend {
         Backend::Postgres => 0,
         Backend::MariaDb | Backend::MySql => 5,
-        Backend::Sqlite => 1,
+        // The second lookup is for triggers.
+        Backend::Sqlite => 2,
     };
     assert!(lookups() <= max_lookups);
     folder::Entity::delete_by_id(3).exec(&db).await.unwrap();

@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use hare_seaorm::capture::check_only;
 use hare_seaorm::{Connection, MemoryDelivery, OutboxRelay, Transaction, is_retryable};
 use hare_seaorm_tests::statements::pool_interrupted_by;
-use hare_seaorm_tests::{TestDb, logs, on_backends, start_all};
+use hare_seaorm_tests::{TestDb, on_backends, start_all};
 use sea_orm::{ConnectionTrait, DbBackend, Statement, TransactionTrait};
 
 use crate::entities::entity;
@@ -165,8 +165,7 @@ async fn a_lookup_follows_the_database_and_the_settings_of_its_transaction(t: Te
 }
 
 #[on_backends(mysql)]
-async fn a_transaction_that_has_no_side_connection_warns_and_looks_up_itself(t: TestDb) {
-    logs::listen();
+async fn a_delete_without_a_side_connection_needs_read_committed(t: TestDb) {
     create_carts(&t).await;
     let role = hare_seaorm_tests::role::Role::new(&t).await;
     let database = t.url.rsplit('/').next().unwrap();
@@ -178,11 +177,14 @@ async fn a_transaction_that_has_no_side_connection_warns_and_looks_up_itself(t: 
         .unwrap();
     t.execute(&format!("ALTER USER {} ACCOUNT LOCK", role.name))
         .await;
+    let error = cart::Entity::delete_by_id(1).exec(&txn).await.unwrap_err();
+    assert!(error.to_string().contains("locked"), "{error}");
+    let read_committed = "SET SESSION transaction_isolation = 'READ-COMMITTED'";
+    txn.execute_unprepared(read_committed).await.unwrap();
     cart::Entity::delete_by_id(1).exec(&txn).await.unwrap();
     txn.commit().await.unwrap();
     role.drop().await;
     assert_eq!(t.count("hare_outbox").await, 2);
-    logs::named("hare.snapshot_started", &"locked").await;
 }
 
 const MIGRATIONS: [&str; 2] = [

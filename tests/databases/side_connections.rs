@@ -58,9 +58,15 @@ impl<'t> App<'t> {
         self.pool.set_connect_options(options.username(user));
     }
 
-    /// Deletes a cart, and rolls back. Returns true if the delete has started no snapshot.
+    /// Deletes a cart, and rolls back. Returns false if the delete has no side connection.
     async fn deletes_aside(&self, id: i32) -> bool {
-        let txn = delete_cart(&Connection::new(self.pool.clone().into()), "", id).await;
+        let db = Connection::new(self.pool.clone().into());
+        let txn = db.begin().await.unwrap();
+        if let Err(error) = cart::Entity::delete_by_id(id).exec(&txn).await {
+            assert!(error.to_string().contains("no side connection"), "{error}");
+            txn.rollback().await.unwrap();
+            return false;
+        }
         let tick = self.t.db.execute_unprepared("INSERT INTO tick VALUES ()");
         let tick = tick.await.unwrap().last_insert_id();
         let seen = number(
@@ -69,7 +75,8 @@ impl<'t> App<'t> {
         )
         .await;
         txn.rollback().await.unwrap();
-        seen == 1
+        assert_eq!(seen, 1, "the delete has started the snapshot");
+        true
     }
 
     async fn sessions(&self) -> i64 {
@@ -97,7 +104,6 @@ async fn new_connect_options_leak_no_side_connection(t: TestDb) {
 
 #[on_backends(mysql)]
 async fn concurrent_deletes_with_different_settings_share_four_side_connections(t: TestDb) {
-    logs::listen();
     let app = App::start(&t, "WITH MAX_USER_CONNECTIONS 14", pool_of(10)).await;
     let db = Connection::new(app.pool.clone().into());
     let delete = async |id| {
@@ -106,13 +112,11 @@ async fn concurrent_deletes_with_different_settings_share_four_side_connections(
     };
     join_all((1..=20).map(delete)).await;
     assert_eq!(t.count("hare_outbox").await, 20 + 10);
-    assert!(logs::take_own("hare.snapshot_started").is_empty());
     app.stop().await;
 }
 
 #[on_backends(mysql)]
 async fn a_rejected_login_is_repeated_only_with_new_connect_options(t: TestDb) {
-    logs::listen();
     let limits = "FAILED_LOGIN_ATTEMPTS 2 PASSWORD_LOCK_TIME 1";
     let app = App::start(&t, limits, pool_of(3)).await;
     app.alter_user("IDENTIFIED BY 'changed'").await;
@@ -122,7 +126,6 @@ async fn a_rejected_login_is_repeated_only_with_new_connect_options(t: TestDb) {
         let deletes = [1, 8, 15].map(|id| app.deletes_aside(id));
         assert_eq!(join_all(deletes).await, [false; 3]);
     }
-    logs::named("hare.snapshot_started", &app.user).await;
     app.alter_user("IDENTIFIED BY ''").await;
     app.set_connect_options(&app.user);
     assert!(app.deletes_aside(1).await, "the account is locked");
@@ -231,6 +234,8 @@ async fn a_hanging_login_delays_one_delete_although_the_database_alternates(t: T
         // A prepared statement keeps the database that was current when it was prepared.
         let mut connection = app.pool.acquire().await.unwrap();
         connection.clear_cached_statements().await.unwrap();
+        let read_committed = "SET SESSION transaction_isolation = 'READ-COMMITTED'";
+        connection.execute(read_committed).await.unwrap();
         drop(connection);
         let txn = delete_cart(&db, &format!("USE {}", database(target)), id).await;
         txn.commit().await.unwrap();

@@ -457,8 +457,17 @@ async fn an_event_has_the_values_that_an_after_trigger_sets_in_its_row(t: TestDb
         upsert.exec(db).await.unwrap();
         Entity::delete_by_id(1).exec(db).await.unwrap();
     });
-    let events = t.events().await;
+    let events = t.take_events().await;
     let names = events.iter().map(|it| it.payload["after"]["name"].clone());
     let expected = [json!("A"), json!("B"), json!("C"), json!(null)];
     assert_eq!(Vec::from_iter(names), repeat_per_write_path(&expected));
+
+    let row = chest::auto::ActiveModel {
+        id: Set(1),
+        name: Set("generic".to_owned()),
+    };
+    let txn = sea_orm::TransactionTrait::begin(&t.db).await.unwrap();
+    sea_orm::ActiveModelTrait::insert(row, &txn).await.unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(t.events().await[0].payload["after"]["name"], "GENERIC");
 }

@@ -99,6 +99,9 @@ pub fn is_about_foreign_keys(sql: &str) -> bool {
         "key_column_usage",
         ".sqlite_schema",
         "referable",
+        // The fingerprint and the settings of a session that needs a side connection.
+        "SELECT CAST(/*!80000",
+        "SELECT CAST(DATABASE() AS CHAR), CAST(CURRENT_ROLE()",
     ];
     catalogues.iter().any(|catalogue| sql.contains(catalogue))
 }

@@ -1,5 +1,5 @@
 //! Queries the database catalog, and retries if MariaDB omits a table from the result. On MySQL, a
-//! write in a [`crate::Transaction`] uses a side connection (`side.rs`).
+//! write in the application's transaction uses a side connection (`side.rs`).
 //!
 //! Once a MariaDB transaction has used a table, it no longer waits for another table that is locked
 //! by DDL such as `ALTER` or `RENAME`. Instead, `information_schema` omits the locked table with
@@ -61,7 +61,9 @@ impl Conn<'_> {
         if let Kind::CapturingTransaction(session) = self.kind()
             && let Some(pool) = &session.pool().mysql
         {
-            return Box::pin(super::side::query(self, pool, query)).await;
+            return Box::pin(super::side::query(self, Some(pool), query)).await;
+        } else if self.is_plain_on_mysql() {
+            return Box::pin(super::side::query(self, None, query)).await;
         }
         Ok(None)
     }

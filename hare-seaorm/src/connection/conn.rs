@@ -50,6 +50,10 @@ pub(crate) struct Conn<'a> {
     is_read_committed: bool,
     /// The pool's schema cache. `None` for connection types that have none, such as SeaORM's.
     schema_cache: Option<&'a SchemaCache>,
+    /// Whether the library began the transaction for a write, and ends it afterwards.
+    is_write_transaction: bool,
+    /// Whether the statements run in the savepoint of `atomic`.
+    pub(super) is_in_savepoint: bool,
     /// The id of a transaction that the library began for a write.
     write_transaction_id: Option<Uuid>,
     /// See [`Self::user`].
@@ -72,6 +76,10 @@ impl<'a> Conn<'a> {
             return conn;
         }
         let kind = downcast::kind_of(connection);
+        #[cfg(feature = "sqlx-mysql")]
+        if let Kind::Pool(pool) = kind {
+            super::side::register(pool);
+        }
         let schema_cache = downcast::schema_cache_of(connection);
         // Only `Connection` and `Transaction` have a schema cache, and both capture statements.
         let captures_statements = schema_cache.is_some();
@@ -95,6 +103,8 @@ impl<'a> Conn<'a> {
             reserve: Reserve::Never,
             is_read_committed: false,
             schema_cache,
+            is_write_transaction: false,
+            is_in_savepoint: false,
             write_transaction_id: None,
             #[cfg(feature = "rbac")]
             user: None,
@@ -126,9 +136,22 @@ impl<'a> Conn<'a> {
     /// Call it once per transaction, because it generates the [id](Self::transaction_id).
     pub(crate) fn from_write_transaction(transaction: &'a DatabaseTransaction) -> Self {
         Self {
+            is_write_transaction: true,
             write_transaction_id: new_id(),
             ..Self::new(transaction).with_write_lock()
         }
+    }
+
+    /// Returns true in the application's plain transaction on MariaDB or MySQL.
+    pub(super) fn is_plain_on_mysql(&self) -> bool {
+        matches!(self.kind, Kind::Transaction(_))
+            && !self.is_write_transaction
+            && self.backend() == DbBackend::MySql
+    }
+
+    pub(crate) fn in_savepoint(mut self) -> Self {
+        self.is_in_savepoint = true;
+        self
     }
 
     /// Returns the generated id of the transaction in which the next statement runs. On a pool,

@@ -41,22 +41,31 @@ impl Conn<'_> {
         Ok(fingerprint)
     }
 
-    /// Returns the statements that give another session the fingerprint of this one.
+    /// Returns the statements that give another session the fingerprint of this one, and this
+    /// session's `user@host` and database.
     #[cfg(feature = "sqlx-mysql")]
-    pub(super) async fn session_settings(self) -> Result<String, DbErr> {
+    pub(super) async fn session_settings(self) -> Result<(String, String, Option<String>), DbErr> {
         let sql = "SELECT CAST(DATABASE() AS CHAR), CAST(CURRENT_ROLE() AS CHAR), \
-                   CAST(@@foreign_key_checks AS SIGNED)";
+                   CAST(@@foreign_key_checks AS SIGNED), CAST(USER() AS CHAR)";
         let query = Statement::from_string(DbBackend::MySql, sql);
         let missing = || DbErr::RecordNotFound("the settings of the session".to_owned());
         let row = self.query_one_raw(query).await?.ok_or_else(missing)?;
-        let (database, roles, checks): (Option<String>, String, i64) =
+        let (database, roles, checks, user): (Option<String>, String, i64, String) =
             row.try_get_many_by_index()?;
         // The server has quoted the roles.
         let mut settings = format!("SET foreign_key_checks = {checks}; SET ROLE {roles}");
-        if let Some(database) = database {
-            settings.push_str(&format!("; USE {}", backticked(&database)));
+        if let Some(database) = &database {
+            settings.push_str(&format!("; USE {}", backticked(database)));
         }
-        Ok(settings)
+        Ok((settings, user, database))
+    }
+
+    /// Returns true if the session's default isolation level keeps one snapshot per transaction.
+    #[cfg(feature = "sqlx-mysql")]
+    pub(super) async fn is_repeatable_read(self) -> Result<bool, DbErr> {
+        let sql = "SELECT 1 FROM DUAL WHERE @@transaction_isolation = 'REPEATABLE-READ'";
+        let query = Statement::from_string(DbBackend::MySql, sql);
+        Ok(self.query_one_raw(query).await?.is_some())
     }
 }
 

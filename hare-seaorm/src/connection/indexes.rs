@@ -120,7 +120,6 @@ impl Conn<'_> {
     }
 
     /// Reads the indexes from `information_schema`, for roles that may not run `SHOW CREATE TABLE`.
-    /// On MySQL, this query starts the snapshot of a plain transaction.
     async fn indexes_from_catalog(
         self,
         schema: Option<&str>,

@@ -21,6 +21,7 @@ mod fingerprint;
 mod identifier;
 mod indexes;
 mod kind;
+mod last_id;
 #[cfg(any(
     feature = "sqlx-mysql",
     feature = "sqlx-postgres",
@@ -66,6 +67,7 @@ pub use hare_seaorm_derive::ConnectionWrapper;
 pub(crate) use identifier::backticked;
 pub(crate) use indexes::MysqlIndex;
 pub(crate) use kind::Kind;
+pub(crate) use last_id::{FORGET_LAST_ID, restore_last_id};
 pub use pool::Connection;
 pub(crate) use pool_limit::{Concurrency, PoolLimit, PoolPermit};
 pub(crate) use recovery::{CloseOnCancel, close_idle_connections, spare_pool};

@@ -4,8 +4,8 @@
 //! rotate a password. A [`PerPool`] value outlives that, unlike a [`PerConnectOptions`] value.
 //! Tested in `tests/databases/side_connections.rs`.
 #![cfg_attr(
-    not(feature = "sqlx-mysql"),
-    allow(dead_code, reason = "PostgreSQL and SQLite each need one of the two")
+    not(all(feature = "sqlx-mysql", feature = "sqlx-postgres")),
+    allow(dead_code, reason = "each database needs only a part")
 )]
 
 use std::any::Any;
@@ -22,15 +22,14 @@ use sea_orm::sqlx::{Database, Pool};
 /// get the same address, but only after the close event, which also fires when a pool is dropped.
 pub(super) struct PerPool<T>(Mutex<Vec<(usize, CloseEvent, Arc<T>)>>);
 
-impl<T: Default> PerPool<T> {
+impl<T> PerPool<T> {
     pub(super) const fn new() -> Self {
         Self(Mutex::new(Vec::new()))
     }
 
-    /// Returns the value of `pool`, which starts as the default. A closed pool keeps no value.
-    pub(super) fn get<DB: Database>(&self, pool: &Pool<DB>) -> Arc<T> {
+    /// Returns the value of `pool`, which starts as `new`. A closed pool keeps no value.
+    pub(super) fn get<DB: Database>(&self, pool: &Pool<DB>, new: impl FnOnce() -> T) -> Arc<T> {
         let key = std::ptr::from_ref(pool.options()).addr();
-        let is_open = |closed: &mut CloseEvent| closed.now_or_never().is_none();
         let mut entries = self.0.lock();
         if let Some((_, closed, value)) = entries.iter_mut().find(|(other, ..)| *other == key)
             && is_open(closed)
@@ -38,10 +37,21 @@ impl<T: Default> PerPool<T> {
             return Arc::clone(value);
         }
         entries.retain_mut(|(_, closed, _)| is_open(closed));
-        let value = Arc::default();
+        let value = Arc::new(new());
         entries.push((key, pool.close_event(), Arc::clone(&value)));
         value
     }
+
+    /// Returns the values of all open pools.
+    pub(super) fn all(&self) -> Vec<Arc<T>> {
+        let mut entries = self.0.lock();
+        entries.retain_mut(|(_, closed, _)| is_open(closed));
+        Vec::from_iter(entries.iter().map(|(.., value)| Arc::clone(value)))
+    }
+}
+
+fn is_open(closed: &mut CloseEvent) -> bool {
+    closed.now_or_never().is_none()
 }
 
 /// A pool keeps its connect options in an `Arc`, whose address identifies them. The `Weak` keeps

@@ -92,6 +92,8 @@ pub struct Connection {
 impl Connection {
     /// Wraps a pool in a capturing connection.
     pub fn new(pool: DatabaseConnection) -> Self {
+        #[cfg(feature = "sqlx-mysql")]
+        super::side::register(&pool);
         Self {
             pool,
             schema_cache: Arc::default(),

@@ -1,4 +1,4 @@
-//! Runs the catalog queries of a write in a [`crate::Transaction`] on a *side connection*.
+//! Runs the catalog queries of a write in the application's transaction on a *side connection*.
 //!
 //! MySQL keeps its catalog [in InnoDB tables][catalog], so a catalog query starts the snapshot of
 //! its transaction. The application's later reads would miss what others commit while it waits for
@@ -7,28 +7,32 @@
 //! Side connections have a second sqlx pool, because transactions that fill the application's pool
 //! would wait for each other. It inherits that pool's options, and closes with it.
 //!
+//! A plain transaction does not reveal its pool, so it uses a [registered](register) one that has
+//! its account and database. If there is none, it runs the query itself.
+//!
 //! Invariant: a side connection sees the same catalog as the transaction, because both have the
-//! same [fingerprint](super::fingerprint). If there is no such connection, the transaction runs
-//! the query itself. Tested in `tests/databases/catalog_lookups.rs` and `side_connections.rs`.
+//! same [fingerprint](super::fingerprint). Tested in `tests/databases/catalog_lookups.rs` and
+//! `side_connections.rs`.
 //!
 //! [catalog]: https://dev.mysql.com/doc/refman/8.4/en/data-dictionary-transactional-storage.html
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use sea_orm::sqlx::mysql::MySqlConnectOptions;
 use sea_orm::sqlx::pool::PoolConnection;
 use sea_orm::sqlx::{self, AssertSqlSafe, MySql, MySqlConnection, MySqlPool};
-use sea_orm::{DbErr, QueryResult, Statement, Value};
+use sea_orm::{DatabaseConnection, DatabaseConnectionType, DbErr, QueryResult, Statement, Value};
 use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout};
 
 use super::conn::Conn;
 use super::fingerprint::{MARIADB_FINGERPRINT, adopt_fingerprint};
-use super::per_pool::{PerConnectOptions, PerPool};
-use crate::logs::{Chain, WarningLimit};
+use super::per_pool::PerPool;
+use crate::error::Error;
+use crate::logs::Chain;
 
 /// The maximum number of side connections of one pool.
 const MAX_CONNECTIONS: u32 = 4;
@@ -38,22 +42,22 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The backoff after a failure is this many times as long as the failure took, and at least
 /// [`MIN_BACKOFF`].
-const BACKOFF_FACTOR: u32 = 12;
+const BACKOFF_FACTOR: u32 = 3;
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
 
-/// The side connections of one pool.
+static SIDE_POOLS: PerPool<SidePool> = PerPool::new();
+
+/// The side connections of one pool. It has no handle to that pool, which would keep it open.
 struct SidePool {
     pool: MySqlPool,
     /// Each fingerprint that a connection in the pool has had, and the statements that produce it.
     settings: Mutex<HashMap<i64, Arc<str>>>,
-    warnings: WarningLimit,
+    target: Mutex<Arc<Target>>,
 }
 
 /// The state that ends when the application's pool gets new connect options.
-#[derive(Default)]
 struct Target {
-    /// Whether the server is MariaDB, whose catalog queries start no snapshot.
-    is_mariadb: AtomicBool,
+    options: Arc<MySqlConnectOptions>,
     /// A login has the write lock, so that only one can be rejected. A connection that is returning
     /// to the pool has a read lock, so that the next query waits for it instead of logging in.
     failed_login: Arc<RwLock<Option<Failure>>>,
@@ -84,66 +88,106 @@ impl Failure {
     }
 }
 
-/// Runs `query` for the transaction `conn`, which began on `pool`. Returns `None` if the
-/// transaction has to run it itself.
+/// Makes the side connections of `db` available to plain transactions, with its current connect
+/// options. It opens none.
+pub(super) fn register(db: &DatabaseConnection) {
+    let is_mysql = matches!(db.inner, DatabaseConnectionType::SqlxMySqlPoolConnection(_));
+    if is_mysql && tokio::runtime::Handle::try_current().is_ok() {
+        SidePool::of(db.get_mysql_connection_pool());
+    }
+}
+
+/// Runs `query` for the transaction `conn`, which began on `pool` or on an unknown one. Returns
+/// `None` if the transaction has to run it itself.
+///
+/// # Errors
+/// Returns [`Error::Unsupported`] if the side connection fails under `REPEATABLE READ`.
 ///
 /// # Cancel safety
 /// If cancelled, the side connection is closed.
 pub(super) async fn query(
     conn: Conn<'_>,
-    pool: &MySqlPool,
+    pool: Option<&MySqlPool>,
     query: &Statement,
 ) -> Result<Option<Vec<QueryResult>>, DbErr> {
-    static TARGETS: PerConnectOptions<Target> = PerConnectOptions::new();
-    static SIDE_POOLS: PerPool<OnceLock<SidePool>> = PerPool::new();
-    let target = &TARGETS.get(pool);
-    if target.is_mariadb.load(Ordering::Relaxed) {
-        return Ok(None);
-    }
     let fingerprint = conn.session_fingerprint().await?;
+    // MariaDB's catalog queries start no snapshot.
     if fingerprint == MARIADB_FINGERPRINT {
-        target.is_mariadb.store(true, Ordering::Relaxed);
         return Ok(None);
     }
-    let sides = SIDE_POOLS.get(pool);
-    let sides = sides.get_or_init(|| SidePool::new(pool));
-    let known = sides.settings.lock().get(&fingerprint).cloned();
-    let settings = match known {
-        Some(settings) => settings,
-        None => conn.session_settings().await?.into(),
+    let mut candidates = pool.map_or_else(|| SIDE_POOLS.all(), |pool| vec![SidePool::of(pool)]);
+    let known = |sides: &Arc<SidePool>| sides.settings.lock().get(&fingerprint).cloned();
+    let settings = if let Some(settings) = candidates.iter().find_map(known) {
+        candidates.retain(|sides| known(sides).is_some());
+        settings
+    } else {
+        let (settings, user, database) = conn.session_settings().await?;
+        candidates.retain(|sides| {
+            let options = &sides.target.lock().options;
+            pool.is_some()
+                || (user.starts_with(&format!("{}@", options.get_username()))
+                    && options.get_database() == database.as_deref())
+        });
+        settings.into()
     };
-    let lookup = Lookup {
-        pool,
-        sides,
-        target,
-        fingerprint,
-        settings,
-        query,
-    };
-    let result = lookup.run().await;
-    if let Err(failure) = &result
-        && sides.warnings.allows(Instant::now())
-    {
-        tracing::warn!(
-            name: "hare.snapshot_started",
-            error = %Chain(&*failure.error),
-            "a transaction reads MySQL's catalog itself, which starts its snapshot, so its later \
-             reads can miss newer commits; allow {MAX_CONNECTIONS} connections to the same server \
-             beyond the pool's, keep its connect options valid, or use READ COMMITTED"
-        );
+    let mut error = None;
+    for sides in &candidates {
+        let target = Arc::clone(&sides.target.lock());
+        let lookup = Lookup {
+            sides,
+            target: &target,
+            fingerprint,
+            settings: &settings,
+            query,
+        };
+        match lookup.run().await {
+            Ok(rows) => return Ok(Some(rows)),
+            Err(failure) => error = Some(failure.error),
+        }
     }
-    Ok(result.ok())
+    match error {
+        Some(error) if conn.is_repeatable_read().await? => {
+            let reason = format!(
+                "no side connection could do that ({}), and the transaction's own read would make \
+                 it miss newer commits; allow {MAX_CONNECTIONS} connections to the same server \
+                 beyond the pool's, pass the pool with valid connect options to \
+                 `hare_seaorm::Connection::new`, or make READ COMMITTED the session's default",
+                Chain(&*error)
+            );
+            Err(Error::cannot("read MySQL's catalog for a write", reason).into())
+        }
+        _ => Ok(None),
+    }
 }
 
 impl SidePool {
-    fn new(of: &MySqlPool) -> Self {
+    /// Returns the side connections of `pool`, after adopting its current connect options.
+    fn of(pool: &MySqlPool) -> Arc<Self> {
+        let options = pool.connect_options();
+        let new_target = || {
+            Arc::new(Target {
+                options: Arc::clone(&options),
+                failed_login: Arc::default(),
+                failed_queries: Mutex::default(),
+            })
+        };
+        let sides = SIDE_POOLS.get(pool, || Self::new(pool, new_target()));
+        let mut target = sides.target.lock();
+        if !Arc::ptr_eq(&target.options, &options) {
+            *target = new_target();
+        }
+        drop(target);
+        sides
+    }
+
+    fn new(of: &MySqlPool, target: Arc<Target>) -> Self {
         let pool = (of.options().clone())
             .min_connections(0)
             .max_connections(MAX_CONNECTIONS)
             .acquire_timeout(TIMEOUT.min(of.options().get_acquire_timeout()))
             // The application's hook could change the fingerprint.
             .after_release(|_, _| Box::pin(async { Ok(true) }))
-            .connect_lazy_with((*of.connect_options()).clone());
+            .connect_lazy_with((*target.options).clone());
         let (closed, sides) = (of.close_event(), pool.clone());
         tokio::spawn(async move {
             closed.await;
@@ -152,18 +196,17 @@ impl SidePool {
         Self {
             pool,
             settings: Mutex::default(),
-            warnings: WarningLimit::new(),
+            target: Mutex::new(target),
         }
     }
 }
 
-/// A catalog query of a transaction that began on `pool`.
+/// A catalog query of a transaction.
 struct Lookup<'a> {
-    pool: &'a MySqlPool,
     sides: &'a SidePool,
     target: &'a Target,
     fingerprint: i64,
-    settings: Arc<str>,
+    settings: &'a Arc<str>,
     query: &'a Statement,
 }
 
@@ -216,10 +259,10 @@ impl Lookup<'_> {
         if let Some(failure) = failed.as_ref().filter(|failure| failure.forbids_retry()) {
             return Err(failure.clone());
         }
-        sides.set_connect_options((*self.pool.connect_options()).clone());
-        let side = self.pool.close_event().do_until(sides.acquire()).await;
+        sides.set_connect_options((*self.target.options).clone());
+        let side = sides.acquire().await;
         let record = |error| failed.insert(Failure::new(error, started_at)).clone();
-        Ok((side.and_then(|side| side).map_err(record)?, false))
+        Ok((side.map_err(record)?, false))
     }
 
     /// Runs the query on `side`, which returns to the pool only if that succeeds.
@@ -232,10 +275,10 @@ impl Lookup<'_> {
         let is_ready = was_idle && self.sides.settings.lock().keys().eq([&self.fingerprint]);
         side.close_on_drop();
         if !is_ready {
-            adopt_fingerprint(&mut side, self.fingerprint, &self.settings).await?;
+            adopt_fingerprint(&mut side, self.fingerprint, self.settings).await?;
         }
         let rows = fetch_all(&mut side, self.query).await?;
-        (self.sides.settings.lock()).insert(self.fingerprint, Arc::clone(&self.settings));
+        (self.sides.settings.lock()).insert(self.fingerprint, Arc::clone(self.settings));
         // sqlx pings the connection first. The transaction does not wait for that.
         let returned = timeout(TIMEOUT, side.return_to_pool());
         let returning = Arc::clone(&self.target.failed_login).try_read_owned();

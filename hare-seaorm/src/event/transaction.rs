@@ -32,8 +32,7 @@ static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 /// transaction's changes with [`with_transaction_id`](crate::history::with_transaction_id).
 ///
 /// On MariaDB, MySQL and SQLite, the library cannot identify a plain SeaORM transaction, so its
-/// events have no id, and the library logs `hare.transaction_id_missing`. Use
-/// [`begin`](crate::begin) or a [`Connection`](crate::Connection) there.
+/// events have no id. Use [`begin`](crate::begin) or a [`Connection`](crate::Connection) there.
 ///
 /// SeaORM's own `begin` starts a plain transaction, even on the `&DatabaseTransaction` inside a
 /// [`Transaction`](crate::Transaction). So does the `save` of an `ActiveModelEx` on a plain pool.

@@ -12,7 +12,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use crate::connection::{
-    Conn, ExclusiveConn, Fact, Kind, LINGERING_SAVEPOINTS, LockedFacts, RollbackReason,
+    Conn, ExclusiveConn, FORGET_LAST_ID, Fact, Kind, LINGERING_SAVEPOINTS, LockedFacts,
+    RollbackReason, restore_last_id,
 };
 use crate::error::{Error, ErrorClass, is_aborted};
 use crate::logs::Chain;
@@ -38,6 +39,10 @@ fn name_at_depth(name: &'static str, conn: Conn<'_>) -> Cow<'static, str> {
         0 => Cow::Borrowed(name),
         depth => Cow::Owned(format!("{name}_{depth}")),
     }
+}
+
+fn restores_last_id(conn: Conn<'_>, name: &str) -> bool {
+    conn.must_restore_last_id() && name.starts_with(WRITE_SAVEPOINT)
 }
 
 /// An open savepoint, on which `release`, `roll_back` or `suspend` must be called.
@@ -92,8 +97,11 @@ impl<'a> Savepoint<'a> {
     }
 
     async fn open_named(conn: Conn<'a>, name: Cow<'static, str>) -> Result<Self, DbErr> {
-        conn.execute_unprepared(&format!("SAVEPOINT {name}"))
-            .await?;
+        let mut sql = format!("SAVEPOINT {name}");
+        if restores_last_id(conn, &name) {
+            sql = format!("{sql}; {FORGET_LAST_ID}");
+        }
+        conn.execute_unprepared(&sql).await?;
         Ok(Self::armed(conn, name))
     }
 
@@ -254,7 +262,10 @@ impl<'a> Savepoint<'a> {
 
     /// Runs `<command> SAVEPOINT <name>`.
     async fn execute(&self, command: &str) -> Result<(), DbErr> {
-        let sql = [command, " SAVEPOINT ", &self.name].concat();
+        let mut sql = [command, " SAVEPOINT ", &self.name].concat();
+        if restores_last_id(self.conn, &self.name) {
+            sql = format!("{sql}; {}", restore_last_id());
+        }
         self.conn.execute_unprepared(&sql).await.map(drop)
     }
 

@@ -28,9 +28,8 @@ use crate::capture::engine::route;
 use crate::capture::engine::snapshot::{BackfillSpec, emit_snapshots};
 use crate::connection::reservation::Reserve;
 use crate::connection::{Conn, Kind, unknown_connection};
-use crate::error::Error;
+use crate::error::{Error, is_denied};
 use crate::event::DEFAULT_MEMORY_BUDGET;
-use crate::logs::Chain;
 use crate::outbox::{self, check_key};
 use crate::store::check::sequence::{has_several_writers, is_interleaved};
 use crate::store::sql::table::TableNames;
@@ -56,8 +55,8 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 ///
 /// The application can keep writing during a backfill. A snapshot includes all earlier changes to
 /// its row, and later changes are ordered after it. A consumer that applies each key's events in
-/// order therefore ends up with the row's current state. This guarantee does not hold on a Galera
-/// cluster with several writing nodes, where the backfill logs `hare.backfill_unordered`.
+/// order therefore ends up with the row's current state. Row locks do not reach the other nodes of
+/// a cluster, so the backfill fails if several nodes are writing events.
 ///
 /// A consumer may already have the row, so it must handle a snapshot as an upsert.
 ///
@@ -404,7 +403,10 @@ impl TableScan {
             plan_passes(conn, entity, &mut emitted, self.reports_key).await?;
         let outbox = TableNames::of::<outbox::Entity>(conn.backend())
             .in_table(entity.outbox.table_ref.clone());
-        let mut watches_nodes = is_interleaved(conn, &outbox).await?;
+        let watches_nodes = is_interleaved(conn, &outbox).await?;
+        if watches_nodes {
+            reject_other_nodes(conn, entity, &outbox, 0).await?;
+        }
         let mut total_rows = 0;
         let mut throttled_until = None;
         loop {
@@ -421,14 +423,15 @@ impl TableScan {
                 }
                 let rows =
                     emit_batch(conn, &spec, pager, cursor.as_ref(), key_count, batch).await?;
+                // This precedes the checkpoint, so that a resumed backfill repeats the batch.
+                if watches_nodes {
+                    reject_other_nodes(conn, entity, &outbox, rows).await?;
+                }
                 total_rows += rows as u64;
                 if pager.can_locate(&last_key).await? {
                     emitted.advance(pager.order(), last_key);
                 }
                 on_batch(total_rows, emitted.clone()).await;
-                if watches_nodes && warn_of_other_nodes(conn, entity, &outbox, rows).await {
-                    watches_nodes = false;
-                }
                 throttled_until = rate_limit.map(|rows_per_second| {
                     started_at + Duration::from_secs_f64(rows as f64 / f64::from(rows_per_second))
                 });
@@ -557,27 +560,25 @@ fn check_preconditions(
     Ok(())
 }
 
-/// Warns and returns true if another cluster node may have written during a batch of `rows` rows.
-/// The batch's row locks do not reach that node.
-async fn warn_of_other_nodes(
+/// Fails if another cluster node may have written during a batch of `rows` rows.
+async fn reject_other_nodes(
     conn: Conn<'_>,
     entity: &AnyEntity,
     outbox: &TableNames,
     rows: usize,
-) -> bool {
+) -> Result<(), DbErr> {
     let reason = match has_several_writers(conn, outbox, rows + NODE_SAMPLE_SIZE).await {
-        Ok(false) => return false,
-        Ok(true) => "several cluster nodes are writing events".to_owned(),
-        // A backfill needs no privilege to read the outbox.
-        Err(error) => format!("cannot check for other writing nodes: {}", Chain(&error)),
+        Ok(false) => return Ok(()),
+        Ok(true) => {
+            "several cluster nodes are writing events, so a snapshot could follow a newer change \
+             of its row; send all writes to one node, and resume after a minute"
+        }
+        Err(error) if is_denied(&error) => {
+            "in a cluster it has to rule out other writing nodes; `GRANT SELECT` on the outbox"
+        }
+        Err(error) => return Err(error),
     };
-    tracing::warn!(
-        name: "hare.backfill_unordered",
-        model = %entity.label, reason,
-        "a snapshot can follow a newer change of its row from another cluster node; send all \
-         writes to one node, and run the backfill again"
-    );
-    true
+    Err(Error::cannot(format_args!("backfill `{}`", entity.label), reason).into())
 }
 
 /// Sleeps until `deadline`, if there is one, and returns the current time.

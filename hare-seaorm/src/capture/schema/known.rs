@@ -3,6 +3,9 @@
 
 use std::sync::Arc;
 
+use sea_orm::DbErr;
+
+use super::catalog::may_have_sqlite_triggers;
 use super::foreign_keys::ParentChange;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::connection::{Conn, Fact, LockedFacts};
@@ -39,6 +42,17 @@ impl KnownTable {
                 .flatten()
                 .for_each(|fact| facts.insert(fact));
         }
+    }
+
+    /// Like [`may_have_sqlite_triggers`], for a transaction that has just written the table.
+    pub(crate) async fn may_have_triggers(&self, conn: Conn<'_>) -> Result<bool, DbErr> {
+        let (fact, facts) = (Fact::HasNoTriggers(self.entity.id), self.facts.as_ref());
+        let may_have = facts.is_none_or(|facts| !facts.contains(fact))
+            && Box::pin(may_have_sqlite_triggers(conn, &self.entity.table)).await?;
+        if let Some(facts) = facts.filter(|_| !may_have) {
+            facts.insert(fact);
+        }
+        Ok(may_have)
     }
 
     /// Returns true if an earlier write holds the table's metadata lock on MySQL.

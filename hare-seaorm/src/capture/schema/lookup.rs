@@ -24,7 +24,7 @@
 //! can still be stale in four cases, in which dependent rows get no event:
 //!
 //! - Above READ COMMITTED, PostgreSQL reads the catalog from the transaction's snapshot. So does a
-//!   plain transaction on MySQL.
+//!   plain transaction on MySQL that has no side connection.
 //! - If an update or upsert assigns no column that the entity declares as primary key or unique, a
 //!   check without the lock can rule out foreign keys. It misses one that is being added.
 //! - A write to an uncaptured table accepts foreign keys that are up to a second old.

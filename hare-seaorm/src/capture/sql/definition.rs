@@ -63,6 +63,43 @@ pub(crate) fn raising_trigger(create_trigger: &str, action: &str) -> Option<(Ope
     })
 }
 
+/// Returns true for a SQLite `AFTER` trigger whose writes to its `table` all select the trigger's
+/// own row, by its rowid or by the columns of `key`.
+pub(crate) fn writes_only_own_row(create_trigger: &str, table: &str, key: &[&str]) -> bool {
+    let tokens = Tokenizer::new(create_trigger, SQLITE).collect_vec();
+    let mut body = TokenCursor::new(&tokens, SQLITE);
+    let is_after = body.take_until_keyword(&["on"]).skip_past("after") && body.skip_past("begin");
+    let statements = body.remaining().split(|token| *token == Token::Symbol(';'));
+    let mut statements = statements.map(|statement| TokenCursor::new(statement, SQLITE));
+    is_after
+        && statements.all(|mut cursor| {
+            let mut written = parse_statement(cursor.clone()).into_iter();
+            let mut matched = Vec::new();
+            if cursor.skip_past("where") && !cursor.clone().skip_past("or") {
+                while !cursor.is_at_end() {
+                    matched.extend(column_of_own_row(cursor.take_until_keyword(&["and"])));
+                    cursor.advance();
+                }
+            }
+            let has = |name: &&str| matched.iter().any(|it| it.eq_ignore_ascii_case(name));
+            key.iter().all(has)
+                || ["rowid", "_rowid_"].iter().any(has)
+                || !written.any(|written| written.name.table.eq_ignore_ascii_case(table))
+        })
+}
+
+/// Returns `c` if `condition` is `c = NEW.c` or `c = OLD.c`.
+fn column_of_own_row(mut condition: TokenCursor<'_, '_>) -> Option<String> {
+    let is_row = |it: &TokenCursor<'_, '_>| it.is_at_any(&["new", "old"]);
+    let column = Some(&mut condition)
+        .filter(|it| !is_row(it))?
+        .take_qualified_name()?
+        .pop()?;
+    let is_equal = condition.eat_symbol('=') && is_row(&condition);
+    let other = condition.take_qualified_name()?.pop()?;
+    (is_equal && condition.is_at_end() && other.eq_ignore_ascii_case(&column)).then_some(column)
+}
+
 /// Returns the tables that the statements of a trigger or rule write. Dynamic SQL and called
 /// routines are not inspected.
 pub(crate) fn tables_written_in_body(body: &str, backend: DbBackend) -> Vec<WrittenTable> {

@@ -15,6 +15,7 @@ use crate::capture::schema::registry;
 use crate::capture::sql::assigned_columns;
 use crate::capture::sql::definition::{
     raising_trigger, replaces_on_conflict, tables_written_in_body, view_sources,
+    writes_only_own_row,
 };
 use crate::check::catalog::{self, Definition};
 use crate::check::causes::Case;
@@ -95,7 +96,8 @@ impl Checker<'_> {
             table,
             sql,
         } = trigger;
-        let update = ParentChange::update_of(&assigned_columns(sql, keys.backend));
+        let assigned = assigned_columns(sql, keys.backend);
+        let update = ParentChange::update_of(&assigned);
         for written in tables_written_in_body(sql, keys.backend) {
             let target = self.qualify(written.name, table);
             let operations = written.operations;
@@ -105,14 +107,24 @@ impl Checker<'_> {
                     && !is_alias(table, &target, keys)
                     && (!uses_triggers || cascades_to_any(&target.table, entities, keys))
             };
+            let updates_own_table = target.table == table.table && operations == [Update];
+            // On SQLite, capture reads the row again after its triggers.
+            let is_read_again = |entity: &AnyEntity| {
+                let key = Vec::from_iter(entity.key().map(|column| column.name));
+                let is_key = |name: &String| key.iter().any(|it| it.eq_ignore_ascii_case(name));
+                keys.backend == DbBackend::Sqlite
+                    && updates_own_table
+                    && !assigned.iter().any(is_key)
+                    && writes_only_own_row(sql, &table.table, &key)
+            };
             let rows = match self.find_capturing(entities, &target, &operations).await? {
-                Some(entity) => format!("rows of `{}`", entity.label),
-                None if cascades(&ParentChange::Delete) || cascades(&update) => {
+                Some(entity) if !is_read_again(entity) => format!("rows of `{}`", entity.label),
+                _ if cascades(&ParentChange::Delete) || cascades(&update) => {
                     format!("`{target}`, which cascades to captured rows")
                 }
-                None => continue,
+                _ => continue,
             };
-            let hint = if target.table == table.table && operations == [Update] {
+            let hint = if updates_own_table {
                 "set the columns in the entity's `before_save` instead"
             } else {
                 "write these rows from the application instead"

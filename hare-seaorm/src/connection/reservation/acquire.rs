@@ -79,7 +79,7 @@ pub(super) async fn reserve(
 ) -> Result<Option<Reservation>, DbErr> {
     static STATES: PerPool<PoolState> = PerPool::new();
     let pool = db.get_sqlite_connection_pool();
-    let state = STATES.get(pool);
+    let state = STATES.get(pool, PoolState::default);
     let size = pool.options().get_max_connections();
     if size > MAX_RESERVED_CONNECTIONS {
         state.warn_once(size, "the pool has too many connections");

@@ -33,6 +33,8 @@ pub(crate) enum Fact {
     HasFingerprint(i64),
     /// The transaction holds the table's metadata lock on MySQL.
     IsLocked(TypeId),
+    /// The table has no triggers on SQLite.
+    HasNoTriggers(TypeId),
     /// A delete cannot cascade to captured rows.
     DeleteNeverCascades(TypeId),
     /// An update of the column at this position in the entity cannot cascade to captured rows.

@@ -136,10 +136,11 @@ pub(crate) async fn insert(
     let max_bytes = max_statement_bytes(conn, events).await?;
     for chunk in chunks(events, max_bytes, conn.backend()) {
         let id = TransactionId::next_on(conn);
-        let insert = insert_statement(outbox.clone(), conn.backend(), chunk, id)?;
+        let saving = conn.saving_last_id();
+        let insert = insert_statement(outbox.clone(), conn.backend(), chunk, id, saving)?;
         let result = conn.execute(&insert).await?;
         if conn.backend() != DbBackend::Postgres && result.rows_affected() > 0 {
-            conn.record_library_id(result.last_insert_id());
+            conn.after_event_insert(result.last_insert_id()).await?;
         }
     }
     Ok(())
@@ -180,7 +181,8 @@ pub(crate) async fn insert_new<O: OutboxEntity>(
     let mut retries = Vec::new();
     while let Some(batch) = retries.pop().or_else(|| batches.next()) {
         let id = TransactionId::next_on(conn);
-        let mut insert = insert_statement(O::default().table_ref(), conn.backend(), batch, id)?;
+        let (table, saving) = (O::default().table_ref(), conn.saving_last_id());
+        let mut insert = insert_statement(table, conn.backend(), batch, id, saving)?;
         if is_keyed && !is_mysql {
             insert = skipping_conflicts::<O>(insert);
         }
@@ -336,7 +338,7 @@ async fn execute_returning<O: OutboxEntity>(
 ) -> Result<Vec<QueryResult>, DbErr> {
     if conn.backend() == DbBackend::MySql {
         let first_sequence = conn.execute(&insert).await?.last_insert_id();
-        conn.record_library_id(first_sequence);
+        conn.after_event_insert(first_sequence).await?;
         return read_inserted::<O>(conn, events, first_sequence).await;
     }
     return_all_columns::<O>(&mut insert, conn.backend());
@@ -427,6 +429,7 @@ fn insert_statement(
     backend: DbBackend,
     events: &[NewEvent],
     id: TransactionId,
+    mut saving_last_id: Option<String>,
 ) -> Result<InsertStatement, DbErr> {
     let (columns, rows) = columns_and_rows(backend, events, id);
     if id == TransactionId::FromServer {
@@ -435,7 +438,11 @@ fn insert_statement(
     }
     let mut insert = Query::insert();
     insert.into_table(outbox).columns(columns);
-    for row in rows {
+    for mut row in rows {
+        // Any value can save the id. This is the first event's topic.
+        if let Some(sql) = saving_last_id.take() {
+            row[1] = Expr::cust_with_expr(sql, row[1].clone());
+        }
         insert.values_panic(row);
     }
     Ok(insert)
@@ -556,7 +563,7 @@ mod tests {
         };
         let insert = |events: &[NewEvent]| {
             let table = outbox::Entity.table_ref();
-            insert_statement(table, backend, events, TransactionId::Omitted).unwrap()
+            insert_statement(table, backend, events, TransactionId::Omitted, None).unwrap()
         };
         let full = insert(&[full]);
         let mut statements = vec![insert(&[minimal.clone(), minimal]), full.clone()];

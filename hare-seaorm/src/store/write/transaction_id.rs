@@ -15,7 +15,6 @@ use uuid::Uuid;
 
 use crate::connection::Conn;
 use crate::event::transaction::{TRANSACTION_ID_HEADER, is_enabled};
-use crate::logs::WarningLatch;
 
 /// PostgreSQL's SQL for the text after [`headers_start`]: the id as a version 8 UUID, and the end
 /// of the object.
@@ -65,22 +64,8 @@ impl TransactionId {
     pub(super) fn next_on(conn: Conn<'_>) -> Self {
         match conn.backend() {
             DbBackend::Postgres => Self::on_postgres(),
-            _ => (conn.transaction_id()).map_or_else(Self::unknown, Self::Generated),
+            _ => (conn.transaction_id()).map_or(Self::Omitted, Self::Generated),
         }
-    }
-
-    /// Warns if an event should have had an id. An undo of its transaction would leave it out.
-    fn unknown() -> Self {
-        static LATCH: WarningLatch = WarningLatch::new();
-        if is_enabled() && LATCH.allows() {
-            tracing::warn!(
-                name: "hare.transaction_id_missing",
-                "an event has no transaction id, so `history::with_transaction_id` omits it: its \
-                 transaction is a plain SeaORM one, such as the nested one that `save` begins on a \
-                 `&DatabaseTransaction`; pass a `hare_seaorm::Connection` or `Transaction` instead"
-            );
-        }
-        Self::Omitted
     }
 
     pub(super) fn on_postgres() -> Self {

@@ -10,19 +10,23 @@ use super::keys::matches_keys;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::row::{Row, json_columns, select_rows};
+use crate::capture::schema::catalog::may_have_sqlite_triggers;
 use crate::connection::Conn;
 use crate::error::lacks_rowid;
 
 /// Reads the newly inserted `row` again to get the stored text of its JSON columns.
 ///
 /// A row that was built from a model holds only parsed documents, which may have lost precision.
-/// On SQLite, it also lacks its `select_as` fields, which SeaORM's `RETURNING` does not name.
-/// Returns `row` unchanged if the entity has no such columns or the row is not found.
+/// On SQLite, it also lacks its `select_as` fields, which SeaORM's `RETURNING` does not name, and
+/// the changes of triggers. Returns `row` unchanged if none of this applies or it is not found.
 pub(crate) async fn with_stored_values(conn: Conn<'_>, row: Row) -> Result<Row, DbErr> {
     let entity = row.entity;
     let lacks_fields =
         conn.backend() == DbBackend::Sqlite && entity.model_columns().any(Column::has_select_as);
-    if !lacks_fields && json_columns(entity).next().is_none() {
+    if !lacks_fields
+        && json_columns(entity).next().is_none()
+        && !Box::pin(may_have_sqlite_triggers(conn, &entity.table)).await?
+    {
         return Ok(row);
     }
     let key = row.key();

@@ -47,7 +47,8 @@ async fn run_with_returning(writer: &Writer<'_>) -> Result<Written<Outcome>, DbE
     let Writer { conn, entity, .. } = *writer;
     let returning = Query::returning().exprs(writer.inserted_columns());
     let returned = writer.query_all(returning).await?;
-    let events = insert_events(entity, &writer.reader().read_all(&returned)?);
+    let rows = writer.stored(writer.reader().read_all(&returned)?).await?;
+    let events = insert_events(entity, &rows);
     emit(conn, events, Outcome::from_rows(returned, writer.mode)).await
 }
 

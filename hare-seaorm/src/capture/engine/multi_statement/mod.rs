@@ -19,6 +19,7 @@
 //! read beforehand, `engine/scope.rs` ensures that no others are written. Tested against plain
 //! SeaORM in `tests/programs/equivalence/` and `tests/databases/same_rows/`.
 
+mod after_triggers;
 mod delete;
 mod errors;
 mod insert;

@@ -94,8 +94,8 @@ pub(super) async fn resolve<'p>(
 ///
 /// No foreign key may be added to the table between the lookup and the write. Locking the rows
 /// first prevents that without an extra statement. The order also matters on MySQL, where the
-/// lookup starts the snapshot of a plain transaction. If the snapshot came first, later reads would
-/// miss the commits of the transactions whose row locks this one waited for.
+/// lookup can start the snapshot of a plain transaction. If the snapshot came first, later reads
+/// would miss the commits of the transactions whose row locks this one waited for.
 ///
 /// Returns the cascades and the locked rows. The rows are `None` if they were not locked, or if the
 /// write has to read them again with all columns.

@@ -16,3 +16,4 @@ pub(super) use checks::{
 };
 pub(crate) use checks::{may_be_referenced, may_change_a_key, no_cascade_condition};
 pub(crate) use exact_keys::columns_changed_by_upsert;
+pub(crate) use sqlite::may_have_sqlite_triggers;

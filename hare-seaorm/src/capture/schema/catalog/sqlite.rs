@@ -1,4 +1,4 @@
-//! Caches SQLite's foreign keys, and validates them in constant time.
+//! Caches SQLite's foreign keys and triggers, and validates them in constant time.
 //!
 //! The keys of a database are cached under the text of its `CREATE` statements. Reading that text
 //! is linear in the size of the schema, so the main database has a shortcut. Its [`schema_version`]
@@ -51,6 +51,8 @@ struct Schema {
     text: String,
     /// The names of the tables and views, in ASCII lower case.
     tables: HashSet<String>,
+    /// Those of them that have triggers.
+    triggered: HashSet<String>,
     keys: Vec<ForeignKey>,
     cascading_keys: Arc<ForeignKeys>,
 }
@@ -82,6 +84,22 @@ pub(super) async fn all_keys(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
         Keys::OfMain(main) => main.keys.clone(),
         Keys::Listed(keys) => keys,
     })
+}
+
+/// Returns true on SQLite if a trigger may change rows of `table` after `RETURNING` has
+/// [reported](https://www.sqlite.org/lang_returning.html#limitations_and_caveats) them.
+pub(crate) async fn may_have_sqlite_triggers(
+    conn: Conn<'_>,
+    table: &TableName,
+) -> Result<bool, DbErr> {
+    if conn.backend() != SQLITE {
+        return Ok(false);
+    }
+    let mut state = ConnectionState::read(conn, Some(table), None).await?;
+    let main = attribution::keeping_facts(state.take_main(conn)).await?;
+    Ok(state.is_temp_table
+        || !state.is_in_main(&main, Some(table))
+        || main.triggered.contains(&table.table.to_ascii_lowercase()))
 }
 
 /// The result of a lookup.
@@ -126,11 +144,7 @@ async fn look_up_on_connection(
     if !state.enforces_keys {
         return Ok(Keys::Listed(Vec::new()));
     }
-    let main = match state.stamped.take() {
-        Some(main) => main,
-        None if may_be_pool(conn) => load(conn, "main").await?.schema,
-        None => load_and_stamp(conn).await?,
-    };
+    let main = state.take_main(conn).await?;
     if state.is_in_main(&main, table) {
         return Ok(Keys::OfMain(main));
     }
@@ -140,7 +154,7 @@ async fn look_up_on_connection(
 /// The facts that every lookup reads from its connection.
 struct ConnectionState {
     enforces_keys: bool,
-    /// Whether a temporary table has the name of the written table.
+    /// Whether the written table has a temporary namesake or a temporary trigger.
     is_temp_table: bool,
     /// The schema of the main database, if the connection's stamp is current.
     stamped: Option<Arc<Schema>>,
@@ -153,7 +167,7 @@ impl ConnectionState {
         lock: Option<String>,
     ) -> Result<Self, DbErr> {
         let sql = "SELECT foreign_keys, schema_version, \
-                EXISTS (SELECT 1 FROM temp.sqlite_schema WHERE name = ? COLLATE NOCASE) \
+                EXISTS (SELECT 1 FROM temp.sqlite_schema WHERE tbl_name = ? COLLATE NOCASE) \
             FROM pragma_foreign_keys, pragma_schema_version; PRAGMA temp.application_id";
         let sql = lock.map_or_else(|| sql.to_owned(), |lock| format!("{lock}; {sql}"));
         let name = table.map(|table| table.table.clone());
@@ -171,6 +185,14 @@ impl ConnectionState {
         })
     }
 
+    async fn take_main(&mut self, conn: Conn<'_>) -> Result<Arc<Schema>, DbErr> {
+        match self.stamped.take() {
+            Some(main) => Ok(main),
+            None if may_be_pool(conn) => Ok(load(conn, "main").await?.schema),
+            None => load_and_stamp(conn).await,
+        }
+    }
+
     /// Returns true if `table` is given, and resolves to a table of `main`.
     fn is_in_main(&self, main: &Schema, table: Option<&TableName>) -> bool {
         table.is_some_and(|table| match &table.schema {
@@ -180,9 +202,9 @@ impl ConnectionState {
     }
 }
 
-/// Returns true for a connection of an unknown type, which cannot be pinned to one session.
+/// Returns true if the statements on `conn` may run in different sessions.
 fn may_be_pool(conn: Conn<'_>) -> bool {
-    matches!(conn.kind(), Kind::Unknown(_))
+    matches!(conn.kind(), Kind::Unknown(_) | Kind::Pool(_))
 }
 
 fn find(is_wanted: impl Fn(&&Entry) -> bool) -> Option<Entry> {
@@ -211,20 +233,20 @@ async fn load(conn: Conn<'_>, database: &str) -> Result<Entry, DbErr> {
         return Ok(entry);
     }
     let keys = read_sqlite(conn, database).await?;
-    let sql = format!(
-        "SELECT name FROM {}.sqlite_schema WHERE type IN ('table', 'view')",
-        quoted(database)
-    );
-    let mut tables = read_names(conn, sql).await?;
-    tables
-        .iter_mut()
-        .for_each(|name| name.make_ascii_lowercase());
+    let names = |types| {
+        let schema = quoted(database);
+        let sql =
+            format!("SELECT lower(tbl_name) FROM {schema}.sqlite_schema WHERE type IN ({types})");
+        read_names(conn, sql)
+    };
+    let (tables, triggered) = (names("'table', 'view'").await?, names("'trigger'").await?);
     let entry = Entry {
         stamp: rand::random_range(1..i32::MAX),
         version,
         schema: Arc::new(Schema {
             text,
             tables: tables.into_iter().collect(),
+            triggered: triggered.into_iter().collect(),
             cascading_keys: Arc::new(ForeignKeys::cascading(keys.clone(), SQLITE)),
             keys,
         }),

@@ -40,8 +40,7 @@ pub(crate) async fn run(
 
     let mut seen_keys = HashSet::with_capacity(returned.len());
     let mut upserted = Vec::with_capacity(returned.len());
-    for returned_row in &returned {
-        let row = writer.reader().read(returned_row)?;
+    for row in writer.stored(writer.reader().read_all(&returned)?).await? {
         let key = row.key();
         let existed = before_images.contains_key(&key);
         let is_first_write = seen_keys.insert(key);
