@@ -59,8 +59,8 @@ async fn the_exact_topic_is_taken_first_then_the_first_pattern_then_the_default(
         [vec!["a.b", "a.c"], vec!["a"], vec!["z"]]
     );
     assert_eq!(
-        topics_by_route(&t, ["a*", "a.?"], &topics).await,
-        [vec!["a.b", "a.c", "a"], vec![], vec!["z"]]
+        topics_by_route(&t, ["?*", "a.?"], &topics).await,
+        [topics.to_vec(), vec![], vec![]]
     );
 }
 

@@ -1,15 +1,14 @@
-//! A policy or route that an earlier one overrides causes a warning.
+//! A policy or route that an earlier one overrides keeps the relay from starting.
 
 use std::sync::Arc;
 
 use hare_seaorm::relay::DeadLetterPolicy::{Block, Skip};
 use hare_seaorm::{MemoryDelivery, TopicRouter};
 use hare_seaorm_tests::bench::relay;
-use hare_seaorm_tests::{TestDb, logs, on_backends};
+use hare_seaorm_tests::{TestDb, on_backends};
 
 #[on_backends(sqlite)]
-async fn only_shadowed_policies_and_routes_are_reported(t: TestDb) {
-    logs::listen();
+async fn only_shadowed_policies_and_routes_are_refused(t: TestDb) {
     let shared = Arc::new(MemoryDelivery::new());
     let router = ["mail.a.*", "*.paid", "mail.*", "mail.paid", "mail.*.sent"]
         .into_iter()
@@ -18,18 +17,18 @@ async fn only_shadowed_policies_and_routes_are_reported(t: TestDb) {
         })
         .route("shop.*", shared.clone())
         .route("shop.eu.*", shared);
-    let _relay = relay(&t.db, router)
+    let relay = relay(&t.db, router)
         .dead_letter_policy("mail.a.*", Block)
         .dead_letter_policy("mail.*", Skip)
         .dead_letter_policy("mail.news.*", Skip)
         .dead_letter_policy("mail.bill.*", Block)
         .dead_letter_policy("mail.exact", Block);
-    let lines = logs::take_own("hare.rule_never_matches");
-    assert_eq!(
-        Vec::from_iter(lines.iter().map(|line| &line.fields["problem"])),
-        [
-            "`route` for `mail.*.sent` is shadowed by `mail.*`",
-            "`dead_letter_policy` for `mail.bill.*` is shadowed by `mail.*`",
-        ]
-    );
+    let error = relay.poll_once().await.unwrap_err().to_string();
+    for problem in [
+        "`route` for `mail.*.sent` is shadowed by `mail.*`",
+        "`dead_letter_policy` for `mail.bill.*` is shadowed by `mail.*`",
+    ] {
+        assert!(error.contains(problem), "{error}");
+    }
+    assert_eq!(error.matches("is shadowed").count(), 2, "{error}");
 }

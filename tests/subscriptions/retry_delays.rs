@@ -1,4 +1,4 @@
-//! Explicit lists of retry delays, and the warning about a delay that is cut.
+//! Explicit lists of retry delays.
 
 use std::time::Duration;
 
@@ -7,41 +7,13 @@ use hare_seaorm::testing::TestClock;
 use hare_seaorm::{CallableDelivery, DeliveryError, MemoryDelivery, OutboxRelay, Subscription};
 use hare_seaorm_tests::bench::{MINUTE, message, write_messages};
 use hare_seaorm_tests::subscriptions::{HOUR, assert_error, empty_relay, flush};
-use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 fn failing(name: &str, error: fn() -> DeliveryError) -> Subscription {
     let fail = move |_: Model| async move { Err::<(), _>(error()) };
     Subscription::new(name, CallableDelivery::new(fail))
-}
-
-#[on_backends(sqlite)]
-async fn a_cut_delay_is_logged_once(t: TestDb) {
-    logs::listen();
-    let relay = empty_relay(&t.db)
-        .subscribe(failing("a", || {
-            DeliveryError::failed("no").retry_after(DAY)
-        }))
-        .subscribe(failing("b", || DeliveryError::throttled("no", DAY)))
-        .subscribe(failing("c", || {
-            DeliveryError::unavailable("no").retry_after(DAY)
-        }))
-        .subscribe(failing("d", || {
-            DeliveryError::failed("no").retry_after(DAY / 2)
-        }));
-    for _ in 0..2 {
-        write_messages(&t, ["charge", "charge"].map(message)).await;
-        flush(&relay).await;
-    }
-    let mut lines = logs::about(&"was cut");
-    lines.sort_by_key(|line| line.fields["subscription"].clone());
-    let cuts = lines.iter().map(|line| {
-        assert_eq!(line.name, "hare.retry_delay_cut");
-        [&line.fields["subscription"], &line.fields["retry_after_ms"]]
-    });
-    let expected = [["a", "43200000"], ["b", "3600000"], ["c", "3600000"]];
-    assert_eq!(Vec::from_iter(cuts), expected);
 }
 
 fn declined() -> DeliveryError {

@@ -24,8 +24,7 @@ use super::{
 use crate::error::ConfigError;
 use crate::event::glob::Glob;
 use crate::event::routes::RouteFilter;
-use crate::event::topics::FAILURES;
-use crate::event::topics::warn_of_shadowed_rule;
+use crate::event::topics::{FAILURES, shadowed_rule};
 use crate::outbox::{self, OutboxEvent};
 
 /// The name of the receiver whose pipeline fails the events that have no route.
@@ -143,9 +142,9 @@ impl<M: OutboxEvent> TopicRouter<M> {
     /// Sends the events whose topic matches `pattern` to `delivery`.
     ///
     /// `pattern` is an exact topic or a [glob pattern](Self#patterns). It is invalid if it is
-    /// empty, has an unclosed `[`, has a reversed range or duplicates an earlier route.
-    /// [`check`](OutboxDelivery::check) reports invalid patterns when the relay starts. This method
-    /// logs `hare.rule_never_matches` if an earlier route `prefix*` takes all the topics.
+    /// empty, has an unclosed `[` or a reversed range, duplicates an earlier route, or loses all
+    /// its topics to an earlier route `prefix*`. [`check`](OutboxDelivery::check) reports invalid
+    /// patterns when the relay starts.
     #[must_use]
     pub fn route(mut self, pattern: impl Into<String>, delivery: impl OutboxDelivery<M>) -> Self {
         let pattern = pattern.into();
@@ -166,7 +165,8 @@ impl<M: OutboxEvent> TopicRouter<M> {
                             .starts_with(earlier.glob.literal_prefix())
                 };
                 if let Some(earlier) = self.patterns.iter().find(is_shadowing) {
-                    warn_of_shadowed_rule("route", &pattern, &earlier.pattern);
+                    let problem = shadowed_rule("route", &pattern, &earlier.pattern);
+                    self.problems.push(problem);
                 }
                 self.patterns.push(PatternRoute {
                     pattern,

@@ -97,8 +97,7 @@ impl ChangeFilter {
             return Ok(true);
         }
         read_change(self.entity(), event, upcasts, |envelope| {
-            let warn = |field: &str| self.warn_of_near_value(event, field);
-            self.conditions.matches(&self.subject, envelope, warn)
+            self.conditions.matches(&self.subject, envelope)
         })
         .map_err(DeliveryError::failed)
     }
@@ -174,25 +173,12 @@ impl ChangeFilter {
         );
     }
 
-    fn warn_of_near_value(&self, event: &impl OutboxEvent, field: &str) {
-        let subscription = self.subscription.as_deref();
-        tracing::warn!(
-            name: "hare.condition_nearly_met",
-            subscription, entity = self.entity().label, field, sequence = event.sequence(),
-            "`when_becomes` does not match a value that differs only in padding or rounding; if \
-             the column is a `char(n)`, add `#[sea_orm(column_type = \"Char(Some(n))\")]` to the \
-             field, and otherwise pass the value as the column stores it; then recover the skipped \
-             changes with `{}`",
-            self.replay_call()
-        );
-    }
-
     /// Returns the code that delivers skipped events again.
     fn replay_call(&self) -> String {
         let subscription = self.subscription.as_deref();
         let selection = subscription.map(|name| format!(".subscription({name:?}).await?"));
         let selection = selection.unwrap_or_default();
-        format!("relay{selection}.replay().hold_new_events().await")
+        format!("relay{selection}.replay().await")
     }
 
     pub(super) fn check(&self, upcasts: &Upcasts) -> Result<(), ConfigError> {

@@ -2,19 +2,14 @@
 //!
 //! Invariant: a change is skipped or matched only if the event proves it. Otherwise the attempt
 //! fails. Tested in `tests/subscriptions/handlers/conditions.rs`.
-//!
-//! A value that is only [near](Similarity::Near) does not match. It causes a warning instead of a
-//! failure, because the row may really have another value.
 
 use std::any::TypeId;
-use std::sync::Arc;
 
 use sea_orm::{ColumnTrait, ColumnType, Value};
 
 use super::compare::{Similarity, compare};
 use super::decode::{AsField, DEPLOY_WRITER, Envelope, Field, Image, erased, misfit, omission};
 use crate::capture::{AnyEntity, Column, Operation, Payload};
-use crate::logs::WarningLatch;
 
 /// The arguments of a subscription's conditions.
 ///
@@ -30,6 +25,10 @@ pub(super) struct Conditions {
 
 const WHEN_BECOMES: &str = "when_becomes";
 const WHEN_CHANGED: &str = "when_changed";
+
+const NEAR: &str = "the stored value differs only in padding or rounding; for a `char(n)`, add \
+    `#[sea_orm(column_type = \"Char(Some(n))\")]` to the field, and otherwise pass the value as it \
+    is stored; if it is really another value, convert it in `upcast`, or discard the event";
 
 /// A column that a condition compares.
 #[derive(Clone)]
@@ -67,7 +66,6 @@ impl Operand {
 pub(super) struct Transition {
     operand: Operand,
     value: Value,
-    near_value_warning: Arc<WarningLatch>,
 }
 
 impl Transition {
@@ -75,7 +73,6 @@ impl Transition {
         Self {
             operand: Operand::new(WHEN_BECOMES, column),
             value,
-            near_value_warning: Arc::default(),
         }
     }
 }
@@ -104,15 +101,14 @@ impl Subject {
         }
     }
 
-    /// Returns the column of `transition`, and its value as the field holds it.
-    fn resolve(&self, transition: &Transition) -> Result<(&'static Column, Value), String> {
+    /// Returns the value of `transition`, as the field holds it.
+    fn resolve(&self, transition: &Transition) -> Result<Value, String> {
         let operand = &transition.operand;
-        let column = self.column(operand)?;
-        let value = (self.as_field)(operand.name, transition.value.clone()).ok_or_else(|| {
+        self.column(operand)?;
+        (self.as_field)(operand.name, transition.value.clone()).ok_or_else(|| {
             operand
                 .problem("the value does not fit the field; pass exactly its type, such as `0_i64`")
-        })?;
-        Ok((column, value))
+        })
     }
 
     /// Returns the value of `operand` in `image`, as the field holds it.
@@ -161,13 +157,10 @@ impl Conditions {
 
     /// Returns whether the change matches. There must be a condition. Decodes only the compared
     /// fields, and those of `before` only if `after` can match.
-    ///
-    /// Passes the field to `report_near_value` when a transition first meets a near value.
     pub(super) fn matches(
         &self,
         subject: &Subject,
         mut envelope: Envelope<'_>,
-        report_near_value: impl Fn(&str),
     ) -> Result<bool, String> {
         let operation = envelope.change.operation;
         if envelope.change.is_snapshot || !self.allows(operation) {
@@ -184,24 +177,21 @@ impl Conditions {
         let after = envelope.take_after()?.ok_or_else(|| lacks("after"))?;
         let mut reached = Vec::new();
         for transition in &self.transitions {
-            let (column, value) = subject.resolve(transition)?;
-            let operand = &transition.operand;
+            let (operand, value) = (&transition.operand, subject.resolve(transition)?);
             let stored = subject.read(&after, operand)?;
             match compare(&stored, &value, Some(&operand.declared)) {
-                Similarity::Equal => reached.push((operand, value)),
-                Similarity::Near if transition.near_value_warning.allows() => {
-                    report_near_value(column.field);
-                }
-                Similarity::Near | Similarity::Different => {}
+                Similarity::Equal => reached.push((operand, stored, Ok(true))),
+                Similarity::Near => reached.push((operand, stored, Err(operand.problem(NEAR)))),
+                Similarity::Different => {}
             }
         }
         if !self.transitions.is_empty() && (reached.is_empty() || operation == Operation::Insert) {
-            return Ok(!reached.is_empty());
+            return any_true(reached.into_iter().map(|(.., outcome)| outcome));
         }
         let before = envelope.take_before()?.ok_or_else(|| lacks("before"))?;
-        let transitions = reached
-            .iter()
-            .map(|(operand, value)| subject.differs(&before, operand, value));
+        let transitions = reached.into_iter().map(|(operand, stored, outcome)| {
+            Ok(subject.differs(&before, operand, &stored)? && outcome?)
+        });
         // Both values are stored ones, so a near value is a change.
         let changes = self.column_lists.iter().flatten().map(|operand| {
             let new = subject.read(&after, operand)?;

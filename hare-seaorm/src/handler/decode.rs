@@ -6,6 +6,7 @@
 //! Invariant: no error contains a column value.
 
 use std::collections::HashMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use itertools::Itertools;
 use sea_orm::sea_query::FromValueTuple;
@@ -60,6 +61,7 @@ pub(super) struct Envelope<'u> {
     pub(super) change: ReceivedChange<Members>,
     entity: &'static AnyEntity,
     sequence: i64,
+    key_hash: u64,
     upcasts: &'u Upcasts,
     /// For each side, the values that its row cannot represent.
     exact: HashMap<String, Members>,
@@ -83,36 +85,41 @@ impl<'u> Envelope<'u> {
             return Err(problem);
         }
         let exact = change.extension(EXACT).map_err(|error| error.to_string())?;
+        let key = change.pk::<Box<RawValue>>().ok();
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
         Ok(Self {
             change,
             entity,
             sequence,
+            key_hash: hasher.hash_one(key.as_deref().map(RawValue::get)),
             upcasts,
             exact: exact.unwrap_or_default(),
             converted: Vec::new(),
         })
     }
 
+    /// Records whether the fields that have a substitute have another value after the change.
     fn record_values(&self) {
-        if let Some(substitutions) = &self.upcasts.substitutions {
-            substitutions.record_values(self.sequence, |column| self.has_other_value(column));
+        let Some(row) = &self.change.after else {
+            return;
+        };
+        let is_new = self.change.operation == Operation::Insert && !self.change.is_snapshot;
+        for column in self.entity.model_columns() {
+            let default = self.upcasts.defaults.get(column.name);
+            let mut names = std::iter::once(&column.field).chain(column.former_fields);
+            let has_other_value = match (names.find_map(|name| row.get(*name)), default) {
+                (_, None) if !is_optional(column) => continue,
+                (None, _) if !is_new => continue,
+                (None, _) => false,
+                (Some(json), None) => json.get() != "null",
+                (Some(json), Some(default)) => {
+                    value_from_json(column, json.get(), is_optional(column))
+                        .is_none_or(|value| compare(&value, default, None) == Similarity::Different)
+                }
+            };
+            let cell = (self.key_hash, column.name);
+            (self.upcasts.substitutions).record(cell, self.sequence, has_other_value);
         }
-    }
-
-    /// Returns whether `column` has a substitute, and a row has another value for it.
-    fn has_other_value(&self, column: &Column) -> bool {
-        let default = self.upcasts.defaults.get(column.name);
-        if default.is_none() && !is_optional(column) {
-            return false;
-        }
-        let names = std::iter::once(&column.field).chain(column.former_fields);
-        let rows = self.change.before.iter().chain(&self.change.after);
-        rows.filter_map(|row| names.clone().find_map(|name| row.get(*name)))
-            .any(|json| match default {
-                Some(default) => value_from_json(column, json.get(), is_optional(column))
-                    .is_none_or(|value| compare(&value, default, None) == Similarity::Different),
-                None => json.get() != "null",
-            })
     }
 
     /// Removes the row before the change, and upcasts it.
@@ -152,6 +159,7 @@ impl<'u> Envelope<'u> {
         Ok(Some(Image {
             entity: self.entity,
             sequence: self.sequence,
+            key_hash: self.key_hash,
             upcasts: self.upcasts,
             fields,
             exact,
@@ -227,6 +235,7 @@ impl<'u> Envelope<'u> {
 pub(super) struct Image<'u> {
     entity: &'static AnyEntity,
     sequence: i64,
+    key_hash: u64,
     upcasts: &'u Upcasts,
     pub(super) fields: Members,
     exact: Members,
@@ -262,11 +271,18 @@ impl Image<'_> {
         value.map(Field::Present).ok_or_else(|| misfit(column))
     }
 
-    /// Records that the handler gets a `default_value` or `None` for the missing `column`.
-    pub(super) fn record_substitute(&self, column: &Column) {
-        if let Some(substitutions) = &self.upcasts.substitutions {
-            substitutions.record_substitute(self.sequence, column);
+    /// Fails if the row has another value than the `default_value` or `None` of a missing `column`.
+    pub(super) fn check_substitute(&self, column: &Column) -> Result<(), String> {
+        let cell = (self.key_hash, column.name);
+        if !self.upcasts.substitutions.refuses(cell, self.sequence) {
+            return Ok(());
         }
+        Err(format!(
+            "it lacks the field `{}`, and an earlier event of the row has another value than the \
+             `default_value` or `None`; set the field in `upcast`, or take a `PartialChange` \
+             without a `default_value` and load the row; {DEPLOY_WRITER}",
+            column.field
+        ))
     }
 
     /// Fails if the row may have the value of the missing `column` under another name.

@@ -141,7 +141,7 @@ fn decode_row<E: CapturedEntity>(
             }
             // `NotSet` is not a substitute.
             if let Some(image) = image.filter(|_| default.is_some() || !is_partial) {
-                image.record_substitute(column);
+                image.check_substitute(column)?;
             }
         }
         let value = match field {

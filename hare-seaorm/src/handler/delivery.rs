@@ -9,7 +9,6 @@ use sea_orm::Value;
 
 use super::change_filter::ChangeFilter;
 use super::dead_letters::{DeadLetterAccess, Failure};
-use super::substitutions::Substitutions;
 use super::upcast::{Upcast, Upcasts};
 use crate::context::{ContextHeaders, with_context};
 use crate::delivery::{DeliveryError, OutboxDelivery, Receipt};
@@ -53,17 +52,13 @@ pub(crate) struct HandlerDelivery<M> {
 
 impl<M: OutboxEvent> HandlerDelivery<M> {
     pub(super) fn calling(call: Arc<Call<M>>, filter: Filter) -> Self {
-        let mut upcasts = Upcasts::default();
-        if let Filter::Changes(changes) = &filter {
-            upcasts.substitutions = Some(Arc::new(Substitutions::new(changes.entity(), None)));
-        }
         Self {
             filter,
             has_listed_topics: false,
             dead_letters: None,
             inherited_headers: Vec::new(),
             discards_dead_letters: false,
-            upcasts: Arc::new(upcasts),
+            upcasts: Arc::default(),
             call,
         }
     }
@@ -73,8 +68,6 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
         if let Filter::Changes(changes) = &mut self.filter {
             changes.subscription = Some(name.to_owned());
             changes.skips_other_events = true;
-            let substitutions = Substitutions::new(changes.entity(), Some(name));
-            Arc::make_mut(&mut self.upcasts).substitutions = Some(Arc::new(substitutions));
         }
     }
 

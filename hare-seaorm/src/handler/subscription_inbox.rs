@@ -13,16 +13,12 @@ use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use super::function::Handled;
-use crate::connection::{Concurrency, Conn, Connection, PoolLimit, Transaction, run_to_completion};
+use crate::connection::{Concurrency, Conn, Connection, PoolLimit, Transaction};
 use crate::delivery::{DeliveryError, Receipt};
-use crate::error::{Error, is_denied, is_unknown_table};
+use crate::error::{Error, is_unknown_table};
 use crate::event::subscription::StoredSubscription;
 use crate::inbox::once::Inbox;
-use crate::logs::WarningLatch;
 use crate::store::write::inbox;
-
-/// How far a writer's clock, which its event ids contain, may be ahead of the database's.
-const MAX_CLOCK_SKEW_SECONDS: i64 = 60;
 
 /// A handler that only awaits its transaction.
 pub(crate) type Work = Box<dyn for<'t> FnOnce(&'t Transaction) -> Handled<'t> + Send>;
@@ -34,9 +30,6 @@ pub(crate) struct SubscriptionInbox {
     name: String,
     /// The other names of the stored subscription.
     aliases: Mutex<Vec<String>>,
-    /// When the stored subscription was created.
-    created_at: Mutex<Option<DateTimeUtc>>,
-    inherited_ids_warning: WarningLatch,
     /// The latest limit, which this field keeps registered with the pool.
     limit: Mutex<Option<Arc<PoolLimit>>>,
 }
@@ -47,20 +40,15 @@ impl SubscriptionInbox {
             db,
             name,
             aliases: Mutex::default(),
-            created_at: Mutex::default(),
-            inherited_ids_warning: WarningLatch::new(),
             limit: Mutex::default(),
         }
     }
 
-    /// Adopts the current and former names of `stored`, and its creation time.
+    /// Adopts the current and former names of `stored`.
     pub(crate) fn follow(&self, stored: &StoredSubscription) {
         let mut aliases = stored.former_names.clone();
         aliases.push(stored.name.to_string());
         *self.aliases.lock() = aliases;
-        if self.created_at.lock().replace(stored.created_at) != Some(stored.created_at) {
-            self.inherited_ids_warning.reopen();
-        }
     }
 
     fn inbox(&self) -> Inbox {
@@ -87,7 +75,6 @@ impl SubscriptionInbox {
         let (inbox, event_id) = (self.inbox(), id.to_string());
         let begun = inbox.begin_abortable_if_new(&self.db, &event_id).await;
         let Some(transaction) = begun.map_err(DeliveryError::failed)? else {
-            self.warn_if_inherited(id).await;
             return Ok(Receipt::default());
         };
         let result = work(transaction.get()).await;
@@ -97,41 +84,6 @@ impl SubscriptionInbox {
             transaction.roll_back().await;
         }
         result
-    }
-
-    /// Warns once if the duplicate `id` was processed before the subscription was created.
-    async fn warn_if_inherited(&self, id: Uuid) {
-        let latch = &self.inherited_ids_warning;
-        let created_at = *self.created_at.lock();
-        let Some(created_at) = created_at.filter(|_| !latch.is_closed()) else {
-            return;
-        };
-        // Most duplicates are events that were written later.
-        let written_at = id.get_timestamp().map(|time| time.to_unix().0);
-        if written_at > u64::try_from(created_at.timestamp() + MAX_CLOCK_SKEW_SECONDS).ok() {
-            return;
-        }
-        let (db, name) = (self.db.plain().clone(), self.name.clone());
-        let lookup = async move {
-            let event_id = id.to_string();
-            inbox::was_processed_before(Conn::new(&db), &name, &event_id, created_at).await
-        };
-        // On MySQL, a handler needs only `INSERT` on the inbox.
-        let is_inherited = run_to_completion(lookup).await.unwrap_or_else(|error| {
-            if is_denied(&error) {
-                latch.close();
-            }
-            false
-        });
-        if is_inherited && latch.allows() {
-            tracing::warn!(
-                name: "hare.inbox_inherited",
-                subscription = self.name, event_id = %id,
-                "the `once` handler skips the events that an earlier consumer of the same name has \
-                 processed; to repeat their effects, use a new name, or delete the name's rows \
-                 from `hare_inbox` and replay the subscription"
-            );
-        }
     }
 
     /// Deletes the ids that are older than `retention`, and returns their number.

@@ -22,8 +22,7 @@ pub struct Upcasts {
     pub(super) functions: Vec<Upcast>,
     /// The values of fields that an event lacks, by column name.
     pub(super) defaults: BTreeMap<&'static str, Value>,
-    /// `None` unless the events go to a handler of changes.
-    pub(super) substitutions: Option<Arc<Substitutions>>,
+    pub(super) substitutions: Arc<Substitutions>,
 }
 
 impl Upcasts {

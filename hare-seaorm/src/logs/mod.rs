@@ -59,11 +59,6 @@ impl WarningLatch {
     pub(crate) fn close(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
-
-    /// Allows one more warning.
-    pub(crate) fn reopen(&self) {
-        self.0.store(false, Ordering::Relaxed);
-    }
 }
 
 /// Limits a warning to one per key, for the first `MAX_KEYS` keys. Later keys get none.
@@ -128,13 +123,11 @@ mod tests {
     use crate::delivery::DeliveryError;
 
     #[test]
-    fn a_latch_allows_one_warning_until_it_is_reopened() {
+    fn a_latch_allows_one_warning() {
         let latch = WarningLatch::new();
         assert!(!latch.is_closed());
         assert_eq!([latch.allows(), latch.allows()], [true, false]);
         assert!(latch.is_closed());
-        latch.reopen();
-        assert_eq!([latch.allows(), latch.allows()], [true, false]);
     }
 
     #[test]

@@ -11,7 +11,7 @@ use hare_seaorm_tests::bench::{at, set, write};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::shop::customer;
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{Shop, TestDb, logs, on_backends, unique_name};
+use hare_seaorm_tests::{Shop, TestDb, logs, on_backends};
 use sea_orm::{ConnectionTrait, Set, TransactionTrait};
 use tracing::instrument::WithSubscriber;
 use tracing::{Event, Level, Subscriber};
@@ -129,10 +129,9 @@ async fn a_feed_and_a_tail_refuse_a_cached_sequence(t: TestDb) {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_backfill_warns_once_if_another_cluster_node_writes_events(t: Shop) {
+async fn a_backfill_fails_if_another_cluster_node_writes_events(t: Shop) {
     let nodes = [t.another_pool(1).await, t.another_pool(1).await];
-    let expected = [&[][..], &["hare.backfill_unordered"]];
-    for ((node, expected), offset) in nodes.iter().zip(expected).zip(1..) {
+    for (node, offset) in nodes.iter().zip(1..) {
         let settings =
             format!("SET auto_increment_increment = 3, auto_increment_offset = {offset}");
         node.execute_unprepared(&settings).await.unwrap();
@@ -143,25 +142,22 @@ async fn a_backfill_warns_once_if_another_cluster_node_writes_events(t: Shop) {
         };
         ada.insert(node).await.unwrap();
         let rows = backfill::<customer::Entity>(&nodes[0]).batch_size(1);
-        assert_eq!(warnings_of(async { rows.await.unwrap() }).await, expected);
+        let error = rows.await.err().map(|error| error.to_string());
+        let is_refused = error.map(|error| error.contains("several cluster nodes"));
+        assert_eq!(is_refused, (offset == 2).then_some(true));
     }
 }
 
 #[on_backends(sqlite)]
-async fn a_relay_warns_once_if_it_deletes_previous_events_on_delivery(t: TestDb) {
-    logs::listen();
-    let topic = unique_name();
+async fn previous_events_need_a_retention_that_keeps_some_events(t: TestDb) {
     let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new())
         .previous_events()
-        .topic_retention(&topic, Retention::new().published(Duration::ZERO));
-    write(&t, &format!("{topic}.kept"), Some("a")).await;
-    for (key, expected) in [(None, 0), (Some("a"), 1), (Some("a"), 1)] {
-        write(&t, &topic, key).await;
-        relay.flush(10).await.unwrap();
-        let mut lines = logs::about(&topic);
-        lines.retain(|line| line.name == "hare.previous_not_retained");
-        assert_eq!(lines.len(), expected);
-    }
+        .retention(Retention::new().published(Duration::ZERO));
+    let error = relay.poll_once().await.unwrap_err().to_string();
+    assert!(error.contains("`previous_events`"), "{error}");
+    let kept = Retention::new().published(Duration::from_secs(3600));
+    let relay = relay.topic_retention("order.*", kept);
+    relay.poll_once().await.unwrap();
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]

@@ -13,7 +13,7 @@ use hare_seaorm_tests::subscriptions::{
     HOUR, admin, assert_error, dead_letters_of, empty_relay, flush, permanent,
 };
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, logs, on_backends, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::sea_query::Query;
 use sea_orm::{ConnectionTrait, DbErr};
 
@@ -177,23 +177,21 @@ async fn the_ids_of_an_inbox_of_the_same_name_count(t: Club) {
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn a_subscription_that_is_created_again_warns_of_the_ids_that_it_inherits(t: TestDb) {
-    logs::listen();
-    let warnings = || logs::take_own("hare.inbox_inherited");
+async fn a_subscription_that_is_created_again_inherits_its_ids(t: TestDb) {
     let calls = Calls::new();
     let version = || relay(&t, counting(&t, "totals", &calls).start_at(Start::Retained));
     write(&t, "mail", None).await;
     write(&t, "mail", None).await;
     flush(&version()).await;
     redeliver(&t, &version()).await;
-    assert_eq!((calls.take().len(), warnings().len()), (2, 0));
+    assert_eq!(calls.take().len(), 2);
 
     admin(&t).remove_subscription("totals").await.unwrap();
     let relay = version();
     assert_eq!(flush(&relay).await.delivered, 2);
-    assert_eq!((calls.take().len(), warnings().len()), (0, 1));
+    assert_eq!(calls.take().len(), 0);
 
-    // The fix that the warning names.
+    // The way to process them again.
     t.execute("DELETE FROM hare_inbox WHERE consumer = 'totals'")
         .await;
     replay(&relay, "totals").await;

@@ -193,14 +193,10 @@ pub(crate) fn quote_list(topics: &[impl ToString]) -> String {
     }
 }
 
-/// Warns that the rule which `method` adds for `pattern` never applies, because `earlier` does.
-pub(crate) fn warn_of_shadowed_rule(method: &str, pattern: &str, earlier: &str) {
+/// Returns the problem that the rule of `method` for `pattern` never applies, but `earlier` does.
+pub(crate) fn shadowed_rule(method: &str, pattern: &str, earlier: &str) -> String {
     let (pattern, earlier) = (quote(pattern), quote(earlier));
-    tracing::warn!(
-        name: "hare.rule_never_matches",
-        problem = format!("`{method}` for {pattern} is shadowed by {earlier}"),
-        "a rule has no effect; add the narrower pattern first"
-    );
+    format!("`{method}` for {pattern} is shadowed by {earlier}: add it first, or remove it")
 }
 
 #[cfg(test)]

@@ -10,9 +10,8 @@ use serde_json::value::RawValue;
 use crate::capture::TableName;
 use crate::check::lacks_index;
 use crate::json::JsonText;
-use crate::logs::{Chain, KeyedWarningLatch};
+use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
-use crate::relay::options::retention::Retentions;
 use crate::store::Store;
 
 /// The header that marks a [replayed](crate::relay::OutboxRelay::replay) event. Its value is
@@ -41,29 +40,6 @@ pub(in crate::relay) fn set_header<E: OutboxEntity>(
     }
     if let Ok(text) = JsonText::of(&headers) {
         event.set(column, text.into());
-    }
-}
-
-/// Warns if one of `events` has an ordering key and is deleted on delivery, so that the next event
-/// of its key cannot name it. Logged once per process and outbox.
-pub(in crate::relay) fn warn_if_not_retained<'e, E: OutboxEntity>(
-    outbox: &'static str,
-    retentions: &Retentions,
-    events: impl Iterator<Item = &'e E::Model>,
-) {
-    static LATCH: KeyedWarningLatch<&str> = KeyedWarningLatch::new();
-    let deleted = retentions.zero_retention_topics();
-    let topic = events
-        .filter(|event| event.ordering_key().is_some())
-        .map(|event| event.topic())
-        .find(|topic| deleted.iter().any(|topics| topics.includes(topic)));
-    if let Some(topic) = topic.filter(|_| LATCH.allows(outbox)) {
-        tracing::warn!(
-            name: "hare.previous_not_retained",
-            outbox, topic,
-            "consumers cannot detect gaps with `previous_events`, because this topic's retention \
-             is zero; keep events for longer than the longest interval between two events of a key"
-        );
     }
 }
 

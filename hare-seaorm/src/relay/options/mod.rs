@@ -165,6 +165,11 @@ impl RelayOptions {
             (self.max_unavailable == Some(Duration::ZERO)).then(|| {
                 "`max_unavailable` is zero: it must be greater than zero, or `None`".to_owned()
             }),
+            (self.previous_events && self.retentions.keeps_no_event()).then(|| {
+                "`previous_events` finds no event with a `published` retention of zero: keep \
+                 events for longer than the longest gap between two events of a key"
+                    .to_owned()
+            }),
             check("the length of `name`", self.name.chars().count(), 1..=255),
         ];
         let mut problems: Vec<String> = checks.into_iter().flatten().collect();
@@ -483,8 +488,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// each pattern. An exact topic name takes precedence, regardless of the order of the calls.
     /// Otherwise the first matching pattern applies. The default is [`DeadLetterPolicy::Block`].
     ///
-    /// Add narrower patterns first, such as `mail.bill.*` before `mail.*`. Otherwise, this method
-    /// logs `hare.rule_never_matches`.
+    /// Add narrower patterns first, such as `mail.bill.*` before `mail.*`. Otherwise, the relay
+    /// does not start.
     pub fn dead_letter_policy(self, pattern: impl AsRef<str>, policy: DeadLetterPolicy) -> Self {
         self.with(|options| options.dead_letter_policies.add(pattern.as_ref(), policy))
     }

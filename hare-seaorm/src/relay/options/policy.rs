@@ -2,7 +2,7 @@
 
 use itertools::Itertools;
 
-use crate::event::topics::warn_of_shadowed_rule;
+use crate::event::topics::shadowed_rule;
 use crate::outbox::topics::TopicPattern;
 
 /// Determines whether a dead letter blocks the later events of its ordering key.
@@ -28,19 +28,17 @@ pub(in crate::relay) struct Policies(Vec<(Result<TopicPattern, String>, DeadLett
 impl Policies {
     pub(in crate::relay) fn add(&mut self, text: &str, policy: DeadLetterPolicy) {
         self.0.push((TopicPattern::parse(text), policy));
-        if let Ok(pattern) = TopicPattern::parse(text)
-            && let Some((first, applied)) = self.by_precedence().find(|(it, _)| it.covers(&pattern))
-            && applied != policy
-        {
-            warn_of_shadowed_rule("dead_letter_policy", text, &first.to_string());
-        }
     }
 
     pub(in crate::relay) fn problems(&self) -> impl Iterator<Item = String> {
-        self.0
-            .iter()
-            .filter_map(|(pattern, _)| pattern.as_ref().err())
-            .map(|problem| format!("`dead_letter_policy` {problem}"))
+        self.0.iter().filter_map(|(pattern, policy)| match pattern {
+            Err(problem) => Some(format!("`dead_letter_policy` {problem}")),
+            Ok(pattern) => {
+                let (first, applied) = self.by_precedence().find(|(it, _)| it.covers(pattern))?;
+                let (pattern, first) = (pattern.to_string(), first.to_string());
+                (applied != *policy).then(|| shadowed_rule("dead_letter_policy", &pattern, &first))
+            }
+        })
     }
 
     /// Returns the policy for `topic`.
@@ -68,7 +66,6 @@ mod tests {
         use DeadLetterPolicy::{Block, Skip};
         let mut policies = Policies::default();
         policies.add("mail.*", Skip);
-        policies.add("mail.bill.*", Block);
         policies.add("*", Block);
         policies.add("mail.x", Block);
         assert_eq!(policies.of("mail.bill.sent"), Skip);

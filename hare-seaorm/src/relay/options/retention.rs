@@ -127,6 +127,12 @@ impl Retentions {
         })
     }
 
+    /// Returns whether the events of all topics are deleted as soon as they are delivered.
+    pub(in crate::relay) fn keeps_no_event(&self) -> bool {
+        self.0.iter().any(|(pattern, _)| pattern == "*")
+            && (self.0.iter()).all(|(_, retention)| retention.published == Some(Duration::ZERO))
+    }
+
     /// Returns how long inboxes keep their ids, or `None` if they keep them forever.
     pub(in crate::relay) fn inbox(&self) -> Option<Duration> {
         let (_, default) = self.0.iter().find(|(pattern, _)| pattern == "*")?;

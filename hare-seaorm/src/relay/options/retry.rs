@@ -25,19 +25,6 @@ impl RelayOptions {
         self.retry_max.max(self.longest_listed_delay())
     }
 
-    /// Returns the limit, if `error` requests a longer delay than the relay allows.
-    pub(in crate::relay) fn cut_delay(&self, error: &DeliveryError) -> Option<Duration> {
-        let requested = error.wait().filter(|_| !error.is_permanent())?;
-        let limit = if error.is_throttled() || error.is_unavailable() {
-            MAX_RETRY_AFTER
-        } else if error.is_untried() {
-            self.max_requested_delay().max(MAX_RETRY_AFTER)
-        } else {
-            self.max_requested_delay()
-        };
-        (requested > limit).then_some(limit)
-    }
-
     /// Returns the delay before the next attempt, or `None` if the event becomes a dead letter.
     /// `max_attempts` is the event's own limit, which overrides the relay's.
     pub(in crate::relay) fn retry_after(

@@ -29,7 +29,7 @@ use crate::relay::batch::causes::{Causes, remove_too_deep};
 use crate::relay::batch::key_locks::LockedLane;
 use crate::relay::batch::lane::{Lane, arrange, fail_at};
 use crate::relay::batch::lease::Leases;
-use crate::relay::batch::marks::{set_previous_headers, warn_if_not_indexed, warn_if_not_retained};
+use crate::relay::batch::marks::{set_previous_headers, warn_if_not_indexed};
 use crate::relay::batch::outcomes::Outcomes;
 use crate::relay::batch::skipped::Skipped;
 use crate::relay::batch::suspects::Isolation;
@@ -353,8 +353,6 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             let check = || warn_if_not_indexed(store);
             let checked = &context.state.previous_index_checked;
             checked.get_or_init(check).await;
-            let events = lanes.iter().flat_map(|lane| &lane.events);
-            warn_if_not_retained::<E>(store.outbox(), &context.options.retentions, events);
             let events = Vec::from_iter(lanes.iter_mut().flat_map(|lane| &mut lane.events));
             set_previous_headers::<E>(store, events.into_iter()).await;
         }

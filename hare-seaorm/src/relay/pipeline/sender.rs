@@ -173,7 +173,6 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
                  and still holds the lease",
             );
         }
-        self.warn_if_cut(&event, &error);
         if error.is_unavailable() {
             self.control.record_outage(sequence, event.topic(), &error);
         } else {
@@ -192,22 +191,6 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             self.defer(sequence, &error.text_with_answer(), error.throttle_delay());
         } else {
             self.outcomes.failed.push((event, error));
-        }
-    }
-
-    fn warn_if_cut(&self, event: &E::Model, error: &DeliveryError) {
-        let queue = self.pipeline.queue;
-        if let Some((limit, requested)) = queue.options.cut_delay(error).zip(error.wait())
-            && queue.state.cut_delays.allows(limit)
-        {
-            tracing::warn!(
-                name: "hare.retry_delay_cut",
-                outbox = queue.store.outbox(), subscription = queue.store.subscription_name(),
-                topic = event.topic(),
-                retry_after_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX),
-                "a requested delay of {requested:?} was cut to {limit:?}; to wait longer, set \
-                 `retry_delays` and return `DeliveryError::failed`"
-            );
         }
     }
 

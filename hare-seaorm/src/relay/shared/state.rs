@@ -14,7 +14,7 @@ use super::row_security::PolicyCheck;
 use crate::delivery::{ReceiverSpec, Receivers};
 use crate::error::ConfigError;
 use crate::event::subscription::{NewSubscription, SubscriptionSet};
-use crate::logs::{KeyedWarningLatch, WarningLatch, WarningLimit};
+use crate::logs::{KeyedWarningLatch, WarningLimit};
 use crate::outbox::topics::TopicFilter;
 use crate::relay::batch::key_locks::KeyLocks;
 use crate::relay::batch::lease::SpareConnection;
@@ -88,8 +88,6 @@ pub(in crate::relay) struct QueueState {
     pub(in crate::relay) pauses: PauseCache,
     /// Limits the warnings that a handler of this queue may be in a loop.
     pub(in crate::relay) loop_warnings: WarningLimit,
-    /// The limits to which the relay has reported cutting a requested delay.
-    pub(in crate::relay) cut_delays: KeyedWarningLatch<std::time::Duration>,
 }
 
 impl QueueState {
@@ -107,8 +105,6 @@ impl QueueState {
 pub(in crate::relay) struct SubscriptionStates {
     /// The lock is held while `set` is reloaded.
     pub(in crate::relay) registration: tokio::sync::Mutex<Registration>,
-    /// Limits the warning that the relay dispatches events although there is no subscription.
-    pub(in crate::relay) no_subscriptions_warning: WarningLatch,
     /// The topics without a subscription that the relay has logged.
     pub(in crate::relay) unsubscribed_topics: KeyedWarningLatch<String, MAX_UNSUBSCRIBED_TOPICS>,
     /// The number of dispatches that had events.
@@ -147,6 +143,8 @@ pub(in crate::relay) struct Registration {
     /// When the known subscriptions were last found to be current, by the database's clock. `None`
     /// until the relay has stored its own.
     pub(in crate::relay) confirmed_at: Option<DateTimeUtc>,
+    /// Whether the last dispatch may have left events.
+    pub(in crate::relay) has_backlog: bool,
     /// What a restore has lost of each known subscription, by id, until that has been repaired.
     pub(in crate::relay) lost: BTreeMap<i64, NewSubscription>,
     /// Why the switch from direct relays was refused. It holds until the outbox has a subscription,

@@ -43,14 +43,9 @@ impl<M: OutboxEvent> Subscription<M> {
     /// column's default, which may differ. The relay does not start if the value has another type
     /// than the field.
     ///
-    /// Store no other value in the column until every writer has the field. Otherwise the handler
-    /// can get this value for a row that has another, and the relay logs `hare.field_substituted`.
-    ///
-    /// The warning is logged once per handler and field, if a substitute is newer than an event
-    /// with another value. A process compares only the events that it has read since it started, so
-    /// it can miss a case. It does not check the values that an [`upcast`](Self::upcast) adds.
-    ///
-    /// With `flush` or `poll_once`, a run-time subscription compares only the events of one poll.
+    /// Store no other value in the column until every writer has the field. An event that lacks the
+    /// field is a failed attempt if an earlier event of its row had another value. A process
+    /// remembers only the values that it has read recently, so it can miss such a row.
     pub fn default_value(self, column: impl ColumnTrait, value: impl Into<Value>) -> Self {
         match self.handler.clone() {
             Some(mut handler) if matches!(handler.filter, Filter::Changes(_)) => {

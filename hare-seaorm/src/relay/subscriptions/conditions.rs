@@ -46,7 +46,7 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// Text is compared byte for byte, except for trailing spaces if the field has
     /// `#[sea_orm(column_type = "Char(Some(8))")]`. A value that the column has padded or rounded
-    /// in another way does not match, and causes the warning `hare.condition_nearly_met`.
+    /// in another way is a failed attempt, because it may or may not be the one that you mean.
     ///
     /// Updates need `payload = "before_and_after"`. An older event that lacks a compared value is a
     /// failed attempt. A [`default_value`](Self::default_value) or an [`upcast`](Self::upcast) can

@@ -50,6 +50,7 @@ impl<M: OutboxEvent> Registrar<'_, M> {
         };
         if self.declarations.dispatches_to_nobody(&set) {
             self.check_switch(&set, &[]).await?;
+            self.store.record_switch(&set).await?;
         }
         *self.state = Registration {
             confirmed_at: Some(set.read_at),

@@ -70,11 +70,15 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
     pub(super) async fn dispatch(&self) -> Result<Dispatched, Error> {
         let store = &self.context.store;
         self.context.require_rows().await?;
-        // During a switch back, no dispatch runs that would notice a change.
-        let mut is_current = self.states.registration.lock().await.confirmed_at.is_some()
-            && self.set().require_no_switch_back().is_ok();
+        let state = self.states.registration.lock().await;
+        // During a switch back, no dispatch runs that would notice a change. Without subscriptions,
+        // a reload finds direct relays that have started since, but would slow down a backlog.
+        let mut is_current = state.confirmed_at.is_some()
+            && self.set().require_no_switch_back().is_ok()
+            && (state.has_backlog || !self.declarations.dispatches_to_nobody(&self.set()));
+        drop(state);
         let mut follows_changes = false;
-        let (set, dispatched) = loop {
+        let dispatched = loop {
             let reloads = !is_current && !follows_changes;
             if reloads {
                 self.reload().await?;
@@ -88,22 +92,14 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
                 idle_timeout: idle_timeout(&self.context.options),
             };
             match store.dispatch(&set, options).await? {
-                Some(dispatched) => break (set, dispatched),
+                Some(dispatched) => break dispatched,
                 None => (is_current, follows_changes) = (false, reloads),
             }
         };
-        self.states.registration.lock().await.confirmed_at = Some(dispatched.confirmed_at);
-        if set.list.is_empty()
-            && dispatched.events > 0
-            && self.states.no_subscriptions_warning.allows()
-        {
-            tracing::warn!(
-                name: "hare.no_subscriptions",
-                outbox = store.outbox(),
-                "the outbox has no subscription yet, so its events are published without being \
-                 delivered; a relay without subscriptions does not get them either"
-            );
-        }
+        let mut state = self.states.registration.lock().await;
+        state.confirmed_at = Some(dispatched.confirmed_at);
+        state.has_backlog = dispatched.continues_after.is_some();
+        drop(state);
         self.log_unsubscribed(&dispatched.unsubscribed_topics);
         if dispatched.events > 0 {
             let dispatches = self.states.dispatches.fetch_add(1, Ordering::Relaxed) + 1;

@@ -14,9 +14,10 @@ use super::survey::Survey;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::{NewSubscription, SubscriptionSet};
 use crate::event::topics::{TopicPattern, quote_list};
-use crate::store::history::horizon::{self, TopicHorizon};
+use crate::store::history::horizon;
 use crate::store::run::{Store, all, model};
 use crate::store::sql::conventions::dispatched;
+use crate::store::sql::conventions::subscription::NOBODY;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{inline_number, statement};
 
@@ -25,7 +26,7 @@ const DURING: &str = "looking for direct relays";
 /// The number of events that one statement reads.
 const PAGE_SIZE: usize = 50_000;
 
-/// The size of the first page in the application's transaction, which normally needs no other.
+/// The size of the first page of a check that is frequent, and normally needs no other page.
 const FIRST_PAGE_SIZE: usize = 100;
 
 /// A topic whose last event has been deleted counts as in use for this long after that event.
@@ -33,8 +34,10 @@ const MAX_TOPIC_IDLE_TIME: Duration = Duration::from_secs(400 * 24 * 60 * 60);
 
 /// The evidence of direct relays among the stored events.
 enum Evidence {
-    /// The topics that the subscriptions leave out. Deleted events need not be considered.
-    Conclusive(Vec<String>),
+    /// Direct relays deliver these topics, which the subscriptions leave out.
+    LeftOut(Vec<String>),
+    /// No such topic follows the last dispatched event.
+    Dispatched,
     /// Direct relays deliver topics of the subscriptions, and possibly others.
     OfCoveredTopics,
     None,
@@ -51,7 +54,7 @@ struct TopicInPage {
 
 impl Store {
     /// Fails if `set` is empty, and direct relays deliver a topic that is neither in one of `first`
-    /// nor `abandoned`. Warns if that cannot be determined.
+    /// nor `abandoned`.
     pub(crate) async fn check_switch(
         &self,
         set: &SubscriptionSet,
@@ -102,13 +105,13 @@ impl Survey<'_> {
         if !set.list.is_empty() || covered.iter().any(TopicPattern::is_every_topic) {
             return Ok(Vec::new());
         }
-        let mut left_out = match self.stored_evidence(&covered).await? {
-            Evidence::Conclusive(topics) => topics,
-            evidence => {
-                let has_direct_relay = matches!(evidence, Evidence::OfCoveredTopics);
-                self.deleted_direct_topics(set, &covered, has_direct_relay)
-                    .await?
-            }
+        let first_page_size = match first {
+            [] => FIRST_PAGE_SIZE,
+            _ => PAGE_SIZE,
+        };
+        let mut left_out = match self.stored_evidence(&covered, first_page_size).await? {
+            Evidence::LeftOut(topics) => topics,
+            evidence => self.deleted_direct_topics(set, &covered, evidence).await?,
         };
         for pattern in set.switched_back_topics() {
             if !covered.iter().any(|other| other.covers(pattern)) {
@@ -120,14 +123,14 @@ impl Survey<'_> {
 
     /// Reads the outbox backwards, up to the first page that has a dispatched event, or a direct
     /// relay's event outside `covered`.
-    async fn stored_evidence(self, covered: &[TopicPattern]) -> Result<Evidence, Error> {
+    async fn stored_evidence(
+        self,
+        covered: &[TopicPattern],
+        mut size: usize,
+    ) -> Result<Evidence, Error> {
         let mut evidence = Evidence::None;
         let mut before = i64::MAX;
         loop {
-            let size = match self {
-                Self::Caller(..) if before == i64::MAX => FIRST_PAGE_SIZE,
-                _ => PAGE_SIZE,
-            };
             let statement = page_statement(self.names(), before, size);
             let mut page: Vec<TopicInPage> = match self {
                 Self::Store(store) => store.all(DURING, statement, model).await?,
@@ -143,63 +146,48 @@ impl Survey<'_> {
                 evidence = Evidence::OfCoveredTopics;
             }
             page.retain(|row| is_left_out(&row.topic, covered));
-            if !page.is_empty() || last_dispatched.is_some() {
+            if !page.is_empty() {
                 let topics = page.into_iter().map(|row| row.topic);
-                return Ok(Evidence::Conclusive(topics.collect()));
+                return Ok(Evidence::LeftOut(topics.collect()));
             }
-            before = first_event;
+            if last_dispatched.is_some() {
+                return Ok(Evidence::Dispatched);
+            }
+            (before, size) = (first_event, PAGE_SIZE);
         }
     }
 
-    /// Returns the topics outside `covered` whose events have been deleted.
-    ///
-    /// Those events may have been dispatched too, so they only cause a warning unless something
-    /// shows that the outbox has a direct relay. Only such a relay raises a horizon in advance.
+    /// Returns the topics outside `covered` whose deleted events a direct relay may have delivered.
     async fn deleted_direct_topics(
         self,
         set: &SubscriptionSet,
         covered: &[TopicPattern],
-        has_direct_relay: bool,
+        evidence: Evidence,
     ) -> Result<Vec<String>, Error> {
         let mut horizons = match self {
             Self::Store(store) => store.recent_horizons(MAX_TOPIC_IDLE_TIME).await?,
             Self::Caller(conn, names) => horizon::recent(conn, names, MAX_TOPIC_IDLE_TIME).await?,
         };
-        let has_direct_relay = has_direct_relay || horizons.iter().any(|horizon| horizon.is_ahead);
-        horizons.retain(|horizon| is_left_out(&horizon.topic, covered));
-        if has_direct_relay {
-            return Ok(topics_of(horizons));
-        }
-        // Direct relays can only have resumed after the last subscription was removed.
-        horizons.retain(|horizon| horizon.deleted_until.timestamp_micros() > set.last_change());
-        if !horizons.is_empty() {
-            let topics = quote_list(&topics_of(horizons));
-            self.warn_of_switch(&format!("the events of {topics} have been deleted"));
-        }
-        Ok(Vec::new())
-    }
-
-    fn warn_of_switch(self, reason: &str) {
-        let outbox = match self {
-            Self::Store(store) => store.outbox(),
-            Self::Caller(_, names) => &names.name,
+        // Only a direct relay raises a horizon in advance.
+        let is_running = horizons.iter().any(|horizon| horizon.is_ahead);
+        let since = match evidence {
+            Evidence::Dispatched => i64::MAX,
+            Evidence::OfCoveredTopics => i64::MIN,
+            _ if is_running => i64::MIN,
+            _ if set.changes.contains_key(&NOBODY) => i64::MAX,
+            // Direct relays can only have resumed after the last subscription was removed.
+            _ => set.last_change(),
         };
-        tracing::warn!(
-            name: "hare.switch_unverified",
-            outbox, reason,
-            "cannot verify that the subscriptions cover the topics of all direct relays; if such a \
-             relay exists, create a subscription for its topics now, or nobody receives them"
-        );
+        horizons.retain(|horizon| {
+            is_left_out(&horizon.topic, covered)
+                && (horizon.is_ahead || horizon.deleted_until.timestamp_micros() > since)
+        });
+        Ok(horizons.into_iter().map(|horizon| horizon.topic).collect())
     }
 }
 
 fn is_left_out(topic: &str, covered: &[TopicPattern]) -> bool {
     !covered.iter().any(|pattern| pattern.matches(topic))
-}
-
-fn topics_of(horizons: Vec<TopicHorizon>) -> Vec<String> {
-    let topics = horizons.into_iter().map(|horizon| horizon.topic);
-    topics.sorted().dedup().collect()
 }
 
 fn page_statement(names: &TableNames, before: i64, size: usize) -> Statement {

@@ -93,32 +93,6 @@ fn lookup_statement(
     .into_statement(backend)
 }
 
-/// Returns whether `consumer` processed `event_id` before `time`.
-pub(crate) async fn was_processed_before(
-    conn: Conn<'_>,
-    consumer: &str,
-    event_id: &str,
-    time: DateTimeUtc,
-) -> Result<bool, DbErr> {
-    let statement = processed_before_statement(conn.backend(), consumer, event_id, time);
-    Ok(conn.query_one_raw(statement).await?.is_some())
-}
-
-fn processed_before_statement(
-    backend: DbBackend,
-    consumer: &str,
-    event_id: &str,
-    time: DateTimeUtc,
-) -> Statement {
-    sql!(
-        "SELECT 1 FROM hare_inbox AS i WHERE i.consumer = {consumer} AND i.event_id = {event_id} AND i.processed_at < {time}",
-        consumer,
-        event_id,
-        time = time_value(backend, Some(time)),
-    )
-    .into_statement(backend)
-}
-
 /// The result of one cleanup batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct DeletedBatch {
@@ -245,7 +219,6 @@ mod tests {
         let mut statements = vec![
             add_statement(backend, "billing", "1"),
             lookup_statement(backend, "billing", "1", DateTimeUtc::UNIX_EPOCH),
-            processed_before_statement(backend, "billing", "1", DateTimeUtc::UNIX_EPOCH),
         ];
         for filter in [filter(None), filter(Some(DateTimeUtc::UNIX_EPOCH))] {
             statements.push(batch_statement(backend, filter, 1000));
