@@ -15,36 +15,6 @@ fn watched(t: &TestDb, detector: &BypassDetector) -> DatabaseConnection {
     db
 }
 
-#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn unprepared_writes_on_capturing_connections_are_reported(t: Club) {
-    const WRITE: &str = "UPDATE team SET score = score + 1";
-    let detector = BypassDetector::new();
-    let db = Connection::new(watched(&t, &detector));
-    let result = db.execute_unprepared(WRITE).await.unwrap();
-    assert_eq!(result.rows_affected(), 1);
-    let transaction = db.begin().await.unwrap();
-    transaction.execute_unprepared(WRITE).await.unwrap();
-    transaction.commit().await.unwrap();
-    let transaction = hare_seaorm::begin(db.plain()).await.unwrap();
-    let nested = transaction.begin().await.unwrap();
-    nested.execute_unprepared(WRITE).await.unwrap();
-    nested.commit().await.unwrap();
-    transaction.commit().await.unwrap();
-    assert_eq!(t.count("team WHERE score = 3").await, 1);
-    let found = detector.take();
-    let found = Vec::from_iter(found.iter().map(|bypass| (&*bypass.sql, bypass.times)));
-    assert_eq!(found, [("UPDATE team SET score = score + ?", 3)]);
-
-    new_team(2, 0).insert(&db).await.unwrap();
-    let uncaptured_table = "DELETE FROM hare_outbox";
-    db.execute_unprepared(uncaptured_table).await.unwrap();
-    let unwatched = Connection::new(t.db.clone());
-    unwatched.execute_unprepared(WRITE).await.unwrap();
-    // The manual states that SeaORM hides this call from the detector.
-    db.plain().execute_unprepared(WRITE).await.unwrap();
-    detector.assert_none();
-}
-
 async fn import<E: EntityTrait>(
     db: &impl ConnectionTrait,
     row: E::ActiveModel,
@@ -78,7 +48,8 @@ async fn a_panicking_detector_fails_a_generic_write_until_its_fix_is_applied(t: 
 
     let test = tokio::spawn(async move {
         let transaction = db.begin().await?;
-        transaction.execute_unprepared("DELETE FROM tag").await
+        let delete = Statement::from_string(db.get_database_backend(), "DELETE FROM tag");
+        transaction.plain().execute_raw(delete).await
     });
     assert!(test.await.unwrap_err().is_panic());
     // The transaction has ended, and the pool is still usable.

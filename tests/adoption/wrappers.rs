@@ -102,7 +102,9 @@ async fn a_wrapper_is_captured_as_the_connection_that_it_holds(t: Club) {
     assert_eq!(t.events().await, []);
 
     let capturing = hare_seaorm::begin(&t.db).await.unwrap();
-    let wrapper = counted::<0>(Either::Transaction { inner: &capturing });
+    let wrapper = counted::<0>(Either::Transaction {
+        inner: capturing.plain(),
+    });
     ActiveModelTrait::insert(new_team(1, 0), &wrapper)
         .await
         .unwrap();

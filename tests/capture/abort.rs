@@ -269,7 +269,9 @@ async fn a_write_cancelled_on_the_inner_seaorm_transaction_also_prevents_the_com
         at_every_await(write, &t, async |cut| {
             let txn = hare_seaorm::begin(&db).await.unwrap();
             plain_row("before").insert(&txn).await.unwrap();
-            let completed = drop_after(&gate, cut, service(write, &txn)).await.is_some();
+            let completed = drop_after(&gate, cut, service(write, txn.plain()))
+                .await
+                .is_some();
             let committed = txn.commit().await;
             refused += usize::from(committed.is_err());
             assert_eq!(

@@ -316,10 +316,13 @@ async fn every_other_write_is_reported(t: Shop) {
     let capturing = hare_seaorm::begin(&db).await.unwrap();
     sea_orm::Delete::many(widget::both::Entity)
         .filter(widget::both::Column::Size.eq(4))
-        .exec(&*capturing)
+        .exec(capturing.plain())
         .await
         .unwrap();
-    line::Entity::delete_many().exec(&*capturing).await.unwrap();
+    line::Entity::delete_many()
+        .exec(capturing.plain())
+        .await
+        .unwrap();
     capturing.commit().await.unwrap();
     let found = detector.take();
     assert!(!format!("{found:?}").contains("secret"), "{found:?}");

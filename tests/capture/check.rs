@@ -355,7 +355,7 @@ async fn cascades_from_uncaptured_tables_are_one_problem_on_a_plain_connection(t
     let wrapped = check_only(&capturing, |label| label == "checked.Child");
     let wrapped = wrapped.await.unwrap();
     assert!(wrapped.problems().is_empty(), "{wrapped}");
-    // Raw SQL on the parent loses events on any connection.
+    // Other programs' writes to the parent still lose events.
     for findings in [report.problems().concat(), wrapped.notes().concat()] {
         for part in [
             "`checked_parent` (",

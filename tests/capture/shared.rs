@@ -1,6 +1,6 @@
 //! Concurrent writes in one transaction do not undo each other.
 
-use hare_seaorm::Error;
+use hare_seaorm::{Error, without_capture};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::shop::{plain, widget};
 use hare_seaorm_tests::{Shop, on_backends};
@@ -156,10 +156,12 @@ async fn a_deadlock_in_a_cancelled_statement_prevents_the_commit(t: Shop) {
     }
     heavy.execute_unprepared(&touch(b.id, 2)).await.unwrap();
     let light = hare_seaorm::begin(&t.db).await.unwrap();
-    light.execute_unprepared(&touch(a.id, 3)).await.unwrap();
+    without_capture(light.execute_unprepared(&touch(a.id, 3)))
+        .await
+        .unwrap();
     let last = touch(b.id, 3);
     tokio::select! {
-        ended = light.execute_unprepared(&last) => panic!("it was not blocked: {ended:?}"),
+        ended = without_capture(light.execute_unprepared(&last)) => panic!("it was not blocked: {ended:?}"),
         () = until_someone_waits_for_a_lock(&t) => {}
     }
     let (committed, ()) = tokio::join!(light.commit(), async {
@@ -189,14 +191,18 @@ async fn a_deadlock_in_any_statement_prevents_the_commit(t: Shop) {
     }
     heavy.execute_unprepared(&touch(b.id, 2)).await.unwrap();
     let light = hare_seaorm::begin(&t.db).await.unwrap();
-    light.execute_unprepared(&touch(a.id, 3)).await.unwrap();
+    without_capture(light.execute_unprepared(&touch(a.id, 3)))
+        .await
+        .unwrap();
     let last = touch(a.id, 2);
     let heavy = tokio::spawn(async move {
         heavy.execute_unprepared(&last).await.unwrap();
         heavy.commit().await.unwrap();
     });
     hare_seaorm_tests::database::until_someone_waits_for_a_lock(&t).await;
-    light.execute_unprepared(&touch(b.id, 3)).await.unwrap_err();
+    without_capture(light.execute_unprepared(&touch(b.id, 3)))
+        .await
+        .unwrap_err();
     heavy.await.unwrap();
 
     // After the rollback, any further statement would be committed on its own.

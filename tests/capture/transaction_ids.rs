@@ -12,7 +12,7 @@ use hare_seaorm::{OutboxMessage, enable_transaction_ids, history};
 use hare_seaorm_tests::shop::outbox::billing;
 use hare_seaorm_tests::shop::widget::{both, non_atomic, portable};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Backend, Shop, TestDb, logs, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::Uuid;
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DbErr, EntityTrait, IntoActiveModel, Set, TransactionTrait,
@@ -90,7 +90,7 @@ async fn ids_follow_the_database_transaction(t: Shop) {
         let nested = txn.begin().await.unwrap();
         write_on_every_path(&nested).await;
         nested.commit().await.unwrap();
-        ActiveModelTrait::insert(new_widget!(both), &*txn)
+        ActiveModelTrait::insert(new_widget!(both), txn.plain())
             .await
             .unwrap();
         let keyed = message().idempotency_key(key);
@@ -233,23 +233,4 @@ async fn a_bulk_insert_keeps_its_order_and_custom_columns(t: Shop) {
             (customer, "till", Some(id))
         );
     }
-}
-
-#[on_backends(sqlite)]
-async fn an_event_without_an_id_is_reported_once(t: Shop) {
-    enable_transaction_ids();
-    logs::listen();
-    let warnings = || logs::take_own("hare.transaction_id_missing").len();
-    let txn = hare_seaorm::begin(&t.db).await.unwrap();
-    new_widget!(both).insert(&*txn).await.unwrap();
-    assert_eq!(warnings(), 0);
-    // SeaORM's nested `save` begins a transaction in this way.
-    let nested = (*txn).begin().await.unwrap();
-    for expected in [1, 0] {
-        new_widget!(both).insert(&nested).await.unwrap();
-        assert_eq!(warnings(), expected);
-    }
-    nested.commit().await.unwrap();
-    txn.commit().await.unwrap();
-    assert_eq!(take_groups(&t).await, "a--");
 }

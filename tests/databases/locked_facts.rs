@@ -102,7 +102,7 @@ async fn a_foreign_key_that_the_transaction_adds_is_seen(t: TestDb) {
         let ddl = add_cascade(&t);
         let result = match is_observed {
             true => txn.execute_unprepared(&ddl).await,
-            false => (*txn).execute_unprepared(&ddl).await,
+            false => txn.plain().execute_unprepared(&ddl).await,
         };
         result.unwrap();
         assert_cascade(&t, txn).await;
@@ -130,7 +130,8 @@ async fn no_savepoint_is_open_during_a_raw_write(t: TestDb) {
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     set(&txn, 1).await;
     let script = "UPDATE seat SET n = 1; RELEASE hare_write_odd";
-    let error = txn.execute_unprepared(script).await.unwrap_err();
+    let script = hare_seaorm::without_capture(txn.execute_unprepared(script));
+    let error = script.await.unwrap_err();
     assert!(error.to_string().contains("no such savepoint"), "{error}");
 }
 

@@ -6,8 +6,7 @@
 //! of writes in `docs/reference/writes.md`, make sure that the row holds for it, and add it to
 //! `REVIEWED`.
 //!
-//! Also checks that the capturing connections have the methods and traits of SeaORM's. A method
-//! that `Transaction` lacks still compiles through `Deref`, and runs on the plain transaction.
+//! Also checks that the capturing connections have the methods and traits of SeaORM's.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -119,7 +118,6 @@ const COUNTERPARTS: [(&str, &str); 4] = [
 ];
 
 /// The inherent methods that deliberately have no counterpart. Calling one is a compile error.
-/// Never list a method of `DatabaseTransaction`, because `Deref` would supply it.
 const ABSENT: [&str; 7] = [
     // These expose the driver, which is never captured. Users call them on `plain()`.
     "DatabaseConnection: as_mock_connection as_proxy_connection into_transaction_log",
@@ -146,8 +144,7 @@ const TRANSACTION_TRAITS: [&str; 8] = [
     "Connection",
     // It cannot be called.
     "Drop",
-    // A `DatabaseExecutor` can only hold SeaORM's types. The method takes `self` by value, so a
-    // call through `Deref` does not compile.
+    // A `DatabaseExecutor` can only hold SeaORM's types.
     "IntoDatabaseExecutor",
 ];
 
@@ -376,7 +373,6 @@ fn every_method_of_a_seaorm_connection_has_a_capturing_counterpart() {
         );
     }
     let mut absent = parse_list(ABSENT);
-    assert!(!absent.contains_key("DatabaseTransaction"));
     for (plain, capturing) in COUNTERPARTS {
         let missing = &theirs[plain] - &ours[capturing];
         let expected = absent.remove(plain).unwrap_or_default();

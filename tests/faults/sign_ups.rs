@@ -69,9 +69,9 @@ fn relay(db: &DatabaseConnection) -> OutboxRelay {
 async fn transact(db: &Connection) -> Result<(), DbErr> {
     let customer = rand::random_range(0..CUSTOMERS);
     let txn = db.begin().await?;
-    let next = format!("UPDATE customer SET n = n + 1 WHERE id = {customer}");
+    let next = format!("UPDATE payer SET n = n + 1 WHERE id = {customer}");
     txn.execute_unprepared(&next).await?;
-    let number = format!("SELECT n FROM customer WHERE id = {customer}");
+    let number = format!("SELECT n FROM payer WHERE id = {customer}");
     let (number,): (i32,) = select(&txn, &number).await?[0];
     let payment = OutboxMessage::new(topics(customer).topic("paid")?, &(customer, number))?;
     outbox::enqueue(&txn, payment.ordering_key(customer.to_string())).await?;
@@ -160,14 +160,14 @@ async fn prepare(t: &TestDb) {
         _ => "int PRIMARY KEY AUTO_INCREMENT",
     };
     for table in [
-        "customer (id int PRIMARY KEY, n int)",
+        "payer (id int PRIMARY KEY, n int)",
         "endpoint (name varchar(50) PRIMARY KEY, customer int, added int, removed int)",
         &format!("received (id {id}, name varchar(50), customer int, n int)"),
     ] {
         t.execute(&format!("CREATE TABLE {table}")).await;
     }
     for customer in 0..CUSTOMERS {
-        t.execute(&format!("INSERT INTO customer VALUES ({customer}, 0)"))
+        t.execute(&format!("INSERT INTO payer VALUES ({customer}, 0)"))
             .await;
         let reminder = OutboxMessage::new(topics(customer).topic("reminder").unwrap(), &1).unwrap();
         let reminder = reminder.delay(Duration::from_secs(24 * 60 * 60));
@@ -178,7 +178,7 @@ async fn prepare(t: &TestDb) {
 
 async fn verify(t: &TestDb) {
     let last: HashMap<i32, i32> =
-        HashMap::from_iter(select(&t.db, "SELECT id, n FROM customer").await.unwrap());
+        HashMap::from_iter(select(&t.db, "SELECT id, n FROM payer").await.unwrap());
     let mut received: HashMap<String, Vec<(i32, i32)>> = HashMap::new();
     let deliveries = select(&t.db, "SELECT name, customer, n FROM received ORDER BY id");
     for (name, customer, number) in deliveries.await.unwrap() {

@@ -1,13 +1,12 @@
 //! Work that the database has rolled back is never reported as committed.
 
 use hare_seaorm::capture::{BoxError, CapturedChange, CapturedEntity, ChangeSink, Extension};
-use hare_seaorm::{Connection, Error, begin};
+use hare_seaorm::{Connection, Error, begin, without_capture};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::shop::widget;
 use hare_seaorm_tests::{Backend, Shop, TestDb, numbers, on_backends, on_every_backend, rollback};
 use sea_orm::{
-    ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbErr, Set, TransactionError,
-    TransactionTrait,
+    ConnectionTrait, DatabaseConnection, DbErr, Set, TransactionError, TransactionTrait,
 };
 
 /// A database whose pool has one connection, so that a test sees what the last user left on it.
@@ -25,7 +24,7 @@ impl OneConnection {
 
 async fn write(db: &impl ConnectionTrait, id: i32) -> Result<(), DbErr> {
     let sql = format!("INSERT INTO work VALUES ({id})");
-    db.execute_unprepared(&sql).await.map(drop)
+    without_capture(db.execute_unprepared(&sql)).await.map(drop)
 }
 
 #[track_caller]
@@ -152,7 +151,7 @@ async fn a_closure_that_ignores_the_error_does_not_succeed(t: OneConnection) {
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failure_on_the_inner_seaorm_transaction_fails_the_commit(t: OneConnection) {
     let txn = begin(&t.db).await.unwrap();
-    let inner: &DatabaseTransaction = &txn;
+    let inner = txn.plain();
     write(&txn, 1).await.unwrap();
     rollback::provoke(inner).await;
     assert_rolled_back(txn.commit().await);
@@ -174,7 +173,7 @@ async fn a_nested_commit_fails_too(t: OneConnection) {
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_failure_that_leaves_the_transaction_open_does_not_prevent_the_commit(t: OneConnection) {
     let txn = begin(&t.db).await.unwrap();
-    let inner: &DatabaseTransaction = &txn;
+    let inner = txn.plain();
     write(inner, 1).await.unwrap();
     let nested = txn.begin().await.unwrap();
     write(&nested, 1).await.unwrap_err();
@@ -223,10 +222,10 @@ async fn an_ignored_deadlock_fails_the_commit(t: TestDb) {
         let deadlock = async {
             until_someone_waits_for_a_lock(&t).await;
             if bypasses {
-                write(&*txn, 2).await.unwrap_err();
+                write(txn.plain(), 2).await.unwrap_err();
             } else {
                 write(&txn, 2).await.unwrap_err();
-                write(&*txn, 99).await.unwrap();
+                write(txn.plain(), 99).await.unwrap();
             }
         };
         let (written, ()) = tokio::join!(write(&other, 1), deadlock);

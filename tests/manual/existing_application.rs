@@ -1,6 +1,6 @@
 use hare_seaorm::Connection;
 use hare_seaorm::capture::BypassDetector;
-use sea_orm::ConnectionTrait;
+use sea_orm::{ConnectionTrait, Statement};
 
 #[tokio::test]
 async fn the_detector_fails_a_test_with_the_report_of_the_manual() {
@@ -14,8 +14,9 @@ async fn the_detector_fails_a_test_with_the_report_of_the_manual() {
     let db = Connection::new(db);
 
     let test = async move {
-        db.execute_unprepared("UPDATE loan SET status = 'lost'")
-            .await
+        let sql = "UPDATE loan SET status = 'lost'";
+        let update = Statement::from_string(db.get_database_backend(), sql);
+        db.plain().execute_raw(update).await
     };
     assert!(tokio::spawn(test).await.unwrap_err().is_panic());
     let page = include_str!("../../docs/reference/check.md");

@@ -200,13 +200,15 @@ async fn raw_sql_without_a_context_or_on_a_pool_runs_no_extra_statement(t: TestD
     install(&t, CREATE_LOAN, &["Loan"]).await;
     let mut db = t.another_pool(2).await;
     let statements = Statements::watch(&mut db);
-    let txn = begin(&db).await.unwrap();
+    let db = Connection::new(db);
+    let txn = db.begin().await.unwrap();
     statements.take();
     txn.execute_raw(insert(1)).await.unwrap();
-    as_user("a", Connection::new(db).execute_raw(insert(2)))
-        .await
-        .unwrap();
-    assert_eq!(statements.take(), [insert(1).sql, insert(2).sql]);
+    as_user("a", db.execute_raw(insert(2))).await.unwrap();
+    // The pool verifies the triggers once a second.
+    let mut statements = statements.take();
+    statements.retain(|sql| !sql.contains("tgenabled"));
+    assert_eq!(statements, [insert(1).sql, insert(2).sql]);
     txn.commit().await.unwrap();
     assert_eq!(take_users(&t).await, ["1", "2"]);
 }

@@ -30,8 +30,8 @@ async fn assert_one_event_per_write(t: &TestDb, id: i32) {
         cents: Set(cents),
     };
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
-    ActiveModelTrait::insert(row(1), &*txn).await.unwrap();
-    ActiveModelTrait::delete(row(1), &*txn).await.unwrap();
+    ActiveModelTrait::insert(row(1), txn.plain()).await.unwrap();
+    ActiveModelTrait::delete(row(1), txn.plain()).await.unwrap();
     txn.commit().await.unwrap();
     row(2).insert(&t.db).await.unwrap();
     t.execute(&format!("UPDATE fine SET cents = 3 WHERE id = {id}"))

@@ -86,8 +86,7 @@ impl<'a> Conn<'a> {
         Self {
             inner: match kind {
                 // Run statements through the `Transaction`'s session, whose lock lets only one run
-                // at a time. This applies even if `connection` is the SeaORM transaction that a
-                // `Transaction` dereferences to.
+                // at a time. This applies even if `connection` comes from `Transaction::plain`.
                 Kind::CapturingTransaction(session) => session,
                 // `connection` is a `Connection`. Use the SeaORM pool inside it, so that the
                 // statements which the library runs for a captured write are not captured a second

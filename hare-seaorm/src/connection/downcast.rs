@@ -173,7 +173,7 @@ fn kind_of_wrapped(wrapped: Wrapped<'_>) -> Kind<'_> {
 }
 
 /// Classifies a SeaORM transaction as capturing if a [`Transaction`] owns it, and as plain if none
-/// does. A caller can reach the SeaORM transaction inside a [`Transaction`] through `Deref`.
+/// does. [`Transaction::plain`] returns one that is owned.
 fn kind_of_transaction(transaction: &DatabaseTransaction) -> Kind<'_> {
     match Session::owning(transaction) {
         Some(session) => Kind::CapturingTransaction(session),

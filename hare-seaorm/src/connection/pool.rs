@@ -16,7 +16,7 @@ use super::transaction::{Transaction, begin_with_options, commit_if_ok, impl_tra
 /// A wrapper around a SeaORM pool that captures every ORM or sea-query `INSERT`, `UPDATE` and
 /// `DELETE` on a captured table.
 ///
-/// A captured entity's own methods are captured on any connection. A `Connection` also captures:
+/// Most methods of a captured entity are captured on any connection. A `Connection` also captures:
 ///
 /// - code that is generic over entities, such as `E::update_many()` in an admin panel or a GraphQL
 ///   layer;
@@ -70,10 +70,10 @@ use super::transaction::{Transaction, begin_with_options, commit_if_ok, impl_tra
 /// ```
 ///
 /// # Limitations
-/// Raw SQL is not captured.
-///
 /// The following statements are rejected with [`Error::Unsupported`](crate::Error::Unsupported):
 ///
+/// - raw SQL that writes captured rows, unless they have [triggers](crate::capture::triggers)
+///   or the call is inside [`without_capture`](crate::without_capture);
 /// - a statement with a `WITH` clause that writes captured rows, even if the main statement is a
 ///   `SELECT`;
 /// - a captured write with a `RETURNING` clause other than those that SeaORM generates;
@@ -155,7 +155,7 @@ impl Connection {
 
     /// Returns the underlying SeaORM pool, for functions that require a [`DatabaseConnection`].
     ///
-    /// On that pool, only the methods of captured entities are captured.
+    /// On that pool, raw SQL, sea-query statements and some generic writes produce no events.
     #[doc(alias = "inner")]
     pub fn plain(&self) -> &DatabaseConnection {
         &self.pool

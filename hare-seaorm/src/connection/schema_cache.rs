@@ -1,17 +1,22 @@
 //! A short-lived, per-pool cache of schema information. Capture stores foreign keys in it.
 
-use std::any::Any;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::any::{Any, TypeId};
+use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use sea_orm::DbErr;
 
 /// How long a cached value is used before it is loaded again.
 const MAX_AGE: Duration = Duration::from_secs(1);
 
-/// Caches one value for [`MAX_AGE`].
+/// Caches one value, and one fact per entity, for [`MAX_AGE`].
 #[derive(Debug, Default)]
-pub(crate) struct SchemaCache(Mutex<Option<Entry>>);
+pub(crate) struct SchemaCache {
+    entry: Mutex<Option<Entry>>,
+    confirmed_at: Mutex<HashMap<TypeId, Instant>>,
+}
 
 #[derive(Debug, Clone)]
 struct Entry {
@@ -29,7 +34,7 @@ impl Entry {
 impl SchemaCache {
     /// Returns true if the cache holds a value that has not expired.
     pub(crate) fn is_fresh(&self) -> bool {
-        self.lock().as_ref().is_some_and(Entry::is_fresh)
+        self.entry.lock().as_ref().is_some_and(Entry::is_fresh)
     }
 
     /// Returns the cached value if it is a `T` and has not expired. Otherwise awaits `load` and
@@ -38,7 +43,7 @@ impl SchemaCache {
         &self,
         load: impl Future<Output = Result<Arc<T>, DbErr>>,
     ) -> Result<Arc<T>, DbErr> {
-        let cached = self.lock().clone();
+        let cached = self.entry.lock().clone();
         if let Some(entry) = cached
             && entry.is_fresh()
             && let Ok(value) = entry.value.downcast()
@@ -46,14 +51,26 @@ impl SchemaCache {
             return Ok(value);
         }
         let value = load.await?;
-        *self.lock() = Some(Entry {
+        *self.entry.lock() = Some(Entry {
             loaded_at: Instant::now(),
             value: Arc::<T>::clone(&value),
         });
         Ok(value)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Entry>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Returns the result of `check`, which is skipped if it was recently true for `entity`.
+    pub(crate) async fn confirm(
+        &self,
+        entity: TypeId,
+        check: impl Future<Output = Result<bool, DbErr>>,
+    ) -> Result<bool, DbErr> {
+        let last = self.confirmed_at.lock().get(&entity).copied();
+        if last.is_none_or(|at| at.elapsed() >= MAX_AGE) {
+            if !check.await? {
+                return Ok(false);
+            }
+            self.confirmed_at.lock().insert(entity, Instant::now());
+        }
+        Ok(true)
     }
 }

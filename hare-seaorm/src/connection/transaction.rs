@@ -8,13 +8,8 @@
 //! Invariant: a rollback-only transaction never commits. If a captured write is cancelled between
 //! its row and its event, the transaction or nested transaction in which it ran becomes
 //! rollback-only. Enforced in [`Transaction::commit`], and tested in `tests/capture/abort.rs`.
-//!
-//! Invariant: `Transaction` shadows every inherent method of SeaORM's transaction. A missing method
-//! would still compile through `Deref`, and run without capture. Tested in
-//! `tests/databases/writing_methods.rs`.
 
 use std::fmt::{Debug, Display};
-use std::ops::Deref;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
@@ -69,22 +64,13 @@ pub(super) async fn begin_with_options(
 
 /// A database transaction that captures writes and wakes the relays when it commits.
 ///
-/// Start one with [`begin`], or on a [`Connection`](crate::Connection). You can use it wherever a
-/// SeaORM transaction is accepted. Like a `Connection`, it captures every ORM or sea-query
-/// `INSERT`, `UPDATE` and `DELETE` on a captured table.
-///
-/// If it is dropped without a commit, it is rolled back and no relay is woken.
-///
-/// It dereferences to [`DatabaseTransaction`], so you can pass it to a function that takes
-/// `&DatabaseTransaction`. Captured writes in that function keep this transaction's atomicity
-/// guarantee. Other statements in that function, such as a generic `update_many`, run as on a plain
-/// SeaORM transaction and **are not captured**. Change the parameter to `&Transaction` or
-/// `&impl ConnectionTrait`. To find such functions, add `sea_orm::DatabaseTransaction` to Clippy's
-/// `disallowed-types`.
+/// Start one with [`begin`], or on a [`Connection`](crate::Connection). It implements SeaORM's
+/// traits, and captures and refuses the same statements as a `Connection`. If it is dropped without
+/// a commit, it is rolled back and no relay is woken.
 ///
 /// Run one write at a time in a transaction. A captured write normally makes other statements wait
-/// until it finishes. A write that is captured through the entity's hooks (generic code on the
-/// `&DatabaseTransaction`) cannot do that, because SeaORM runs its statement, not this library.
+/// until it finishes. A write that is captured through the entity's hooks (generic code on
+/// [`plain`](Self::plain)) cannot do that, because SeaORM runs its statement, not this library.
 ///
 /// # The last id and row count
 ///
@@ -120,6 +106,15 @@ struct PendingNested {
 impl Transaction {
     pub(crate) fn session(&self) -> &Session {
         &self.session
+    }
+
+    /// Returns the underlying SeaORM transaction, for functions that require that type.
+    ///
+    /// Captured writes on it stay atomic. As on any plain connection, **raw SQL, sea-query
+    /// statements and some generic writes produce no events**.
+    #[doc(alias = "inner")]
+    pub fn plain(&self) -> &DatabaseTransaction {
+        self.session.expose_inner()
     }
 
     /// Returns the database backend.
@@ -287,14 +282,6 @@ impl Transaction {
         drop(lock);
         let session = Session::new(nested, self.session.pool().clone(), Some(&self.session));
         Ok(Self { session })
-    }
-}
-
-impl Deref for Transaction {
-    type Target = DatabaseTransaction;
-
-    fn deref(&self) -> &DatabaseTransaction {
-        self.session.expose_inner()
     }
 }
 

@@ -173,7 +173,7 @@ async fn a_later_insert_sets_the_id_as_usual(t: TestDb) {
     let unobserved = "INSERT INTO seat_plain (code) VALUES (3); \
                       INSERT INTO seat_plain (code) VALUES (4); \
                       DELETE FROM seat_plain WHERE code = 4";
-    (*txn).execute_unprepared(unobserved).await.unwrap();
+    txn.plain().execute_unprepared(unobserved).await.unwrap();
     assert_eq!(read(&t, &txn, last_id(&t)).await, Some(102));
 }
 
@@ -290,7 +290,7 @@ async fn a_script_that_generates_no_id_gets_the_restored_one(t: TestDb) {
 #[on_backends(mariadb)]
 async fn an_id_from_before_an_unobserved_insert_is_not_restored(t: TestDb) {
     let txn = after_insert(&t).await;
-    let borrowed = &*txn;
+    let borrowed = txn.plain();
     row!(seat, code: 4).insert(borrowed).await.unwrap();
     let insert = "INSERT INTO seat_plain (code) VALUES (3)";
     borrowed.execute_unprepared(insert).await.unwrap();

@@ -342,7 +342,7 @@ impl<'t> Runner<'t> {
             Target::CapturingTxn(txn)
                 if uses_inner && !(is_mysql_family && (write.is_generic() || write.reads())) =>
             {
-                Target::PlainTxn(txn)
+                Target::PlainTxn(txn.plain())
             }
             target => target,
         };

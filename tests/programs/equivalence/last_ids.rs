@@ -120,9 +120,8 @@ async fn run(db: &impl ConnectionTrait, step: &Step, is_captured: bool) -> Resul
             return Ok(Reply::Count(result.rows_affected));
         }
         Step::Raw(sql) => {
-            return Ok(Reply::Count(
-                db.execute_unprepared(sql).await?.rows_affected(),
-            ));
+            let result = hare_seaorm::without_capture(db.execute_unprepared(sql)).await?;
+            return Ok(Reply::Count(result.rows_affected()));
         }
         Step::ReadLastId => {
             let sql = match backend {

@@ -120,7 +120,7 @@ impl Session {
         }
     }
 
-    /// Runs a query. Dereferencing a `Transaction` instead would turn off some of its shortcuts.
+    /// Runs a query. Calling `Transaction::plain` instead would turn off some of its shortcuts.
     pub async fn query(&self, query: sea_orm::Statement) -> Vec<QueryResult> {
         let rows = match &self.handle {
             Handle::CapturingTransaction(txn) => txn.query_all_raw(query).await,
@@ -134,7 +134,7 @@ impl Session {
             Handle::Pool(pool) => pool.into(),
             Handle::Transaction(txn) => txn.into(),
             Handle::CapturingPool(pool) => pool.plain().into(),
-            Handle::CapturingTransaction(txn) => DatabaseExecutor::Transaction(txn),
+            Handle::CapturingTransaction(txn) => txn.plain().into(),
         }
     }
 

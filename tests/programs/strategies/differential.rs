@@ -197,7 +197,7 @@ impl Runner {
                         };
                         if let Some(pool) = pool {
                             let txn = hare_seaorm::begin(pool).await.unwrap();
-                            let inside: &DatabaseTransaction = &txn;
+                            let inside: &DatabaseTransaction = txn.plain();
                             let succeeded = self
                                 .steps(DatabaseExecutor::Transaction(inside), steps, results)
                                 .await;

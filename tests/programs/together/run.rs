@@ -138,7 +138,7 @@ impl AnyTransaction {
     fn executor(&self) -> DatabaseExecutor<'_> {
         match self {
             Self::Plain(txn) => txn.into(),
-            Self::Capturing(txn) => DatabaseExecutor::Transaction(txn),
+            Self::Capturing(txn) => DatabaseExecutor::Transaction(txn.plain()),
         }
     }
 

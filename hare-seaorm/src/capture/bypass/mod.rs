@@ -15,16 +15,15 @@ mod report;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use itertools::Itertools;
+use sea_orm::DatabaseConnection;
 use sea_orm::metric::Info;
-use sea_orm::{DatabaseConnection, DbBackend};
 
 pub use self::report::Bypass;
 use self::report::report;
-use crate::capture::data::operation::Operations;
 use crate::capture::entry::expected::{self, DetectorGuard};
-use crate::capture::entry::unprepared::announced_sql;
 use crate::capture::schema::registry;
-use crate::capture::sql::{WrittenTable, redact_literals, written_tables};
+use crate::capture::sql::{redact_literals, written_tables};
 use crate::connection::attribution;
 use crate::context::is_capture_off;
 
@@ -33,11 +32,10 @@ const MAX_RECORDED_BYPASSES: usize = 1_000;
 
 /// Detects statements that change a captured table without producing an event.
 ///
-/// Examples are raw SQL, and SeaORM's own `Insert::one` or `Update::many` on a plain SeaORM
-/// connection. Use the detector in tests or to inspect a running service. It does not block any
-/// statement. It records each distinct statement for [`found`](Self::found), and logs the
-/// statement's first run as `hare.bypass_found`. It ignores statements inside
-/// [`without_capture`](crate::without_capture).
+/// Examples are raw SQL, `Insert::one` and `Update::many` on a plain SeaORM connection. Use the
+/// detector in tests or to inspect a running service. It does not block any statement. It records
+/// each distinct statement for [`found`](Self::found), and logs its first run as
+/// `hare.bypass_found`. It ignores statements inside [`without_capture`](crate::without_capture).
 ///
 /// ```
 /// # use hare_seaorm::ChangeCapture;
@@ -86,9 +84,7 @@ const MAX_RECORDED_BYPASSES: usize = 1_000;
 /// # Limitations
 /// The detector uses SeaORM's metric callback, so it does not see:
 ///
-/// - statements run with `execute_unprepared` on a plain SeaORM connection (it does see them on a
-///   [`Connection`](crate::Connection) or a [`Transaction`](crate::Transaction), at the cost of one
-///   more query);
+/// - statements run with `execute_unprepared`;
 /// - writes by other processes;
 /// - writes by triggers, stored procedures or foreign key cascades;
 /// - statements on a connection that was cloned before the detector was installed;
@@ -191,9 +187,7 @@ impl BypassDetector {
             // Moves the guard into the closure, so that it lives as long as the callback.
             let _ = &guard;
             detector.inspect(info);
-            if let Some(user_callback) = &detector.user_callback
-                && announced_sql(info.statement).is_none()
-            {
+            if let Some(user_callback) = &detector.user_callback {
                 user_callback(info);
             }
         }
@@ -238,12 +232,20 @@ impl BypassDetector {
             return;
         }
         let statement = info.statement;
-        let sql = announced_sql(statement).unwrap_or(&statement.sql);
+        let (sql, backend) = (&statement.sql, statement.db_backend);
         let mut bypasses = Vec::new();
-        for written in written_tables(sql, statement.db_backend) {
-            let Some(table) = find_affected_table(&written, statement.db_backend) else {
+        for written in written_tables(sql, backend) {
+            // Accept an inexact match, such as `loan` in the statement and `public.loan` in the
+            // entity. Confirming it would take a query, and a metric callback is synchronous.
+            let Some(table) = registry::find_table(&written.name, backend) else {
                 continue;
             };
+            let mut entities = table.entities.clone();
+            entities.retain(|it| written.is_captured_by(it) && !it.uses_triggers(backend));
+            if entities.is_empty() {
+                continue;
+            }
+            let labels = entities.iter().map(|entity| entity.label.clone());
             // Ignore a statement that an entity's hook has registered as expected. It comes from
             // code that is generic over `ActiveModelTrait`, and the hooks emit its event, so it is
             // not a bypass.
@@ -251,10 +253,10 @@ impl BypassDetector {
                 return;
             }
             bypasses.push(Bypass {
-                table: table.name,
-                entities: table.entities,
+                table: table.name.to_string(),
+                entities: labels.sorted().dedup().collect(),
                 kind: written.kind,
-                sql: redact_literals(sql, statement.db_backend),
+                sql: redact_literals(sql, backend),
                 times: 1,
             });
         }
@@ -285,41 +287,4 @@ impl BypassDetector {
             found.push(bypass.clone());
         }
     }
-}
-
-/// A captured table that a statement writes.
-struct AffectedTable {
-    /// The name of the table, as its entities declare it.
-    name: String,
-    /// The sorted labels of the entities that capture at least one of the statement's operations.
-    entities: Vec<String>,
-}
-
-/// Finds the captured table that `written` refers to. Returns `None` if the table is not captured,
-/// or if its entities capture none of the statement's operations or leave them to triggers.
-fn find_affected_table(written: &WrittenTable, backend: DbBackend) -> Option<AffectedTable> {
-    // Accept an inexact match, such as `loan` in the statement and `public.loan` in the entity.
-    // Confirming it would take a query, and the metric callback that calls this is synchronous.
-    let table = registry::find_table(&written.name, backend)?;
-    let overlaps_write = |captured: Operations| {
-        written
-            .operations
-            .iter()
-            .any(|operation| captured.contains(*operation))
-    };
-    let mut labels: Vec<String> = table
-        .entities
-        .iter()
-        .filter(|entity| overlaps_write(entity.operations) && !entity.uses_triggers(backend))
-        .map(|entity| entity.label.clone())
-        .collect();
-    if labels.is_empty() {
-        return None;
-    }
-    labels.sort();
-    labels.dedup();
-    Some(AffectedTable {
-        name: table.name.to_string(),
-        entities: labels,
-    })
 }

@@ -1,4 +1,4 @@
-//! Finds the tables that a sea-query statement writes, and rejects a `WITH` clause that would
+//! Finds the tables and entities that a statement writes, and rejects a `WITH` clause that would
 //! change captured rows without emitting their events.
 //!
 //! Invariant: on a connection that captures the statements run on it, no `WITH` clause writes a
@@ -8,13 +8,17 @@ use sea_orm::sea_query::TableName as QueryTableName;
 use sea_orm::sea_query::audit::{AccessType, AuditTrait, QueryAccessAudit};
 use sea_orm::{DbBackend, DbErr, Statement};
 
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::operation::Operation;
 use crate::capture::data::table_name::TableName;
-use crate::capture::schema::foreign_keys::ParentChange;
+use crate::capture::schema::catalog::all_foreign_keys;
+use crate::capture::schema::foreign_keys::{Action, ForeignKeys, ParentChange};
 use crate::capture::schema::lookup::cascades_of_uncaptured;
-use crate::capture::schema::registry::resolve_table;
-use crate::capture::sql::{assigned_columns, written_tables};
+use crate::capture::schema::registry::{is_same_table, possible_tables, resolve_table};
+use crate::capture::sql::{BypassKind, WrittenTable, assigned_columns, written_tables};
 use crate::connection::{Conn, DataStatement};
 use crate::error::Error;
+use crate::sql::Tokenizer;
 
 /// Checks the writes in a SELECT or a standalone `WITH` query, none of which gets events.
 ///
@@ -50,24 +54,65 @@ pub(crate) async fn check_with_clause(
             return reject(format!("the captured table `{}`", table.name));
         }
     }
-    // Assume that every assigned column is assigned in every updated table. The parser does not
-    // report which table an assignment belongs to.
-    let update = ParentChange::update_of(&assigned_columns(sql, conn.backend()));
     for table in written_tables(sql, conn.backend()) {
-        for parent_change in [ParentChange::Delete, update.clone()] {
-            if table.operations.contains(&parent_change.operation())
-                && cascades_of_uncaptured(conn, &table.name, parent_change)
-                    .await?
-                    .is_some()
-            {
-                return reject(format!(
-                    "rows of `{}` referenced by captured rows",
-                    table.name
-                ));
-            }
+        if !dependent_entities(conn, &table, sql).await?.is_empty() {
+            let name = table.name;
+            return reject(format!("rows of `{name}` referenced by captured rows"));
         }
     }
     Ok(())
+}
+
+/// Returns the entities that capture what `sql` may do to `table`, or to rows that reference it.
+pub(crate) async fn changed_entities(
+    conn: Conn<'_>,
+    table: &WrittenTable,
+    sql: &str,
+) -> Result<Vec<&'static AnyEntity>, DbErr> {
+    let mut entities = Vec::new();
+    for captured in possible_tables(&table.name, conn.backend()) {
+        if is_same_table(conn, &captured.name, &table.name).await? {
+            entities.extend(&captured.entities);
+        }
+    }
+    entities.retain(|entity: &&AnyEntity| table.is_captured_by(entity));
+    entities.extend(dependent_entities(conn, table, sql).await?);
+    Ok(entities)
+}
+
+/// Returns the entities whose rows may change through foreign keys when `sql` writes `table`.
+async fn dependent_entities(
+    conn: Conn<'_>,
+    table: &WrittenTable,
+    sql: &str,
+) -> Result<Vec<&'static AnyEntity>, DbErr> {
+    let (backend, name) = (conn.backend(), &table.name);
+    if table.kind == BypassKind::Truncate {
+        // Only `CASCADE` empties the referencing tables, whatever their keys' actions are:
+        // <https://www.postgresql.org/docs/current/sql-truncate.html>.
+        if !Tokenizer::new(sql, backend).any(|token| token.is_keyword("cascade")) {
+            return Ok(Vec::new());
+        }
+        let mut keys = all_foreign_keys(conn).await?;
+        for key in &mut keys {
+            key.on_delete = Action::Cascade;
+        }
+        let keys = ForeignKeys::cascading(keys, backend);
+        return Ok(keys.reachable_entities(name, &ParentChange::Delete));
+    }
+    let mut entities = Vec::new();
+    for operation in &table.operations {
+        let change = match operation {
+            Operation::Insert => continue,
+            // The parser does not report an assignment's table, so assume that it is this one.
+            Operation::Update => ParentChange::update_of(&assigned_columns(sql, backend)),
+            Operation::Delete => ParentChange::Delete,
+        };
+        if let Some(found) = cascades_of_uncaptured(conn, name, change).await? {
+            entities.extend(found.keys.reachable_entities(name, &found.cause));
+        }
+    }
+    Ok(entities)
 }
 
 /// Returns the tables that `statement` writes: its target table, then the tables of its `WITH`

@@ -19,7 +19,6 @@
 //! - Capture triggers skip exactly the tables that a statement marks: its own, and those of the
 //!   dependent rows that the engine found (`capture/engine/mark.rs`). They never skip the writes of
 //!   another trigger. Tested with random programs in `tests/triggers/programs/`.
-//! - No method of `Transaction` bypasses capture through `Deref` (`connection/transaction.rs`).
 
 mod any_statement;
 pub(super) mod backfill;
@@ -33,5 +32,4 @@ pub mod links;
 pub(super) mod many;
 pub mod methods;
 pub(crate) mod subscription_backfill;
-pub(super) mod unprepared;
 mod updated_rows;

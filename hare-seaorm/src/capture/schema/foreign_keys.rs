@@ -29,7 +29,7 @@ type TableIndex = HashMap<String, Vec<usize>>;
 
 impl ForeignKeys {
     /// Keeps those of `all` that can delete or update child rows.
-    pub(super) fn cascading(mut all: Vec<ForeignKey>, backend: DbBackend) -> Self {
+    pub(crate) fn cascading(mut all: Vec<ForeignKey>, backend: DbBackend) -> Self {
         all.retain(|key| key.on_delete != Action::Restrict || key.on_update != Action::Restrict);
         let index = |table: fn(&ForeignKey) -> &Table| {
             (0..all.len())

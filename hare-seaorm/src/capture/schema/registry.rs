@@ -152,7 +152,7 @@ pub(super) fn is_current_mysql_database(name: &str) -> String {
 
 /// Runs a query for one Boolean. `NULL` counts as false: PostgreSQL returns it if it does not find
 /// a table, and MySQL if the session has no current database.
-async fn is_true(conn: Conn<'_>, sql: &str, values: Vec<Value>) -> Result<bool, DbErr> {
+pub(crate) async fn is_true(conn: Conn<'_>, sql: &str, values: Vec<Value>) -> Result<bool, DbErr> {
     let statement = Statement::from_sql_and_values(conn.backend(), sql, values);
     let Some(row) = conn.query_one_raw(statement).await? else {
         return Ok(false);

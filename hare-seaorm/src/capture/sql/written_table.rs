@@ -9,15 +9,16 @@ use std::fmt;
 use itertools::Itertools;
 use sea_orm::DbBackend;
 
+use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
 use crate::capture::data::table_name::TableName;
-use crate::sql::{QualifiedName, Token, TokenCursor, Tokenizer};
+use crate::sql::{QualifiedName, Token, TokenCursor, Tokenizer, starts_with_keyword};
 
 /// The keywords that start the optional last clauses of an UPDATE or DELETE.
 const TRAILING_CLAUSES: &[&str] = &["where", "order", "limit", "returning"];
 
 /// A table that a statement writes.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct WrittenTable {
     pub(crate) name: TableName,
     pub(crate) kind: BypassKind,
@@ -26,8 +27,16 @@ pub(crate) struct WrittenTable {
     pub(crate) operations: Vec<Operation>,
 }
 
+impl WrittenTable {
+    /// Returns true if `entity`, which is on this table, captures one of the operations.
+    pub(crate) fn is_captured_by(&self, entity: &AnyEntity) -> bool {
+        let mut operations = self.operations.iter();
+        operations.any(|operation| entity.operations.contains(*operation))
+    }
+}
+
 /// The kind of statement in a [`Bypass`](crate::capture::Bypass).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum BypassKind {
     /// `INSERT`, including upserts and bulk loads from a file.
@@ -66,36 +75,45 @@ impl fmt::Display for BypassKind {
 
 /// Returns the tables that `sql` writes, in order of appearance.
 ///
-/// `sql` may contain several statements, which are split at semicolons. A statement that defines a
-/// trigger, routine or rule is ignored, and so is everything after it. Its body can contain
-/// semicolons too, so the statements in the body would be mistaken for writes that run now.
+/// `sql` may contain several statements, which are split at semicolons. Those between the `BEGIN`
+/// and `END` of a trigger or routine are ignored, because they do not run now.
 pub(crate) fn written_tables(sql: &str, backend: DbBackend) -> Vec<WrittenTable> {
+    if starts_with_keyword(sql.trim_start(), "select") && !sql.contains(';') {
+        return Vec::new();
+    }
     let tokens: Vec<Token<'_>> = Tokenizer::new(sql, backend).collect();
-    tokens
-        .split(|token| *token == Token::Symbol(';'))
-        .take_while(|statement| !is_definition_with_body(TokenCursor::new(statement, backend)))
-        .flat_map(|statement| parse_statement(TokenCursor::new(statement, backend)))
-        .collect()
+    let (mut tables, mut depth) = (Vec::new(), 0_usize);
+    for statement in tokens.split(|token| *token == Token::Symbol(';')) {
+        let mut cursor = TokenCursor::new(statement, backend);
+        if depth == 0 && !is_definition_with_body(cursor.clone()) {
+            tables.extend(parse_statement(cursor));
+        } else if cursor.eat("end") {
+            let ends_block = !cursor.is_at_any(&["if", "case", "loop", "while", "repeat", "for"]);
+            depth -= usize::from(ends_block);
+        } else {
+            while cursor.skip_past("begin") {
+                depth += usize::from(!cursor.is_at("end"));
+            }
+        }
+    }
+    tables
 }
 
-/// Returns the columns that `sql` may assign, in any table. Misses the forms `t.a = ...` and
-/// `(a, b) = ...`.
+/// Returns the columns that `sql` may assign, in any table. Misses the form `(a, b) = ...`.
 ///
-/// An identifier counts as assigned if it has `SET` or a comma before it and `=` after it. The
+/// A name counts as assigned if it has `SET`, `UPDATE` or a comma before it and `=` after it. The
 /// result can therefore include columns that are only compared.
 pub(crate) fn assigned_columns(sql: &str, backend: DbBackend) -> Vec<String> {
-    let assigned_column = |(before, name, after): (Token<'_>, _, _)| {
-        let starts_assignment = before.is_keyword("set") || before == Token::Symbol(',');
-        if starts_assignment && after == Token::Symbol('=') {
-            TokenCursor::new(&[name], backend).take_identifier()
-        } else {
-            None
+    let tokens = Tokenizer::new(sql, backend).collect_vec();
+    let assigned_column = |(index, before): (usize, &Token<'_>)| {
+        if !before.is_any_keyword(&["set", "update"]) && *before != Token::Symbol(',') {
+            return None;
         }
+        let mut cursor = TokenCursor::new(&tokens[index + 1..], backend);
+        let column = cursor.take_qualified_name()?.pop()?;
+        cursor.eat_symbol('=').then_some(column)
     };
-    Tokenizer::new(sql, backend)
-        .tuple_windows()
-        .filter_map(assigned_column)
-        .collect()
+    Vec::from_iter(tokens.iter().enumerate().filter_map(assigned_column))
 }
 
 /// Returns true if the statement creates or alters an object whose body can contain statements.
@@ -103,8 +121,8 @@ fn is_definition_with_body(mut cursor: TokenCursor<'_, '_>) -> bool {
     if !cursor.is_at_any(&["create", "alter"]) {
         return false;
     }
-    cursor.take_until_keyword(&["trigger", "procedure", "function", "rule", "begin"]);
-    !cursor.is_at_end()
+    cursor.take_until_keyword(&["trigger", "procedure", "function", "event", "table"]);
+    !cursor.is_at_end() && !cursor.is_at("table")
 }
 
 /// Returns the tables that one statement writes, starting with those in its `WITH` clause.
@@ -624,8 +642,19 @@ mod tests {
             "all | SELECT 1; DELETE FROM a; INSERT INTO b VALUES (';') | DELETE a d, INSERT b i",
             "all | CREATE TABLE a (b int); DELETE FROM t | DELETE t d",
             "all | SELECT 1; CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; DELETE FROM t; END |",
+            "Sqlite | CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; END; DELETE FROM t | DELETE t d",
+            "MySql | CREATE PROCEDURE p() BEGIN IF a THEN BEGIN DO 1; END; END IF; DELETE FROM a; END p; DELETE FROM t | DELETE t d",
+            "Postgres | CREATE FUNCTION f() RETURNS void AS $$ BEGIN DELETE FROM a; END $$; DELETE FROM t | DELETE t d",
+            "Postgres | ALTER TABLE t DISABLE TRIGGER x; DELETE FROM t | DELETE t d",
             "MySql | /*!50000 DELETE */ FROM t # x | DELETE t d",
         ]);
+    }
+
+    #[test]
+    fn assigned_columns_include_qualified_ones_and_those_of_an_upsert() {
+        let sql = "UPDATE t x SET x.a = 1, b = 2 WHERE x.c = 3; \
+                   INSERT INTO t VALUES (1) ON DUPLICATE KEY UPDATE d = 1";
+        assert_eq!(assigned_columns(sql, MySql), ["a", "b", "d"]);
     }
 
     #[test]

@@ -56,8 +56,9 @@
 //! deliver such events, but `EntityChange` rejects them.
 //!
 //! The triggers also capture generic inserts and deletes on a plain pool. Each such call first
-//! verifies the triggers with a catalog query, and is rejected if they are missing or disabled. A
-//! generic delete that cascades to captured rows is still rejected.
+//! verifies the triggers with a catalog query, and is rejected if they are missing or disabled. So
+//! is a raw write on a `Connection`, which repeats that query at most once a second. A generic
+//! delete that cascades to captured rows is still rejected.
 //!
 //! # Settings
 //!

@@ -2,13 +2,16 @@
 
 use sea_orm::{DbBackend, DbErr};
 
-use super::catalog::{Table, ViewedTable};
+use super::catalog::{ROW_TRIGGER, Table, ViewedTable};
 use super::function::{
     Function, check_declaration, recognises_views, split_body, without_transaction_ids,
 };
 use super::script::{covers_operations, is_complete};
 use super::session::SWITCH;
+use super::view::table_behind;
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::schema::registry::is_true;
+use crate::capture::sql::quoted_table;
 use crate::connection::Conn;
 
 const REFRESH: &str = "run `capture::triggers::refresh`";
@@ -151,9 +154,24 @@ pub(crate) async fn are_installed(conn: Conn<'_>, entity: &AnyEntity) -> Result<
     Ok(table.is_some_and(|table| table.was_installed() || table.viewed.is_some()))
 }
 
+/// Returns true if the entity's table, or the table behind its view, has an enabled row trigger.
+/// A capturing connection remembers a positive result for a second.
+pub(crate) async fn are_enabled(conn: Conn<'_>, entity: &AnyEntity) -> Result<bool, DbErr> {
+    let sql = format!(
+        "SELECT EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE tgname = '{ROW_TRIGGER}' \
+           AND tgenabled IN ('O', 'A') AND tgrelid = COALESCE({}, to_regclass($1)))",
+        table_behind("to_regclass($1)")
+    );
+    let query = is_true(conn, &sql, vec![quoted_table(entity).into()]);
+    match conn.schema_cache() {
+        Some(cache) => cache.confirm(entity.id, query).await,
+        None => query.await,
+    }
+}
+
 pub(super) fn not_installed(entity: &AnyEntity) -> String {
     format!(
-        "the capture triggers of `{}` are not installed, so raw SQL produces no events: run \
+        "the capture triggers of `{}` are not installed, so raw SQL fails or has no events: run \
          `capture::triggers::install` once every process has the `triggers` option",
         entity.label
     )

@@ -304,7 +304,7 @@ impl Checker<'_> {
     }
 
     /// Reports the foreign keys through which a write to an uncaptured table cascades to the table
-    /// of one of `entities`. A capturing connection follows them, unless the write is raw SQL.
+    /// of one of `entities`. A capturing connection follows them, or refuses the write.
     ///
     /// A key is only a warning if MariaDB hides its actions, or if it is normal during a deploy or
     /// until capture triggers are installed.
@@ -354,9 +354,8 @@ impl Checker<'_> {
             self.add(level, message);
         } else {
             let message = format!(
-                "raw SQL on these uncaptured tables cascades to captured rows without an event: \
-                 {parents}; write to them with entities or sea-query statements on a \
-                 `hare_seaorm::Connection`"
+                "these uncaptured tables cascade to captured rows: {parents}; write to them only \
+                 through a `hare_seaorm::Connection`, or those rows get no events"
             );
             self.add(Level::Note, message);
         }

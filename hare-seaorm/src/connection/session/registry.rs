@@ -1,8 +1,7 @@
 //! Finds the [`Session`] that owns a SeaORM transaction.
 //!
-//! [`crate::Transaction`] dereferences to SeaORM's `DatabaseTransaction`, so a captured write may
-//! receive only the `DatabaseTransaction`. The write must still take the session's lock, and mark
-//! the session rollback-only if it is cancelled.
+//! A captured write may receive only the result of [`crate::Transaction::plain`]. It must still
+//! take the session's lock, and mark the session rollback-only if it is cancelled.
 #![allow(
     unsafe_code,
     reason = "sessions are stored as raw pointers; each use has a safety comment"
@@ -50,7 +49,7 @@ pub(super) fn get(transaction: &DatabaseTransaction) -> Option<&Session> {
     let session = sessions.get(&address_of(transaction))?;
     // SAFETY: The key is the address of a transaction that is alive and borrowed, and only one
     // transaction lives at that address. A borrow of the transaction inside a session can only come
-    // from the `Deref` impl of the `Transaction` that owns the session. The session therefore lives
+    // from `plain` of the `Transaction` that owns the session. The session therefore lives
     // as long as the borrow, and is not borrowed mutably during it.
     Some(unsafe { &*session.0 })
 }

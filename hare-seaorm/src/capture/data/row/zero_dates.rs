@@ -94,7 +94,7 @@ pub(super) fn reject_in_key(
                     date.as_str()
                 ),
                 "no Rust date type can hold this value, so an event cannot identify the row; set a \
-                 valid date with raw SQL",
+                 valid date with raw SQL inside `without_capture`",
             ));
         }
     }

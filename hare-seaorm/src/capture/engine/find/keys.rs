@@ -235,8 +235,8 @@ impl DistinctKeys {
                 entity.label
             ),
             "the database stores that key in two formats, such as a time with and without its time \
-             zone, or two encodings of a character; use raw SQL to delete one of the rows or \
-             change its key",
+             zone, or two encodings of a character; use raw SQL inside `without_capture` to \
+             delete one of the rows or change its key",
         ))
     }
 }

@@ -1,8 +1,8 @@
 //! Implements `ConnectionTrait` for the library's connection types, so that they capture sea-query
 //! statements regardless of which code built them.
 //!
-//! Raw SQL runs uncaptured. So do DDL and custom `StatementBuilder`s, even if they write rows. Any
-//! other statement goes to [`CapturingConnection::run`], and runs uncaptured if that returns
+//! Raw SQL, DDL and custom `StatementBuilder`s run uncaptured if they pass [`check_raw`]. Any other
+//! statement goes to [`CapturingConnection::run`], and runs uncaptured if that returns
 //! [`Handled::Passthrough`].
 
 use futures_util::future::BoxFuture;
@@ -11,12 +11,15 @@ use sea_orm::{
 };
 
 use super::capturing_connection::{CapturingConnection, ReturnKind};
+use super::raw::check_raw;
 use crate::capture::engine::run::Handled;
 use crate::capture::engine::uncaptured::StatementOutput;
-use crate::capture::entry::unprepared::announce;
 use crate::capture::triggers::session::RawContext;
-use crate::connection::{CallbackConn, Connection, Transaction, downcast_statement};
+use crate::connection::{
+    CallbackConn, Connection, Kind, RollbackReason, Transaction, downcast_statement,
+};
 use crate::forward::forward_async;
+use crate::sql::Tokenizer;
 
 type DbFuture<'a, T> = BoxFuture<'a, Result<T, DbErr>>;
 
@@ -26,6 +29,7 @@ macro_rules! raw_function {
         fn $name(db: CapturingConnection<'_>, statement: Statement) -> DbFuture<'_, $output> {
             Box::pin(async move {
                 let conn = db.conn();
+                check_raw(conn, &statement.sql).await?;
                 let Some(context) = RawContext::of(conn, &statement.sql) else {
                     return conn.$name(statement).await;
                 };
@@ -45,14 +49,29 @@ raw_function!(query_all_raw -> Vec<QueryResult>);
 fn execute_unprepared<'a>(db: CapturingConnection<'a>, sql: &'a str) -> DbFuture<'a, ExecResult> {
     Box::pin(async move {
         let conn = db.conn();
-        announce(conn, sql).await;
-        let Some(context) = RawContext::of(conn, sql) else {
-            return conn.execute_unprepared(sql).await;
+        // On PostgreSQL, the check's queries would take the snapshot before `SET TRANSACTION` or
+        // `LOCK`, and fail before `ROLLBACK TO`. Such a script is checked after it has run.
+        let start = Tokenizer::new(sql, conn.backend()).next();
+        let checks_later = conn.backend() == DbBackend::Postgres
+            && start.is_some_and(|token| token.is_any_keyword(&["set", "lock", "rollback"]));
+        let session = match conn.kind() {
+            Kind::CapturingTransaction(session) if checks_later => Some(session),
+            _ => check_raw(conn, sql).await.map(|()| None)?,
         };
-        let result = context.around(conn, sql.to_owned(), |conn, sql| {
-            Box::pin(async move { conn.execute_unprepared(&sql).await })
-        });
-        result.await
+        let result = match RawContext::of(conn, sql) {
+            Some(context) => {
+                let result = context.around(conn, sql.to_owned(), |conn, sql| {
+                    Box::pin(async move { conn.execute_unprepared(&sql).await })
+                });
+                result.await?
+            }
+            None => conn.execute_unprepared(sql).await?,
+        };
+        if let Some(session) = session {
+            let checked = check_raw(conn, sql).await;
+            checked.inspect_err(|_| session.set_rollback_only(RollbackReason::IncompleteWrite))?;
+        }
+        Ok(result)
     })
 }
 
