@@ -219,7 +219,7 @@ pub async fn run_child(workload: Workload, url: &str, count: u32) -> Result<(), 
             handle.stop().await;
             permits.num_permits() as u64
         }
-        Workload::Replay => relay.replay().await?,
+        Workload::Replay => relay.replay().to_another_receiver().await?,
         Workload::Backfill => backfill::<document::Entity>(&db).await?,
     };
     if processed != u64::from(count) {

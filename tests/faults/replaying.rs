@@ -51,15 +51,17 @@ pub(crate) async fn replay_all(queue: &OutboxAdmin) -> Vec<Model> {
     let mut last = 0;
     while let Err(error) = relay
         .replay()
+        .to_another_receiver()
         .sequences(last + 1..)
         .on_progress(|progress| last = progress.last())
         .await
     {
+        let is_transient = matches!(
+            error,
+            hare_seaorm::Error::Database { .. } | hare_seaorm::Error::Retryable { .. }
+        );
         assert!(
-            matches!(
-                error,
-                hare_seaorm::Error::Database { .. } | hare_seaorm::Error::Retryable { .. }
-            ),
+            is_transient || error.to_string().contains("a cleanup has overtaken"),
             "{error:?}"
         );
         tokio::time::sleep(Duration::from_millis(100)).await;

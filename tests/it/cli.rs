@@ -512,6 +512,7 @@ async fn a_replay_delivers_to_a_broker_by_its_url(t: TestDb) {
     let after = keys[0].to_string();
     let replay = [
         "replay",
+        "--another-receiver",
         "--to",
         &redis,
         "--destination",
@@ -567,6 +568,7 @@ async fn a_replay_delivers_to_a_broker_by_its_url(t: TestDb) {
     .await;
     let replay = [
         "replay",
+        "--another-receiver",
         "--to",
         &redis_url(),
         "--destination",
@@ -1099,7 +1101,14 @@ async fn a_replay_reports_its_first_failure_while_it_retries(t: TestDb) {
     let url = redis_url().replacen("://", "://unknown:s3cret@", 1);
     let mut replay = program(
         &t.url,
-        &["replay", "--to", &url, "--json", "--forward-headers"],
+        &[
+            "replay",
+            "--to",
+            &url,
+            "--another-receiver",
+            "--json",
+            "--forward-headers",
+        ],
     )
     .stdout(Stdio::piped())
     .stderr(Stdio::piped())

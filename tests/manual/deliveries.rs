@@ -40,7 +40,7 @@ fn all() -> Vec<Box<dyn OutboxDelivery>> {
             .build(),
     );
     let secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
-    let kafka = KafkaDelivery::new("kafka-1:9092,kafka-2:9092").topic_per_entity();
+    let kafka = KafkaDelivery::new("kafka-1:9092,kafka-2:9092");
     let rabbitmq =
         RabbitMqDelivery::new("amqp://user:password@localhost:5672/%2f").exchange("events");
     let nats = NatsDelivery::new("nats://user:password@localhost:4222").subject_prefix("events");
@@ -49,7 +49,7 @@ fn all() -> Vec<Box<dyn OutboxDelivery>> {
         "https://sqs.eu-central-1.amazonaws.com/123456789012/events.fifo",
     );
     let sns = SnsDelivery::new(sns_client, "arn:aws:sns:eu-central-1:123456789012:events");
-    let redis = RedisStreamsDelivery::new("redis://localhost:6379/0").stream("shop.events");
+    let redis = RedisStreamsDelivery::new("redis://localhost:6379/0");
     let webhook =
         WebhookDelivery::new(Target::new("https://stock.example/events").standard_secret(secret));
     let taskiq = TaskiqDelivery::redis_stream("redis://localhost:6379/0").queue("tasks");

@@ -76,7 +76,6 @@ async fn a_replay_redelivers_published_events() -> Result<(), Box<dyn std::error
         .topics(["library.loan.*"])
         .replay()
         .written_since(a_week_ago)
-        .hold_new_events()
         .await?;
     println!("{events} events");
 

@@ -237,6 +237,7 @@ async fn an_event_does_not_name_the_predecessor_of_a_new_event_with_the_same_seq
     relay(&db, receiver.clone())
         .previous_events()
         .replay()
+        .to_another_receiver()
         .await
         .unwrap();
     let replayed = receiver.take();

@@ -175,7 +175,7 @@ async fn polls_replays_and_run_until_keep_the_task_locals_of_their_caller(t: Tes
             .run_until(queue.until_count(PUBLISHED, 3))
             .await
             .unwrap();
-        relay.replay().await.unwrap();
+        relay.replay().to_another_receiver().await.unwrap();
     };
     within(TENANT.scope(7, Box::pin(work))).await;
 }

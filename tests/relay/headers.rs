@@ -60,7 +60,7 @@ async fn a_replay_is_filtered_and_keeps_the_headers_of_the_relay(t: TestDb) {
         json!({"traceparent": "00-1", PREVIOUS_HEADER: delivered[0].id})
     );
 
-    assert_eq!(relay.replay().await.unwrap(), 2);
+    assert_eq!(relay.replay().to_another_receiver().await.unwrap(), 2);
     let replayed = delivery.take().remove(1);
     let sent = headers(&replayed);
     assert_eq!(sent.get("user"), None);

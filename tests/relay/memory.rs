@@ -232,7 +232,12 @@ async fn the_batches_of_a_replay_stay_within_the_budget(t: TestDb) {
     let batches = Arc::clone(&delivery.seen);
     // A batch gets half of the budget.
     let relay = relay(&t.db, delivery).memory_budget(6_000);
-    assert_eq!(within(relay.replay().into_future()).await.unwrap(), 8);
+    assert_eq!(
+        within(relay.replay().to_another_receiver().into_future())
+            .await
+            .unwrap(),
+        8
+    );
     assert_eq!(
         *batches.lock().unwrap(),
         [&written[..3], &written[3..5], &written[5..6], &written[6..]]
@@ -246,5 +251,8 @@ async fn a_budget_of_zero_is_rejected() {
     let error = relay.start().await.unwrap_err().to_string();
     assert!(error.contains("`memory_budget` is 0"), "{error}");
     assert!(matches!(relay.poll_once().await, Err(Error::Config(_))));
-    assert!(matches!(relay.replay().await, Err(Error::Config(_))));
+    assert!(matches!(
+        relay.replay().to_another_receiver().await,
+        Err(Error::Config(_))
+    ));
 }

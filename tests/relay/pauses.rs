@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hare_seaorm::admin::{OutboxAdmin, WaitsFor};
-use hare_seaorm::{Error, MemoryDelivery, OutboxRelay};
+use hare_seaorm::{CallableDelivery, Error, MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::bench::{
     SECOND, at, foreign_token, manual_delivery, relay, relay_with_clock, row, run_after, sequences,
     set, write, write_keys,
@@ -202,4 +202,17 @@ async fn new_events_wait_behind_a_replay(t: TestDb) {
     let mut delivered = sequences(&receiver.take());
     delivered.sort_unstable();
     assert_eq!(delivered, [held, new]);
+}
+
+#[on_backends(sqlite)]
+async fn a_replay_inside_a_delivery_fails_instead_of_waiting_for_itself(t: TestDb) {
+    write(&t, "a", None).await;
+    let db = t.db.clone();
+    let delivery = CallableDelivery::new(move |_: hare_seaorm::outbox::Model| {
+        let replaying = relay(&db, MemoryDelivery::new());
+        async move { replaying.replay().await }
+    });
+    within(relay(&t.db, delivery).poll_once()).await.unwrap();
+    let refused = "hare_outbox WHERE last_error LIKE '%outside the delivery%'";
+    assert_eq!(t.count(refused).await, 1);
 }

@@ -493,7 +493,12 @@ async fn a_wrapper_can_fall_back_when_its_primary_is_unavailable(t: TestDb) {
         assert_eq!(received(), [keyless, a1, a2, a3, b1, b2]);
         assert_eq!(relay.health().receivers[0].state, ReceiverState::Idle);
     }
-    assert_eq!(within(relay.replay().into_future()).await.unwrap(), 12);
+    assert_eq!(
+        within(relay.replay().to_another_receiver().into_future())
+            .await
+            .unwrap(),
+        12
+    );
     assert_eq!(received().len(), 12);
 }
 
@@ -602,7 +607,12 @@ async fn a_replay_sends_no_further_event_while_the_receiver_is_unavailable(t: Te
     let relay = relay(&t.db, received.clone())
         .concurrency(1)
         .retry_base(SECOND / 1_000);
-    assert_eq!(within(relay.replay().into_future()).await.unwrap(), 5);
+    assert_eq!(
+        within(relay.replay().to_another_receiver().into_future())
+            .await
+            .unwrap(),
+        5
+    );
     // If the sends had continued after an error, later events would have arrived first.
     assert_eq!(sequences(&received.take()), written);
 }
@@ -616,6 +626,11 @@ async fn a_replay_does_not_count_throttled_sends_as_attempts(t: TestDb) {
         received.fail_next_with(DeliveryError::throttled("slow down", SECOND / 100));
     }
     let relay = relay(&t.db, received.clone()).max_delivery_attempts(1);
-    assert_eq!(within(relay.replay().into_future()).await.unwrap(), 2);
+    assert_eq!(
+        within(relay.replay().to_another_receiver().into_future())
+            .await
+            .unwrap(),
+        2
+    );
     assert_eq!(sequences(&received.take()), written);
 }

@@ -315,7 +315,7 @@ async fn a_replay_waits_for_the_limit(t: TestDb) {
         })
         .await;
     };
-    let replay = relay.replay().into_future();
+    let replay = relay.replay().to_another_receiver().into_future();
     let (replayed, ()) = within(async { tokio::join!(replay, refill) }).await;
     assert_eq!(replayed.unwrap(), 5);
     assert_eq!(sequences(&delivery.take()), written);

@@ -78,6 +78,7 @@ async fn erased_events_are_skipped_and_counted(t: TestDb) {
     let mut progress = Vec::new();
     let replay = relay
         .replay()
+        .to_another_receiver()
         .on_progress(|so_far| progress.push((so_far.events(), so_far.skipped(), so_far.last())));
     assert_eq!(replay.await.unwrap(), 2);
     // The first and the last batch are skipped entirely.
@@ -106,7 +107,7 @@ async fn a_skipped_event_is_not_named_as_a_predecessor(t: TestDb) {
 
     let receiver = MemoryDelivery::new();
     let relay = replay_relay(&t, &receiver).previous_events().batch_size(2);
-    assert_eq!(relay.replay().await.unwrap(), 3);
+    assert_eq!(relay.replay().to_another_receiver().await.unwrap(), 3);
     let link = |event: &Model| {
         let headers: serde_json::Value = event.headers.parse().unwrap();
         (
@@ -138,6 +139,7 @@ async fn a_replay_resends_published_events_in_order_with_replay_headers(t: TestD
     let relay = replay_relay(&t, &receiver).batch_size(4);
     let replay = relay
         .replay()
+        .to_another_receiver()
         .on_progress(|so_far| progress.push((so_far.events(), so_far.last())));
     assert_eq!(replay.await.unwrap(), 6);
     assert_eq!(progress, [(4, delivered[3]), (6, delivered[5])]);
@@ -183,14 +185,33 @@ async fn events_are_chosen_by_topic_key_sequence_and_time(t: TestDb) {
     let relay = replay_relay(&t, &receiver);
     let an_hour_ago = chrono::Utc::now() - chrono::TimeDelta::hours(1);
     for (replay, expected) in [
-        (relay.replay().ordering_key("a"), vec![one, three, mail]),
-        (relay.replay().sequences(two..mail), vec![two, three]),
-        (relay.replay().sequences(..=two), vec![one, two]),
         (
-            relay.replay().written_since(an_hour_ago).ordering_key("a"),
+            relay.replay().to_another_receiver().ordering_key("a"),
+            vec![one, three, mail],
+        ),
+        (
+            relay.replay().to_another_receiver().sequences(two..mail),
+            vec![two, three],
+        ),
+        (
+            relay.replay().to_another_receiver().sequences(..=two),
+            vec![one, two],
+        ),
+        (
+            relay
+                .replay()
+                .to_another_receiver()
+                .written_since(an_hour_ago)
+                .ordering_key("a"),
             vec![three, mail],
         ),
-        (relay.replay().written_before(an_hour_ago), vec![one]),
+        (
+            relay
+                .replay()
+                .to_another_receiver()
+                .written_before(an_hour_ago),
+            vec![one],
+        ),
     ] {
         assert_eq!(replay.await.unwrap(), expected.len() as u64);
         let mut events = receiver.take();
@@ -200,6 +221,7 @@ async fn events_are_chosen_by_topic_key_sequence_and_time(t: TestDb) {
     replay_relay(&t, &receiver)
         .topics(["shop.mail"])
         .replay()
+        .to_another_receiver()
         .await
         .unwrap();
     assert_eq!(sequences(&receiver.take()), [mail]);
@@ -216,7 +238,11 @@ async fn a_replay_retries_a_failed_event_before_the_later_events_of_its_key(t: T
         left -= i32::from(fails);
         fails.then(|| DeliveryError::failed("not now"))
     });
-    replay_relay(&t, &receiver).replay().await.unwrap();
+    replay_relay(&t, &receiver)
+        .replay()
+        .to_another_receiver()
+        .await
+        .unwrap();
     assert_eq!(sequences(&receiver.take()), [b1, a1, a2]);
 }
 
@@ -231,7 +257,7 @@ async fn an_undeliverable_event_ends_the_replay_and_is_named_in_the_error(t: Tes
     let relay = replay_relay(&t, &receiver)
         .max_delivery_attempts(3)
         .batch_size(2);
-    let error = relay.replay().await.unwrap_err();
+    let error = relay.replay().to_another_receiver().await.unwrap_err();
     assert!(
         matches!(&error, Error::Undelivered { sequence, .. } if *sequence == a2),
         "{error:?}"
@@ -251,7 +277,15 @@ async fn an_undeliverable_event_ends_the_replay_and_is_named_in_the_error(t: Tes
 
     // Resume the replay at the failed event.
     receiver.recover();
-    assert_eq!(relay.replay().sequences(a2..).await.unwrap(), 2);
+    assert_eq!(
+        relay
+            .replay()
+            .to_another_receiver()
+            .sequences(a2..)
+            .await
+            .unwrap(),
+        2
+    );
     assert_eq!(sequences(&receiver.take()), [a2, b2]);
 }
 
@@ -267,7 +301,11 @@ async fn the_error_of_a_replay_omits_the_secrets_of_a_url(t: TestDb) {
             .report(serde_json::json!({ "body": "s3cret" }));
         Some(error.permanent())
     });
-    let error = replay_relay(&t, &receiver).replay().await.unwrap_err();
+    let error = replay_relay(&t, &receiver)
+        .replay()
+        .to_another_receiver()
+        .await
+        .unwrap_err();
     let text = format!("{error:?}");
     assert!(text.contains("http://127.0.0.1/…"), "{text}");
     assert!(!text.contains("s3cret"), "{text}");
@@ -281,7 +319,11 @@ async fn a_replay_delivers_the_events_before_an_undeliverable_one(t: TestDb) {
     receiver.fail_when(move |event: &Model| {
         (event.sequence == b1).then(|| DeliveryError::failed("never").permanent())
     });
-    let error = replay_relay(&t, &receiver).replay().await.unwrap_err();
+    let error = replay_relay(&t, &receiver)
+        .replay()
+        .to_another_receiver()
+        .await
+        .unwrap_err();
     assert!(
         matches!(&error, Error::Undelivered { sequence, .. } if *sequence == b1),
         "{error:?}"
@@ -301,7 +343,7 @@ async fn a_delivery_that_starts_no_send_ends_the_replay(t: TestDb) {
     receiver.fail_when(|_: &Model| Some(DeliveryError::not_started()));
     let relay = replay_relay(&t, &receiver).max_delivery_attempts(3);
     assert!(matches!(
-        within(relay.replay().into_future()).await,
+        within(relay.replay().to_another_receiver().into_future()).await,
         Err(Error::Undelivered { .. })
     ));
 }

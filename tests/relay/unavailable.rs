@@ -171,7 +171,12 @@ async fn a_replay_waits_for_retry_after_if_a_batch_is_aborted_after_an_outage(t:
         inner.fail_next_with(outage_for(SECOND / 4));
         let relay = relay(&t.db, Aborting { inner, abort }).retry_base(Duration::ZERO);
         let started_at = Instant::now();
-        assert_eq!(within(relay.replay().into_future()).await.unwrap(), 1);
+        assert_eq!(
+            within(relay.replay().to_another_receiver().into_future())
+                .await
+                .unwrap(),
+            1
+        );
         assert!(started_at.elapsed() >= SECOND / 2, "{abort:?}");
     }
 }
@@ -189,7 +194,12 @@ async fn a_replay_learns_only_once_that_a_wrapper_masks_outages(t: TestDb) {
     });
     let secondary = MemoryDelivery::new();
     let relay = relay(&t.db, Fallback { primary, secondary }).batch_size(1);
-    assert_eq!(within(relay.replay().into_future()).await.unwrap(), 3);
+    assert_eq!(
+        within(relay.replay().to_another_receiver().into_future())
+            .await
+            .unwrap(),
+        3
+    );
     assert_eq!(sent.try_iter().count(), 4, "only the first round repeats");
 }
 

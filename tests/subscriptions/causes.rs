@@ -106,7 +106,12 @@ async fn concurrent_calls_and_replays_each_have_their_own_cause(t: TestDb) {
     let running = direct().start().await.unwrap();
     eventually(async || events_of(&t, "effect").await.len() == 8).await;
     running.stop().await;
-    assert_eq!(within(direct().replay().into_future()).await.unwrap(), 8);
+    assert_eq!(
+        within(direct().replay().to_another_receiver().into_future())
+            .await
+            .unwrap(),
+        8
+    );
     assert_effects(&t, 16).await;
 }
 

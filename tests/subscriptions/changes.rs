@@ -308,17 +308,16 @@ async fn an_erased_field_gets_neither_null_nor_a_default(t: Notebook) {
     );
     let replay = async |delivery: ChangeDelivery| {
         let relay = OutboxRelay::new(t.db.clone(), delivery).max_delivery_attempts(1);
-        relay.replay().await
+        relay.replay().to_another_receiver().await
     };
-    logs::listen();
     let untyped = MemoryDelivery::new();
     OutboxRelay::new(t.db.clone(), untyped.clone())
         .replay()
+        .to_another_receiver()
         .await
         .unwrap();
     let change: ReceivedChange<Json> = untyped.take()[0].payload.parse().unwrap();
     assert_eq!(change.erased_fields(), ["meta"]);
-    assert_eq!(logs::take_own("hare.replay_lacks_fields").len(), 1);
     for delivery in [
         notes().0.upcast(|row| row["meta"] = row["meta"].take()),
         notes().0,

@@ -365,18 +365,12 @@ async fn a_replay_sends_only_what_the_subscription_has_received(t: TestDb) {
     }
     assert_prints(
         &t,
-        &replay,
+        &[&replay[..], &["--another-receiver"]].concat(),
         0,
         &["Replayed 2 events", "all dispatched events"],
     )
     .await;
-    assert_prints(
-        &t,
-        &[&replay[..], &["--hold-new"]].concat(),
-        2,
-        &["add --subscription"],
-    )
-    .await;
+    assert_prints(&t, &replay, 2, &["add --subscription"]).await;
 }
 
 #[on_backends(sqlite_with_services)]
@@ -506,7 +500,13 @@ async fn the_commands_switch_rename_and_switch_back(t: TestDb) {
 async fn a_replay_warns_of_the_events_that_it_leaves_out(t: TestDb) {
     write_scheduled(&t, "reminder", "k").await;
     flush(&relay_for(&t.db, ["mail"]).0).await;
-    let replay = ["replay", "--to", &redis_url(), "--forward-headers"];
+    let replay = [
+        "replay",
+        "--to",
+        &redis_url(),
+        "--another-receiver",
+        "--forward-headers",
+    ];
     let (code, _, errors) = run(&t.url, &replay).await;
     assert!(
         code == 0 && errors.contains("warning: the replay left out"),

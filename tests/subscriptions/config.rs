@@ -94,7 +94,7 @@ async fn an_operation_on_the_wrong_handle_or_name_is_refused(t: TestDb) {
     assert_config_error(relay.subscription("mail").await, "it does not exist");
     relay.register_subscriptions().await.unwrap();
     let select_one = "`relay.subscription(name)`";
-    assert_config_error(relay.replay().await, select_one);
+    assert_config_error(relay.replay().to_another_receiver().await, select_one);
     assert_config_error(
         relay.subscription("other").await,
         "this relay does not serve it",

@@ -73,7 +73,7 @@ async fn a_handled_dead_letter_is_deleted_and_its_key_continues(t: TestDb) {
     let all = DeadLetterFilter::all();
     let selected = admin(&t).subscription("payments").await.unwrap();
     assert_eq!(selected.dead_letters().retry(&all).await.unwrap(), 0);
-    assert_eq!(payments.replay().await.unwrap(), 1);
+    assert_eq!(payments.replay().to_another_receiver().await.unwrap(), 1);
 }
 
 #[on_backends(sqlite)]

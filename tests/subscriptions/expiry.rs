@@ -13,9 +13,7 @@ use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::subscriptions::{
     HOUR, admin, clean_up, empty_relay, flush, relay_for, relay_of, taken, write_scheduled,
 };
-use hare_seaorm_tests::{
-    Backend, TestDb, logs, on_backends, on_every_backend, unique_name, within,
-};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, unique_name, within};
 use sea_orm::{ConnectionTrait, Database, TransactionTrait};
 
 /// Dispatches the outbox. No relay serves the subscription to the topic `stalled`.
@@ -45,7 +43,11 @@ async fn retained(t: &TestDb, clock: &TestClock) -> Vec<i64> {
 
 async fn replayed(t: &TestDb) -> Vec<i64> {
     let delivery = MemoryDelivery::new();
-    relay(&t.db, delivery.clone()).replay().await.unwrap();
+    relay(&t.db, delivery.clone())
+        .replay()
+        .to_another_receiver()
+        .await
+        .unwrap();
     taken(&delivery)
 }
 
@@ -160,8 +162,7 @@ async fn a_copy_omits_the_events_that_expire_while_it_waits_for_them(t: TestDb) 
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn a_replay_warns_when_its_events_expire(t: TestDb) {
-    logs::listen();
+async fn a_replay_fails_when_its_events_expire(t: TestDb) {
     let name = unique_name();
     admin(&t).create_subscription("stalled").await.unwrap();
     write_keys(&t, ["k", "k"]).await;
@@ -176,7 +177,7 @@ async fn a_replay_warns_when_its_events_expire(t: TestDb) {
         assert_eq!(clean_up(&t, &clock).await, 0);
         send.answer.send(Ok(())).unwrap();
     };
-    let (replayed, ()) = tokio::join!(replaying.replay(), cleaning);
-    assert_eq!(replayed.unwrap(), 1);
-    logs::named("hare.replay_overtaken", &name).await;
+    let (replayed, ()) = tokio::join!(replaying.replay().to_another_receiver(), cleaning);
+    let error = replayed.unwrap_err().to_string();
+    assert!(error.contains("a cleanup has overtaken"), "{error}");
 }

@@ -225,7 +225,7 @@ async fn a_retried_dead_letter_is_skipped_and_a_deleted_one_is_logged(t: TestDb)
 
     // These events have been delivered, so their dead letters are not missed.
     let watcher = watching.subscription("watcher").await.unwrap();
-    watcher.replay().await.unwrap();
+    watcher.replay().to_another_receiver().await.unwrap();
     assert_eq!(logs::about(&"deleted before").len(), 4);
     assert_eq!(calls.lock().unwrap().len(), 0);
 }
@@ -283,7 +283,7 @@ async fn after_a_rename_either_name_selects_new_failure_events(t: TestDb) {
     running.stop().await;
 
     let unpaid = relay.subscription("unpaid").await.unwrap();
-    assert_eq!(unpaid.replay().await.unwrap(), 2);
+    assert_eq!(unpaid.replay().to_another_receiver().await.unwrap(), 2);
 }
 
 #[on_backends(sqlite)]
@@ -319,7 +319,7 @@ async fn a_once_handler_runs_for_each_failure_of_one_event(t: TestDb) {
     write(&t, "charge", None).await;
     flush(&relay).await;
     let watcher = relay.subscription("watcher").await.unwrap();
-    assert_eq!(watcher.replay().await.unwrap(), 2);
+    assert_eq!(watcher.replay().to_another_receiver().await.unwrap(), 2);
     for name in ["hook-1", "hook-2"] {
         let noted = format!("hare_outbox WHERE topic = '{name}'");
         assert_eq!(t.count(&noted).await, 1);

@@ -189,6 +189,7 @@ async fn a_replay_repeats_only_the_events_that_its_subscription_received(t: Test
             .await
             .unwrap()
             .replay()
+            .to_another_receiver()
             .await
             .unwrap(),
         2
@@ -207,7 +208,15 @@ async fn a_replay_repeats_only_the_events_that_its_subscription_received(t: Test
         .await
         .unwrap()
         .relay_to(elsewhere.clone());
-    assert_eq!(redirected.replay().sequences(second..).await.unwrap(), 1);
+    assert_eq!(
+        redirected
+            .replay()
+            .to_another_receiver()
+            .sequences(second..)
+            .await
+            .unwrap(),
+        1
+    );
     assert_eq!(taken(&elsewhere), [second]);
     assert_eq!(flush(&relay).await.claimed, 0);
     assert!(search.events().is_empty());

@@ -31,9 +31,13 @@ async fn an_event_that_outlives_its_successors_goes_only_to_the_subscription_tha
 
     let assert_nobody_else_gets_it = async |new_name: &str| {
         let search = subscribed.subscription("search").await.unwrap();
-        assert_eq!(search.replay().await.unwrap(), 0);
+        assert_eq!(search.replay().to_another_receiver().await.unwrap(), 0);
         assert_eq!(
-            relay(&t.db, MemoryDelivery::new()).replay().await.unwrap(),
+            relay(&t.db, MemoryDelivery::new())
+                .replay()
+                .to_another_receiver()
+                .await
+                .unwrap(),
             0
         );
         let new = Subscription::new(new_name, MemoryDelivery::new()).start_at(Start::Retained);
@@ -64,22 +68,36 @@ async fn a_replay_of_the_outbox_stops_a_key_at_an_event_that_is_not_due(t: TestD
     let direct = relay(&t.db, delivery.clone())
         .batch_size(1)
         .clock(clock.clone());
-    direct.replay().await.unwrap();
+    direct.replay().to_another_receiver().await.unwrap();
     assert_eq!(taken_by_key(&delivery), [first, other]);
-    direct.replay().sequences(blocked..).await.unwrap();
+    direct
+        .replay()
+        .to_another_receiver()
+        .sequences(blocked..)
+        .await
+        .unwrap();
     assert_eq!(taken_by_key(&delivery), [other]);
     set(&t, scheduled, "created_at = '2001-01-01 00:00:00'").await;
     set(&t, first, "created_at = '2001-01-01 00:00:00'").await;
     direct
         .replay()
+        .to_another_receiver()
         .written_since(chrono::Utc::now() - HOUR)
         .await
         .unwrap();
     assert_eq!(taken_by_key(&delivery), [other]);
     clock.advance(2 * HOUR);
-    assert_eq!(direct.replay().sequences(blocked..).await.unwrap(), 2);
+    assert_eq!(
+        direct
+            .replay()
+            .to_another_receiver()
+            .sequences(blocked..)
+            .await
+            .unwrap(),
+        2
+    );
     delivery.take();
-    direct.replay().await.unwrap();
+    direct.replay().to_another_receiver().await.unwrap();
     assert_eq!(taken_by_key(&delivery), [first, scheduled, blocked, other]);
 }
 
@@ -93,15 +111,18 @@ async fn only_its_own_subscription_replays_a_backfill(t: Notebook) {
     assert_eq!(flush(&subscribed).await.delivered, 2);
 
     let delivery = MemoryDelivery::new();
-    relay(&t.db, delivery.clone()).replay().await.unwrap();
+    relay(&t.db, delivery.clone())
+        .replay()
+        .to_another_receiver()
+        .await
+        .unwrap();
     assert_eq!(delivery.topics(), ["notebook.note.inserted"]);
     let search = subscribed.subscription("search").await.unwrap();
-    assert_eq!(search.replay().await.unwrap(), 2);
+    assert_eq!(search.replay().to_another_receiver().await.unwrap(), 2);
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn a_replay_warns_when_a_cleanup_overtakes_it(t: TestDb) {
-    logs::listen();
+async fn a_replay_fails_when_a_cleanup_overtakes_it(t: TestDb) {
     write_keys(&t, ["k", "k"]).await;
     let name = unique_name();
     let clock = TestClock::new();
@@ -119,9 +140,9 @@ async fn a_replay_warns_when_a_cleanup_overtakes_it(t: TestDb) {
         assert_eq!(clean_up(&t, &clock).await, 2);
         send.answer.send(Ok(())).unwrap();
     };
-    let (replayed, ()) = tokio::join!(replaying.replay(), cleaning);
-    assert_eq!(replayed.unwrap(), 1);
-    logs::named("hare.replay_overtaken", &name).await;
+    let (replayed, ()) = tokio::join!(replaying.replay().to_another_receiver(), cleaning);
+    let error = replayed.unwrap_err().to_string();
+    assert!(error.contains("a cleanup has overtaken"), "{error}");
 }
 
 const ERASED_DELETE: &str = concat!(
@@ -140,7 +161,11 @@ async fn a_custom_event_that_looks_erased_is_not_skipped(t: TestDb) {
     flush(&relay_for(&t.db, ["mail"]).0).await;
 
     let delivery = MemoryDelivery::new();
-    relay(&t.db, delivery.clone()).replay().await.unwrap();
+    relay(&t.db, delivery.clone())
+        .replay()
+        .to_another_receiver()
+        .await
+        .unwrap();
     let late = Subscription::new("late", delivery.clone()).start_at(Start::Retained);
     flush(&empty_relay(&t.db).subscribe(late)).await;
     assert_eq!(delivery.topics(), ["custom", "custom"]);
@@ -158,7 +183,10 @@ async fn a_replay_warns_if_it_skips_an_erased_update_or_delete(t: TestDb) {
         set(&t, erased, &format!("payload = '{payload}'")).await;
         flush(&subscribed).await;
         let subscription = subscribed.subscription(&name).await.unwrap();
-        assert_eq!(subscription.replay().await.unwrap(), 0);
+        assert_eq!(
+            subscription.replay().to_another_receiver().await.unwrap(),
+            0
+        );
     }
     let mut lines = logs::about(&name);
     lines.retain(|line| line.name == "hare.replay_incomplete");

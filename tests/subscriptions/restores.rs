@@ -67,7 +67,11 @@ async fn the_handle_of_a_lost_subscription_does_not_affect_a_new_one(t: TestDb) 
     write_keys(&t, ["k"]).await;
     flush(&relay_for(&t.db, ["b"]).0).await;
     assert_eq!(
-        lost.relay_to(MemoryDelivery::new()).replay().await.unwrap(),
+        lost.relay_to(MemoryDelivery::new())
+            .replay()
+            .to_another_receiver()
+            .await
+            .unwrap(),
         0
     );
 }

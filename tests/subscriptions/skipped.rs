@@ -132,7 +132,12 @@ async fn a_replay_takes_no_token_for_a_skipped_event(t: TestDb) {
         &t.db,
         Receiver::new("mail", selective(&sent, true)).rate_limit(1, HOUR),
     );
-    assert_eq!(within(relay.replay().into_future()).await.unwrap(), 151);
+    assert_eq!(
+        within(relay.replay().to_another_receiver().into_future())
+            .await
+            .unwrap(),
+        151
+    );
     assert_eq!(taken(&sent), [last]);
 }
 
@@ -142,7 +147,9 @@ async fn an_event_is_sent_if_the_condition_panics(t: TestDb) {
     let sent = MemoryDelivery::new();
     let relay = relay(&t.db, selective(&sent, false));
     assert_eq!(flush(&relay).await.delivered, 3);
-    within(relay.replay().into_future()).await.unwrap();
+    within(relay.replay().to_another_receiver().into_future())
+        .await
+        .unwrap();
     assert_eq!(taken(&sent), [0, 2, 0, 2].map(|index| written[index]));
 }
 

@@ -22,7 +22,6 @@ use crate::headers::{
     FORWARDED, assert_filtered, assert_ordering_key_arrives, assert_rejects_pattern,
     with_mixed_headers,
 };
-use crate::logs;
 use crate::ordering::{assert_no_warning, assert_one_warning, events_of};
 
 const MAX_MESSAGE_SIZE: usize = 100_000;
@@ -178,31 +177,6 @@ delivery_contract!(sns, topic);
 async fn the_ordering_key_is_in_a_header() {
     assert_ordering_key_arrives(fifo_queue().await).await;
     assert_ordering_key_arrives(topic().await).await;
-}
-
-#[tokio::test]
-async fn an_ordering_key_that_does_not_fit_is_reported_once() {
-    let queue = Queue::new(false).await;
-    let delivery = queue.delivery();
-    let mut full = event("shop.order", &1);
-    let headers = json!({"a": 1, "b": 1, "c": 1, "d": 1, "e": 1, "f": 1, "g": 1, "h": 1});
-    full.headers = hare_seaorm::json::JsonText::of(&headers).unwrap();
-    full.ordering_key = Some("ada@example.com".to_owned());
-    logs::listen();
-    for _ in 0..2 {
-        within(delivery.deliver(&full)).await.unwrap();
-    }
-    let arrived = queue.next().await;
-    assert_eq!(
-        (arrived.headers.len(), arrived.header("a")),
-        (10, Some("1"))
-    );
-    assert_eq!(arrived.header("hare-outbox-ordering-key"), None);
-    let warnings = logs::containing("hare.ordering_key_omitted");
-    assert!(
-        matches!(&warnings[..], [one] if one.contains(&queue.url) && !one.contains("ada@")),
-        "{warnings:?}"
-    );
 }
 
 async fn send_all(

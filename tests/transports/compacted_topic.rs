@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::inbox::ReceivedChange;
 use hare_seaorm::{KafkaDelivery, OutboxRelay, outbox};
 use hare_seaorm_tests::shop::widget::both::{ActiveModel, Column, Entity};
@@ -18,27 +17,20 @@ use serde_json::Value;
 use crate::kafka::{brokers, create, next, reader};
 
 #[tokio::test]
-async fn the_topic_equals_the_table_and_a_changed_primary_key_is_a_dead_letter() {
+async fn the_topic_equals_the_table() {
     let t = TestDb::new(Backend::Sqlite).await;
     t.create_table(Entity).await;
     let (brokers, topic) = (brokers(), unique_name());
     create(&brokers, &topic, 3).await;
     let reader = reader(&brokers, &topic);
 
-    let delivery = KafkaDelivery::new(brokers).topic_per_entity().encode_with(
-        |event: &outbox::Model, record| {
-            let change: ReceivedChange<Value> = event.payload.parse()?;
-            let id: Value = change.pk()?;
-            if change.before.is_some_and(|before| before["id"] != id) {
-                let error = DeliveryError::failed("the primary key has changed");
-                return Err(error.permanent().into());
-            }
-            record.key = Some(id.to_string().into_bytes());
-            // A delete has no `after`, so it becomes a tombstone.
-            record.value = change.after.map(|row| row.to_string().into_bytes());
-            Ok(())
-        },
-    );
+    let delivery = KafkaDelivery::new(brokers).encode_with(|event: &outbox::Model, record| {
+        let change: ReceivedChange<Value> = event.payload.parse()?;
+        record.key = Some(change.pk::<Value>()?.to_string().into_bytes());
+        // A delete has no `after`, so it becomes a tombstone.
+        record.value = change.after.map(|row| row.to_string().into_bytes());
+        Ok(())
+    });
 
     // Test runs share the broker, so each needs its own topic.
     let relay = OutboxRelay::new(t.db.clone(), delivery.topic(&topic));
@@ -80,9 +72,4 @@ async fn the_topic_equals_the_table_and_a_changed_primary_key_is_a_dead_letter()
     let rows = Entity::find().order_by_asc(Column::Id).into_json();
     let table = rows.all(&t.db).await.unwrap();
     assert_eq!(Vec::from_iter(compacted.into_values()), table);
-
-    update(4, Column::Id, 5).await;
-    assert_eq!(relay.poll_once().await.unwrap().delivered, 0);
-    let rejected = "hare_outbox WHERE dead_lettered_at IS NOT NULL AND last_error LIKE '%primary%'";
-    assert_eq!(t.count(rejected).await, 1);
 }

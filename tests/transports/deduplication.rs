@@ -84,7 +84,7 @@ pub(crate) async fn replays_arrive_and_retries_do_not(
     let (dead_lettered, retried) = (enqueue(&t, 1).await, enqueue(&t, 2).await);
     assert_eq!(within(deliver_all(&t, &relay)).await, 1);
     for _ in 0..2 {
-        assert_eq!(relay.replay().await.unwrap(), 2);
+        assert_eq!(relay.replay().to_another_receiver().await.unwrap(), 2);
     }
     let last = enqueue(&t, 2).await;
     within(deliver_all(&t, &relay)).await;
@@ -154,7 +154,7 @@ pub(crate) async fn each_subscription_stores_its_copies(tested: impl TestedDeliv
     let relay = relay_of("*");
     relay.register_subscriptions().await.unwrap();
     let billing = relay.subscription("billing").await.unwrap();
-    assert_eq!(billing.replay().await.unwrap(), 2);
+    assert_eq!(billing.replay().to_another_receiver().await.unwrap(), 2);
 
     let admin = OutboxAdmin::new(t.db.clone());
     let catch_up = admin.catch_up_subscription("billing", ["missed"]);

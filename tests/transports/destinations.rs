@@ -1,10 +1,11 @@
 //! The default destination of a captured change, on a broker where it decides the order.
 
-use hare_seaorm::{OutboxMessage, OutboxRelay, RedisStreamsDelivery, outbox};
-use hare_seaorm_tests::{Backend, TestDb};
+use hare_seaorm::testing::event;
+use hare_seaorm::{OutboxDelivery, OutboxMessage, OutboxRelay, RedisStreamsDelivery, outbox};
+use hare_seaorm_tests::{Backend, TestDb, within};
 use redis::streams::StreamRangeReply;
 use sea_orm::{IntoActiveModel, Set};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::redis_server::RedisServer;
 
@@ -84,4 +85,25 @@ async fn an_order_and_its_lines_share_a_stream_and_a_custom_event_has_its_own() 
     assert_eq!(topics(&server, "store.order").await, changes);
     let custom = "store.stock.updated";
     assert_eq!(topics(&server, custom).await, [custom]);
+}
+
+#[tokio::test]
+async fn only_a_parents_label_moves_a_change_and_a_custom_topic_keeps_its_prefix() {
+    let server = RedisServer::start(&[]).await;
+    let by_default: &dyn OutboxDelivery = &RedisStreamsDelivery::new(server.url());
+    let per_topic = RedisStreamsDelivery::new(server.url()).unordered_destination_per_topic();
+    let per_topic: &dyn OutboxDelivery = &per_topic;
+    let change = json!({"model": "a.Line", "operation": "update", "pk": 1});
+    for (delivery, topic, key, stream) in [
+        (by_default, "eu.a.line.updated", "b.Order:1", "eu.b.order"),
+        (by_default, "a.line.updated", "example.com:1", "a.line"),
+        (by_default, "a.lines.snapshot", "a.Line:1", "a.lines"),
+        (by_default, "lines", "a.Order:1", "lines"),
+        (per_topic, "a.line.deleted", "a.Order:1", "a.line.deleted"),
+    ] {
+        let mut sent = event(topic, &change);
+        sent.ordering_key = Some(key.to_owned());
+        within(delivery.deliver(&sent)).await.unwrap();
+        assert_eq!(topics(&server, stream).await, [topic]);
+    }
 }

@@ -1105,17 +1105,18 @@ async fn a_key_in_two_topics_is_reported_once() {
     assert_no_warning(&KafkaDelivery::new(brokers()).topic(&first), &events).await;
     let delivery = KafkaDelivery::new(brokers());
     assert_no_warning(&delivery, &events_of([&first, &first])).await;
-    assert_one_warning(&delivery, &events, &[&first, &second, "topic_per_entity"]).await;
+    assert_one_warning(&delivery, &events, &[&first, &second, "`topic`"]).await;
 }
 
 #[tokio::test]
-async fn topic_per_entity_sends_every_operation_to_one_topic() {
+async fn every_change_of_an_entity_goes_to_one_topic() {
     let entity = unique_name();
     create(&brokers(), &entity, 3).await;
     let reader = reader(&brokers(), &entity);
-    let delivery: &dyn OutboxDelivery = &KafkaDelivery::new(brokers()).topic_per_entity();
+    let delivery: &dyn OutboxDelivery = &KafkaDelivery::new(brokers());
+    let change = serde_json::json!({"model": "shop.Order", "operation": "update", "pk": 1});
     let events = [".inserted", ".snapshot", ".updated", ".deleted", ""]
-        .map(|suffix| event(&format!("{entity}{suffix}"), &1));
+        .map(|suffix| event(&format!("{entity}{suffix}"), &change));
     assert_no_warning(delivery, &events).await;
     for event in &events {
         let arrived = arrived(&within(next(&reader)).await);

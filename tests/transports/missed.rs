@@ -81,7 +81,7 @@ async fn each_event_names_the_previous_event_of_its_topic_and_key(t: TestDb) {
         let mut events = receiver.take();
         events.sort_by_key(|event| event.sequence);
         assert_eq!(events.iter().map(previous).collect::<Vec<_>>(), expected);
-        relay.replay().await.unwrap();
+        relay.replay().to_another_receiver().await.unwrap();
     }
     Migrator::down(&t.db, None).await.unwrap();
 }

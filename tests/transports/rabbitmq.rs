@@ -994,6 +994,20 @@ async fn has_queues_yet(exchange: &str) -> bool {
 }
 
 #[tokio::test]
+async fn a_change_goes_to_the_queue_of_its_entity_but_keeps_its_topic_on_an_exchange() {
+    let queue = Queue::new().await;
+    let topic = format!("{}.updated", queue.name);
+    let change = serde_json::json!({"model": "shop.Order", "operation": "update", "pk": 1});
+    let change = event(&topic, &change);
+    send(&RabbitMqDelivery::new(&url()), &change).await.unwrap();
+    let per_topic = RabbitMqDelivery::new(&url()).unordered_destination_per_topic();
+    assert_failed(&send(&per_topic, &change).await, "not routed to any queue");
+    queue.bind_to("amq.direct", &topic).await;
+    let on_exchange = RabbitMqDelivery::new(&url()).exchange("amq.direct");
+    send(&on_exchange, &change).await.unwrap();
+}
+
+#[tokio::test]
 async fn a_key_in_two_queues_is_reported_once() {
     let (first, second) = (Queue::new().await, Queue::new().await);
     let exchange = unique_name();

@@ -9,7 +9,6 @@ use hare_seaorm::wakeup::Signals;
 use hare_seaorm::{
     OutboxDelivery, OutboxWakeup, RedisStreamsDelivery, RedisWakeup, TaskiqDelivery,
 };
-use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::within;
 use redis::Value;
 use sea_orm::DatabaseConnection;
@@ -78,9 +77,16 @@ async fn monitored_pair() -> (RedisServer, RedisServer, RedisServer) {
 async fn deliveries_and_the_wakeup_follow_a_sentinel_failover() {
     logs::listen();
     let (mut primary, replica, sentinel) = monitored_pair().await;
+    // This user skips the check of `min-replicas-to-write`, which the promoted replica, having no
+    // replica of its own, could not meet.
+    for server in [&primary, &replica] {
+        let _: String = server
+            .query("ACL SETUSER app on >pw ~* &* +@all -config")
+            .await;
+    }
     // The first address is not a Sentinel, so lookups must go on to the second.
     let url = format!(
-        "redis+sentinel://127.0.0.1:{},127.0.0.1:{}/shop\
+        "redis+sentinel://app:pw@127.0.0.1:{},127.0.0.1:{}/shop\
          ?sentinel_username=watcher&sentinel_password=s3%2Fcret",
         replica.port, sentinel.port
     );
@@ -142,38 +148,20 @@ async fn deliveries_and_the_wakeup_follow_a_sentinel_failover() {
 }
 
 #[tokio::test]
-async fn a_primary_that_accepts_writes_without_replicas_is_reported_once() {
-    const WARNING: &str = "hare.redis_failover_unsafe";
-    logs::listen();
+async fn a_primary_that_accepts_writes_without_replicas_is_unavailable() {
     let (primary, _replica, sentinel) = monitored_pair().await;
-    let delivery_as = |login: &str| {
-        RedisStreamsDelivery::new(format!(
-            "redis+sentinel://{login}127.0.0.1:{}/shop\
-             ?sentinel_username=watcher&sentinel_password=s3%2Fcret",
-            sentinel.port
-        ))
-    };
+    let delivery: &dyn OutboxDelivery = &RedisStreamsDelivery::new(format!(
+        "redis+sentinel://127.0.0.1:{}/shop?sentinel_username=watcher&sentinel_password=s3%2Fcret",
+        sentinel.port
+    ));
     let sent = event("a", &1);
+    let error = within(delivery.deliver(&sent)).await.unwrap_err();
+    assert!(
+        error.is_unavailable() && error.to_string().contains("`min-replicas-to-write` is 0"),
+        "{error}"
+    );
+    assert_eq!(primary.query::<usize>("XLEN a").await, 0);
 
     let _: String = primary.query("CONFIG SET min-replicas-to-write 1").await;
-    within(delivery_as("").deliver(&sent)).await.unwrap();
-    until_reply(&primary, "INFO commandstats", "cmdstat_config|get").await;
-
-    let _: String = primary.query("CONFIG SET min-replicas-to-write 0").await;
-    let user = "ACL SETUSER app on >pw ~* +@all -config";
-    let _: String = primary.query(user).await;
-    within(delivery_as("app:pw@").deliver(&sent)).await.unwrap();
-    until_reply(&primary, "ACL LOG", "config").await;
-    assert_eq!(logs::containing(WARNING), [""; 0]);
-
-    let delivery: &dyn OutboxDelivery = &delivery_as("");
-    for _ in 0..2 {
-        within(delivery.deliver(&sent)).await.unwrap();
-        delivery.close().await.unwrap();
-        eventually(async || !logs::containing(WARNING).is_empty()).await;
-    }
-    let warnings = logs::containing(WARNING);
-    assert_eq!(warnings.len(), 1, "{warnings:?}");
-    let address = format!("127.0.0.1:{}", primary.port);
-    assert!(warnings[0].contains(&address), "{warnings:?}");
+    within(delivery.deliver(&sent)).await.unwrap();
 }

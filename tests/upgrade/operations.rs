@@ -98,7 +98,12 @@ async fn stored_events_are_replayed(dumps: EveryDump) {
     for t in dumps {
         let delivery = MemoryDelivery::new();
         let relay = OutboxRelay::new(t.db.clone(), delivery.clone()).topics(["paid"]);
-        assert_eq!(within(relay.replay().into_future()).await.unwrap(), 1);
+        assert_eq!(
+            within(relay.replay().to_another_receiver().into_future())
+                .await
+                .unwrap(),
+            1
+        );
         let [event] = delivery.take().try_into().unwrap();
         assert_eq!(event.idempotency_key.as_deref(), Some("invoice:1"));
         assert!(t.outbox().await.iter().any(|stored| stored.id == event.id));

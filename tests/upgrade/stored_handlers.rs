@@ -55,12 +55,12 @@ async fn a_once_handler_skips_the_events_in_its_stored_inbox(dumps: DumpsSince6a
             Subscription::<Event>::once_with_state("prepare", t.db.clone(), calls.clone(), count);
         let relay = relay(&t, prepare.on_insert());
         let prepare = relay.subscription("prepare").await.unwrap();
-        prepare.replay().await.unwrap();
+        prepare.replay().to_another_receiver().await.unwrap();
         assert_eq!(calls.load(Ordering::SeqCst), 0);
 
         // Without the stored id, the same replay calls the handler.
         t.execute("DELETE FROM hare_inbox").await;
-        prepare.replay().await.unwrap();
+        prepare.replay().to_another_receiver().await.unwrap();
         assert_eq!(calls.load(Ordering::SeqCst), 1);
     }
 }

@@ -11,7 +11,9 @@ async def main():
     connection = await aio_pika.connect_robust(os.environ["RABBITMQ_URL"])
     channel = await connection.channel()
     await channel.set_qos(prefetch_count=100)
-    queue = await channel.get_queue(os.environ["QUEUE"])
+    # By default, RabbitMQ 4 drops a message after 20 redeliveries, and every restart causes one.
+    arguments = {"x-queue-type": "quorum", "x-delivery-limit": 2**31 - 1}
+    queue = await channel.declare_queue(os.environ["QUEUE"], durable=True, arguments=arguments)
     async with queue.iterator() as messages:
         async for message in messages:
             async with message.process(requeue=True):  # ack on success, requeue on error

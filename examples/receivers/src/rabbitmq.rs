@@ -1,8 +1,8 @@
 //! A consumer for a RabbitMQ queue.
 
 use futures_util::StreamExt;
-use lapin::options::{BasicAckOptions, BasicConsumeOptions, BasicQosOptions};
-use lapin::types::FieldTable;
+use lapin::options::{BasicAckOptions, BasicConsumeOptions, BasicQosOptions, QueueDeclareOptions};
+use lapin::types::{AMQPValue, FieldTable};
 use lapin::{Connection, ConnectionProperties};
 use sea_orm::DatabaseConnection;
 
@@ -14,6 +14,21 @@ use crate::incoming::{Message, store};
 pub async fn receive(db: &DatabaseConnection, url: &str, queue: &str) -> Result<(), BoxError> {
     let connection = Connection::connect(url, ConnectionProperties::default()).await?;
     let channel = connection.create_channel().await?;
+    // By default, RabbitMQ 4 drops a message after 20 redeliveries, and every restart causes one:
+    // <https://www.rabbitmq.com/docs/quorum-queues#poison-message-handling>.
+    let mut arguments = FieldTable::default();
+    arguments.insert(
+        "x-queue-type".into(),
+        AMQPValue::LongString("quorum".into()),
+    );
+    arguments.insert("x-delivery-limit".into(), AMQPValue::LongInt(i32::MAX));
+    let options = QueueDeclareOptions {
+        durable: true,
+        ..Default::default()
+    };
+    channel
+        .queue_declare(queue.into(), options, arguments)
+        .await?;
     channel.basic_qos(100, BasicQosOptions::default()).await?;
     let options = BasicConsumeOptions::default();
     let arguments = FieldTable::default();

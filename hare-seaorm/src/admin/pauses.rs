@@ -31,8 +31,7 @@ pub struct TopicPause {
     pub operator: Option<String>,
     /// The reason that the operator gave.
     pub reason: Option<String>,
-    /// Whether the pause belongs to a replay that [holds new
-    /// events](crate::relay::Replay::hold_new_events), and ends with that replay.
+    /// Whether the pause belongs to a [replay](crate::OutboxRelay::replay), and ends with it.
     pub is_replay: bool,
     /// The subscription that is paused, or `None` if the pause applies to the whole outbox.
     pub subscription: Option<String>,

@@ -17,8 +17,7 @@ use crate::error::ConfigError;
 /// | `redis://`, `rediss://` | Redis | `redis` | Stream for all events |
 /// | `redis+sentinel://`, `rediss+sentinel://` | Redis with Sentinel | `redis` | Stream for all events |
 ///
-/// If `destination` is `None`, the delivery uses its default routing, which is based on each
-/// event's topic.
+/// If `destination` is `None`, the delivery uses its default routing.
 ///
 /// # Errors
 /// Returns a [`ConfigError`] if the scheme is not in the table, or if the broker's Cargo feature is

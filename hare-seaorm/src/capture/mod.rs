@@ -56,7 +56,9 @@ pub(crate) use entry::subscription_backfill;
 pub(crate) use event::cloud_events::{source_of, type_of};
 pub(crate) use event::envelope::{SNAPSHOT, write_image};
 pub(crate) use event::exact::{EXACT, exact_values};
-pub(crate) use event::routing::{history_key, topic_of, topics_for_label};
+pub(crate) use event::routing::{
+    OPERATION_TEXTS, history_key, piece_text, topic_of, topics_for_label,
+};
 pub(crate) use schema::catalog::{all_foreign_keys, foreign_keys};
 pub(crate) use schema::foreign_keys::{Action, ForeignKey, ParentChange};
 pub(crate) use schema::labels;

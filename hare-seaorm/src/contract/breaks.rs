@@ -39,6 +39,11 @@ pub(super) fn between(earlier: &Json, later: &Json) -> Vec<String> {
             breaks.push(format!("`{topic}`: the topic was removed"));
             continue;
         };
+        if let Some(destination) = earlier_channel["bindings"]["kafka"]["topic"].as_str()
+            && later_channel["bindings"]["kafka"]["topic"] != destination
+        {
+            breaks.push(format!("`{topic}`: it no longer goes to `{destination}`"));
+        }
         for (id, message) in earlier_channel["messages"]
             .as_object()
             .into_iter()

@@ -9,9 +9,10 @@ use super::column::value_schema;
 use super::message::{Channel, Message};
 use super::reference::{sanitize_id, schema_ref};
 use crate::capture::{
-    AnyEntity, Code, Column, EnvelopeForm, Operation, Payload, SNAPSHOT, source_of, topic_of,
-    type_of,
+    AnyEntity, Code, Column, EnvelopeForm, Operation, Payload, SNAPSHOT, piece_text, source_of,
+    topic_of, type_of,
 };
+use crate::delivery::destination::of_change;
 
 /// What an event reports: a write to a row, or an existing row that a backfill has read.
 #[derive(Clone, Copy)]
@@ -107,10 +108,16 @@ fn message(entity: &AnyEntity, kind: EventKind) -> Message {
             cloud_event_schema(entity, &title, &channel, data_schema)
         }
     };
+    let key_start: String = (entity.ordering_key.as_deref().unwrap_or_default().iter())
+        .map_while(|piece| piece_text(entity, &entity.label, past_tense, piece))
+        .collect();
+    let destination = (entity.topic_with.is_none() && entity.ordering_key_with.is_none())
+        .then(|| of_change(channel.name(), &entity.label, &key_start).into_owned());
     Message {
         id: format!("{}.{past_tense}", entity.label),
         title,
         channel,
+        destination,
         payload,
     }
 }

@@ -61,6 +61,7 @@ impl CustomEvents {
                 id,
                 title: event.title.clone(),
                 channel,
+                destination: None,
                 payload,
             });
         }

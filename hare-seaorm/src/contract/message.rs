@@ -15,6 +15,8 @@ pub(super) struct Message {
     /// The name of the payload's type: `LoanUpdated`.
     pub(super) title: String,
     pub(super) channel: Channel,
+    /// The default Kafka topic of a captured change, unless a function decides it.
+    pub(super) destination: Option<String>,
     /// The JSON Schema of the payload. It may refer to shared schemas.
     pub(super) payload: Json,
 }

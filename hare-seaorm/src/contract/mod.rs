@@ -172,6 +172,9 @@ impl Contract {
 
     /// Returns an AsyncAPI 3 document for the whole service. Use `{:#}` to pretty-print it.
     ///
+    /// Each topic is a channel. For a captured change, its Kafka binding names the default Kafka
+    /// topic, which is also the default Redis stream.
+    ///
     /// A message whose payload is a CloudEvent has the content type `application/cloudevents+json`.
     /// The document describes the default structured mode of CloudEvents, not the binary mode of
     /// `binary_cloud_events()`.
@@ -180,7 +183,14 @@ impl Contract {
 
         let mut messages_by_id = Map::new();
         let mut message_refs_by_channel: BTreeMap<Channel, Map<String, Json>> = BTreeMap::new();
+        let mut destinations = BTreeMap::new();
         for message in messages {
+            destinations.extend(
+                message
+                    .destination
+                    .clone()
+                    .map(|to| (message.channel.clone(), to)),
+            );
             let id = unique_id(&message.id, |id| messages_by_id.contains_key(id));
             let definition = json!({
                 "name": message.id,
@@ -203,7 +213,7 @@ impl Contract {
             let id = unique_id(channel.name(), |id| channels.contains_key(id));
             operations[format!("send.{id}")] =
                 json!({"action": "send", "channel": {"$ref": format!("#/channels/{id}")}});
-            let definition = match channel {
+            let mut definition = match &channel {
                 Channel::Topic(topic) => json!({"address": topic, "messages": message_refs}),
                 Channel::Dynamic { entity_label } => json!({
                     "address": null,
@@ -211,6 +221,9 @@ impl Contract {
                     "messages": message_refs,
                 }),
             };
+            if let Some(topic) = destinations.get(&channel) {
+                definition["bindings"] = json!({"kafka": {"topic": topic}});
+            }
             channels.insert(id, definition);
         }
 
@@ -324,6 +337,7 @@ impl Contract {
                     id,
                     title: (*topic).to_owned(),
                     channel,
+                    destination: None,
                     payload: json!({}),
                 });
             }

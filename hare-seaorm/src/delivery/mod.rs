@@ -16,6 +16,7 @@ mod callable;
 ))]
 mod cloud_events;
 mod deduplication;
+pub(crate) mod destination;
 mod error;
 mod failure_events;
 mod gate;

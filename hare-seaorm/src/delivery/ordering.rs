@@ -6,17 +6,16 @@
 //! Invariant: memory is bounded, and ordering keys, which can be personal data, are never logged.
 //! Tested here and, for each transport, with `tests/transports/ordering.rs`.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use hashlink::LruCache;
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::outbox::OutboxEvent;
 
-/// The capacity of each of the two maps in [`LastSends`].
+/// The number of recent ordering keys that a monitor remembers.
 const MAX_KEYS: usize = 2048;
 
 /// Logs `hare.order_not_preserved` at most once for a delivery.
@@ -25,8 +24,9 @@ pub(crate) struct OrderMonitor {
     advice: &'static str,
     /// Whether each destination keeps its own messages in order.
     has_ordered_destinations: bool,
-    /// `None` after the warning.
-    last_sends: Mutex<Option<LastSends>>,
+    /// The event id and the destination of each key's last send, by the key's hash. `None` after
+    /// the warning.
+    last_sends: Mutex<Option<LruCache<u64, (Uuid, String)>>>,
 }
 
 impl OrderMonitor {
@@ -35,7 +35,7 @@ impl OrderMonitor {
         Self {
             advice,
             has_ordered_destinations: true,
-            last_sends: Mutex::new(Some(LastSends::new())),
+            last_sends: Mutex::new(Some(LruCache::new(MAX_KEYS))),
         }
     }
 
@@ -57,14 +57,13 @@ impl OrderMonitor {
     }
 
     fn record_key(&self, key: &str, event_id: Uuid, destination: &str) {
-        let mut guard = self
-            .last_sends
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(key);
+        let mut guard = self.last_sends.lock();
         if let Some(last_sends) = guard.as_mut()
-            && let Some(previous) = last_sends.replace(key, event_id, destination)
-            && previous.event_id != event_id
-            && (!self.has_ordered_destinations || *previous.destination != *destination)
+            && let Some((previous_id, previous)) =
+                last_sends.insert(hash, (event_id, destination.to_owned()))
+            && previous_id != event_id
+            && (!self.has_ordered_destinations || previous != destination)
         {
             *guard = None;
             drop(guard);
@@ -72,7 +71,7 @@ impl OrderMonitor {
                 name: "hare.order_not_preserved",
                 %event_id,
                 destination,
-                previous_destination = &*previous.destination,
+                previous_destination = previous.as_str(),
                 "consumers can receive the events of one ordering key out of order: {}",
                 self.advice
             );
@@ -83,57 +82,5 @@ impl OrderMonitor {
 impl fmt::Debug for OrderMonitor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("OrderMonitor").finish_non_exhaustive()
-    }
-}
-
-#[derive(Clone)]
-struct LastSend {
-    event_id: Uuid,
-    destination: Arc<str>,
-}
-
-/// The last send of a bounded number of ordering keys, by the key's hash.
-struct LastSends {
-    recent: LruCache<u64, LastSend>,
-    /// The keys with the lowest hashes, which are a uniform sample of all keys. It covers workloads
-    /// in which a row changes again only long after its key has left `recent`.
-    sample: BTreeMap<u64, LastSend>,
-}
-
-impl LastSends {
-    fn new() -> Self {
-        Self {
-            recent: LruCache::new(MAX_KEYS),
-            sample: BTreeMap::new(),
-        }
-    }
-
-    /// Stores the send for `key`, and returns its previous one if that is still known.
-    fn replace(&mut self, key: &str, event_id: Uuid, destination: &str) -> Option<LastSend> {
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(key);
-        let send = LastSend {
-            event_id,
-            destination: destination.into(),
-        };
-        let sampled = self.sample.insert(hash, send.clone());
-        if self.sample.len() > MAX_KEYS {
-            self.sample.pop_last();
-        }
-        self.recent.insert(hash, send).or(sampled)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn recent_keys_and_a_sample_of_old_keys_are_kept_in_bounded_memory() {
-        let mut sends = LastSends::new();
-        let mut is_known = |key: usize| sends.replace(&key.to_string(), Uuid::nil(), "a").is_some();
-        assert!(!(0..10 * MAX_KEYS).any(&mut is_known));
-        assert!((9 * MAX_KEYS..10 * MAX_KEYS).all(&mut is_known));
-        assert!((0..MAX_KEYS).any(&mut is_known));
-        assert_eq!([sends.recent.len(), sends.sample.len()], [MAX_KEYS; 2]);
     }
 }

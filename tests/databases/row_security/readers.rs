@@ -31,7 +31,7 @@ async fn operators_and_feeds_do_not_see_an_empty_outbox(t: Payroll) {
         admin.dead_letters().list(&all, 10, None).await.map(drop),
         admin.dead_letters().show(Uuid::nil()).await.map(drop),
         admin.retrying().list(&all, 10, None).await.map(drop),
-        relay.replay().await.map(drop),
+        relay.replay().to_another_receiver().await.map(drop),
         LiveFeed::new(role.db.clone())
             .listen()
             .start()

@@ -14,7 +14,7 @@ use crate::tables::reader;
 pub async fn fill(db: &DatabaseConnection) -> Outcome {
     readers(db).await?;
     let relay = crate::fill::succeeding(db).topics(["paid"]);
-    assert_eq!(relay.replay().hold_new_events().await?, 1);
+    assert_eq!(relay.replay().await?, 1);
 
     let admin = OutboxAdmin::new(db.clone()).operator("ada");
     admin.pause("later").await?;

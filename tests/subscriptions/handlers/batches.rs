@@ -351,7 +351,7 @@ async fn a_replay_of_a_run_time_subscription_splits_its_calls_and_does_not_wait(
     assert_eq!(flush(&relay).await.delivered, 2);
     assert_eq!(sizes(&calls), [2, 1, 1]);
     let search = relay.subscription("search").await.unwrap();
-    assert_eq!(search.replay().await.unwrap(), 2);
+    assert_eq!(search.replay().to_another_receiver().await.unwrap(), 2);
     assert_eq!(sizes(&calls), [2, 1, 1]);
 }
 

@@ -121,7 +121,7 @@ async fn conditions_combine_and_apply_to_replays(t: Club) {
         let expected = Vec::from_iter(matches.iter().map(|&at| events[at].sequence));
         assert_eq!(sequences(calls), expected, "case {index}");
         let subscription = relay.subscription(&index.to_string()).await.unwrap();
-        subscription.replay().await.unwrap();
+        subscription.replay().to_another_receiver().await.unwrap();
         assert_eq!(sequences(calls), expected, "replay of case {index}");
     }
 }

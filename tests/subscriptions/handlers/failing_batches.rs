@@ -234,7 +234,7 @@ async fn later_batches_keep_a_size_that_did_not_time_out(t: TestDb) {
 
     // A replay learns the size once, and the relay tries larger calls again later.
     let replay = relay.subscription("search").await.unwrap();
-    assert_eq!(replay.replay().await.unwrap(), 1_096);
+    assert_eq!(replay.replay().to_another_receiver().await.unwrap(), 1_096);
     assert_eq!(timeouts(&sizes(&calls)), 2);
     write_bulk(&t, 1_000, 1_000).await;
     flush(&relay).await;

@@ -235,7 +235,7 @@ async fn polls_and_replays_share_the_limit(t: TestDb) {
     t.execute("DELETE FROM hare_inbox").await;
     let replay = async |name| {
         let handle: OutboxRelay = relay.subscription(name).await.unwrap();
-        handle.replay().await.unwrap();
+        handle.replay().to_another_receiver().await.unwrap();
     };
     tokio::join!(Box::pin(replay("a")), Box::pin(replay("b")));
     assert_eq!(t.count("hare_inbox").await, 20);

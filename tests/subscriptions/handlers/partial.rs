@@ -157,6 +157,7 @@ async fn an_erased_field_is_not_set_despite_a_default(t: Club) {
         .await
         .unwrap()
         .replay()
+        .to_another_receiver()
         .await
         .unwrap();
     let replayed = calls.take().remove(1);

@@ -557,7 +557,12 @@ impl<'t> Program<'t> {
             .handle("replay", index)
             .await
             .relay_to(self.consumer.named("replay"));
-        relay.clock(self.clock.clone()).replay().await.unwrap();
+        relay
+            .clock(self.clock.clone())
+            .replay()
+            .to_another_receiver()
+            .await
+            .unwrap();
         self.expect("replay", self.model.replay(index, self.day));
         self.check_received().await;
     }

@@ -199,7 +199,12 @@ async fn a_replay_leaves_out_an_event_that_can_still_be_cancelled(t: TestDb) {
     setup.assert_sends(HOUR, &[]).await;
 
     let receiver = MemoryDelivery::new();
-    admin(&t).relay_to(receiver.clone()).replay().await.unwrap();
+    admin(&t)
+        .relay_to(receiver.clone())
+        .replay()
+        .to_another_receiver()
+        .await
+        .unwrap();
     assert_eq!(taken(&receiver), [sent]);
     assert_eq!(cancel(&t.db, "waiting").await, Cancelled);
 }
@@ -217,7 +222,7 @@ async fn a_replay_leaves_out_an_event_that_is_cancelled_after_it_was_read(t: Tes
     });
     let receiver = MemoryDelivery::new();
     let replaying = OutboxAdmin::new(db).relay_to(receiver.clone());
-    replaying.replay().await.unwrap();
+    replaying.replay().to_another_receiver().await.unwrap();
     assert_eq!(
         (t.count("hare_outbox").await, receiver.take().len()),
         (0, 0)

@@ -90,7 +90,7 @@ async fn a_subscription_to_all_topics_withholds_them(t: TestDb) {
 
     for name in ["partner", "hook-named"] {
         let subscription = relay.subscription(name).await.unwrap();
-        subscription.replay().await.unwrap();
+        subscription.replay().to_another_receiver().await.unwrap();
     }
     assert_eq!(take(&requests), (paths[1..2].to_vec(), 1));
 }

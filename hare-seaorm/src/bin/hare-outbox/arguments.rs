@@ -22,7 +22,7 @@ Exit status:
 
 const REPLAY_EXAMPLES: &str = "\
 Examples:
-  hare-outbox replay --to amqp://localhost --destination library --since 7d --hold-new
+  hare-outbox replay --to amqp://localhost --destination library --since 7d
   hare-outbox replay --to redis://localhost --topic 'mail.*' --after 4711";
 
 const PAUSE_EXAMPLES: &str = "\
@@ -488,11 +488,9 @@ pub(crate) struct ReplayOptions {
     /// Start after this sequence number
     #[arg(long, value_name = "SEQUENCE", default_value_t = 0)]
     pub(crate) after: i64,
-    /// Pause new events of the replayed topics until the replay ends
-    ///
-    /// Use this if relays deliver to the same broker, so that old events arrive first.
+    /// Do not pause new events during the replay, because no running relay delivers to --to
     #[arg(long)]
-    pub(crate) hold_new: bool,
+    pub(crate) another_receiver: bool,
     #[command(flatten)]
     pub(crate) filter: TopicOptions,
 }

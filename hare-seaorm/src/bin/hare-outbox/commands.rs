@@ -406,9 +406,10 @@ impl Session {
     /// Sends delivered events to a broker again, and prints how many were sent and skipped.
     async fn replay(&self, options: &ReplayOptions) -> Result<Outcome, BoxError> {
         let topics = &options.filter.topics;
-        if options.hold_new {
+        if !options.another_receiver {
             // A replay of the outbox table would not wait for the subscriptions' in-flight events.
-            self.require_selection("replay --hold-new").await?;
+            self.require_selection("replay without --another-receiver")
+                .await?;
         } else if self.covers_subscriptions().await? {
             write_stderr(
                 "note: replaying all dispatched events, whether or not a subscription has received \

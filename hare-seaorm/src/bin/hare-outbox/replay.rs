@@ -42,10 +42,10 @@ pub(crate) async fn replay(
     }
     let relay = admin.relay_to(delivery);
 
-    let bar = spinner(if options.hold_new {
-        "Waiting for in-flight deliveries, then replaying events"
-    } else {
+    let bar = spinner(if options.another_receiver {
         "Replaying events"
+    } else {
+        "Waiting for in-flight deliveries, then replaying events"
     });
     // Without a terminal, no spinner is drawn, so print its message once.
     if bar.is_hidden() {
@@ -69,8 +69,8 @@ pub(crate) async fn replay(
                 counts.summary()
             ));
         });
-    if options.hold_new {
-        replay = replay.hold_new_events();
+    if options.another_receiver {
+        replay = replay.to_another_receiver();
     }
     if let Some(key) = &options.key {
         replay = replay.ordering_key(key);

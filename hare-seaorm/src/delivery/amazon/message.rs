@@ -28,8 +28,6 @@ pub(super) struct Message {
     pub(super) attributes: Vec<Header>,
     /// `None` if the queue or topic is not FIFO.
     pub(super) fifo: Option<FifoIds>,
-    /// Whether the event has an ordering key that is in neither the attributes nor the group id.
-    pub(super) lacks_ordering_key: bool,
 }
 
 /// The ids that a FIFO queue or topic requires for each message.
@@ -52,22 +50,13 @@ impl Message {
         // only ten fit. So this header could displace an attribute on which an SNS subscription
         // filters.
         headers.retain(|(name, _)| name != REPLAY_ID_HEADER);
-        let mut optional = Vec::from_iter(ordering_key.clone());
+        let mut optional = Vec::from_iter(ordering_key);
         optional.extend(headers.extract_if(.., |(name, _)| *name == UNDO_HEADER));
         optional.extend(headers.extract_if(.., |(name, _)| *name == TRANSACTION_ID_HEADER));
-        let json_name = names.name("headers");
-        let attributes = to_attributes(headers, optional, &json_name);
-        let fifo = is_fifo.then(|| FifoIds::from_event(event));
-        let group_id = fifo.as_ref().map(|ids| ids.group_id.as_str());
-        let lacks_ordering_key = ordering_key.is_some_and(|(key_name, _)| {
-            let has_key = |(name, _): &Header| *name == key_name || *name == json_name;
-            group_id != event.ordering_key() && !attributes.iter().any(has_key)
-        });
         Ok(Self {
             body: escape_json(event.payload().as_str()),
-            attributes,
-            fifo,
-            lacks_ordering_key,
+            attributes: to_attributes(headers, optional, &names.name("headers")),
+            fifo: is_fifo.then(|| FifoIds::from_event(event)),
         })
     }
 }
@@ -228,14 +217,14 @@ mod tests {
 
     /// Builds the message of an event with an ordering key, a transaction id and `count` headers.
     #[cfg(feature = "testing")]
-    fn message(count: usize, key: &str, is_fifo: bool) -> Message {
+    fn message(count: usize, key: &str) -> Message {
         let names = (0..count).map(|number| format!("x-{number}"));
         let names = names.chain([TRANSACTION_ID_HEADER.to_owned()]);
         let headers: BTreeMap<_, _> = names.map(|name| (name, "1")).collect();
         let mut event = crate::testing::event("a", &1);
         event.headers = crate::json::JsonText::of(&headers).unwrap();
         event.ordering_key = Some(key.to_owned());
-        Message::from_event(&event, &HeaderNames::default(), is_fifo).unwrap()
+        Message::from_event(&event, &HeaderNames::default(), false).unwrap()
     }
 
     #[cfg(feature = "testing")]
@@ -244,21 +233,16 @@ mod tests {
         const KEY: &str = "hare-outbox-ordering-key";
         // The event id and the topic take two attributes.
         for (count, has_key, has_id) in [(6, true, true), (7, true, false), (8, false, false)] {
-            let sent = message(count, "order:7", false);
+            let sent = message(count, "order:7");
             let has = |wanted: &str| sent.attributes.iter().any(|(name, _)| name == wanted);
             assert_eq!(sent.attributes.len(), MAX_ATTRIBUTES);
             assert!((0..count).all(|number| has(&format!("x-{number}"))));
             assert_eq!((has(KEY), has(TRANSACTION_ID_HEADER)), (has_key, has_id));
-            assert_eq!(sent.lacks_ordering_key, !has_key);
         }
-        assert!(!message(8, "order:7", true).lacks_ordering_key);
-        // The group id is only a hash of this key.
-        assert!(message(8, "order 7", true).lacks_ordering_key);
 
-        let packed = message(9, "order:7", false);
+        let packed = message(9, "order:7");
         let all: BTreeMap<String, String> = serde_json::from_str(&packed.attributes[9].1).unwrap();
         assert_eq!((&*all[KEY], &*all[TRANSACTION_ID_HEADER]), ("order:7", "1"));
-        assert!(!packed.lacks_ordering_key);
     }
 
     #[test]

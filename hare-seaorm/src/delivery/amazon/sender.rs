@@ -15,7 +15,6 @@ use crate::delivery::batch::{DeliveryResult, in_order, split_failures};
 use crate::delivery::limits::response_timeout;
 use crate::delivery::ordering::OrderMonitor;
 use crate::delivery::{BatchLimits, DeliveryError, HeaderNames, Receipt};
-use crate::logs::WarningLatch;
 use crate::outbox::OutboxEvent;
 
 const MAX_REQUEST_MESSAGES: usize = 10;
@@ -31,7 +30,6 @@ pub(super) struct BatchSender<S> {
     pub(super) destination: String,
     pub(super) names: HeaderNames,
     order: OrderMonitor,
-    omitted_key_warning: WarningLatch,
 }
 
 impl<S: Service> BatchSender<S> {
@@ -41,7 +39,6 @@ impl<S: Service> BatchSender<S> {
             destination,
             names: HeaderNames::default(),
             order: OrderMonitor::for_unordered_destination("use a FIFO queue or topic"),
-            omitted_key_warning: WarningLatch::new(),
         }
     }
 
@@ -84,19 +81,6 @@ impl<S: Service> BatchSender<S> {
 
     fn is_fifo(&self) -> bool {
         self.destination.ends_with(".fifo")
-    }
-
-    /// Warns once that the message of `event` has no room for its ordering key.
-    fn warn_of_omitted_key<M: OutboxEvent>(&self, event: &M) {
-        if self.omitted_key_warning.allows() {
-            tracing::warn!(
-                name: "hare.ordering_key_omitted",
-                event_id = %event.id(),
-                destination = self.destination.as_str(),
-                "a message lacks its ordering key, because other headers fill its ten attributes: \
-                 send fewer of them with `forward_headers`"
-            );
-        }
     }
 
     /// Converts `error` into the error for the relay. If the queue URL or topic ARN is at fault,
@@ -199,11 +183,7 @@ impl<S: Service> Batch<'_, S> {
         if !self.sender.is_fifo() {
             self.sender.order.record(event, &self.sender.destination);
         }
-        let message = Message::from_event(event, &self.sender.names, self.sender.is_fifo())?;
-        if message.lacks_ordering_key {
-            self.sender.warn_of_omitted_key(event);
-        }
-        Ok(message)
+        Message::from_event(event, &self.sender.names, self.sender.is_fifo())
     }
 
     /// Sends `messages` in one request and returns one result per message, in order.

@@ -24,6 +24,7 @@
 //! relay may have delivered. Upheld by [`Batch::send_with_bisection`] and [`PurgeGuard`]. Tested in
 //! `tests/transports/kafka.rs`.
 
+use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::time::Duration;
 
@@ -117,6 +118,7 @@ pub(super) struct Batch<'a, M> {
     producers: &'a ProducerCache,
     encoder: &'a RecordEncoder,
     events: &'a [M],
+    topics: &'a [Cow<'a, str>],
     producer: Producer,
     /// The client that sends the probes instead of `producer`, once a probe has timed out.
     probe_client: Option<Producer>,
@@ -143,6 +145,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
         producers: &'a ProducerCache,
         encoder: &'a RecordEncoder,
         events: &'a [M],
+        topics: &'a [Cow<'a, str>],
         producer: Producer,
         timeout: Duration,
     ) -> Self {
@@ -150,6 +153,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
             producers,
             encoder,
             events,
+            topics,
             producer,
             probe_client: None,
             timeout,
@@ -186,7 +190,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
 
     /// Returns the Kafka topic of the event at `index`.
     fn topic(&self, index: usize) -> &'a str {
-        self.encoder.topic(&self.events[index])
+        &self.topics[index]
     }
 
     /// Sends the events at `indexes` and records a result for each. Then purges the producer if
@@ -313,9 +317,9 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
     fn enqueue(&self, index: usize) -> Result<DeliveryFuture, EnqueueError> {
         let encoded = self
             .encoder
-            .encode(&self.events[index])
+            .encode(&self.events[index], self.topic(index))
             .map_err(EnqueueError::Failed)?;
-        let mut record = FutureRecord::to(encoded.topic).headers(encoded.headers);
+        let mut record = FutureRecord::to(self.topic(index)).headers(encoded.headers);
         record.key = encoded.key.as_deref();
         record.payload = encoded.value.as_deref();
         let enqueued = self.producer.client.send(record);

@@ -20,8 +20,9 @@ use rdkafka::producer::FutureProducer;
 use self::batch::{Batch, PRODUCER_DEFAULTS};
 use self::client::{Options, ProducerCache, topic_problem};
 pub use self::record::KafkaRecord;
-use self::record::{Hook, RecordEncoder, TopicMapping};
+use self::record::{Hook, RecordEncoder};
 use super::batch::fail_all;
+use super::destination::{Destinations, without_operation};
 use super::header_filter::HeaderFilter;
 use super::ordering::OrderMonitor;
 use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, deliver_one};
@@ -38,8 +39,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 ///
 /// # async fn start(db: sea_orm::DatabaseConnection) -> Result<(), Box<dyn std::error::Error>> {
 /// let delivery = KafkaDelivery::new("kafka-1:9092,kafka-2:9092")
-///     .option("compression.type", "gzip")
-///     .topic_per_entity();
+///     .option("compression.type", "gzip");
 /// let relay = OutboxRelay::new(db, delivery).start().await?;
 /// # relay.stop().await;
 /// # Ok(())
@@ -58,10 +58,10 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// is compatible with the Java client's. **Adding partitions moves keys**, so a consumer can get a
 /// key's new events before its older ones.
 ///
-/// Kafka keeps no order between topics. **By default, a captured row's insert, update and delete go
-/// to three topics**, so a consumer can get the delete before the insert. To prevent this, call
-/// [`topic_per_entity`](Self::topic_per_entity) or [`topic`](Self::topic). The delivery logs
-/// `hare.order_not_preserved` once if it sends a key to a second topic.
+/// Kafka keeps no order between topics, so a captured change goes to its entity's topic:
+/// `shop.order.updated` goes to `shop.order`. So does a change of an order's line, if its ordering
+/// key starts with `shop.Order:`. A custom event goes to its own topic. The delivery logs
+/// `hare.order_not_preserved` once if it still sends a key to a second topic.
 ///
 /// # Delivery guarantees
 ///
@@ -125,6 +125,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 #[doc(alias = "Redpanda", alias = "librdkafka")]
 pub struct KafkaDelivery {
     producers: ProducerCache,
+    topics: Destinations,
     encoder: RecordEncoder,
     order: OrderMonitor,
 }
@@ -134,7 +135,7 @@ impl fmt::Debug for KafkaDelivery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("KafkaDelivery")
             .field("options", &self.producers.options)
-            .field("topic", &self.encoder.topics)
+            .field("topic", &self.topics)
             .field("headers", &self.encoder.names)
             .finish_non_exhaustive()
     }
@@ -180,34 +181,29 @@ impl KafkaDelivery {
     fn from_producers(producers: ProducerCache) -> Self {
         Self {
             producers,
+            topics: Destinations::default(),
             encoder: RecordEncoder::default(),
-            order: OrderMonitor::new(
-                "send them to one Kafka topic, with `KafkaDelivery::topic_per_entity` or `topic`",
-            ),
+            order: OrderMonitor::new("set the `topic` of `KafkaDelivery`"),
         }
     }
 
-    /// Sets a fixed Kafka topic for all events. The default is each event's topic.
+    /// Sets a fixed Kafka topic for all events. The default is [one per entity](Self#ordering).
     ///
     /// A Kafka topic name consists of 1 to 249 ASCII letters, digits, dots, underscores and
     /// hyphens. Without a fixed topic, an event fails if its own topic is not a valid name.
     #[must_use]
     pub fn topic(mut self, name: impl Into<String>) -> Self {
-        self.encoder.topics = TopicMapping::Fixed(name.into());
+        self.topics = Destinations::Fixed(name.into());
         self
     }
 
-    /// Sends all changes of an entity to one Kafka topic, which keeps each row's events in order.
-    ///
-    /// The Kafka topic is the event's topic without a final `.inserted`, `.updated`, `.deleted` or
-    /// `.snapshot`, so `shop.order.updated` goes to `shop.order`. The rule also applies to custom
-    /// events. Any other topic is unchanged, and the topic header always has the event's topic.
+    /// Sends each event to the Kafka topic that its own topic names. A row's insert, update and
+    /// delete then go to three topics, so **a consumer can get the delete before the insert**.
     ///
     /// Of this method and [`topic`](Self::topic), the last call applies.
-    #[doc(alias = "topic per table", alias = "ordering")]
     #[must_use]
-    pub fn topic_per_entity(mut self) -> Self {
-        self.encoder.topics = TopicMapping::PerEntity;
+    pub fn unordered_destination_per_topic(mut self) -> Self {
+        self.topics = Destinations::PerTopic;
         self
     }
 
@@ -221,7 +217,6 @@ impl KafkaDelivery {
     /// use hare_seaorm::{KafkaDelivery, outbox};
     ///
     /// let delivery = KafkaDelivery::new("kafka-1:9092")
-    ///     .topic_per_entity()
     ///     .encode_with(|event: &outbox::Model, record| {
     ///         if event.topic.ends_with(".deleted") {
     ///             record.value = None;
@@ -376,20 +371,22 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
             Ok(producer) => producer,
             Err(error) => return fail_all(events, || DeliveryError::unavailable(error.clone())),
         };
-        if !self.encoder.topics.is_fixed() {
-            for event in indexes.iter().map(|index| &events[*index]) {
-                self.order.record(event, self.encoder.topic(event));
+        let topics = Vec::from_iter(events.iter().map(|event| self.topics.of(event)));
+        if self.topics == Destinations::PerEntity {
+            for &index in &indexes {
+                self.order.record(&events[index], &topics[index]);
             }
         }
         let timeout = limits.timeout.min(MAX_TIMEOUT);
-        Batch::new(&self.producers, &self.encoder, events, producer, timeout)
+        let (producers, encoder) = (&self.producers, &self.encoder);
+        Batch::new(producers, encoder, events, &topics, producer, timeout)
             .deliver(indexes, &limits)
             .await
     }
 
     fn check(&self) -> Result<(), ConfigError> {
         let mut problems = Vec::from_iter(self.encoder.hook::<M>().err());
-        if let TopicMapping::Fixed(topic) = &self.encoder.topics {
+        if let Destinations::Fixed(topic) = &self.topics {
             problems.extend(topic_problem("KafkaDelivery", topic));
         }
         let options = &self.producers.options;
@@ -412,12 +409,15 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
         ConfigError::check(problems)
     }
 
-    /// Returns a separate id for each Kafka topic, because topics can become unavailable
+    /// Returns a separate id for each entity or topic, because Kafka topics can become unavailable
     /// independently. Returns `None` if all events go to one fixed topic.
     fn receiver_of(&self, topic: &str) -> Option<u64> {
-        let hasher = BuildHasherDefault::<DefaultHasher>::new();
-        let topics = &self.encoder.topics;
-        (!topics.is_fixed()).then(|| hasher.hash_one(topics.apply(topic)))
+        let name = match self.topics {
+            Destinations::PerEntity => without_operation(topic).unwrap_or(topic),
+            Destinations::PerTopic => topic,
+            Destinations::Fixed(_) => return None,
+        };
+        Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(name))
     }
 
     async fn close(&self) -> Result<(), DeliveryError> {

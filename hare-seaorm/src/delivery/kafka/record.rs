@@ -8,7 +8,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use rdkafka::message::{Header, OwnedHeaders};
 
 use super::client::is_valid_topic;
-use crate::capture::{Operation, SNAPSHOT};
 use crate::delivery::cloud_events::Content;
 use crate::delivery::{DeliveryError, HeaderNames, panic_text};
 use crate::outbox::OutboxEvent;
@@ -42,7 +41,6 @@ impl fmt::Debug for KafkaRecord {
 
 /// A message that is ready to send. Without a [`Hook`], it borrows from the event.
 pub(super) struct EncodedRecord<'a> {
-    pub(super) topic: &'a str,
     pub(super) key: Option<Cow<'a, [u8]>>,
     pub(super) value: Option<Cow<'a, [u8]>>,
     pub(super) headers: OwnedHeaders,
@@ -52,38 +50,9 @@ pub(super) struct EncodedRecord<'a> {
 pub(super) type Hook<M> =
     Box<dyn Fn(&M, &mut KafkaRecord) -> Result<(), DeliveryError> + Send + Sync>;
 
-/// How the topic of an event maps to a Kafka topic.
-#[derive(Debug, Default)]
-pub(super) enum TopicMapping {
-    #[default]
-    Unchanged,
-    PerEntity,
-    Fixed(String),
-}
-
-impl TopicMapping {
-    pub(super) fn apply<'a>(&'a self, topic: &'a str) -> &'a str {
-        match self {
-            Self::Unchanged => topic,
-            Self::PerEntity => [Operation::Insert, Operation::Update, Operation::Delete]
-                .into_iter()
-                .map(Operation::past_tense)
-                .chain([SNAPSHOT])
-                .find_map(|operation| topic.strip_suffix(operation)?.strip_suffix('.'))
-                .unwrap_or(topic),
-            Self::Fixed(name) => name,
-        }
-    }
-
-    pub(super) fn is_fixed(&self) -> bool {
-        matches!(self, Self::Fixed(_))
-    }
-}
-
 /// The options of `KafkaDelivery` that determine how an event becomes an [`EncodedRecord`].
 #[derive(Default)]
 pub(super) struct RecordEncoder {
-    pub(super) topics: TopicMapping,
     /// A [`Hook`]. Its type is erased, because `KafkaDelivery` is not generic over the outbox.
     pub(super) hook: Option<Box<dyn Any + Send + Sync>>,
     pub(super) names: HeaderNames,
@@ -93,11 +62,6 @@ pub(super) struct RecordEncoder {
 }
 
 impl RecordEncoder {
-    /// Returns the Kafka topic that `event` is sent to.
-    pub(super) fn topic<'a, M: OutboxEvent>(&'a self, event: &'a M) -> &'a str {
-        self.topics.apply(event.topic())
-    }
-
     /// Returns the hook, if there is one, or an error message if it is for another outbox.
     pub(super) fn hook<M: OutboxEvent>(&self) -> Result<Option<&Hook<M>>, String> {
         let Some(hook) = &self.hook else {
@@ -117,8 +81,8 @@ impl RecordEncoder {
     pub(super) fn encode<'a, M: OutboxEvent>(
         &'a self,
         event: &'a M,
+        topic: &str,
     ) -> Result<EncodedRecord<'a>, DeliveryError> {
-        let topic = self.topic(event);
         if !is_valid_topic(topic) {
             return Err(DeliveryError::failed(format!(
                 "`{topic:.300}` is not a valid Kafka topic: use 1 to 249 ASCII letters, digits, dots, \
@@ -146,7 +110,6 @@ impl RecordEncoder {
             .map(|(name, value)| (name, value.into_bytes()));
         let Some(hook) = self.hook::<M>().map_err(DeliveryError::failed)? else {
             return Ok(EncodedRecord {
-                topic,
                 key: key.map(Cow::Borrowed),
                 value: Some(value),
                 headers: to_kafka_headers(headers),
@@ -161,7 +124,6 @@ impl RecordEncoder {
         catch_unwind(AssertUnwindSafe(|| hook(event, &mut record)))
             .map_err(|panic| DeliveryError::failed(panic_text(&*panic)))??;
         Ok(EncodedRecord {
-            topic,
             key: record.key.map(Cow::Owned),
             value: record.value.map(Cow::Owned),
             headers: to_kafka_headers(record.headers),

@@ -73,10 +73,12 @@ const ABANDONED_ADVICE: &str = "JetStream drops them only within the stream's du
 ///
 /// # Delivery guarantees
 ///
-/// An event is delivered when the stream acknowledges that it is stored. The events of an ordering
-/// key are stored in order, but a duplicate can appear after later events if it is delayed for
-/// longer than the duplicate window. The delivery logs `hare.sends_abandoned` when it stops waiting
-/// for a message that can still arrive.
+/// An event is delivered when the stream acknowledges it. It is then on disk only if the server has
+/// [`sync_interval: always`](https://docs.nats.io/reference/config/jetstream/sync_interval).
+///
+/// The events of an ordering key are stored in order, but a duplicate can appear after later events
+/// if it is delayed for longer than the duplicate window. The delivery logs `hare.sends_abandoned`
+/// when it stops waiting for a message that can still arrive.
 ///
 /// There is no order between streams or between consumers, so let one of each cover all subjects of
 /// an entity. The delivery logs `hare.order_not_preserved` once if a second stream stores a key.

@@ -11,6 +11,7 @@ use self::amqp::{
     Broker, MAX_NAME_LEN, Message, PERSISTENT, Publisher, name_problem, short_string,
 };
 use super::cloud_events::Content;
+use super::destination::Destinations;
 use super::header_filter::HeaderFilter;
 use super::ordering::OrderMonitor;
 use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one};
@@ -35,10 +36,13 @@ const MAX_HEADER_PREFIX_LEN: usize = 200;
 /// ```
 ///
 /// The message body is the payload, and the message id is the event id. The timestamp is the time
-/// when the event was created. By default, the routing key is the event's topic. The
+/// when the event was created. On a named exchange, the routing key is the event's topic. The
 /// [headers](HeaderNames) include the ordering key.
 ///
-/// The delivery does not declare exchanges or queues. Create and bind them beforehand.
+/// The delivery does not declare exchanges or queues. Create and bind them beforehand. Give a
+/// quorum queue a high `x-delivery-limit`, because RabbitMQ 4 otherwise [drops a
+/// message](https://www.rabbitmq.com/docs/quorum-queues#poison-message-handling) after 20
+/// redeliveries.
 ///
 /// # Delivery guarantees
 ///
@@ -73,14 +77,16 @@ const MAX_HEADER_PREFIX_LEN: usize = 200;
 /// after later events. The delivery logs `hare.sends_abandoned` when it stops waiting for one.
 ///
 /// There is no order between queues, so bind one queue to all topics of an entity, for example with
-/// `shop.order.*`. On the default exchange, each topic has its own queue, and the delivery logs
-/// `hare.order_not_preserved` once if it sends a key to a second one.
+/// `shop.order.*`. On the default exchange, a captured change goes to its entity's queue:
+/// `shop.order.updated` goes to `shop.order`. So does a change of an order's line, if its ordering
+/// key starts with `shop.Order:`. A custom event goes to the queue that its topic names. The
+/// delivery logs `hare.order_not_preserved` once if it still sends a key to a second queue.
 #[doc(alias = "AMQP")]
 #[derive(Debug)]
 pub struct RabbitMqDelivery {
     publisher: Publisher,
     exchange: String,
-    routing_key: Option<String>,
+    routing_key: Destinations,
     headers: HeaderNames,
     binary_cloud_events: bool,
     order: OrderMonitor,
@@ -107,7 +113,7 @@ impl RabbitMqDelivery {
         Self {
             publisher: Publisher::new(broker),
             exchange: String::new(),
-            routing_key: None,
+            routing_key: Destinations::default(),
             headers: HeaderNames::default(),
             binary_cloud_events: false,
             order: OrderMonitor::new("set the `exchange` or `routing_key` of `RabbitMqDelivery`"),
@@ -124,10 +130,20 @@ impl RabbitMqDelivery {
         self
     }
 
-    /// Sets a fixed routing key of at most 255 bytes. The default is each event's topic.
+    /// Sets a fixed routing key of at most 255 bytes, instead of [the default](Self#ordering).
     #[must_use]
     pub fn routing_key(mut self, key: impl Into<String>) -> Self {
-        self.routing_key = Some(key.into());
+        self.routing_key = Destinations::Fixed(key.into());
+        self
+    }
+
+    /// Sends each event to the queue that its own topic names. A row's insert, update and delete
+    /// then go to three queues, so **a consumer can get the delete before the insert**.
+    ///
+    /// Of this method and [`routing_key`](Self::routing_key), the last call applies.
+    #[must_use]
+    pub fn unordered_destination_per_topic(mut self) -> Self {
+        self.routing_key = Destinations::PerTopic;
         self
     }
 
@@ -192,13 +208,18 @@ impl RabbitMqDelivery {
         if let Ok(created_at) = u64::try_from(event.created_at().timestamp()) {
             properties = properties.with_timestamp(created_at);
         }
-        let routing_key = self.routing_key.as_deref().unwrap_or_else(|| event.topic());
+        let is_default = self.routing_key == Destinations::PerEntity;
         // Only on the default exchange does the routing key identify the queue.
-        if self.exchange.is_empty() && self.routing_key.is_none() {
-            self.order.record(event, routing_key);
+        let routing_key = if is_default && !self.exchange.is_empty() {
+            event.topic().into()
+        } else {
+            self.routing_key.of(event)
+        };
+        if is_default && self.exchange.is_empty() {
+            self.order.record(event, &routing_key);
         }
         let id = event.id().to_string();
-        Message::new(&id, routing_key, properties, &*content.body)
+        Message::new(&id, &routing_key, properties, &*content.body)
     }
 }
 
@@ -224,7 +245,10 @@ impl<M: OutboxEvent> OutboxDelivery<M> for RabbitMqDelivery {
 
     fn check(&self) -> Result<(), ConfigError> {
         const OWNER: &str = "RabbitMqDelivery";
-        let routing_key = self.routing_key.as_deref().unwrap_or_default();
+        let routing_key = match &self.routing_key {
+            Destinations::Fixed(key) => key.as_str(),
+            _ => "",
+        };
         let mut problems = Vec::from_iter(self.publisher.broker.problem(OWNER));
         for (option, value, max_len) in [
             ("exchange", self.exchange.as_str(), MAX_NAME_LEN),

@@ -10,6 +10,7 @@ use serde::Serialize;
 use uuid::Uuid;
 
 use self::server::{Redis, max_length_problem, xadd};
+use super::destination::Destinations;
 use super::header_filter::HeaderFilter;
 use super::ordering::OrderMonitor;
 use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one};
@@ -17,13 +18,13 @@ use crate::error::ConfigError;
 use crate::json::JsonText;
 use crate::outbox::OutboxEvent;
 
-/// Appends each event to a Redis stream. By default, the stream's name is the event's topic.
+/// Appends each event to a Redis stream, by default [one per entity](Self#ordering).
 ///
 /// ```no_run
 /// # async fn start(db: sea_orm::DatabaseConnection) -> Result<(), Box<dyn std::error::Error>> {
 /// use hare_seaorm::{OutboxRelay, RedisStreamsDelivery};
 ///
-/// let delivery = RedisStreamsDelivery::new("rediss://shop:password@redis.example.com/0").stream("shop.events");
+/// let delivery = RedisStreamsDelivery::new("rediss://shop:password@redis.example.com/0");
 /// let relay = OutboxRelay::new(db, delivery).start().await?;
 /// # relay.stop().await;
 /// # Ok(())
@@ -56,9 +57,10 @@ use crate::outbox::OutboxEvent;
 /// # Ordering
 ///
 /// A stream stores the events of an ordering key in order, but a duplicate can appear after later
-/// events. **By default, a captured row's insert, update and delete go to three streams**, with no
-/// order between them, so set [`stream`](Self::stream). The delivery logs
-/// `hare.order_not_preserved` once if it sends a key to a second stream.
+/// events. There is no order between streams, so a captured change goes to its entity's stream:
+/// `shop.order.updated` goes to `shop.order`. So does a change of an order's line, if its ordering
+/// key starts with `shop.Order:`. A custom event goes to the stream that its topic names. The
+/// delivery logs `hare.order_not_preserved` once if it still sends a key to a second stream.
 ///
 /// A command that has timed out can still be executed. The delivery logs `hare.sends_abandoned`,
 /// and closes the connection unless it belongs to the application.
@@ -97,8 +99,8 @@ use crate::outbox::OutboxEvent;
 /// takes about ten seconds after `SENTINEL FAILOVER`, and longer in a network partition. To limit
 /// the loss, set
 /// [`min-replicas-to-write`](https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/#consistency-under-partitions)
-/// on every server. With a Sentinel URL, the delivery logs `hare.redis_failover_unsafe` if that
-/// setting is 0 on the primary. The check is skipped if the user may not run `CONFIG GET`.
+/// on every server. With a Sentinel URL, Redis counts as unavailable while that setting is 0 on the
+/// primary. The check is skipped if the user may not run `CONFIG GET`.
 ///
 /// # Redis Cluster
 ///
@@ -111,7 +113,7 @@ use crate::outbox::OutboxEvent;
 #[doc(alias = "XADD")]
 pub struct RedisStreamsDelivery {
     redis: Redis,
-    stream: Option<String>,
+    stream: Destinations,
     max_length: Option<u64>,
     names: HeaderNames,
     order: OrderMonitor,
@@ -162,19 +164,29 @@ impl RedisStreamsDelivery {
     fn from_redis(redis: Redis) -> Self {
         Self {
             redis,
-            stream: None,
+            stream: Destinations::default(),
             max_length: None,
             names: HeaderNames::default(),
             order: OrderMonitor::new("set the `stream` of `RedisStreamsDelivery`"),
         }
     }
 
-    /// Sets a fixed stream for all events. The default is each event's topic.
+    /// Sets a fixed stream for all events. The default is [one per entity](Self#ordering).
     ///
     /// The name must not be empty.
     #[must_use]
     pub fn stream(mut self, name: impl Into<String>) -> Self {
-        self.stream = Some(name.into());
+        self.stream = Destinations::Fixed(name.into());
+        self
+    }
+
+    /// Sends each event to the stream that its own topic names. A row's insert, update and delete
+    /// then go to three streams, so **a consumer can get the delete before the insert**.
+    ///
+    /// Of this method and [`stream`](Self::stream), the last call applies.
+    #[must_use]
+    pub fn unordered_destination_per_topic(mut self) -> Self {
+        self.stream = Destinations::PerTopic;
         self
     }
 
@@ -226,13 +238,11 @@ impl RedisStreamsDelivery {
             payload: event.payload(),
         };
         let json = serde_json::to_vec(&field).map_err(DeliveryError::failed)?;
-        if self.stream.is_none() {
-            self.order.record(event, event.topic());
+        let stream = self.stream.of(event);
+        if self.stream == Destinations::PerEntity {
+            self.order.record(event, &stream);
         }
-        let mut command = xadd(
-            self.stream.as_deref().unwrap_or(event.topic()),
-            self.max_length,
-        );
+        let mut command = xadd(&stream, self.max_length);
         command
             .arg(self.names.event_id())
             .arg(event.id().to_string());
@@ -284,12 +294,9 @@ impl<M: OutboxEvent> OutboxDelivery<M> for RedisStreamsDelivery {
 
     fn check(&self) -> Result<(), ConfigError> {
         let mut problems = Vec::from_iter(self.redis.problem("RedisStreamsDelivery"));
-        if self.stream.as_deref() == Some("") {
-            problems.push(
-                "the `stream` of `RedisStreamsDelivery` is empty: set a name, or omit it to use each \
-                 event's topic"
-                    .to_owned(),
-            );
+        if self.stream == Destinations::Fixed(String::new()) {
+            let problem = "the `stream` of `RedisStreamsDelivery` is empty: set a name, or omit it";
+            problems.push(problem.to_owned());
         }
         problems.extend(max_length_problem("RedisStreamsDelivery", self.max_length));
         problems.extend(self.names.filter.problems());

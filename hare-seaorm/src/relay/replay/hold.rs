@@ -8,6 +8,7 @@ use crate::error::{ConfigError, Error};
 use crate::outbox::OutboxEntity;
 use crate::relay::limits::pauses::MAX_CACHE_AGE;
 use crate::relay::operations::outbox_handle::OutboxHandle;
+use crate::relay::pipeline::is_inside_delivery;
 use crate::store::Store;
 use crate::store::operate::operations::{Action, NewHold, OutboxName};
 use crate::store::row_security::{Command, Table};
@@ -63,10 +64,15 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
     /// Adds a hold for each topic pattern that the relay includes. Exclusions are ignored.
     async fn begin(handle: &'r OutboxHandle<E>) -> Result<Self, Error> {
         let store = handle.store();
+        if is_inside_delivery() {
+            let problem = "a replay waits for the events in flight: run it outside the delivery";
+            return Err(ConfigError::new(problem).into());
+        }
         // The hold would not wait for the events that subscriptions have in flight.
         if store.subscription().is_none() && store.has_subscriptions().await? {
-            let problem = "`hold_new_events` cannot hold all subscriptions of an outbox at once: \
-                           replay one subscription, or pause it during this replay";
+            let problem = "a replay cannot hold the new events of all subscriptions: select one \
+                           with `relay.subscription(name)`, or call `to_another_receiver` if none \
+                           of them delivers to the replay's receiver";
             return Err(ConfigError::new(problem).into());
         }
         let outbox = require_outbox_name(&store).await?;

@@ -31,7 +31,6 @@ use crate::inbox::ReceivedChange;
 use crate::outbox::topics::TopicFilter;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::store::Store;
-use crate::store::history::ERASED_FIELDS;
 use crate::store::inspect::events::DeliveredFilter;
 use crate::store::operate::operations::Action;
 use crate::store::sql::conventions::backfill::backfill_recipient;
@@ -49,16 +48,22 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// Await the returned [`Replay`] to run it. It sends the events in order per key and returns
     /// the number of events delivered.
     ///
+    /// All relays, in every process, hold new events of this relay's topics until the replay ends,
+    /// even those that [`exclude_topics`](Self::exclude_topics) excludes. Otherwise the receiver
+    /// could get an old event after a newer one. The replay starts once none of these events is in
+    /// flight, which takes at least a second. If it is cancelled or its process crashes, the hold
+    /// expires within a minute. [`to_another_receiver`](Replay::to_another_receiver) skips the
+    /// hold.
+    ///
     /// [Erased](crate::history::erase) events are skipped, because their payloads no longer match
-    /// the contract. [`Progress::skipped`] and the log event `hare.replay_skipped` report their
-    /// number. With [`previous_events`](Self::previous_events), the event after a skipped one names
-    /// the predecessor of the skipped one. An erased event is still named as a predecessor if it is
+    /// the contract. [`Progress::skipped`] reports their number. With
+    /// [`previous_events`](Self::previous_events), the event after a skipped one names the
+    /// predecessor of the skipped one. An erased event is still named as a predecessor if it is
     /// outside the replay's range, or if its successor is a new event rather than a replayed one.
     ///
     /// Skipping an update or a delete can leave the consumer with an outdated row, so the replay
     /// then logs the warning `hare.replay_incomplete`. An event from which only a column was erased
-    /// is sent without that field, which `hare_erased` names in the payload. The replay then logs
-    /// `hare.replay_lacks_fields`.
+    /// is sent without that field, which `hare_erased` names in the payload.
     ///
     /// If the outbox has subscriptions, a replay of the whole outbox leaves out their backfills. It
     /// also leaves out an event that is not due yet or can still be cancelled, and the later events
@@ -80,10 +85,6 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// Every replay gives its events new [deduplication ids](crate::delivery::deduplication_id), so
     /// JetStream and FIFO queues store them even within their deduplication window.
     ///
-    /// A replay does not modify the outbox, and running relays keep delivering new events. If they
-    /// deliver to the same receiver, call [`hold_new_events`](Replay::hold_new_events). Otherwise
-    /// the receiver could get an old event after a newer one and keep stale data.
-    ///
     /// ```
     /// # use hare_seaorm::{MemoryDelivery, OutboxRelay};
     /// # async fn replay(db: sea_orm::DatabaseConnection, search: MemoryDelivery) -> Result<(), hare_seaorm::Error> {
@@ -103,7 +104,11 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// - [`Error::Undelivered`] if an event fails permanently, or fails `max_delivery_attempts`
     ///   times. All earlier events have been delivered, and some later events of other keys may
     ///   have been.
-    /// - [`Error::Config`] if the options are invalid.
+    /// - [`Error::Config`] if the options are invalid, or if the replay cannot hold new events. A
+    ///   hold needs write access to `hare_operation`, and covers at most one subscription.
+    /// - [`Error::Retryable`] if the database was unreachable for so long (a minute) that the hold
+    ///   may have expired.
+    /// - [`Error::Unsupported`] if a cleanup overtakes the replay.
     /// - [`Error::Database`] if a query fails.
     ///
     /// # Cancel safety
@@ -115,7 +120,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         Replay {
             relay: self,
             filter: DeliveredFilter::default(),
-            holds_new_events: false,
+            holds_new_events: true,
             on_progress: Box::new(|_| {}),
         }
     }
@@ -198,26 +203,10 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
         self
     }
 
-    /// Makes all relays, in every process, hold new events of this relay's topics until the replay
-    /// ends.
-    ///
-    /// The replay starts once no relay has events of these topics in flight, which takes at least a
-    /// second. The hold covers all topics that the relay includes, even those that
-    /// [`exclude_topics`](OutboxRelay::exclude_topics) excludes.
-    /// [`OutboxAdmin::pauses`](crate::admin::OutboxAdmin::pauses) lists the hold.
-    ///
-    /// If the replay is cancelled or its process crashes, the hold expires within a minute.
-    ///
-    /// # Errors
-    ///
-    /// With this option, the replay can also fail with:
-    ///
-    /// - [`Error::Config`] if this role cannot write `hare_operation`, or if the outbox has
-    ///   subscriptions and the replay is not for one of them.
-    /// - [`Error::Retryable`] if the database was unreachable for so long (a minute) that the hold
-    ///   may have expired. Relays may then have delivered new events during the replay.
-    pub fn hold_new_events(mut self) -> Self {
-        self.holds_new_events = true;
+    /// Declares that no running relay delivers to the replay's receiver, so that new events need
+    /// not be held. If one does, the receiver can get an old event after a newer one.
+    pub fn to_another_receiver(mut self) -> Self {
+        self.holds_new_events = false;
         self
     }
 
@@ -257,14 +246,6 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
             let recorded = outbox.record(Action::Replay, topic, description, progress.events);
             result = result.and(recorded.await.map(drop));
         }
-        if progress.skipped > 0 {
-            tracing::info!(
-                name: "hare.replay_skipped",
-                outbox = self.relay.outbox.store().outbox(),
-                events = progress.skipped,
-                "the replay skipped erased events"
-            );
-        }
         if progress.skipped_changes > 0 {
             let store = self.relay.outbox.store();
             tracing::warn!(
@@ -298,14 +279,19 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
         if is_whole_outbox {
             waiting_keys.extend(store.keys_waiting_before(&self.filter).await?);
         }
-        let mut has_warned_of_fields = false;
         let (mut splitter, masking) = (Splitter::default(), OutageMasking::default());
         loop {
             let mut batch: Vec<E::Model> = store
                 .delivered_events(&self.filter, limit, max_bytes)
                 .await?;
-            if progress.events > 0 {
-                warn_if_overtaken(&store, progress.last).await?;
+            // A cleanup that has reached the previous batch may also have deleted later events of
+            // the keys that the replay has sent, or marked them as expired.
+            if progress.events > 0 && !store.is_replayable(progress.last).await? {
+                return Err(Error::cannot(
+                    format!("continue the replay after sequence {}", progress.last),
+                    "a cleanup has overtaken it, so the consumer may miss the later events of keys \
+                     that it has received; run a backfill, and extend the retention during replays",
+                ));
             }
             // Measuring a payload costs almost as much as reading it, so do not measure many more
             // than fit into the budget.
@@ -333,8 +319,6 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
                     }
                     continue;
                 }
-                has_warned_of_fields =
-                    has_warned_of_fields || warn_of_erased_fields(&store, &event);
                 set_header::<E>(&mut event, REPLAY_HEADER, Some(&true));
                 set_header::<E>(&mut event, REPLAY_ID_HEADER, Some(&replay_id));
                 events.push(event);
@@ -406,20 +390,6 @@ async fn remove_waiting<M: OutboxEvent>(
     Ok(())
 }
 
-/// Logs a warning if a cleanup has reached the event `last`, which ended the previous batch. It may
-/// then have deleted later events of the keys that the replay has sent, or marked them as expired.
-async fn warn_if_overtaken(store: &Store, last: i64) -> Result<(), Error> {
-    if !store.is_replayable(last).await? {
-        tracing::warn!(
-            name: "hare.replay_overtaken",
-            outbox = store.outbox(), subscription = store.subscription_name(), sequence = last,
-            "a cleanup has overtaken the replay, so the consumer may miss the later events of keys \
-             that it has received; extend the retention during a replay"
-        );
-    }
-    Ok(())
-}
-
 /// Maps the id of each skipped event to the id of its predecessor, if it has one.
 ///
 /// If a replayed event named a skipped one as its predecessor, the consumer would detect a gap that
@@ -445,27 +415,6 @@ impl SkippedPredecessors {
             set_header::<E>(event, PREVIOUS_HEADER, earlier.as_ref());
         }
     }
-}
-
-/// Logs a warning and returns true if a column has been erased from the event.
-fn warn_of_erased_fields(store: &Store, event: &impl OutboxEvent) -> bool {
-    if !event.payload().as_str().contains(ERASED_FIELDS) {
-        return false;
-    }
-    let change = event.payload().parse::<ReceivedChange<Box<RawValue>>>();
-    let fields = change
-        .map(|change| change.erased_fields())
-        .unwrap_or_default();
-    if !fields.is_empty() {
-        tracing::warn!(
-            name: "hare.replay_lacks_fields",
-            outbox = store.outbox(), subscription = store.subscription_name(),
-            sequence = event.sequence(), fields = fields.join(", "),
-            "the replay sends events without the fields that their `hare_erased` lists; a consumer \
-             must not take those for NULL"
-        );
-    }
-    !fields.is_empty()
 }
 
 fn is_update_or_delete(event: &impl OutboxEvent) -> bool {

@@ -122,21 +122,17 @@ impl Sentinels {
             .await
             .map_err(unavailable)?;
         self.report_primary(&client);
+        if self.stores_events {
+            check_protected(&client).await?;
+        }
         Ok(client)
     }
 
-    /// Checks a new primary. Warns if it replaces another, which may have discarded entries.
+    /// Warns if the primary replaces another, which may have discarded entries.
     fn report_primary(&self, client: &Client) {
         let primary = client.get_connection_info().addr().to_string();
         let previous = self.last_primary.lock().replace(primary.clone());
-        if previous.as_ref() == Some(&primary) {
-            return;
-        }
-        if self.stores_events {
-            // With its own task and connection, the check cannot delay or fail a send.
-            tokio::spawn(warn_if_unprotected(client.clone(), primary.clone()));
-        }
-        if let Some(previous) = previous {
+        if let Some(previous) = previous.filter(|previous| *previous != primary) {
             tracing::warn!(
                 name: "hare.redis_failed_over", previous, primary,
                 "Redis has failed over, and may have lost events that the previous primary had \
@@ -146,15 +142,17 @@ impl Sentinels {
     }
 }
 
-/// Warns if `primary` would keep accepting writes after a failover has taken its replicas
+/// Fails if the primary would keep accepting writes after a failover has taken its replicas
 /// (<https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/#consistency-under-partitions>).
-async fn warn_if_unprotected(client: Client, primary: String) {
-    match min_replicas_to_write(&client).await {
-        Ok(0) => tracing::warn!(
-            name: "hare.redis_failover_unsafe", primary,
-            "`min-replicas-to-write` is 0, so even a planned failover loses events that Redis has \
-             acknowledged; set it to 1 on every server"
-        ),
+async fn check_protected(client: &Client) -> Result<(), CommandError> {
+    match min_replicas_to_write(client).await {
+        Ok(0) => {
+            return Err(CommandError::Unavailable(format!(
+                "`min-replicas-to-write` is 0 on the primary {}, so even a planned failover would \
+                 lose acknowledged events: set it to 1 on every server",
+                client.get_connection_info().addr()
+            )));
+        }
         Ok(_) => {}
         // Many servers deny or rename `CONFIG`.
         Err(error) => tracing::debug!(
@@ -162,6 +160,7 @@ async fn warn_if_unprotected(client: Client, primary: String) {
             "failed to read `min-replicas-to-write`"
         ),
     }
+    Ok(())
 }
 
 async fn min_replicas_to_write(client: &Client) -> RedisResult<u64> {
