@@ -188,8 +188,7 @@ pub(crate) struct StructAttributes {
     pub(crate) columns: ColumnSelection,
     pub(crate) topic: Option<TopicSource>,
     pub(crate) ordering_key: Option<OrderingKeySource>,
-    /// The span of the `ordering_key_may_change` key.
-    pub(crate) ordering_key_may_change: Option<Span>,
+    pub(crate) ordering_key_may_change: bool,
     pub(crate) envelope: Option<&'static str>,
     pub(crate) operation_format: Option<&'static str>,
     pub(crate) handler: Option<ChangeHandler>,
@@ -330,7 +329,7 @@ impl StructAttributes {
                 self.ordering_key = Some(OrderingKeySource::Template(template, span));
             }
             "ordering_key_may_change" => {
-                self.ordering_key_may_change = Some(key.span);
+                self.ordering_key_may_change = true;
                 key.expect_flag()?;
             }
             "ordering_key_with" => {

@@ -75,7 +75,7 @@ mod template;
 /// | `topic_with = path` | Computes the topic with a function. | None |
 /// | `ordering_key = "template"` | Sets the ordering key from a template. | `"{label}:{pk}"` |
 /// | `ordering_key_with = path` | Computes the ordering key with a function. | None |
-/// | `ordering_key_may_change` | Allows updates that change a row's ordering key. | Off |
+/// | `ordering_key_may_change` | Allows updates that change a row's primary key or ordering key. | Off |
 /// | `unordered` | Writes events without an ordering key. | Off |
 ///
 /// Entities of different tables need different labels, or relays fail to start. A package named
@@ -87,8 +87,10 @@ mod template;
 ///
 /// Any other placeholder in an ordering key names a field, as in `"shop.Order:{order_id}"`, which
 /// orders a line's events with those of its order. The field cannot be `sensitive`, a float, JSON
-/// or an array. If it is NULL, the event has the key `{label}:{pk}`. An update that changes it
-/// fails, unless the entity sets `ordering_key_may_change`.
+/// or an array. If it is NULL, the event has the key `{label}:{pk}`.
+///
+/// An update that changes such a field or the primary key fails, unless the entity sets
+/// `ordering_key_may_change`. The event of a new primary key has the old one in `hare_previous_pk`.
 ///
 /// On PostgreSQL, a write that assigns such a field takes several statements, so that a refusal
 /// leaves your transaction usable. If a table trigger or a generated column changes the field, the
@@ -98,11 +100,8 @@ mod template;
 /// `topic_with` returns a `String`, and `ordering_key_with` an `Option<String>`. Either can wrap
 /// its value in a `Result<_, hare_seaorm::Error>`.
 ///
-/// A key from a function is not enforced, but a change logs `hare.ordering_key_changed` once. This
-/// needs the old row, from `"before_and_after"` or `skip_unchanged`. Until it has warned, the
-/// library calls the function a second time, with the two rows swapped, for each update in which a
-/// field differs and the primary key does not. `ordering_key_may_change` disables the call and the
-/// warning.
+/// A key from a function is checked only if an update has the old row, as with `"before_and_after"`
+/// or `skip_unchanged`. The library then calls the function again, with the two rows swapped.
 ///
 /// ## Event contents
 ///
@@ -114,7 +113,7 @@ mod template;
 /// | `payload = "..."` | Selects the row data: `"keys"`, `"after"` or `"before_and_after"`. | `"after"` |
 /// | `fields(a, b)` | Includes only these columns, in this order. | Every stored column that is not `sensitive` |
 /// | `exclude(a, b)` | Omits these columns. | None |
-/// | `not_sensitive(a, b)` | Stops `check` from warning that these look like secrets. | None |
+/// | `not_sensitive(a, b)` | Publishes these although their names suggest a secret, which is otherwise a compile error. | None |
 /// | `uncaptured_columns("a")` | Stops `check` from warning that these have no field. | None |
 /// | `envelope = "..."` | Formats the payload as the change itself (`"plain"`) or as a CloudEvents 1.0 event with the change in `data` (`"cloudevents"`). | `"plain"` |
 /// | `operation_format = "..."` | Spells the payload's `operation` as `update` (`"imperative"`) or, like hare-orm, as `updated` (`"past_tense"`). | `"imperative"` |
@@ -226,7 +225,7 @@ mod template;
 ///
 /// | Attribute | Effect |
 /// |---|---|
-/// | `#[hare(sensitive)]` | Omits the column's value from events, unless `fields` lists the column. |
+/// | `#[hare(sensitive)]` | Omits the column's value from events. `fields` can list it only if `json_with` masks it. |
 /// | `#[hare(json_with = path)]` | Serialises the column's value with a function. |
 /// | `#[hare(renamed_from("old_name"))]` | Lists the field's former names, so that history and handlers can read older events. |
 ///

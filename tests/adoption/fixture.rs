@@ -19,7 +19,7 @@ macro_rules! entity {
             entity!(
                 @model $table,
                 [hare_seaorm::ChangeCapture],
-                [hare(capture(app = "club", payload = $payload))],
+                [hare(capture(app = "club", payload = $payload, ordering_key_may_change))],
                 $fields
             );
         }

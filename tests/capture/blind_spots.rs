@@ -15,7 +15,7 @@ mod login {
 
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "blind_login")]
-    #[hare(capture(app = "blind", fields(id, token), on_pool = "non_atomic"))]
+    #[hare(capture(app = "blind", fields(id), on_pool = "non_atomic"))]
     pub struct Model {
         #[sea_orm(primary_key)]
         pub id: i32,
@@ -213,13 +213,6 @@ async fn a_view_with_a_hidden_definition_is_a_note(t: Market) {
     let is_noted = has_note(&role.db, "shop.Volume", "`SHOW VIEW`").await;
     role.drop().await;
     assert!(is_noted);
-}
-
-#[on_backends(sqlite)]
-async fn a_sensitive_field_that_fields_lists_is_a_warning(t: TestDb) {
-    t.create_table(login::Entity).await;
-    let warnings = check(&t.db, "blind.Login").await.warnings().concat();
-    assert!(warnings.contains("contain `token`, although"), "{warnings}");
 }
 
 #[on_backends(postgres)]

@@ -38,7 +38,7 @@ macro_rules! entity {
     };
 }
 
-entity!(buyer, "buyer", [payload = "before_and_after"], code: i32);
+entity!(buyer, "buyer", [payload = "before_and_after", ordering_key_may_change], code: i32);
 entity!(purchase, "purchase", [payload = "before_and_after"], buyer_id: i32);
 entity!(item, "item", [payload = "keys"], purchase_id: i32);
 entity!(
@@ -60,6 +60,7 @@ mod seat {
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "seat")]
     #[hare(capture(app = "shop", payload = "keys"))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub row: i32,
@@ -89,7 +90,9 @@ mod hall {
 }
 entity!(show, "show", [payload = "after"], hall_id: i32);
 
-entity!(nest, "nest", [payload = "before_and_after"], parent_id: Option<i32>);
+entity!(nest, "nest", [
+    payload = "before_and_after", ordering_key_may_change
+], parent_id: Option<i32>);
 
 // `code` is unique in the database, but the entity does not declare that.
 entity!(station, "station", [payload = "after"], code: i32);
@@ -99,7 +102,7 @@ entity!(
 );
 entity!(halt, "halt", [payload = "after"], station_code: i32);
 
-entity!(voyage, "voyage", [payload = "after"], code: i32);
+entity!(voyage, "voyage", [payload = "after", ordering_key_may_change], code: i32);
 // Its primary key starts with the key of its voyage, but with a different type.
 mod cabin {
     use hare_seaorm::ChangeCapture;
@@ -108,6 +111,7 @@ mod cabin {
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "cabin")]
     #[hare(capture(app = "shop", payload = "after"))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub voyage_id: i64,

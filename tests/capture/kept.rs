@@ -55,6 +55,7 @@ mod tent {
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "tent")]
     #[hare(capture(app = "shop", payload = "before_and_after", strategy = "portable"))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,

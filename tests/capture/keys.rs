@@ -25,6 +25,7 @@ macro_rules! keyed {
             #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
             #[sea_orm(table_name = $table)]
             #[hare(capture(app = "shop", name = $name, payload = $payload))]
+            #[hare(capture(ordering_key_may_change))]
             pub struct Model {
                 #[sea_orm(primary_key, auto_increment = false, column_type = $column_type)]
                 pub key: $key,

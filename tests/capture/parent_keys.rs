@@ -6,7 +6,7 @@ use std::time::Duration;
 use hare_seaorm::capture::{CapturedChange, CapturedEntity, backfill};
 use hare_seaorm::{Connection, Error, MemoryDelivery, OutboxRelay, history};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::{Expr, InsertStatement, OnConflict, Query, UpdateStatement};
 use sea_orm::{ActiveModelTrait, ConnectionTrait, DbErr, Set, TransactionTrait, Unchanged, Value};
 
@@ -74,6 +74,9 @@ child!(
     exclude(seats)
 );
 
+child!(pass, "trip_pass",);
+child!(stub, "trip_stub", operations(insert, delete));
+
 fn is_booked(booking: &Option<i32>) -> bool {
     booking.is_some()
 }
@@ -104,6 +107,7 @@ mod booking {
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "trip_booking")]
     #[hare(capture(app = "trips"))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,
@@ -198,11 +202,19 @@ async fn take_keys(t: &TestDb) -> Vec<String> {
 
 #[track_caller]
 fn assert_refused<T: std::fmt::Debug>(result: Result<T, DbErr>) {
+    assert_refused_for("`booking_id`", result);
+}
+
+#[track_caller]
+fn assert_refused_for<T: std::fmt::Debug>(changed: &str, result: Result<T, DbErr>) {
     let error = result.unwrap_err();
     let Some(Error::Validation { reason, .. }) = Error::find(&error) else {
         panic!("{error:?}");
     };
-    assert!(reason.starts_with("it changes `booking_id`"), "{reason}");
+    assert!(
+        reason.starts_with(&format!("it changes {changed}")),
+        "{reason}"
+    );
     assert!(reason.contains("`ordering_key_may_change`"), "{reason}");
 }
 
@@ -298,8 +310,7 @@ async fn no_write_moves_a_row_to_another_key(t: Trips) {
     assert_eq!(t.count("trip_line WHERE booking = 675").await, 1);
     assert_eq!(t.count("trip_fee").await, 0);
     assert_eq!(take_keys(&t).await, [""; 0]);
-    db.execute(&update("trip_line", "id", 2)).await.unwrap();
-    assert_eq!(take_keys(&t).await, [BOOKING_675]);
+    assert_refused_for("`id`", db.execute(&update("trip_line", "id", 2)).await);
 }
 
 #[on_backends(sqlite)]
@@ -378,26 +389,19 @@ async fn with_the_opt_in_an_update_has_the_new_key(t: Trips) {
 }
 
 #[on_backends(sqlite)]
-async fn a_function_whose_key_changes_warns_once_and_fails_no_write(t: Trips) {
-    logs::listen();
+async fn a_change_of_a_computed_key_is_refused_unless_the_old_key_is_unknown(t: Trips) {
     let db = Connection::new(t.db.clone());
     t.execute("INSERT INTO trip_note VALUES (1, NULL, 1)").await;
-    for (column, value, booking, calls, warnings) in [
-        ("booking", 675, 675, 2, 0),
-        ("seats", 2, 675, 2, 0),
-        ("seats", 2, 675, 1, 0),
-        ("id", 2, 675, 1, 0),
-        ("booking", 7, 7, 2, 1),
-        ("booking", 675, 675, 1, 1),
-    ] {
+    for (column, value, calls) in [("booking", 675, 2), ("seats", 2, 2), ("seats", 2, 1)] {
         db.execute(&update("trip_note", column, value))
             .await
             .unwrap();
-        assert_eq!(take_keys(&t).await, [format!("{booking}:update:1")]);
+        assert_eq!(take_keys(&t).await, ["675:update:1"]);
         assert_eq!(KEY_OF_NOTE_CALLS.swap(0, Ordering::Relaxed), calls);
-        let names = Vec::from_iter(logs::about(&"trips.Note").iter().map(|line| line.name));
-        assert_eq!(names, vec!["hare.ordering_key_changed"; warnings]);
     }
+    let moved = db.execute(&update("trip_note", "booking", 7)).await;
+    assert_refused_for("the ordering key that a function computes", moved);
+    assert_eq!(t.count("trip_note WHERE booking = 675").await, 1);
 }
 
 #[on_backends(sqlite)]
@@ -465,17 +469,51 @@ async fn a_float_is_refused_as_a_part_of_the_key(t: TestDb) {
 
 #[on_every_backend]
 async fn an_update_of_the_primary_key_is_refused_by_default(t: Trips) {
-    t.execute("DELETE FROM trip_booking WHERE id = 675").await;
-    let renumber = |id: i32| {
-        booking::Entity::update_many()
-            .col_expr(booking::Column::Id, Expr::val(id))
-            .exec(&t.db)
-    };
-    let text = Error::report(&renumber(8).await.unwrap_err()).to_string();
-    assert!(text.contains("it changes `id`"), "{text}");
-    assert!(text.contains("`ordering_key_may_change`"), "{text}");
-    assert_eq!(t.count("trip_booking WHERE id = 7").await, 1);
+    let tables = ["trip_pass", "trip_stub"];
+    for table in tables {
+        t.execute(&format!(
+            "CREATE TABLE {table} (id INT PRIMARY KEY, booking INT, seats INT NOT NULL, \
+             FOREIGN KEY (id) REFERENCES trip_booking (id) ON UPDATE CASCADE)"
+        ))
+        .await;
+    }
+    let db = Connection::new(t.db.clone());
+    for table in tables {
+        t.execute(&format!("INSERT INTO {table} VALUES (7, NULL, 1)"))
+            .await;
+        let mut computed = Query::update();
+        computed.table(table).value("id", Expr::cust("id + 668"));
+        let mut cascading = update("trip_booking", "id", 8);
+        cascading.and_where(Expr::cust("id = 7"));
 
-    renumber(7).await.unwrap();
-    assert_eq!(take_keys(&t).await, [BOOKING_7]);
+        let transaction = db.begin().await.unwrap();
+        for write in [update(table, "id", 675), computed, cascading] {
+            assert_refused_for("`id`", transaction.execute(&write).await);
+        }
+        transaction.execute(&update(table, "id", 7)).await.unwrap();
+        transaction.commit().await.unwrap();
+        assert_eq!(t.count(&format!("{table} WHERE id = 7")).await, 1);
+        t.execute(&format!("DELETE FROM {table}")).await;
+    }
+    assert_eq!(take_keys(&t).await, ["trips.Pass:7"]);
+}
+
+#[on_every_backend]
+async fn with_the_opt_in_only_a_new_primary_key_has_the_old_one(t: Trips) {
+    let db = Connection::new(t.db.clone());
+    t.execute("INSERT INTO trip_guest VALUES (2, 7, 1)").await;
+    for (column, value, previous) in [("id", 1, Some(2)), ("booking", 675, None)] {
+        db.execute(&update("trip_guest", column, value))
+            .await
+            .unwrap();
+        let payload = t.event().await.payload;
+        assert_eq!(payload["hare_previous_pk"].as_i64(), previous);
+    }
+    // The other databases refuse every upsert that changes the key.
+    if t.backend == Backend::Postgres {
+        db.execute(&upsert("trip_guest", "id", 3)).await.unwrap();
+        assert_eq!(t.event().await.payload["hare_previous_pk"], 1);
+        t.execute("INSERT INTO trip_line VALUES (1, 675, 1)").await;
+        assert_refused_for("`id`", db.execute(&upsert("trip_line", "id", 3)).await);
+    }
 }

@@ -21,6 +21,7 @@ macro_rules! tenant_entity {
             #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
             #[sea_orm(table_name = $table)]
             #[hare(capture(app = "saas", payload = $payload, topic_with = topic))]
+            #[hare(capture(ordering_key_may_change))]
             pub struct Model {
                 #[sea_orm(primary_key, auto_increment = false)]
                 pub id: i32,

@@ -19,6 +19,7 @@ macro_rules! item {
             #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
             #[sea_orm(table_name = $table)]
             #[hare(capture(app = "unchanged", exclude(views), $($capture)*))]
+            #[hare(capture(ordering_key_may_change))]
             pub struct Model {
                 #[sea_orm(primary_key, auto_increment = false)]
                 pub id: i32,

@@ -31,7 +31,7 @@ macro_rules! staff {
     };
 }
 
-staff!(generated,);
+staff!(generated, exclude(password_hash));
 staff!(keys, payload = "keys");
 
 const CREATE_STAFF: &str = "CREATE TABLE staff \
@@ -53,42 +53,11 @@ async fn assert_warnings(t: &TestDb, name: &str, expected: &[&str]) {
 }
 
 #[on_every_backend]
-async fn likely_secrets_and_uncaptured_columns_are_warnings(t: TestDb) {
+async fn uncaptured_columns_are_a_warning(t: TestDb) {
     t.execute(CREATE_STAFF).await;
-    let expected = [
-        "`password_hash`, which looks like a secret",
-        "does not capture `email`, `added` of the table `staff`",
-    ];
+    let expected = ["does not capture `email`, `added` of the table `staff`"];
     assert_warnings(&t, "Generated", &expected).await;
     assert_warnings(&t, "Keys", &[]).await;
-}
-
-entity!(grant, "secret_grant", [name = "SecretGrant"], {
-    #[sea_orm(primary_key, auto_increment = false)]
-    pub id: i32,
-    pub lease_token: Option<Uuid>,
-    pub credentials_encrypted: String,
-    pub pkce_verifier: String,
-    pub reset_token: Uuid,
-    #[sea_orm(column_name = "access_token")]
-    pub lock_token: Uuid,
-});
-
-#[on_backends(sqlite)]
-async fn likely_secrets_share_a_warning_that_omits_lease_tokens(t: TestDb) {
-    t.create_table(grant::Entity).await;
-    let report = check_only(&t.db, |label| label.ends_with(".SecretGrant"));
-    let report = report.await.unwrap();
-    let [warning] = report.warnings() else {
-        panic!("{report}")
-    };
-    for part in [
-        "`credentials_encrypted`",
-        "`pkce_verifier`, `reset_token`, `lock_token`",
-    ] {
-        assert!(warning.contains(part), "{warning}");
-    }
-    assert!(!warning.contains("lease_token"), "{warning}");
 }
 
 macro_rules! profile {
@@ -119,7 +88,6 @@ staff!(
     payload = "before_and_after",
     skip_unchanged
 );
-staff!(listed, profile = super::Shared, fields(id, password_hash));
 staff!(left_out, profile = super::Shared, operations(insert));
 staff!(
     copied,
@@ -132,28 +100,36 @@ staff!(
     profile = super::Shared,
     ordering_key = "{password_hash}"
 );
-staff!(stray_column,);
-staff!(stray_entity,);
-staff!(mistaken, profile = Entity);
+staff!(
+    stray_column,
+    profile = super::mistaken::Entity,
+    payload = "keys"
+);
+staff!(
+    stray_entity,
+    profile = super::mistaken::Entity,
+    payload = "keys"
+);
+staff!(mistaken, profile = Entity, payload = "keys");
 
 pub struct Shared;
 
 profile! {
     Shared,
-    const ENTITIES: Entities = Entities::Except(&[&left_out::Entity, &stray_entity::Entity]);
-    const SENSITIVE: &[&dyn ProfileColumn] = &[
-        &hidden::Column::PasswordHash,
-        &listed::Column::PasswordHash,
-        &copied::Column::PasswordHash,
-        &ordered::Column::PasswordHash,
-        &stray_column::Column::PasswordHash,
+    const ENTITIES: Entities =
+        Entities::Except(&[left_out::Entity.listed(), stray_entity::Entity.listed()]);
+    const SENSITIVE: &[ProfileColumn] = &[
+        hidden::Column::PasswordHash.listed(),
+        copied::Column::PasswordHash.listed(),
+        ordered::Column::PasswordHash.listed(),
+        stray_column::Column::PasswordHash.listed(),
     ];
-    const UNCAPTURED_COLUMNS: &[(&dyn ProfileEntity, &str)] = &[(&hidden::Entity, "email")];
+    const UNCAPTURED_COLUMNS: &[(ProfileEntity, &str)] = &[(hidden::Entity.listed(), "email")];
 }
 
 profile! {
     mistaken::Entity,
-    const SENSITIVE: &[&dyn ProfileColumn] = &[&mistaken::Column::Id];
+    const SENSITIVE: &[ProfileColumn] = &[mistaken::Column::Id.listed()];
 }
 
 macro_rules! row {
@@ -179,10 +155,9 @@ async fn a_profile_keeps_columns_and_entities_out_of_events(t: TestDb) {
     assert_eq!(events[1].payload["changed"][0], "password_hash");
     assert!(events.iter().all(|event| !event.text.contains("hunter")));
 
-    row!(listed, 3, "shown").insert(&t.db).await.unwrap();
+    row!(accepted, 3, "shown").insert(&t.db).await.unwrap();
     assert_eq!(t.event().await.payload["after"]["password_hash"], "shown");
 
-    assert_warnings(&t, "Listed", &["although it is marked `sensitive`"]).await;
     assert_warnings(&t, "Hidden", &["does not capture `added` of"]).await;
     assert_warnings(&t, "LeftOut", &[]).await;
     assert_warnings(&t, "Accepted", &[]).await;
@@ -226,7 +201,7 @@ entity!(token, "secret_token", [name = "SecretToken", profile = Entity], {
 
 profile! {
     token::Entity,
-    const SENSITIVE: &[&dyn ProfileColumn] = &[&token::Column::Id];
+    const SENSITIVE: &[ProfileColumn] = &[token::Column::Id.listed()];
 }
 
 #[on_every_backend]

@@ -7,7 +7,7 @@ use sea_orm::{ConnectionTrait, EntityTrait, QueryOrder};
 
 use crate::entities::entity;
 
-entity!(label, "collated_label", [name = "CollatedLabel"], {
+entity!(label, "collated_label", [name = "CollatedLabel", ordering_key_may_change], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub code: String,
 });

@@ -80,12 +80,14 @@ def test_recipe(app: Application) -> Iterator[str]:
     command = block("run: generated")
     first = app.generate(command)
     (app.folder / "src/capture.rs").write_text(block("file: generated/src/capture.rs"))
-    yield from run_recipe(app, row_id=1, new_secrets=[])
+    yield from run_recipe(app)
     yield from app.regenerate(command, first)
 
     schema.execute(app.url, "ALTER TABLE account ADD COLUMN api_secret text")
     app.generate(command)
-    yield from run_recipe(app, row_id=2, new_secrets=["api_secret"])
+    errors = toolchain.rustc(app.folder, "src/recipe.rs", "--emit=metadata")
+    if "would contain `api_secret`" not in (errors or ""):
+        yield "a new secret column is not a compile error"
 
     schema.execute(app.url, "ALTER TABLE account RENAME COLUMN password_hash TO digest")
     app.generate(command)
@@ -94,25 +96,21 @@ def test_recipe(app: Application) -> Iterator[str]:
         yield "renaming a sensitive column is not a compile error in the profile"
 
 
-def run_recipe(app: Application, row_id: int, new_secrets: list[str]) -> Iterator[str]:
-    """Checks the events, and that `check` reports only the columns in `new_secrets`."""
+def run_recipe(app: Application) -> Iterator[str]:
+    """Checks the events, and that `check` reports nothing."""
     result = app.build_and_run("src/recipe.rs")
     if result.returncode:
         raise RuntimeError(f"the program exited with status {result.returncode}")
     output = json.loads(result.stdout)
-    account = {"id": row_id, "email": "ada@example.com", "public_api_key": "public"}
+    account = {"id": 1, "email": "ada@example.com", "public_api_key": "public"}
     expected = [
-        ["shop.Account", account | dict.fromkeys(new_secrets)],
-        ["shop.Article", {"id": row_id, "name": "Tea"}],
+        ["shop.Account", account],
+        ["shop.Article", {"id": 1, "name": "Tea"}],
     ]
     if output["events"] != expected:
         yield f"the events are {output['events']} instead of {expected}"
-    for column in new_secrets:
-        if not any(column in finding for finding in output["findings"]):
-            yield f"check does not name {column}"
     for finding in output["findings"]:
-        if not any(column in finding for column in new_secrets):
-            yield f"unexpected finding: {finding}"
+        yield f"unexpected finding: {finding}"
 
 
 def patch(source: str, backend: str) -> str:

@@ -23,6 +23,7 @@ mod member {
         envelope = "cloudevents",
         history
     ))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub name: String,

@@ -123,7 +123,7 @@ entity!(grant, "family_grant", [payload = "keys"], {
 }, {});
 
 // Only the test of the warnings uses these two, because each is logged once per process.
-entity!(topic, "family_topic", [payload = "before_and_after", history], {
+entity!(topic, "family_topic", [payload = "before_and_after", history, ordering_key_may_change], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: String,
     pub title: String,

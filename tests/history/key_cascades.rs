@@ -16,6 +16,7 @@ macro_rules! entity {
             #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
             #[sea_orm(table_name = $table)]
             #[hare(capture(app = "key_cascades", payload = "before_and_after"))]
+            #[hare(capture(ordering_key_may_change))]
             #[hare(capture(outbox = hare_seaorm::history::Entity))]
             pub struct Model {
                 #[sea_orm(primary_key, auto_increment = false)]

@@ -20,6 +20,7 @@ pub(crate) mod author {
         payload = "before_and_after",
         outbox = hare_seaorm::history::Entity
     ))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key)]
         pub id: i32,
@@ -90,6 +91,7 @@ pub(crate) mod shelf {
         payload = "before_and_after",
         outbox = hare_seaorm::history::Entity
     ))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key)]
         pub id: i32,
@@ -108,6 +110,7 @@ pub(crate) mod authorship {
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "archive_authorship")]
     #[hare(capture(app = "archive", payload = "before_and_after"))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub author_id: i32,
@@ -198,6 +201,7 @@ pub(crate) mod bale {
         payload = "before_and_after",
         outbox = hare_seaorm::history::Entity
     ))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,
@@ -245,6 +249,7 @@ loan!(keyed, "KeyedLoan", ordering_key_with = super::by_reader);
 loan!(
     cloud,
     "CloudLoan",
+    ordering_key_may_change,
     envelope = "cloudevents",
     payload = "before_and_after"
 );

@@ -28,6 +28,7 @@ mod page {
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "paging_page")]
     #[hare(capture(app = "paging", payload = "before_and_after", history))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,

@@ -90,9 +90,6 @@ impl Mailer {
 }
 
 async fn index(change: EntityChange<order::Entity>) -> Result<(), BoxError> {
-    if let Some(old) = change.previous_key()? {
-        println!("remove {old}");
-    }
     match change.after() {
         Some(order) => println!("index {}: {:?}", order.id, order.status),
         None => println!("remove {}", change.key()),

@@ -30,13 +30,13 @@ mod gift_outbox {
     pub struct Model {}
 }
 
-entity!(gift, "gift", [triggers, outbox = super::gift_outbox::Entity], {
+entity!(gift, "gift", [triggers, outbox = super::gift_outbox::Entity, ordering_key_may_change], {
     #[sea_orm(primary_key)]
     pub id: i32,
 });
 
 // The same table in a program that has no wakeup.
-entity!(silent_gift, "gift", [triggers, name = "SilentGift"], {
+entity!(silent_gift, "gift", [triggers, name = "SilentGift", ordering_key_may_change], {
     #[sea_orm(primary_key)]
     pub id: i32,
 });

@@ -24,7 +24,7 @@ macro_rules! entity {
 }
 pub(crate) use entity;
 
-entity!(loan, "loan", [triggers, payload = "before_and_after"], {
+entity!(loan, "loan", [triggers, payload = "before_and_after", ordering_key_may_change], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: i32,
     pub status: String,

@@ -5,13 +5,13 @@ use hare_seaorm_tests::{TestDb, on_backends};
 
 use crate::fixture::{CREATE_LOAN, entity, install, is_from_trigger, loan, take, take_summaries};
 
-entity!(gallery, "gallery", [triggers, payload = "before_and_after"], {
+entity!(gallery, "gallery", [triggers, payload = "before_and_after", ordering_key_may_change], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: i32,
     pub name: String,
 });
 
-entity!(exhibit, "exhibit", [triggers, payload = "before_and_after"], {
+entity!(exhibit, "exhibit", [triggers, payload = "before_and_after", ordering_key_may_change], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub gallery_id: i32,
     #[sea_orm(primary_key, auto_increment = false)]

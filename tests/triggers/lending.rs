@@ -21,10 +21,10 @@ macro_rules! entities {
 }
 
 entities! {
-    reader, "reader", [triggers, strategy = "portable"];
+    reader, "reader", [triggers, strategy = "portable", ordering_key_may_change];
     visit, "visit", [triggers, operations(update)];
-    shelf, "shelf", [extend = super::close_renewals];
-    shelf_sign, "shelf_sign", [];
+    shelf, "shelf", [extend = super::close_renewals, ordering_key_may_change];
+    shelf_sign, "shelf_sign", [ordering_key_may_change];
 }
 
 pub mod renewal {
@@ -35,6 +35,7 @@ pub mod renewal {
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "renewal")]
     #[hare(capture(app = "library", triggers, payload = "before_and_after"))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,
@@ -45,7 +46,9 @@ pub mod renewal {
     }
 }
 
-entity!(reader_link, "reader_link", [triggers, operations(insert, delete)], {
+entity!(reader_link, "reader_link", [
+    triggers, operations(insert, delete), ordering_key_may_change
+], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub reader_id: i32,
     #[sea_orm(primary_key, auto_increment = false)]

@@ -4,7 +4,8 @@ use hare_seaorm::capture::CapturedEntity;
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::{ConnectionTrait, EntityTrait};
 
-use crate::fixture::{entity, install, take_summaries};
+use crate::comparison::assert_same;
+use crate::fixture::{CREATE_LOAN, entity, install, loan, payload, take, take_summaries};
 use crate::installation::{assert_finding, assert_healthy, refresh};
 
 entity!(stamp, "stamp", [
@@ -40,6 +41,7 @@ async fn raw_sql_has_the_key_of_the_columns_and_cannot_change_it(t: TestDb) {
         ("branch = 'rom'", "branch"),
         ("card_id = NULL", "card_id"),
         ("card_id = 7", "card_id"),
+        ("id = id + 10", "id"),
     ] {
         let sql = format!("UPDATE stamp SET {assignment}");
         let error = t.db.execute_unprepared(&sql).await.unwrap_err().to_string();
@@ -78,6 +80,19 @@ async fn a_move_between_partitions_changes_the_key_only_with_the_primary_key(t: 
             "insert Rom/8"
         ]
     );
+}
+
+#[on_backends(postgres)]
+async fn an_allowed_change_of_the_primary_key_has_the_old_one(t: TestDb) {
+    let ddl = format!("{CREATE_LOAN}; INSERT INTO loan VALUES (1)");
+    install(&t, &ddl, &["Loan"]).await;
+    t.execute("UPDATE loan SET id = 7; UPDATE loan SET id = 1")
+        .await;
+    let raw = take(&t).await;
+    assert_eq!(payload(&raw[0])["hare_previous_pk"], 1);
+    let update = loan::Entity::update_many().col_expr(loan::Column::Id, 7.into());
+    update.exec(&t.db).await.unwrap();
+    assert_same(&raw[..1], &take(&t).await);
 }
 
 #[on_backends(postgres)]

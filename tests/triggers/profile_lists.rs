@@ -23,8 +23,8 @@ impl CaptureProfile for Doors {
     type Outbox = hare_seaorm::outbox::Entity;
     type Functions = ();
     const TRIGGERS: bool = true;
-    const ENTITIES: Entities = Entities::Only(&[&keycard::Entity]);
-    const SENSITIVE: &[&dyn ProfileColumn] = &[&keycard::Column::Pin];
+    const ENTITIES: Entities = Entities::Only(&[keycard::Entity.listed()]);
+    const SENSITIVE: &[ProfileColumn] = &[keycard::Column::Pin.listed()];
 }
 
 #[on_backends(postgres)]

@@ -31,7 +31,7 @@ entities! {
     editor, "editor", [triggers, strategy = "portable"];
 }
 
-entity!(critic, "critic", [triggers], {
+entity!(critic, "critic", [triggers, ordering_key_may_change], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: i32,
     pub parent_id: Option<i32>,

@@ -49,16 +49,15 @@ async fn stale_warnings(t: &TestDb) -> usize {
 }
 
 #[on_backends(postgres, postgres18)]
-async fn stored_triggers_are_current_or_replaced_by_a_refresh(dumps: DumpsSinceE72e732) {
+async fn stored_triggers_are_replaced_by_a_refresh(dumps: DumpsSinceE72e732) {
     for (baseline, t) in Baseline::since("e72e732").into_iter().zip(dumps) {
         assert_eq!(changes(&t, 1).await, ["inserted by trigger"]);
         // The dumps have no privileges, and a refresh would restore this one.
         t.execute("REVOKE ALL ON ALL FUNCTIONS IN SCHEMA public FROM PUBLIC")
             .await;
-        let stale = usize::from(!Baseline::since("51837c5").contains(&baseline));
-        assert_eq!(stale_warnings(&t).await, stale, "{baseline:?}");
+        assert_eq!(stale_warnings(&t).await, 1, "{baseline:?}");
         let refreshed = triggers::refresh().run(&t.db).await.unwrap();
-        assert_eq!((refreshed.len(), stale_warnings(&t).await), (stale, 0));
+        assert_eq!((refreshed.len(), stale_warnings(&t).await), (1, 0));
         assert_one_event_per_write(&t, 2).await;
         let removed = triggers::remove().run(&t.db).await.unwrap();
         assert_eq!(removed, ["library.Fine"]);

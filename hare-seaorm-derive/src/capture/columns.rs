@@ -4,6 +4,7 @@ use darling::error::Accumulator;
 use proc_macro2::Span;
 use syn::{Field, Ident, LitStr, Path, Type};
 
+use super::secret_names::looks_secret;
 use crate::attributes::FieldAttributes;
 use crate::diagnostics;
 use crate::sea_orm::{SeaOrmAttributes, default_variant, is_relation};
@@ -21,8 +22,10 @@ pub(super) struct Column {
     pub(super) variant: Ident,
     /// Whether the field is marked `primary_key`. Always false in SeaORM's expanded format.
     pub(super) is_primary_key: bool,
-    /// If true, events contain the value only if `fields(...)` lists the column.
+    /// If true, events omit the value, unless `fields(...)` lists it and `json_with` masks it.
     pub(super) is_sensitive: bool,
+    /// Whether the name of the field or of its column suggests a secret.
+    pub(super) looks_secret: bool,
     /// The user's function that converts the value for JSON output.
     pub(super) json_with: Option<Path>,
     /// The field's former names.
@@ -95,6 +98,9 @@ impl ModelField {
                 variant,
                 is_primary_key: sea_orm.has("primary_key"),
                 is_sensitive: hare.sensitive.is_some(),
+                looks_secret: looks_secret(&name, &field.ty)
+                    || (sea_orm.string_value("column_name"))
+                        .is_some_and(|column| looks_secret(&column.value(), &field.ty)),
                 json_with: hare.json_with.as_ref().and_then(|key| key.function.clone()),
                 renamed_from: hare
                     .renamed_from

@@ -32,6 +32,8 @@ pub(super) struct CheckedEntity<'a> {
     pub(super) ignored_columns: Vec<Column>,
     /// The entries of `outbox_columns(...)`.
     pub(super) copied_columns: Vec<CopiedColumn>,
+    /// The columns that `ordering_key` names.
+    pub(super) ordering_columns: Vec<Column>,
     /// The entries of `not_sensitive(...)`.
     pub(super) not_sensitive: Vec<Column>,
     pub(super) app: ResolvedApp,

@@ -27,6 +27,7 @@ mod outbox_columns;
 mod output;
 mod package;
 mod renames;
+mod secret_names;
 mod selection;
 mod triggers;
 
@@ -128,6 +129,7 @@ fn check_entity<'a>(
         compared_columns: compared,
         ignored_columns: ignored,
         copied_columns: copied,
+        ordering_columns: in_ordering_key,
         not_sensitive,
         app,
         attributes,

@@ -1,5 +1,5 @@
-//! Checks the column placeholders of `ordering_key`, and `ordering_key_may_change`. The library
-//! checks field types and a profile's `SENSITIVE` at run time, because a macro cannot see them.
+//! Checks the column placeholders of `ordering_key`. The library checks field types and a profile's
+//! `SENSITIVE` at run time, because a macro cannot see them.
 
 use darling::error::Accumulator;
 
@@ -8,37 +8,21 @@ use crate::attributes::{OrderingKeySource, StructAttributes};
 use crate::diagnostics;
 use crate::template::{Piece, TemplateKind, invalid_placeholder_message};
 
-/// Returns the columns that `ordering_key` names. Reports and skips each invalid placeholder, and
-/// reports an `ordering_key_may_change` that has no effect.
+/// Returns the columns that `ordering_key` names. Reports and skips each invalid placeholder.
 pub(super) fn columns(
     attributes: &StructAttributes,
     fields: &[ModelField],
     errors: &mut Accumulator,
 ) -> Vec<Column> {
     let mut columns = Vec::new();
-    let mut can_change = false;
-    match &attributes.ordering_key {
-        Some(OrderingKeySource::Template(template, span)) => {
-            for piece in template {
-                if let Piece::Column(name) = piece {
-                    can_change = true;
-                    let column =
-                        resolve(name, fields).map_err(|problem| diagnostics::error(*span, problem));
-                    columns.extend(errors.handle(column));
-                }
+    if let Some(OrderingKeySource::Template(template, span)) = &attributes.ordering_key {
+        for piece in template {
+            if let Piece::Column(name) = piece {
+                let column =
+                    resolve(name, fields).map_err(|problem| diagnostics::error(*span, problem));
+                columns.extend(errors.handle(column));
             }
         }
-        Some(OrderingKeySource::Function(_)) => can_change = true,
-        Some(OrderingKeySource::Unordered) => {}
-        // The profile may have an ordering key function.
-        None => can_change = attributes.profile.is_some(),
-    }
-    if let Some(span) = attributes.ordering_key_may_change
-        && !can_change
-    {
-        let message = "`ordering_key_may_change` requires `ordering_key_with`, or an \
-                       `ordering_key` with a column, such as `\"shop.Order:{order_id}\"`";
-        errors.push(diagnostics::error(span, message));
     }
     columns
 }

@@ -45,7 +45,7 @@ pub(super) fn captured_columns(
 }
 
 /// Returns the `captured` columns whose values events contain. A sensitive column is included only
-/// if `fields(...)` lists it.
+/// if `fields(...)` lists it, which needs a `json_with` mask.
 pub(super) fn selected_columns(selection: &ColumnSelection, captured: &[Column]) -> Vec<Column> {
     let is_listed = matches!(selection, ColumnSelection::Fields(_));
     captured

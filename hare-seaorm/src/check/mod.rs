@@ -84,8 +84,6 @@ use crate::store::sql::layout::NeededIndex;
 ///
 /// These can be intended, or are inferred from names and samples:
 ///
-/// - Events contain a column whose name suggests a secret, such as `password_hash`, or a
-///   `sensitive` field that `fields(...)` lists.
 /// - The oldest or newest 1,000 events of a table contain a field that their entity now omits (see
 ///   [`erase_column`](crate::history::erase_column)). The check loads at most 4 MiB of payloads
 ///   from each end, and cannot detect values from before a `json_with` mask.

@@ -93,7 +93,7 @@ impl<E: CapturedEntity, R> DecodedChange<E, R> {
                      {USE_PARTIAL}"
                 ));
             }
-            let previous_key = PreviousKey::<E>::new(operation, &key, before, after);
+            let previous_key = PreviousKey::<E>::new(&envelope.change, &key, before, after);
             Ok((key, previous_key, envelope.with_rows(old_row, new_row)))
         })?;
         Ok(Self {

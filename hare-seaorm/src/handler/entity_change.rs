@@ -102,14 +102,12 @@ impl<E: CapturedEntity> EntityChange<E> {
 
     /// Returns the row's old primary key if an update has changed it, and `None` otherwise.
     ///
-    /// A handler that stores rows by their key must remove the old one. By default, such an update
-    /// has the ordering key of the new primary key, so it is not ordered with the events of the old
-    /// one.
+    /// Only an entity with `ordering_key_may_change` has such updates. They have the ordering key
+    /// of the new row. A handler that stores rows by their key must remove the old one.
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Unsupported`] for every update whose event lacks the old key, even if the
-    /// key has not changed. The entity needs `payload = "before_and_after"`.
+    /// Returns [`Error::Unsupported`] if the old key does not fit the model.
     #[doc(alias = "old key", alias = "primary key change")]
     pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
         self.decoded.previous_key.get(&self.decoded.event)

@@ -146,8 +146,7 @@ impl<E: CapturedEntity> PartialChange<E> {
     ///
     /// # Errors
     ///
-    /// Fails like [`EntityChange::previous_key`](crate::inbox::EntityChange::previous_key), and
-    /// also for every update if the entity omits a key field from its rows.
+    /// Fails like [`EntityChange::previous_key`](crate::inbox::EntityChange::previous_key).
     #[doc(alias = "old key", alias = "primary key change")]
     pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
         self.decoded.previous_key.get(&self.decoded.event)

@@ -1,12 +1,17 @@
 //! Finds the primary key that a row had before an update.
 //!
-//! Invariant: only the row before the update decides whether the key has changed. `changed` cannot:
-//! an update can set a key to its own value, and a trigger or a generated column can change a key
-//! that the update did not set. Tested in `tests/subscriptions/handlers/previous_key.rs`.
+//! Invariant: only the old row or `hare_previous_pk` decides whether the key has changed. `changed`
+//! cannot, because an update can set a key to its own value. Tested in
+//! `tests/subscriptions/handlers/previous_key.rs`.
+
+use itertools::Itertools;
+use serde_json::value::RawValue;
 
 use super::decode::{EventOf, Image, PrimaryKeyOf, decode_key};
+use crate::capture::event::envelope::PREVIOUS_PK;
 use crate::capture::{CapturedEntity, Column, Operation};
 use crate::error::Error;
+use crate::inbox::change::{Members, ReceivedChange};
 use crate::outbox::OutboxEvent;
 
 /// The primary key of a row before a change.
@@ -14,7 +19,7 @@ pub(super) enum PreviousKey<E: CapturedEntity> {
     /// The change is an insert, a delete, or an update that has kept the key.
     Unchanged,
     Changed(PrimaryKeyOf<E>),
-    /// The event of an update lacks the old key.
+    /// The old key does not fit the model.
     Unknown,
 }
 
@@ -23,16 +28,31 @@ impl<E: CapturedEntity> PreviousKey<E> {
     ///
     /// This runs for every event, so it decodes the old key only if its JSON differs.
     pub(super) fn new(
-        operation: Operation,
+        change: &ReceivedChange<Members>,
         key: &PrimaryKeyOf<E>,
         before: Option<&Image<'_>>,
         after: Option<&Image<'_>>,
     ) -> Self {
-        if operation != Operation::Update {
+        if change.operation != Operation::Update {
             return Self::Unchanged;
         }
-        let Some(before) = before else {
-            return Self::Unknown;
+        let has_key = |row: &&Image<'_>| {
+            E::captured()
+                .key()
+                .all(|it| row.fields.contains_key(it.field))
+        };
+        let Some(before) = before.filter(has_key) else {
+            let Ok(Some(old)) = change.extension::<Box<RawValue>>(PREVIOUS_PK) else {
+                return Self::Unchanged;
+            };
+            // An upcast that converts the key does not get the envelope's keys.
+            return match (
+                decode_pk::<E>(old),
+                change.pk().ok().and_then(decode_pk::<E>),
+            ) {
+                (Some(old), Some(new)) if new == *key => Self::Changed(old),
+                _ => Self::Unknown,
+            };
         };
         let has_same_json = |column: &Column| {
             let old = before.fields.get(column.field);
@@ -59,11 +79,19 @@ impl<E: CapturedEntity> PreviousKey<E> {
                 let (id, label) = (event.id(), &E::captured().label);
                 Err(Error::cannot(
                     format!("read the previous key of `{label}` in event {id}"),
-                    "the event lacks the old key; give the entity \
-                     `payload = \"before_and_after\"`, and omit no key field with `exclude` or \
-                     `fields`",
+                    "it does not fit the model; convert it in `upcast`, which needs \
+                     `payload = \"before_and_after\"`, or parse the payload yourself",
                 ))
             }
         }
     }
+}
+
+/// Decodes a key in the form of the envelope's `pk`.
+fn decode_pk<E: CapturedEntity>(json: Box<RawValue>) -> Option<PrimaryKeyOf<E>> {
+    let members = match E::captured().key().exactly_one().ok() {
+        Some(column) => Members::from([(column.field.to_owned(), json)]),
+        None => serde_json::from_str(json.get()).ok()?,
+    };
+    decode_key::<E>(&members).ok()
 }

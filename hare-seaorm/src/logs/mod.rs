@@ -54,11 +54,6 @@ impl WarningLatch {
     pub(crate) fn is_closed(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
-
-    /// Closes the latch without a warning.
-    pub(crate) fn close(&self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
 }
 
 /// Limits a warning to one per key, for the first `MAX_KEYS` keys. Later keys get none.
@@ -128,13 +123,6 @@ mod tests {
         assert!(!latch.is_closed());
         assert_eq!([latch.allows(), latch.allows()], [true, false]);
         assert!(latch.is_closed());
-    }
-
-    #[test]
-    fn a_closed_latch_allows_no_warning() {
-        let latch = WarningLatch::new();
-        latch.close();
-        assert!(!latch.allows());
     }
 
     #[test]

@@ -19,6 +19,7 @@ mod booth {
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "booth")]
     #[hare(capture(app = "shop", payload = "before_and_after", strategy = "portable"))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub hall: i64,
@@ -389,7 +390,7 @@ async fn a_key_can_be_updated_with_any_integer_type(t: Shop) {
 }
 
 #[on_every_backend]
-async fn setting_a_key_to_an_expression_requires_returning(t: Shop) {
+async fn setting_a_key_to_an_expression_requires_a_single_statement(t: Shop) {
     insert_widgets!(t, both, [1, 2]);
     let moved = |id: i32| Expr::col(Column::Id).add(id);
     use widget::portable;
@@ -417,12 +418,15 @@ async fn setting_a_key_to_an_expression_requires_returning(t: Shop) {
         .col_expr(Column::Id, moved(100))
         .exec(&t.db)
         .await;
-    if t.backend.is_mysql_family() {
+    // Only a single statement can pair each new key with the old one.
+    if t.backend != Backend::Postgres {
         after.unwrap_err();
         assert_eq!(t.take_events().await, []);
     } else {
         after.unwrap();
-        assert_eq!(keys(&t.take_events().await), [json!(101), json!(102)]);
+        let events = t.take_events().await;
+        assert_eq!(keys(&events), [json!(101), json!(102)]);
+        assert_eq!(events[1].payload["hare_previous_pk"], 2);
     }
 }
 

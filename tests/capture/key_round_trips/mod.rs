@@ -25,6 +25,7 @@ macro_rules! entity {
             #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
             #[sea_orm(table_name = $table)]
             #[hare(capture(app = "round_trips", topic = "{table}", payload = $payload))]
+            #[hare(capture(ordering_key_may_change))]
             pub struct Model {
                 $(
                     #[sea_orm(primary_key, auto_increment = false)]

@@ -17,9 +17,9 @@ macro_rules! entities {
 
 // A `Connection` finds the entity by its table, so each entity has its own.
 entities! {
-    lot, "lot": [];
+    lot, "lot": [ordering_key_may_change];
     lot_both, "lot_both": [payload = "before_and_after"];
-    lot_portable, "lot_portable": [strategy = "portable"];
+    lot_portable, "lot_portable": [strategy = "portable", ordering_key_may_change];
     lot_portable_both, "lot_portable_both": [strategy = "portable", payload = "before_and_after"];
     lot_child, "lot_child": [];
 }

@@ -46,6 +46,7 @@ pub mod node {
         payload = "before_and_after",
         outbox = hare_seaorm::history::Entity
     ))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,
@@ -77,6 +78,7 @@ pub mod tag {
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "random_tag")]
     #[hare(capture(app = "random", payload = "before_and_after", history, ignore(views)))]
+    #[hare(capture(ordering_key_may_change, not_sensitive(token)))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub code: String,
@@ -112,6 +114,7 @@ pub mod link {
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "random_link")]
     #[hare(capture(app = "random", payload = "before_and_after", ignore(views)))]
+    #[hare(capture(ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,

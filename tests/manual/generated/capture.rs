@@ -12,11 +12,11 @@ impl CaptureProfile for Shop {
     type Outbox = outbox::Entity;
     type Functions = ();
     const APP: Option<&'static str> = Some("shop");
-    const ENTITIES: Entities = Entities::Only(&[&account::Entity, &article::Entity]);
-    const SENSITIVE: &[&dyn ProfileColumn] = &[&account::Column::PasswordHash];
-    // These two accept warnings of `capture::check`.
-    const NOT_SENSITIVE: &[&dyn ProfileColumn] = &[&account::Column::PublicApiKey];
-    const UNCAPTURED_COLUMNS: &[(&dyn ProfileEntity, &str)] = &[(&article::Entity, "keywords")];
+    const ENTITIES: Entities =
+        Entities::Only(&[account::Entity.listed(), article::Entity.listed()]);
+    const SENSITIVE: &[ProfileColumn] = &[account::Column::PasswordHash.listed()];
+    const NOT_SENSITIVE: &[ProfileColumn] = &[account::Column::PublicApiKey.listed()];
+    const UNCAPTURED_COLUMNS: &[(ProfileEntity, &str)] = &[(article::Entity.listed(), "keywords")];
 }
 
 #[hare_seaorm::behavior]

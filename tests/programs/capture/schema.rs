@@ -44,7 +44,7 @@ macro_rules! table {
     };
 }
 
-table!(author, "press_author", [], {
+table!(author, "press_author", [ordering_key_may_change], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: i32,
 }, {});
@@ -63,7 +63,7 @@ table!(book, "press_book", [
     Author,
 });
 
-table!(page, "press_page", [ignore(size)], {
+table!(page, "press_page", [ignore(size), ordering_key_may_change], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub book_id: i32,
     #[sea_orm(primary_key, auto_increment = false)]

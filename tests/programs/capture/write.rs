@@ -285,10 +285,11 @@ impl Write {
             )
     }
 
-    /// Returns whether the write may change a label's folder, which the library refuses.
+    /// Returns whether the write may change a label's folder or key, which the library refuses.
     pub fn may_move_a_label(&self) -> bool {
         let moves = |row: &Row| row.get("folder_id").is_some();
         match (self.table, &self.call) {
+            (Table::Label, Call::UpdateMany { set, .. }) if set.get("id").is_some() => true,
             (Table::Label, Call::Model { method, row, .. }) => {
                 *method != Method::Insert && moves(row)
             }

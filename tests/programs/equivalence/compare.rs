@@ -28,9 +28,10 @@ pub fn may_refuse(backend: Backend, schema: Schema, write: &Write, what: &str) -
     let may_cascade = matches!(schema, Schema::Trees | Schema::Cascades)
         && (!is_update || clauses.key != KeyChange::None);
     let is_multi_statement = backend == Backend::Sqlite || tables::is_portable(table);
+    let needs_old_rows = tables::has_before_image(table) || clauses.key != KeyChange::None;
     let reads_rows_first = is_mysql
         || may_cascade
-        || (is_update && is_multi_statement && tables::has_before_image(table));
+        || (is_update && is_multi_statement && needs_old_rows && table != OWNER);
     let has_join_or_with = clauses.has_join || clauses.has_with;
     let is_select = matches!(write.statement, Statement::InsertSelect(..));
     let sql = match &write.statement {

@@ -30,6 +30,7 @@ macro_rules! entity {
         entity!(@ $module, $table, {
             #[derive(hare_seaorm::ChangeCapture)]
             #[hare(capture(app = "graph", topic = "{table}", $($capture)+))]
+            #[hare(capture(ordering_key_may_change))]
         });
     };
     (@ $module:ident, $table:tt, { $($attributes:tt)* }) => {

@@ -119,7 +119,8 @@ pair!(
     payload = "before_and_after",
     envelope = "cloudevents",
     skip_unchanged(ignore(number)),
-    ignore(unsigned)
+    ignore(unsigned),
+    ordering_key_may_change
 );
 
 /// The non-key columns.

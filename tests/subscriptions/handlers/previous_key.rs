@@ -10,8 +10,6 @@ use serde_json::json;
 
 use super::fixtures::{Change, Club, members, relay, write_update};
 
-const FIX: &str = "`payload = \"before_and_after\"`";
-
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn only_an_update_that_changes_the_key_has_a_previous_key(t: Shop) {
     let new = line::ActiveModel {
@@ -67,35 +65,31 @@ async fn a_key_that_a_cascade_changes_has_a_previous_key(t: Shop) {
     );
 }
 
-#[on_backends(sqlite)]
-async fn without_the_old_row_every_update_is_an_error(t: Shop) {
-    use widget::after::{ActiveModel, Entity};
+#[on_backends(postgres, sqlite)]
+async fn the_previous_key_needs_no_old_row(t: Shop) {
+    use widget::after::{Column, Entity};
 
-    let row = |name: &str| ActiveModel {
-        id: Set(1),
-        name: Set(name.to_owned()),
-        ..Default::default()
-    };
-    row("nut").insert(&t.db).await.unwrap();
-    row("bolt").update(&t.db).await.unwrap();
-    Entity::delete_many().exec(&t.db).await.unwrap();
-    let [insert, update, delete] = <[_; 3]>::try_from(t.outbox().await).unwrap();
-
-    for event in [insert, delete] {
-        let change = EntityChange::<Entity>::from_event(event).unwrap();
-        assert_eq!(change.previous_key().unwrap(), None);
+    t.execute("INSERT INTO widget (id, name) VALUES (1, 'nut')")
+        .await;
+    for column in [Column::Id, Column::Id, Column::Size] {
+        let update = Entity::update_many().col_expr(column, Expr::val(7));
+        update.exec(&t.db).await.unwrap();
     }
-    let change = EntityChange::<Entity>::from_event(update.clone()).unwrap();
-    assert_error(change.previous_key(), &["`shop.Widget`", FIX]);
-    let keys = PartialChange::<widget::keys::Entity>::from_event(update).unwrap();
-    assert_error(keys.previous_key(), &[FIX]);
+    let events = t.outbox().await;
+    assert_eq!(events.len(), 3);
+    for (event, previous) in events.into_iter().zip([Some(&1), None, None]) {
+        let change = EntityChange::<Entity>::from_event(event.clone()).unwrap();
+        assert_eq!(change.previous_key().unwrap(), previous);
+        let keys = PartialChange::<widget::keys::Entity>::from_event(event).unwrap();
+        assert_eq!(keys.previous_key().unwrap(), previous);
+    }
 }
 
 #[on_backends(sqlite)]
-async fn an_update_whose_rows_omit_the_key_is_an_error(t: Club) {
-    let rows = json!({"before": {"plan": "free"}, "after": {"plan": "paid"}});
+async fn a_previous_key_of_another_type_is_an_error(t: Club) {
+    let rows = json!({"after": {"plan": "paid"}, "hare_previous_pk": "a"});
     let change = Change::from_event(write_update(&t, rows).await).unwrap();
-    assert_error(change.previous_key(), &[FIX, "`exclude`"]);
+    assert_error(change.previous_key(), &["`club.Member`", "`upcast`"]);
 }
 
 #[on_backends(sqlite)]

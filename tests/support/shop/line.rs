@@ -12,6 +12,7 @@ impl EntityName for Entity {
 
 #[derive(Clone, Debug, PartialEq, Eq, DeriveModel, DeriveActiveModel, ChangeCapture)]
 #[hare(capture(app = "shop", payload = "before_and_after"))]
+#[hare(capture(ordering_key_may_change))]
 pub struct Model {
     pub order_id: i32,
     pub number: i32,

@@ -24,11 +24,12 @@ macro_rules! widget {
     };
 }
 
-widget!(keys, payload = "keys");
-widget!(after, payload = "after");
-widget!(both, payload = "before_and_after");
+widget!(keys, payload = "keys", ordering_key_may_change);
+widget!(after, payload = "after", ordering_key_may_change);
+widget!(both, payload = "before_and_after", ordering_key_may_change);
 widget!(
     portable,
+    ordering_key_may_change,
     payload = "before_and_after",
     strategy = "portable"
 );

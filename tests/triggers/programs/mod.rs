@@ -20,7 +20,7 @@ use hare_seaorm_tests::{TestDb, on_backends, transaction_ids, within};
 use sea_orm::{DatabaseConnection, Iterable};
 
 use crate::fixture::{install, named};
-use program::{Kind, Raw, Session, Table};
+use program::{Kind, Orm, Raw, Session, Table};
 use run::HANDLES;
 
 /// A run of this many programs must cover every required case. By default, the test stops as soon
@@ -52,7 +52,12 @@ fn required_cases(kinds: &[Kind]) -> Vec<String> {
             _ => cases.extend(HANDLES.map(|handle| format!("{kind:?} on {handle}"))),
         }
         if let Kind::Orm(_) = kind {
-            cases.extend(Table::iter().map(|table| format!("{kind:?} of {table:?}")));
+            let is_refused = |table: &Table| {
+                matches!(kind, Kind::Orm(Orm::ChangeKey))
+                    && matches!(table, Table::ExpressParcel | Table::Tally)
+            };
+            let tables = Table::iter().filter(|table| !is_refused(table));
+            cases.extend(tables.map(|table| format!("{kind:?} of {table:?}")));
         }
     }
     for end in ["commit", "rollback"] {

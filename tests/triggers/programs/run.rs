@@ -147,8 +147,10 @@ fn refused_key_change(step: &Step, error: &DbErr) -> Option<String> {
         return None;
     };
     let may_change_key = match kind {
-        // A crate's new key cascades to its express parcels.
-        Kind::Orm(Orm::ChangeKey) | Kind::Raw(Raw::ShiftKeys) => matches!(table, Table::Crate),
+        // A crate's new key cascades to its express parcels. Their key and a tally's are fixed.
+        Kind::Orm(Orm::ChangeKey) | Kind::Raw(Raw::ShiftKeys) => {
+            matches!(table, Table::Crate | Table::ExpressParcel | Table::Tally)
+        }
         Kind::Orm(Orm::Update | Orm::GenericUpdate | Orm::Upsert | Orm::BuilderUpsert)
         | Kind::Raw(Raw::Update | Raw::Script) => {
             matches!(table, Table::ExpressParcel | Table::Tally)

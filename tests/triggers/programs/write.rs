@@ -86,7 +86,7 @@ macro_rules! writer {
 
 // Each strategy has a table that others reference, a partitioned table, a table whose ordering key
 // may change, one whose key may not, and one with an ignored column.
-writer!(depots, "depot", name = "Depot");
+writer!(depots, "depot", name = "Depot", ordering_key_may_change);
 writer!(
     crates,
     "crate",

@@ -51,7 +51,7 @@ impl CheckedEntity<'_> {
         let removed_fields = &self.attributes.removed_fields;
         let former_fields = self.former_fields();
         let implied_fields = &self.implied_fields;
-        let history = self.history();
+        let history = self.flag(self.attributes.history, "HISTORY");
         let triggers = self.triggers();
         let payload = self.enum_option("Payload", self.attributes.payload, "PAYLOAD", "After");
         let operations = self.operations();
@@ -76,7 +76,10 @@ impl CheckedEntity<'_> {
             template: ordering_key,
             function: ordering_key_with,
         } = self.ordering_key();
-        let ordering_key_may_change = self.attributes.ordering_key_may_change.is_some();
+        let ordering_key_may_change = self.flag(
+            self.attributes.ordering_key_may_change,
+            "ORDERING_KEY_MAY_CHANGE",
+        );
         let envelope = self.enum_option(
             "EnvelopeForm",
             self.attributes.envelope,
@@ -168,7 +171,7 @@ impl CheckedEntity<'_> {
     ///
     /// The value is `explicit_variant` if the attribute sets one. Otherwise it is the profile's
     /// constant `profile_constant`, or `default_variant` if there is no profile.
-    fn enum_option(
+    pub(super) fn enum_option(
         &self,
         enum_name: &str,
         explicit_variant: Option<&str>,
@@ -201,13 +204,12 @@ impl CheckedEntity<'_> {
         quote!(&[#(#entries),*])
     }
 
-    /// Generates a `bool` that is true if the attribute or the profile enables `history`.
-    fn history(&self) -> TokenStream {
-        let private = &self.private;
-        let history = self.attributes.history;
+    /// Generates a `bool` that is true if the attribute `is_set`, or the profile's `constant` is.
+    fn flag(&self, is_set: bool, constant: &str) -> TokenStream {
+        let (private, constant) = (&self.private, format_ident!("{constant}"));
         match &self.attributes.profile {
-            Some(profile) if !history => quote!(<#profile as #private::CaptureProfile>::HISTORY),
-            _ => quote!(#history),
+            Some(profile) if !is_set => quote!(<#profile as #private::CaptureProfile>::#constant),
+            _ => quote!(#is_set),
         }
     }
 
@@ -216,13 +218,11 @@ impl CheckedEntity<'_> {
         let private = &self.private;
         let profile = self.enum_option("ProfileLists", None, "LISTS", "EMPTY");
         let lists_fields = matches!(self.attributes.columns, ColumnSelection::Fields(_));
-        let not_sensitive = self.not_sensitive.iter().map(|column| &column.field_name);
         let uncaptured_columns = &self.attributes.uncaptured_columns;
         quote! {
             #private::Coverage {
                 profile: #profile,
                 lists_fields: #lists_fields,
-                not_sensitive: &[#(#not_sensitive),*],
                 uncaptured_columns: &[#(#uncaptured_columns),*],
             }
         }
@@ -277,7 +277,7 @@ impl CheckedEntity<'_> {
     }
 
     /// Generates the `Operations` value that selects which operations produce events.
-    fn operations(&self) -> TokenStream {
+    pub(super) fn operations(&self) -> TokenStream {
         let private = &self.private;
         match (&self.attributes.operations, &self.attributes.profile) {
             (Some(listed), _) => {

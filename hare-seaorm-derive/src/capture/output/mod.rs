@@ -10,6 +10,7 @@ use super::entity::CheckedEntity;
 
 mod declaration;
 mod methods;
+mod secrets;
 
 impl CheckedEntity<'_> {
     /// Generates the whole expansion of the derive.
@@ -19,6 +20,8 @@ impl CheckedEntity<'_> {
         let active_model_behavior = self.active_model_behavior_impl();
         let capture_behavior = self.default_capture_behavior_impl();
         let methods = self.shadowing_impls();
+        let listed = self.listed_impls();
+        let secrets = (self.stored_columns.iter()).map(|column| self.secret_assertions(column));
         let private = &self.private;
         quote! {
             const _: () = {
@@ -35,6 +38,8 @@ impl CheckedEntity<'_> {
                          remove `ChangeCapture`",
                     );
                 };
+                #listed
+                #(#secrets)*
                 #captured_entity
                 #private::inventory::submit! { #private::Registered::of::<Entity>() }
                 #active_model_behavior

@@ -21,7 +21,6 @@ use super::outbox_column::OutboxColumn;
 use super::table_name::TableName;
 use super::typed_entity::{BeforeUndo, ChangeCallback, TypedEntity};
 use crate::error::ConfigError;
-use crate::logs::WarningLatch;
 use crate::sql::Fragment;
 
 /// The table, columns and capture options of an entity, without its Rust type.
@@ -84,11 +83,8 @@ pub struct AnyEntity {
     pub(crate) ordering_key: Option<Cow<'static, [Piece]>>,
     /// The function that computes the ordering key. It takes precedence over the template.
     pub(crate) ordering_key_with: Option<ChangeCallback<Option<String>>>,
-    /// Whether an update may change a row's ordering key without an error or a warning.
+    /// Whether an update may change a row's primary key or ordering key.
     pub(crate) ordering_key_may_change: bool,
-    /// Closed once an update has changed a computed ordering key, or the check for that has
-    /// panicked. Each entity has one `AnyEntity` per process, in a static that the derive declares.
-    pub(crate) key_change_warning: WarningLatch,
     pub(crate) before_undo: Option<BeforeUndo>,
     pub(crate) code: Code,
     pub(crate) envelope: EnvelopeForm,
@@ -212,6 +208,13 @@ impl AnyEntity {
     pub(crate) fn fixed_columns(&self) -> impl Iterator<Item = &Column> + Clone {
         self.ordering_columns()
             .filter(move |_| self.has_fixed_columns())
+    }
+
+    /// Returns true if an update must not change the primary key, whatever the ordering key is. A
+    /// consumer's copy would keep the row under its old key. Only a write that assigns the key is
+    /// checked, so that other updates need no old rows.
+    pub(crate) fn has_fixed_key(&self) -> bool {
+        !self.ordering_key_may_change && (self.operations.update || self.operations.delete)
     }
 
     /// Returns true if a row's ordering key may be that of another row, such as its parent.

@@ -2,7 +2,6 @@
 
 use std::any::TypeId;
 
-use self::sealed::{NamesColumn, NamesEntity};
 use crate::error::library_tables;
 
 /// A table with all of these columns is an outbox. They are numbers and Booleans, so `sea-orm-cli`
@@ -16,30 +15,50 @@ pub(crate) fn is_library_table(table: &str, has_column: &dyn Fn(&str) -> bool) -
         || OUTBOX_SIGNATURE.into_iter().all(has_column)
 }
 
-pub(crate) mod sealed {
-    use std::any::TypeId;
-    use std::fmt::Debug;
+/// An entity that a [profile](crate::capture::CaptureProfile) lists: `loan::Entity.listed()`.
+///
+/// The derive generates `listed` for the `Entity` and `Column` of each entity that has a profile.
+#[derive(Debug, Clone, Copy)]
+pub struct ProfileEntity {
+    pub(crate) id: TypeId,
+    /// The entity's module and line. A constant assertion cannot compare `id`.
+    place: &'static str,
+}
 
-    pub trait NamesEntity: Debug + Sync {
-        fn entity_id(&self) -> TypeId;
+impl ProfileEntity {
+    #[doc(hidden)]
+    pub const fn new<E: 'static>(place: &'static str) -> Self {
+        let id = TypeId::of::<E>();
+        Self { id, place }
     }
 
-    pub trait NamesColumn: Debug + Sync {
-        /// Returns the column's entity, and its name in the database.
-        fn column_id(&self) -> (TypeId, &'static str);
+    #[doc(hidden)]
+    pub const fn field(self, name: &'static str) -> ProfileColumn {
+        ProfileColumn(self, name)
+    }
+
+    // `==` on strings is not `const`.
+    const fn is(self, other: Self) -> bool {
+        self.place.eq_ignore_ascii_case(other.place)
     }
 }
 
-/// An entity that a [profile](crate::capture::CaptureProfile) lists, such as `&loan::Entity`.
-///
-/// This trait is sealed, and implemented for every entity that derives `ChangeCapture`.
-pub trait ProfileEntity: NamesEntity {}
+/// A column that a [profile](crate::capture::CaptureProfile) lists: `loan::Column::Note.listed()`.
+#[derive(Debug, Clone, Copy)]
+pub struct ProfileColumn(ProfileEntity, &'static str);
 
-/// A column that a [profile](crate::capture::CaptureProfile) lists, such as `&loan::Column::Note`.
-///
-/// This trait is sealed, and implemented for the `Column` of every entity that derives
-/// `ChangeCapture`.
-pub trait ProfileColumn: NamesColumn {}
+impl ProfileColumn {
+    #[doc(hidden)]
+    pub const fn is_in(self, mut list: &[Self]) -> bool {
+        while let [first, rest @ ..] = list {
+            if first.0.is(self.0) && first.1.eq_ignore_ascii_case(self.1) {
+                return true;
+            }
+            list = rest;
+        }
+        false
+    }
+}
 
 /// Selects which of the entities that use a [profile](crate::capture::CaptureProfile) produce
 /// events.
@@ -50,18 +69,32 @@ pub enum Entities {
     /// All of them. This is the default.
     All,
     /// Only these.
-    Only(&'static [&'static dyn ProfileEntity]),
+    Only(&'static [ProfileEntity]),
     /// All but these.
-    Except(&'static [&'static dyn ProfileEntity]),
+    Except(&'static [ProfileEntity]),
 }
 
 impl Entities {
     pub(crate) fn contains(self, entity: TypeId) -> bool {
         match self {
             Self::All => true,
-            Self::Only(listed) => listed.iter().any(|other| other.entity_id() == entity),
+            Self::Only(listed) => listed.iter().any(|other| other.id == entity),
             Self::Except(listed) => !Self::Only(listed).contains(entity),
         }
+    }
+
+    /// Returns true if the entity of `column` produces events, for a constant assertion.
+    #[doc(hidden)]
+    pub const fn selects(self, column: ProfileColumn) -> bool {
+        let (Self::Only(mut listed) | Self::Except(mut listed)) = self else {
+            return true;
+        };
+        while let [first, rest @ ..] = listed
+            && !first.is(column.0)
+        {
+            listed = rest;
+        }
+        listed.is_empty() == matches!(self, Self::Except(_))
     }
 }
 
@@ -69,9 +102,8 @@ impl Entities {
 #[derive(Debug, Clone, Copy)]
 pub struct ProfileLists {
     pub(crate) entities: Entities,
-    pub(crate) sensitive: &'static [&'static dyn ProfileColumn],
-    pub(crate) not_sensitive: &'static [&'static dyn ProfileColumn],
-    pub(crate) uncaptured_columns: &'static [(&'static dyn ProfileEntity, &'static str)],
+    pub(crate) sensitive: &'static [ProfileColumn],
+    pub(crate) uncaptured_columns: &'static [(ProfileEntity, &'static str)],
 }
 
 impl ProfileLists {
@@ -79,18 +111,14 @@ impl ProfileLists {
     pub const EMPTY: Self = Self {
         entities: Entities::All,
         sensitive: &[],
-        not_sensitive: &[],
         uncaptured_columns: &[],
     };
 }
 
-/// Returns the names of the `columns` that belong to `entity`.
-pub(crate) fn columns_of(entity: TypeId, columns: &[&dyn ProfileColumn]) -> Vec<&'static str> {
-    columns
-        .iter()
-        .map(|column| column.column_id())
-        .filter_map(|(owner, name)| (owner == entity).then_some(name))
-        .collect()
+/// Returns the field names of the `columns` that belong to `entity`.
+pub(crate) fn fields_of(entity: TypeId, columns: &[ProfileColumn]) -> Vec<&'static str> {
+    let own = columns.iter().filter(|column| column.0.id == entity);
+    own.map(|column| column.1).collect()
 }
 
 /// The options of an entity that select tables and columns, or accept findings about them.
@@ -100,8 +128,6 @@ pub struct Coverage {
     pub profile: ProfileLists,
     /// Whether the entity sets `fields(...)`.
     pub lists_fields: bool,
-    /// The fields in `not_sensitive(...)`.
-    pub not_sensitive: &'static [&'static str],
     /// The columns in `uncaptured_columns(...)`.
     pub uncaptured_columns: &'static [&'static str],
 }

@@ -15,6 +15,8 @@ pub(crate) struct RowChange<'a> {
     pub(crate) entity: &'static AnyEntity,
     pub(crate) operation: Operation,
     pub(crate) key: Key,
+    /// The old primary key, if an update has changed it.
+    pub(crate) previous_key: Option<Key>,
     /// The field names of the columns that an update set. `None` for other operations.
     pub(crate) changed: Option<Vec<&'static str>>,
     /// The before image. `None` for an insert, or if the entity's payload mode does not need it.
@@ -70,6 +72,7 @@ impl<'a> RowChange<'a> {
             entity,
             operation: Operation::Insert,
             key,
+            previous_key: None,
             changed: None,
             before: None,
             after: None,

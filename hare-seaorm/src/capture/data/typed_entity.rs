@@ -75,6 +75,7 @@ pub(crate) struct UndoParts {
 pub(crate) struct ChangeParts<'a> {
     pub(crate) operation: Operation,
     pub(crate) key: Key,
+    pub(crate) previous_key: Option<Key>,
     pub(crate) changed: Option<Vec<&'static str>>,
     pub(crate) before: Option<RowParts<'a>>,
     pub(crate) after: Option<RowParts<'a>>,

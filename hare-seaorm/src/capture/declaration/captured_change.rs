@@ -28,6 +28,7 @@ use crate::json::JsonText;
 pub struct CapturedChange<E: EntityTrait> {
     operation: Operation,
     key: Key,
+    previous_key: Option<Key>,
     changed: Option<Vec<&'static str>>,
     before: Option<TypedRow<E>>,
     after: Option<TypedRow<E>>,
@@ -43,6 +44,7 @@ impl<E: CapturedEntity> CapturedChange<E> {
         Self {
             operation: change.operation,
             key: change.key,
+            previous_key: change.previous_key,
             changed: change.changed,
             before: change.before.map(TypedRow::from_parts),
             after: change.after.map(TypedRow::from_parts),
@@ -62,6 +64,7 @@ impl<E: CapturedEntity> CapturedChange<E> {
             entity: E::captured(),
             operation: self.operation,
             key: self.key.clone(),
+            previous_key: self.previous_key.clone(),
             changed: self.changed.clone(),
             before,
             after,

@@ -36,7 +36,6 @@ use crate::capture::data::typed_entity::{
 use crate::capture::data::value_kind::ValueKind;
 use crate::connection::CallbackConn;
 use crate::error::Error;
-use crate::logs::WarningLatch;
 use crate::outbox::OutboxEntity;
 
 impl AnyEntity {
@@ -106,7 +105,6 @@ impl AnyEntity {
             ordering_key: declaration.ordering_key,
             ordering_key_with: erase_callback::<E, _>(declaration.ordering_key_with),
             ordering_key_may_change: declaration.ordering_key_may_change,
-            key_change_warning: WarningLatch::new(),
             before_undo: declaration.before_undo.map(erase_before_undo),
             code: declaration.code,
             envelope: declaration.envelope,

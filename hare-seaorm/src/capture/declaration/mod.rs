@@ -205,7 +205,7 @@ pub struct Declaration<E: EntityTrait> {
     pub ordering_key: Option<Cow<'static, [Piece]>>,
     /// The function that computes the ordering key. It takes precedence over the template.
     pub ordering_key_with: Option<OrderingKeyOf<E>>,
-    /// Whether an update may change a row's ordering key.
+    /// Whether an update may change a row's primary key or ordering key.
     pub ordering_key_may_change: bool,
     /// Whether the entity has an `extend` function, a sink, or neither.
     pub code: Code,

@@ -1,15 +1,11 @@
 //! Capture profiles: options and functions that several entities share.
 
-use std::any::TypeId;
-
-use sea_orm::{ColumnTrait, ConnectionTrait, IdenStatic};
+use sea_orm::ConnectionTrait;
 
 use super::CapturedEntity;
 use super::captured_change::CapturedChange;
 use super::extension::{BoxError, Extension};
-use crate::capture::data::coverage::{
-    Entities, ProfileColumn, ProfileEntity, ProfileLists, sealed,
-};
+use crate::capture::data::coverage::{Entities, ProfileColumn, ProfileEntity, ProfileLists};
 use crate::capture::data::operation::Operations;
 use crate::capture::data::operation_format::OperationFormat;
 use crate::capture::data::options::{EnvelopeForm, OnPool, Payload, Strategy};
@@ -113,6 +109,9 @@ pub trait CaptureProfile {
     /// own `ordering_key` option can name its columns.
     const ORDERING_KEY: Option<&'static str> = Some("{label}:{pk}");
 
+    /// Whether updates may change a row's primary key or ordering key. The default is `false`.
+    const ORDERING_KEY_MAY_CHANGE: bool = false;
+
     /// The payload format. The default is [`EnvelopeForm::Plain`].
     const ENVELOPE: EnvelopeForm = EnvelopeForm::Plain;
 
@@ -143,52 +142,35 @@ pub trait CaptureProfile {
     /// It requires `type Functions = ()`. An entity can opt out with `triggers = false`.
     const TRIGGERS: bool = false;
 
-    /// The entities that produce events, such as `Entities::Only(&[&order::Entity])`. The default
-    /// is [`Entities::All`].
+    /// The entities that produce events, such as `Entities::Only(&[order::Entity.listed()])`. The
+    /// default is [`Entities::All`].
     ///
     /// The others behave as with an empty `operations()`. Their hooks run, and their cascades into
     /// captured tables produce events. They cannot be backfilled. If one already has capture
     /// triggers, remove them.
     const ENTITIES: Entities = Entities::All;
 
-    /// The columns to treat as `#[hare(sensitive)]`, such as `&[&user::Column::Password]`.
+    /// The columns to treat as `#[hare(sensitive)]`, such as `&[user::Column::Pin.listed()]`.
     ///
     /// If one is part of the primary key or the ordering key, or a source of `outbox_columns`,
     /// captured writes of its entity fail with [`Error::Config`].
-    const SENSITIVE: &'static [&'static dyn ProfileColumn] = &[];
+    const SENSITIVE: &'static [ProfileColumn] = &[];
 
-    /// The columns that [`check`](crate::capture::check()) accepts in events although their names
-    /// suggest a secret. A column that is also sensitive stays out of events.
-    const NOT_SENSITIVE: &'static [&'static dyn ProfileColumn] = &[];
+    /// The columns that events may contain although their names suggest a secret, which is
+    /// otherwise a compile error. A column that is also sensitive stays out of events.
+    const NOT_SENSITIVE: &'static [ProfileColumn] = &[];
 
     /// The columns that [`check`](crate::capture::check()) accepts although their entity has no
-    /// field for them or ignores it, such as `&[(&film::Entity, "fulltext")]`.
-    const UNCAPTURED_COLUMNS: &'static [(&'static dyn ProfileEntity, &'static str)] = &[];
+    /// field for them or ignores it, such as `&[(film::Entity.listed(), "fulltext")]`.
+    const UNCAPTURED_COLUMNS: &'static [(ProfileEntity, &'static str)] = &[];
 
-    /// The four lists as one value, which keeps the generated code small.
+    /// The lists for run time as one value, which keeps the generated code small.
     #[doc(hidden)]
     const LISTS: ProfileLists = ProfileLists {
         entities: Self::ENTITIES,
         sensitive: Self::SENSITIVE,
-        not_sensitive: Self::NOT_SENSITIVE,
         uncaptured_columns: Self::UNCAPTURED_COLUMNS,
     };
-}
-
-impl<E: CapturedEntity> ProfileEntity for E {}
-
-impl<E: CapturedEntity> sealed::NamesEntity for E {
-    fn entity_id(&self) -> TypeId {
-        TypeId::of::<E>()
-    }
-}
-
-impl<C: ColumnTrait<EntityName: CapturedEntity>> ProfileColumn for C {}
-
-impl<C: ColumnTrait> sealed::NamesColumn for C {
-    fn column_id(&self) -> (TypeId, &'static str) {
-        (TypeId::of::<C::EntityName>(), IdenStatic::as_str(self))
-    }
 }
 
 /// Functions that customise the events of every entity that uses a [`CaptureProfile`].

@@ -14,7 +14,7 @@ use sea_orm::sea_query::ArrayType;
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
-use crate::capture::data::coverage::{columns_of, is_library_table};
+use crate::capture::data::coverage::{fields_of, is_library_table};
 use crate::capture::data::operation::Operations;
 use crate::error::ConfigError;
 
@@ -37,10 +37,10 @@ pub(super) fn restrict(mut entity: AnyEntity) -> AnyEntity {
 }
 
 fn add_sensitive_columns(entity: &mut AnyEntity) {
-    let listed = columns_of(entity.id, entity.coverage.profile.sensitive);
+    let listed = fields_of(entity.id, entity.coverage.profile.sensitive);
     let sensitive = &mut entity.sensitive_indexes;
     for (index, column) in entity.columns.iter().enumerate() {
-        if listed.contains(&column.name) && !sensitive.contains(&index) {
+        if listed.contains(&column.field) && !sensitive.contains(&index) {
             sensitive.push(index);
         }
     }

@@ -26,7 +26,7 @@ use crate::capture::data::row::Row;
 use crate::capture::data::row_change::{RowChange, Snapshot};
 use crate::capture::data::typed_entity::AnyChange;
 use crate::capture::event::draft::Draft;
-use crate::capture::event::key_change::{reject_key_change, warn_if_key_changed};
+use crate::capture::event::key_change::{reject_computed_key_change, reject_key_change};
 use crate::capture::event::unchanged::Recording;
 use crate::connection::{CallbackConn, Conn, Kind, RollbackReason, attribution};
 use crate::error::Error;
@@ -182,7 +182,7 @@ pub(crate) fn build_events(
         batch.recipient_id = recipient.map(|recipient| recipient.subscription_id);
         if entity.code != Code::Sink {
             let draft = change.draft(occurred_at, &headers, captured_change.as_ref())?;
-            warn_if_key_changed(change, draft.event.ordering_key.as_deref(), occurred_at);
+            reject_computed_key_change(change, draft.event.ordering_key.as_deref(), occurred_at)?;
             if recipient.is_some_and(|recipient| !recipient.topics.includes(&draft.event.topic)) {
                 continue;
             }

@@ -103,7 +103,8 @@ pub(crate) fn check_capture(conn: Conn<'_>, entity: &AnyEntity) -> Result<(), Db
     Ok(())
 }
 
-/// Returns true if `entity` captures any operation that `write` may perform on its rows.
+/// Returns true if `entity` captures any operation that `write` may perform on its rows, or if
+/// `write` assigns a [fixed key](AnyEntity::has_fixed_key).
 ///
 /// An insert can perform several: an upsert also updates rows, and a `REPLACE` deletes them.
 ///
@@ -117,6 +118,9 @@ pub(super) fn is_captured(
     let captures = |operation| route(conn, entity, operation).map(|route| route == Route::Captured);
     if captures(write.operation)? {
         return Ok(true);
+    }
+    if entity.has_fixed_key() && write.may_change_key(entity) && !conn.is_mock() {
+        return check_capture(conn, entity).map(|()| true);
     }
     match write.action() {
         Action::Insert(parts) => Ok(parts.may_update() && captures(Operation::Update)?),

@@ -191,6 +191,15 @@ impl Write {
             .is_some_and(|assignment| assignment.may_change)
     }
 
+    /// Returns true if an UPDATE or upsert assigns a primary key column anything but its own value.
+    pub(super) fn may_change_key(&self, entity: &AnyEntity) -> bool {
+        entity.key().any(|column| match self.operation {
+            Operation::Insert => matches!(self.action(), Action::Insert(parts)
+                if parts.changed_columns.iter().any(|name| name == column.name)),
+            _ => self.may_change(column),
+        })
+    }
+
     /// Returns the columns to which an UPDATE assigns an expression.
     pub(super) fn computed_columns(&self) -> impl Iterator<Item = &str> {
         let assignments = self.assignments.iter();

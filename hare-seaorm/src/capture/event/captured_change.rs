@@ -22,6 +22,7 @@ impl<'a> RowChange<'a> {
         self.entity.typed.captured_change(ChangeParts {
             operation: self.operation,
             key: self.key.clone(),
+            previous_key: self.previous_key.clone(),
             changed: self.changed.clone(),
             before: image(self.before),
             after: image(self.after),

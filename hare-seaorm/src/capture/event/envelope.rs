@@ -16,7 +16,7 @@ use crate::json::{EncodeError, write_document, write_string, write_value};
 use crate::store::history::ERASED_FIELDS;
 
 /// The built-in keys of an envelope. An extension cannot use these names in any payload mode.
-pub(crate) const ENVELOPE_KEYS: [&str; 9] = [
+pub(crate) const ENVELOPE_KEYS: [&str; 10] = [
     "model",
     "operation",
     "pk",
@@ -26,7 +26,11 @@ pub(crate) const ENVELOPE_KEYS: [&str; 9] = [
     "occurred_at",
     EXACT,
     ERASED_FIELDS,
+    PREVIOUS_PK,
 ];
+
+/// The envelope key for the old `pk`, which only an update that has changed the primary key has.
+pub(crate) const PREVIOUS_PK: &str = "hare_previous_pk";
 
 /// The operation name in the envelope and the topic of an event that a backfill emits.
 pub(crate) const SNAPSHOT: &str = "snapshot";
@@ -65,6 +69,10 @@ impl RowChange<'_> {
         write_field_value(&mut out, "occurred_at", &Value::from(occurred_at))?;
         if has_images {
             write_exact(&mut out, self.before, self.after)?;
+        }
+        if let Some(key) = &self.previous_key {
+            out.push_str(&format!(",\"{PREVIOUS_PK}\":"));
+            Self::deleted_key(self.entity, key.clone()).write_key(&mut out)?;
         }
         out.push('}');
         Ok(out)

@@ -77,7 +77,7 @@ fn stored_text<'r>(row: &'r Row, column: &Column) -> Option<&'r str> {
 
 /// Returns true if two values of one column have the same JSON form. Uses `==` for values that have
 /// no such form.
-fn is_same(old: &Value, new: &Value) -> bool {
+pub(super) fn is_same(old: &Value, new: &Value) -> bool {
     // For text and bytes, `==` gives the same result without encoding them.
     if matches!(old, Value::String(_) | Value::Bytes(_)) {
         return old == new;

@@ -164,8 +164,9 @@ impl ForeignKeys {
         visited: &mut Vec<(TableName, ParentChange)>,
         is_match: &mut dyn FnMut(&'static AnyEntity) -> bool,
     ) -> bool {
-        let captures_effect =
-            |entity: &'static AnyEntity| entity.observes(effect.operation()) && is_match(entity);
+        let captures_effect = |entity: &'static AnyEntity| {
+            effect.is_observed_by(entity, self.backend) && is_match(entity)
+        };
         key.child.entities(self.backend).any(captures_effect)
             || self.search_from_table(&key.child.name, effect, visited, is_match)
     }
@@ -354,6 +355,13 @@ impl ParentChange {
             Self::Delete => Operation::Delete,
             Self::Update(_) => Operation::Update,
         }
+    }
+
+    /// Returns true if the library must see the rows of `entity` that get this change.
+    pub(crate) fn is_observed_by(&self, entity: &AnyEntity, backend: DbBackend) -> bool {
+        let mut key = entity.key().filter(|_| entity.has_fixed_key());
+        entity.observes(self.operation())
+            || key.any(|column| self.find_assigned(column.name, backend).is_some())
     }
 
     /// Returns the columns that an update assigns. A delete has none.

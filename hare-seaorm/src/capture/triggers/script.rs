@@ -40,7 +40,7 @@ fn triggers(entity: &AnyEntity, table: &Table) -> Vec<Trigger> {
     let checks_keys = entity.has_fixed_columns();
     let (events, bits): (Vec<&str>, Vec<u8>) = [
         (operations.insert || checks_keys).then_some(("INSERT", INSERT)),
-        (operations.update || checks_keys).then_some(("UPDATE", UPDATE)),
+        (operations.update || checks_keys || entity.has_fixed_key()).then_some(("UPDATE", UPDATE)),
         (operations.delete || checks_keys).then_some(("DELETE", DELETE)),
     ]
     .into_iter()

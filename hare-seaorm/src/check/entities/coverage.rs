@@ -2,12 +2,8 @@
 //!
 //! Tested in `tests/databases/captured_columns.rs`.
 
-use sea_orm::sea_query::ArrayType;
-
-use super::secret_names::{is_coordination_token, suggests_secret};
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::coverage::{Entities, columns_of};
-use crate::capture::data::options::Code;
+use crate::capture::data::coverage::{Entities, fields_of};
 use crate::check::causes::Case;
 use crate::check::checker::{Checker, format_names};
 use crate::check::report::Level;
@@ -24,12 +20,12 @@ impl Checker<'_> {
         for other in entities.iter().filter(|other| other.operations.any()) {
             let is_sensitive = |name: &str| {
                 let mut indexes = other.sensitive_indexes.iter();
-                indexes.any(|index| other.columns[*index].name == name)
+                indexes.any(|index| other.columns[*index].field == name)
             };
             let is_excepted =
                 matches!(lists.entities, Entities::Except(_)) && !lists.entities.contains(other.id);
             if is_excepted
-                || !columns_of(other.id, lists.sensitive)
+                || !fields_of(other.id, lists.sensitive)
                     .into_iter()
                     .all(is_sensitive)
             {
@@ -40,57 +36,6 @@ impl Checker<'_> {
                 );
                 let case = Case::of(&other.label);
                 self.add_case(Level::Problem, "other profile", case, message);
-            }
-        }
-    }
-
-    /// Warns about each value in the events of `entity` whose name suggests a secret.
-    pub(super) fn check_likely_secrets(&mut self, entity: &AnyEntity) {
-        if !entity.operations.any() || entity.code == Code::Sink {
-            return;
-        }
-        let accepted = columns_of(entity.id, entity.coverage.profile.not_sensitive);
-        for (index, column) in entity.columns.iter().enumerate() {
-            let is_in_images = entity.has_images()
-                && entity.image_indexes.contains(&index)
-                && column.json_with.is_none();
-            let is_copied = entity
-                .copied_columns
-                .iter()
-                .any(|(_, source)| *source == index);
-            let is_in_ordering_key = entity.ordering_indexes.contains(&index);
-            let is_published = is_in_images || is_copied || is_in_ordering_key || column.is_key;
-            // Other checks report a sensitive column that is in events.
-            let is_reviewed = entity.sensitive_indexes.contains(&index)
-                || accepted.contains(&column.name)
-                || entity.coverage.not_sensitive.contains(&column.field);
-            let is_harmless = |name: &str| match column.kind.as_ref().map(|kind| &kind.element) {
-                Some(ArrayType::Bool) => true,
-                Some(ArrayType::Uuid) => is_coordination_token(name),
-                _ => false,
-            };
-            let is_suspect = [column.field, column.name]
-                .into_iter()
-                .any(|name| suggests_secret(name) && !is_harmless(name));
-            if is_suspect && !is_reviewed && is_published {
-                let fix = if column.is_key {
-                    "give the table another primary key, or stop capturing it"
-                } else if is_in_ordering_key {
-                    "remove it from `ordering_key`"
-                } else if is_copied {
-                    "remove it from `outbox_columns`"
-                } else if entity.coverage.lists_fields {
-                    "remove it from `fields(...)`, or mask it with `json_with`"
-                } else {
-                    "mark it `#[hare(sensitive)]`, or list it in the profile's `SENSITIVE`"
-                };
-                let message = format!(
-                    "the events of `{}` contain `{}`, which looks like a secret: {fix}; to publish \
-                     it, list it in `not_sensitive(...)` or the profile's `NOT_SENSITIVE`",
-                    entity.label, column.field
-                );
-                let case = Case::of(&entity.label).part(column.field);
-                self.add_case(Level::Warning, &format!("secret: {fix}"), case, message);
             }
         }
     }
@@ -106,7 +51,7 @@ impl Checker<'_> {
         } = entity;
         let mut accepted = coverage.uncaptured_columns.to_vec();
         for &(owner, name) in coverage.profile.uncaptured_columns {
-            if owner.entity_id() == entity.id {
+            if owner.id == entity.id {
                 accepted.push(name);
             }
         }

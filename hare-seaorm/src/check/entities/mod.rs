@@ -11,7 +11,6 @@ mod nested_writes;
 mod parent_keys;
 mod plain_connection;
 mod row_identity;
-mod secret_names;
 mod server_writes;
 mod triggers;
 
@@ -52,28 +51,7 @@ impl Checker<'_> {
         }
         self.check_shared_table(entity, entities);
         self.check_reused_label(entity, entities);
-        self.check_sensitive_fields(entity);
-        self.check_likely_secrets(entity);
         self.check_entity_table(entity).await
-    }
-
-    /// Warns if `fields(...)` puts a `sensitive` value into events, and no `json_with` masks it.
-    fn check_sensitive_fields(&mut self, entity: &AnyEntity) {
-        for index in &entity.sensitive_indexes {
-            let column = &entity.columns[*index];
-            if entity.has_images()
-                && entity.image_indexes.contains(index)
-                && column.json_with.is_none()
-            {
-                let message = format!(
-                    "the events of `{}` contain `{}`, although it is marked `sensitive`: remove it \
-                     from `fields(...)`, mask it with `json_with`, or remove the mark",
-                    entity.label, column.field
-                );
-                let case = Case::of(&entity.label).part(column.field);
-                self.add_case(Level::Warning, "sensitive field", case, message);
-            }
-        }
     }
 
     /// Warns if more than one of `entities` captures the table of `entity`.

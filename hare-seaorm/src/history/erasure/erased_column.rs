@@ -9,9 +9,9 @@ use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use crate::capture::EXACT;
+use crate::capture::event::envelope::ENVELOPE_KEYS;
 use crate::json::write_string;
 use crate::store::history::ERASED_FIELDS;
-use crate::store::sql::conventions::erased::KEPT_KEYS;
 
 const IMAGES: [&str; 2] = ["before", "after"];
 
@@ -72,7 +72,9 @@ impl ErasedColumn {
         let keys = envelope.0.into_iter().map(|(key, _)| key);
         had_field.then(|| Removal {
             payload,
-            extensions: keys.filter(|key| !is_built_in(key)).collect(),
+            extensions: keys
+                .filter(|key| !ENVELOPE_KEYS.contains(&key.as_str()))
+                .collect(),
         })
     }
 
@@ -101,10 +103,6 @@ impl ErasedColumn {
             envelope.set(EXACT, exact.to_json());
         }
     }
-}
-
-fn is_built_in(key: &str) -> bool {
-    KEPT_KEYS.contains(&key) || IMAGES.contains(&key) || key == EXACT || key == ERASED_FIELDS
 }
 
 /// The keys of a JSON object and the text of their values, in their original order.

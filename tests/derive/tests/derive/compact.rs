@@ -77,7 +77,6 @@ pub mod loan_item {
         pub r#type: String,
         /// Lent or not.
         #[sea_orm(column_name = "st", enum_name = "Status", indexed)]
-        #[hare(sensitive)]
         pub state: String,
         /// Not in the table.
         #[sea_orm(ignore)]

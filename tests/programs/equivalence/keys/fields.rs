@@ -149,6 +149,7 @@ macro_rules! model {
         #[derive(Clone, Debug, PartialEq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
         #[sea_orm(table_name = $table)]
         #[hare(capture(app = "keys", topic = "{table}", $($capture)*))]
+        #[hare(capture(ordering_key_may_change))]
         pub struct Model $fields
 
         #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]

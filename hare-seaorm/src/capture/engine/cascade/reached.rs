@@ -130,7 +130,7 @@ impl ReachedBatch {
         visited: &VisitedRows,
         is_from_delete: bool,
     ) -> Result<EventBatch, DbErr> {
-        if !self.entity.observes(self.change.operation()) {
+        if !self.change.is_observed_by(self.entity, conn.backend()) {
             return Ok(build_events(self.entity, &[])?);
         }
         if self.change == ParentChange::Delete {
@@ -189,7 +189,12 @@ impl ReachedBatch {
                 .get(new_key)
                 .or_else(|| after_images.get(&before.key()));
             match after {
-                Some(after) => changes.extend(self.update_between(before, after, conn.backend())),
+                Some(after) => {
+                    if let Some(mut update) = self.update_between(before, after, conn.backend()) {
+                        update.set_old_key(before.key())?;
+                        changes.push(update);
+                    }
+                }
                 // The same statement has also deleted the row, so it gets a delete event instead.
                 None if is_from_delete => {}
                 None => return Err(row_not_found_error(entity).into()),

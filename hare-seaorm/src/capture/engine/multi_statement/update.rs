@@ -24,12 +24,13 @@ use crate::capture::engine::cascade::{DependentRows, OwnRows};
 use crate::capture::engine::emit::{EventBatch, build_events};
 use crate::capture::engine::find::keys::non_unique_key;
 use crate::capture::engine::find::{
-    LockedRows, Reader, Spool, Target, existing_keys, read_after_cascade,
+    LockedRows, Reader, RowOrKey, Spool, Target, existing_keys, read_after_cascade,
 };
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::path::{Path, Reason};
 use crate::capture::engine::scope::{Counts, Failure, Mismatch, Next, Scope};
 use crate::capture::engine::write::ResultMode;
+use crate::capture::event::key_change::key_change_error;
 use crate::capture::sql::Clauses;
 use crate::error::Error;
 use crate::sql::Fragment;
@@ -67,7 +68,7 @@ pub(super) async fn run(
     }
     let mut chunks = images.after.chunks(entity);
     // An entity that does not capture updates may still need the events of the cascade.
-    chunks.retain(|_| entity.observes(Operation::Update));
+    chunks.retain(|_| writer.plan.is_captured);
     let mut batches = chunks
         .into_iter()
         .map(|range| update.events(&mut images, range));
@@ -99,9 +100,9 @@ impl Images {
 struct Update<'s> {
     writer: &'s Writer<'s>,
     clauses: &'s Clauses,
-    /// Whether whole rows must be read before the update. This is true if the events contain before
-    /// images, or if old and new rows are compared. It is also true if the update cascades, because
-    /// a foreign key may reference any column.
+    /// Whether each row is paired with its old version. This is true if the events contain before
+    /// images, or if old and new rows or keys are compared. It is also true if the update cascades,
+    /// because a foreign key may reference any column.
     needs_before_images: bool,
     /// The field names of the assigned columns.
     assigned_fields: Vec<&'static str>,
@@ -129,7 +130,7 @@ impl<'s> Update<'s> {
         Self {
             writer,
             clauses,
-            needs_before_images: entity.needs_old_rows() || writer.cascades.is_some(),
+            needs_before_images: writer.facts().needs_before_images || writer.cascades.is_some(),
             assigned_fields: updated_fields(entity, &writer.plan.write),
             key_assignments: key_assignments.collect(),
         }
@@ -232,12 +233,16 @@ impl<'s> Update<'s> {
     /// Rejects an update that sets the primary key to an expression, because its rows could not be
     /// found again.
     fn reject_computed_key(&self) -> Result<(), Error> {
-        let is_computed = |assignment: &KeyAssignment| assignment.value.is_none();
-        if self.key_assignments.iter().any(is_computed) {
+        let is_computed = |assignment: &&KeyAssignment| assignment.value.is_none();
+        if let Some(KeyAssignment { index, .. }) = self.key_assignments.iter().find(is_computed) {
+            let entity = self.writer.entity;
+            if let Some(column) = entity.key().nth(*index).filter(|_| entity.has_fixed_key()) {
+                return Err(key_change_error(entity, column));
+            }
             return Err(Error::unsupported(
                 format!(
                     "changing the primary key of `{}` with an expression",
-                    self.writer.entity.label
+                    entity.label
                 ),
                 "the new keys are not known in advance, so the rows could not be read back; set the key to \
                  a value",
@@ -297,7 +302,7 @@ impl<'s> Update<'s> {
         if counts.affected < counts.locked {
             return Err(counts.mismatch(Next::StartOver));
         }
-        if !reader.whole_rows && !self.changes_key() && !self.needs_before_images {
+        if !reader.whole_rows && !self.needs_before_images {
             return Ok(std::mem::take(&mut locked.rows));
         }
         let mut after = Spool::default();
@@ -416,7 +421,7 @@ impl<'s> Update<'s> {
         let mut rows = Vec::with_capacity(range.len());
         for index in range {
             let before = match images.before_indexes.get(index) {
-                Some(&Some(index)) => images.before.take(index)?.into_row(),
+                Some(&Some(index)) => Some(images.before.take(index)?),
                 _ => None,
             };
             rows.push((before, images.after.take(index)?));
@@ -424,11 +429,13 @@ impl<'s> Update<'s> {
         let mut changes = Vec::with_capacity(rows.len());
         for (before, after) in &rows {
             let mut change = after.updated(entity);
+            let not_found = || updated_row_not_found(entity);
+            if self.changes_key() {
+                change.set_old_key(before.as_ref().ok_or_else(not_found)?.key())?;
+            }
+            let before = before.as_ref().and_then(RowOrKey::row);
             if entity.needs_old_rows() {
-                let before = before
-                    .as_ref()
-                    .ok_or_else(|| updated_row_not_found(entity))?;
-                change.set_old_row(Some(before));
+                change.set_old_row(Some(before.ok_or_else(not_found)?));
             }
             change.changed = Some(match (self.writer.cascades, before, change.after) {
                 // A foreign key from the table to itself may have changed columns that the

@@ -96,13 +96,14 @@ impl<'w> Writer<'w> {
             clauses: write.clauses(),
             is_captured: self.plan.is_captured,
             cascades: self.cascades.is_some(),
-            needs_before_images: is_update && entity.needs_old_rows(),
+            needs_before_images: is_update
+                && (entity.needs_old_rows() || write.may_change_key(entity)),
             needs_rows: self.mode == ResultMode::Rows,
             needs_result: self.needs_result(),
             names_one_key: filter.is_some_and(|filter| filter.names_one_key(entity)),
             keeps_its_only_key: is_update
                 && filter.is_some_and(|filter| filter.is_only_a_key(entity))
-                && !entity.key().any(|column| write.may_change(column)),
+                && !write.may_change_key(entity),
             fallback: self.fallback.map(Fallback::description),
         }
     }

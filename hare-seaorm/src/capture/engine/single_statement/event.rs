@@ -12,6 +12,7 @@
 //! The columns of an image are named after the entity's fields, which can have any name. To avoid
 //! ambiguity, every column reference is qualified, and every record's name starts with `hare_`.
 
+use super::key_change::key_json;
 use super::key_text::{ordering_key, primary_key_text};
 use super::returned::{ReturnedColumns, RowVersion};
 use super::target::Target;
@@ -23,7 +24,7 @@ use crate::capture::data::column::Column;
 use crate::capture::data::operation::Operation;
 use crate::capture::data::options::{EnvelopeForm, Payload};
 use crate::capture::event::cloud_events::{source_of, type_of};
-use crate::capture::event::envelope::write_list;
+use crate::capture::event::envelope::{PREVIOUS_PK, write_list};
 use crate::capture::event::exact::EXACT;
 use crate::capture::event::routing::{ROW_KEY, topic_of};
 use crate::capture::sql::quoted;
@@ -39,6 +40,8 @@ pub(super) struct EventSpec {
     pub(super) before: Option<JsonImage>,
     /// The conditions of `skip_unchanged`. `None` if every row with this operation gets an event.
     pub(super) changes: Option<ChangeConditions>,
+    /// The [`key_json`] of the old row, if the update may change the primary key.
+    pub(super) old_key: Option<String>,
 }
 
 impl EventSpec {
@@ -50,6 +53,7 @@ impl EventSpec {
             row_filter: None,
             before: None,
             changes: None,
+            old_key: None,
         }
     }
 
@@ -60,12 +64,19 @@ impl EventSpec {
         entity: &'e AnyEntity,
         returned: &mut ReturnedColumns<'e>,
         changed: Changed,
+        assigns_key: bool,
     ) -> Option<Self> {
         if entity.payload == Payload::BeforeAndAfter {
             returned.add(RowVersion::Old, entity.image_columns());
         }
         let mut event = Self::for_all_rows(Operation::Update);
         event.changed = Some(changed);
+        if assigns_key && entity.ordering_key_may_change {
+            returned.add(RowVersion::Old, entity.key());
+            event.old_key = Some(key_json(entity, |key| {
+                returned.value(RowVersion::Old, key)
+            })?);
+        }
         if entity.skips_unchanged() {
             returned.add(RowVersion::Written, entity.tracked_columns());
             returned.add(RowVersion::Old, entity.tracked_columns());
@@ -91,6 +102,8 @@ pub(super) struct JsonImage {
     /// The image's [part](exact::entries) of `hare_exact`: its columns that hold JSON `null`.
     pub(super) exact: &'static str,
 }
+
+const PLAIN_PAYLOAD: &str = "row_to_json(\"hare_envelope\")";
 
 /// SQL for a CloudEvent as JSON. As in `capture/event/cloud_events.rs`, `subject` is left out if it
 /// is empty, or has a control character or a Unicode noncharacter.
@@ -135,23 +148,30 @@ pub(super) fn select_events(
     };
     let topic = topic_of(entity, event.operation.past_tense());
     let is_cloud_event = entity.envelope == EnvelopeForm::CloudEvents;
-    let exact_envelope = exact::is_possible(entity).then(envelope_with_optional_exact);
+    let has_exact = exact::is_possible(entity);
+    let mut data = has_exact.then(envelope_with_optional_exact);
+    if let Some(old) = &event.old_key {
+        let new = key_json(entity, |key| returned.value(RowVersion::Written, key))?;
+        let json = data.as_deref().unwrap_or(PLAIN_PAYLOAD);
+        data = Some(format!(
+            "CASE WHEN {old} = {new} THEN {json} ELSE CAST(concat(left(CAST({json} AS text), -1), \
+             ',\"{PREVIOUS_PK}\":', {old}, '}}') AS json) END"
+        ));
+    }
 
     let payload = if is_cloud_event {
         CLOUD_EVENT_PAYLOAD
     } else {
-        exact_envelope
-            .as_deref()
-            .unwrap_or("row_to_json(\"hare_envelope\")")
+        data.as_deref().unwrap_or(PLAIN_PAYLOAD)
     };
     builder.push_select_list(target, &topic, payload)?;
     builder.push_from_clause();
     builder.join_envelope()?;
-    if exact_envelope.is_some() {
+    if has_exact {
         builder.join_exact_envelope()?;
     }
     if is_cloud_event {
-        let data = exact_envelope.as_deref().unwrap_or("\"hare_envelope\"");
+        let data = data.as_deref().unwrap_or("\"hare_envelope\"");
         builder.join_cloud_events(&topic, data)?;
     }
     Some(builder.sql)

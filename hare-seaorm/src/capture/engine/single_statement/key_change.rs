@@ -1,5 +1,5 @@
-//! SQL that fails an update if it changes a [fixed column](AnyEntity::fixed_columns). This module
-//! is the counterpart of `capture/event/key_change.rs`.
+//! SQL that fails an update if it changes a [fixed column](AnyEntity::fixed_columns) or key, and
+//! that reports a new primary key. This module is the counterpart of `capture/event/key_change.rs`.
 //!
 //! An error aborts a PostgreSQL transaction. A statement that assigns such a column therefore uses
 //! the multi-statement strategy, which has a savepoint. The check here catches the changes that a
@@ -14,34 +14,62 @@ use super::returned::{ReturnedColumns, RowVersion};
 use super::unchanged::fingerprint;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
+use crate::capture::engine::postgres::json::json_of;
 use crate::capture::event::key_change::key_change_error;
 use crate::capture::sql::literal;
 use crate::error::{Error, is_unknown_setting};
 
-/// Returns SQL for the [`fingerprint`] of each fixed column, in the row whose columns `column_sql`
-/// returns. Returns `None` if `column_sql` does, or if a column can only be encoded in Rust.
-pub(super) fn fingerprints(
+/// Returns the columns that a write must not change. `assigns_key` is true if it may change the
+/// primary key.
+pub(super) fn checked_columns(
     entity: &AnyEntity,
+    assigns_key: bool,
+) -> impl Iterator<Item = &Column> + Clone {
+    let checks_key = assigns_key && entity.has_fixed_key();
+    (entity.fixed_columns()).chain(entity.key().filter(move |_| checks_key))
+}
+
+/// Returns SQL for the [`fingerprint`] of each of `columns`, in the row whose columns `column_sql`
+/// returns. Returns `None` if `column_sql` does, or if a column can only be encoded in Rust.
+pub(super) fn fingerprints<'c>(
+    columns: impl Iterator<Item = &'c Column>,
     column_sql: impl Fn(&Column) -> Option<String>,
 ) -> Option<Vec<String>> {
-    entity
-        .fixed_columns()
+    columns
         .map(|column| fingerprint(once(column), &column_sql))
         .collect()
+}
+
+/// Returns SQL for the text of the envelope's `pk`, in the row whose columns `column_sql` returns.
+pub(super) fn key_json(
+    entity: &AnyEntity,
+    column_sql: impl Fn(&Column) -> Option<String>,
+) -> Option<String> {
+    let mut members = Vec::new();
+    for column in entity.key() {
+        let value = json_of(column.kind.as_ref()?, &column_sql(column)?)?;
+        if entity.key().len() == 1 {
+            return Some(format!("CAST(to_json({value}) AS text)"));
+        }
+        members.push(format!("'\"{}\":', to_json({value})", column.field));
+    }
+    Some(format!("concat('{{', {}, '}}')", members.join(", ',', ")))
 }
 
 /// Returns a condition that raises an error if a row of `hare_written` differs from its `old`
 /// [`fingerprints`], and is true otherwise. `is_update` is a condition that selects the rows.
 ///
-/// The entity must have fixed columns. Returns `None` if one can only be encoded in Rust.
-pub(super) fn postcondition(
-    entity: &AnyEntity,
+/// `columns` must not be empty. Returns `None` if one can only be encoded in Rust.
+pub(super) fn postcondition<'c>(
+    columns: impl Iterator<Item = &'c Column> + Clone,
     returned: &ReturnedColumns<'_>,
     old: &[String],
     is_update: &str,
 ) -> Option<String> {
-    let new = fingerprints(entity, |column| returned.value(RowVersion::Written, column))?;
-    let cases = zip(entity.fixed_columns(), zip(old, new))
+    let new = fingerprints(columns.clone(), |column| {
+        returned.value(RowVersion::Written, column)
+    })?;
+    let cases = zip(columns, zip(old, new))
         .map(|(column, (old, new))| {
             format!("WHEN {old} <> {new} THEN {}", literal(&setting(column)))
         })
@@ -55,8 +83,7 @@ pub(super) fn postcondition(
 
 /// Returns the refusal that `error` stands for, if the [`postcondition`] raised it.
 pub(super) fn refusal(entity: &AnyEntity, error: &DbErr) -> Option<Error> {
-    entity
-        .fixed_columns()
+    checked_columns(entity, true)
         .find(|column| is_unknown_setting(error, &setting(column)))
         .map(|column| key_change_error(entity, column))
 }

@@ -112,9 +112,13 @@ fn rewrite_upsert<'e>(
     parts: &InsertParts,
 ) -> Option<RewrittenWrite<'e>> {
     let Request { entity, write, .. } = *request;
-    let is_assigned =
-        |column: &Column| parts.changed_columns.iter().any(|name| name == column.name);
-    if entity.fixed_columns().any(is_assigned) {
+    let assigns_key = write.may_change_key(entity);
+    // In `ON CONFLICT (id) DO UPDATE SET id = excluded.id`, only the key's spelling can change.
+    let is_assigned = |column: &Column| {
+        let is_in = |names: &[String]| names.iter().any(|name| name == column.name);
+        is_in(&parts.changed_columns) && !(column.is_key && is_in(&parts.matched_columns))
+    };
+    if key_change::checked_columns(entity, assigns_key).any(is_assigned) {
         return None;
     }
     let assignments = parts.assignments();
@@ -124,6 +128,7 @@ fn rewrite_upsert<'e>(
         entity,
         &table,
         upserted_fields(entity, assignments),
+        assigns_key,
         &mut returned,
     )?;
     let old_row = OldRowSql::of_upsert(entity, &table, assignments, &saved.text);
@@ -168,10 +173,8 @@ fn rewrite_update<'e>(
     clauses: &Clauses,
 ) -> Option<RewrittenWrite<'e>> {
     let Request { entity, write, .. } = *request;
-    if entity
-        .fixed_columns()
-        .any(|column| write.may_change(column))
-    {
+    let assigns_key = write.may_change_key(entity);
+    if key_change::checked_columns(entity, assigns_key).any(|column| write.may_change(column)) {
         return None;
     }
     let update = clauses
@@ -183,9 +186,9 @@ fn rewrite_update<'e>(
     let qualifier = write.qualifier();
     let written = |column: &Column| column.cast_for_select(column.aliased_expr(Some(&qualifier)));
 
-    if entity.needs_old_rows() {
+    if entity.needs_old_rows() || assigns_key {
         let table = quoted(&qualifier);
-        let saved = save_old_row(entity, &table, fields.clone(), &mut returned)?;
+        let saved = save_old_row(entity, &table, fields.clone(), assigns_key, &mut returned)?;
         let old_row = OldRowSql::of_update(&saved.text);
         if let Some(update) = update.clone().with_update_probe(&table, &old_row.condition) {
             let was = Expr::cust(old_row.returning);
@@ -201,13 +204,19 @@ fn rewrite_update<'e>(
         }
     }
 
-    let event = EventSpec::for_update(entity, &mut returned, Changed::Assigned(fields))?;
+    let event = EventSpec::for_update(
+        entity,
+        &mut returned,
+        Changed::Assigned(fields),
+        assigns_key,
+    )?;
     let mut postconditions = Vec::new();
     if entity.has_fixed_columns() {
-        returned.add(RowVersion::Old, entity.fixed_columns());
+        let fixed = entity.fixed_columns();
+        returned.add(RowVersion::Old, fixed.clone());
         let old =
-            key_change::fingerprints(entity, |column| returned.value(RowVersion::Old, column))?;
-        postconditions.push(key_change::postcondition(entity, &returned, &old, "true")?);
+            key_change::fingerprints(fixed.clone(), |it| returned.value(RowVersion::Old, it))?;
+        postconditions.push(key_change::postcondition(fixed, &returned, &old, "true")?);
     }
     let sql = update.into_sql(Some(returned.returning_clause(written, None)));
     Some(RewrittenWrite {

@@ -2,8 +2,8 @@
 //!
 //! `was` is empty for an inserted row. For an updated row, it holds the before image, or a
 //! placeholder if events have no before image. It can have several parts: the image, its
-//! `hare_exact` entries, the [`Fingerprints`] of `skip_unchanged`, and those of the fixed columns.
-//! They are separated by `chr(1)`, which JSON cannot contain.
+//! `hare_exact` entries, the [`Fingerprints`] of `skip_unchanged`, those of the fixed columns, and
+//! the primary key. They are separated by `chr(1)`, which JSON cannot contain.
 
 use super::event::{Changed, EventSpec, JsonImage};
 use super::returned::{ReturnedColumns, RowVersion};
@@ -34,16 +34,18 @@ pub(super) fn save_old_row<'e>(
     entity: &'e AnyEntity,
     table: &str,
     fields: Vec<&'static str>,
+    assigns_key: bool,
     returned: &mut ReturnedColumns<'e>,
 ) -> Option<SavedRow> {
+    let has_parts = entity.compares_rows() || assigns_key;
     let before_image = if entity.payload == Payload::BeforeAndAfter {
-        Some(BeforeImage::new(entity, table)?)
+        Some(BeforeImage::new(entity, table, has_parts)?)
     } else {
         None
     };
     let mut saved = match &before_image {
         Some(image) => image.save.clone(),
-        None if entity.compares_rows() => format!("{PLACEHOLDER_IMAGE} || chr(1)"),
+        None if has_parts => format!("{PLACEHOLDER_IMAGE} || chr(1)"),
         None => PLACEHOLDER_IMAGE.to_owned(),
     };
     // Appends a part to `was`, and returns SQL that reads it back. The image has the first two.
@@ -69,16 +71,17 @@ pub(super) fn save_old_row<'e>(
         returned.add(RowVersion::Written, entity.tracked_columns());
         changes = Some(ChangeConditions::new(entity, returned, &read)?);
     }
+    let mut old_key = None;
+    if assigns_key && entity.ordering_key_may_change {
+        old_key = Some(pass(key_change::key_json(entity, old_value)?));
+    }
     let mut postconditions = Vec::new();
-    if entity.has_fixed_columns() {
-        let old = key_change::fingerprints(entity, old_value)?;
+    let checked = key_change::checked_columns(entity, assigns_key);
+    let old = key_change::fingerprints(checked.clone(), old_value)?;
+    if !old.is_empty() {
         let read: Vec<String> = old.into_iter().map(pass).collect();
-        postconditions.push(key_change::postcondition(
-            entity,
-            returned,
-            &read,
-            WAS_UPDATED,
-        )?);
+        let condition = key_change::postcondition(checked, returned, &read, WAS_UPDATED)?;
+        postconditions.push(condition);
     }
     if !passed.is_empty() {
         saved = format!("concat({saved}, chr(1), {})", passed.join(", chr(1), "));
@@ -87,6 +90,7 @@ pub(super) fn save_old_row<'e>(
         changed: Some(Changed::Assigned(fields)),
         before: before_image.map(|image| image.read),
         changes,
+        old_key,
         ..EventSpec::for_all_rows(Operation::Update)
     };
     Some(SavedRow {
@@ -107,10 +111,10 @@ struct BeforeImage {
 impl BeforeImage {
     /// Builds the SQL for a write of `table`. Returns `None` if a column can only be encoded in
     /// Rust.
-    fn new(entity: &AnyEntity, table: &str) -> Option<Self> {
+    fn new(entity: &AnyEntity, table: &str, has_parts: bool) -> Option<Self> {
         let image = old_row::image(table, entity.image_columns(), json_of)?;
         let has_entries = exact::is_possible(entity);
-        if !has_entries && !entity.compares_rows() {
+        if !has_entries && !has_parts {
             return Some(Self {
                 save: image,
                 read: JsonImage {

@@ -5,7 +5,7 @@ use itertools::{Itertools, izip};
 
 use super::cached_statement::insert_events;
 use super::event::{Changed, EventSpec, select_events};
-use super::key_change::fingerprints;
+use super::key_change::{checked_columns, fingerprints};
 use super::returned::{ReturnedColumns, RowVersion};
 use super::template::Template;
 use super::unchanged::fingerprint;
@@ -37,7 +37,7 @@ pub(crate) fn insert_event(
 ) -> Option<String> {
     let mut returned = ReturnedColumns::new(entity, ResultMode::Count);
     let event = if operation == Operation::Update {
-        EventSpec::for_update(entity, &mut returned, Changed::Sql("hare_changed"))?
+        EventSpec::for_update(entity, &mut returned, Changed::Sql("hare_changed"), true)?
     } else {
         EventSpec::for_all_rows(operation)
     };
@@ -57,8 +57,8 @@ pub(crate) fn insert_event(
     sql.into_plpgsql()
 }
 
-/// The PL/pgSQL statements that each operation runs to refuse a change of a fixed column. They are
-/// empty if the entity has no such column.
+/// The PL/pgSQL statements that each operation runs to refuse a change of a fixed column or key.
+/// They are empty if the entity has neither.
 ///
 /// An update that moves a row to another partition fires only the triggers of a delete and then an
 /// insert (<https://www.postgresql.org/docs/current/trigger-definition.html>). The delete therefore
@@ -73,11 +73,18 @@ pub(crate) struct KeyChecks {
 impl KeyChecks {
     /// Returns `None` if a value can only be encoded in Rust. Each check also requires `condition`.
     pub(crate) fn new(entity: &AnyEntity, condition: &str) -> Option<Self> {
-        if !entity.has_fixed_columns() {
-            return Some(Self::default());
+        let columns = checked_columns(entity, true);
+        let old = fingerprints(columns.clone(), |column| old_value("old", column))?;
+        let new = fingerprints(columns, |column| old_value("new", column))?;
+        let update = reject_differences(entity, condition, &old, &new);
+        // A move to another primary key emits a delete and an insert, so it needs no check.
+        let old = &old[..entity.fixed_columns().count()];
+        if old.is_empty() {
+            return Some(Self {
+                update,
+                ..Self::default()
+            });
         }
-        let old = fingerprints(entity, |column| old_value("old", column))?;
-        let new = fingerprints(entity, |column| old_value("new", column))?;
         let identity = |row: &str| {
             let key = fingerprint(entity.key(), &|column: &Column| old_value(row, column))?;
             Some(format!("concat({STATEMENT_ID}, hare_table, {key})"))
@@ -92,7 +99,7 @@ impl KeyChecks {
         let is_move = format!("{in_partition} AND {} = {new_identity}", saved(1));
         Some(Self {
             insert: reject_differences(entity, &is_move, &deleted, &new),
-            update: reject_differences(entity, condition, &old, &new),
+            update,
             // `TRUNCATE` runs the statements of a delete too.
             delete: format!(
                 "IF {in_partition} AND TG_OP = 'DELETE' THEN
@@ -113,7 +120,7 @@ fn reject_differences(
     old: &[String],
     new: &[String],
 ) -> String {
-    izip!(entity.fixed_columns(), old, new)
+    izip!(checked_columns(entity, true), old, new)
         .map(|(column, old, new)| {
             let message = literal(&key_change_error(entity, column).to_string());
             format!(

@@ -65,7 +65,8 @@ pub(super) fn target_entity(
         // change an ordering key or cascade to captured rows.
         (None, _) => {
             let mut entities = table.entities.iter();
-            let checking = entities.find(|entity| entity.has_fixed_columns());
+            let checking =
+                entities.find(|entity| entity.has_fixed_columns() || entity.has_fixed_key());
             checking.or(table.entities.first()).copied().ok_or_else(|| {
                 DbErr::Custom("internal error: a captured table has no entity".to_owned())
             })

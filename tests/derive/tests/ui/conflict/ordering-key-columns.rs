@@ -26,7 +26,7 @@ mod no_column {
     #[sea_orm::model]
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "order")]
-    #[hare(capture(ordering_key = "{model}:{pk}", ordering_key_may_change))]
+    #[hare(capture(ordering_key = "{model}:{pk}"))]
     pub struct Model {
         #[sea_orm(primary_key)]
         pub id: i32,

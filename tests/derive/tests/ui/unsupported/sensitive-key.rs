@@ -23,7 +23,7 @@ mod model {
     #[sea_orm::model]
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "loan_item")]
-    #[hare(capture(fields(iban, status)))]
+    #[hare(capture(fields(status)))]
     pub struct Model {
         #[hare(sensitive)]
         #[sea_orm(primary_key, auto_increment = false)]

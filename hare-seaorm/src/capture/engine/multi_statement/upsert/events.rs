@@ -32,6 +32,7 @@ pub(super) fn upsert_events(
     assignments: &[Assignment],
 ) -> Result<EventBatch, Error> {
     let assigned_fields = upserted_fields(entity, assignments);
+    let assigns_key = entity.key().any(|key| assigned_fields.contains(&key.field));
     let mut latest_images: HashMap<Key, &RowOrKey> = before_images
         .iter()
         .map(|(key, row)| (key.clone(), row))
@@ -45,10 +46,11 @@ pub(super) fn upsert_events(
         } else {
             let mut update = row.updated(entity);
             update.changed = Some(assigned_fields.clone());
-            let before = latest_images
-                .insert(update.key.clone(), row)
-                .and_then(RowOrKey::row);
-            update.set_old_row(before);
+            let before = latest_images.insert(update.key.clone(), row);
+            if let Some(before) = before.filter(|_| assigns_key) {
+                update.set_old_key(before.key())?;
+            }
+            update.set_old_row(before.and_then(RowOrKey::row));
             updates.push(update);
         }
     }

@@ -7,8 +7,7 @@ use sea_orm::sea_query::{ColumnType, Expr, Query};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use super::events::{BeforeImages, UpsertedRow, upsert_events};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::row::Row;
+use crate::capture::data::row::{Row, key_from_json};
 use crate::capture::data::value_kind::ValueKind;
 use crate::capture::engine::emit::emit;
 use crate::capture::engine::find::RowOrKey;
@@ -28,7 +27,13 @@ pub(crate) async fn run(
     let needs_before_images = entity.needs_old_rows();
     let write = &writer.plan.write;
     let table = quoted(&write.qualifier());
-    let old_row = old_row_sql(entity, &table, assignments, needs_before_images);
+    // Save the old row, only its key, or only a marker that the row existed.
+    let needs_old_key = write.may_change_key(entity);
+    let saved = (entity.model_columns()).filter(|column| needs_before_images || column.is_key);
+    let saved = image(&table, saved, |kind, value| Some(column_json(kind, value)));
+    let saved = saved.filter(|_| needs_before_images || needs_old_key);
+    let saved = saved.as_deref().unwrap_or(PLACEHOLDER_IMAGE);
+    let old_row = OldRowSql::of_upsert(entity, &table, assignments, saved);
 
     let mut columns: Vec<Expr> = writer.inserted_columns().collect();
     let old_row_index = columns.len();
@@ -52,29 +57,13 @@ pub(crate) async fn run(
             && let Some(after) = row.row()
         {
             before_images.insert(after.key(), RowOrKey::Row(Row::from_json(after, &saved)?));
+        } else if needs_old_key && !is_new {
+            before_images.insert(row.key(), RowOrKey::Key(key_from_json(entity, &saved)?));
         }
         upserted.push(UpsertedRow { row, is_new });
     }
     let events = upsert_events(entity, upserted, before_images, assignments);
     emit(conn, events, Outcome::from_rows(returned, writer.mode)).await
-}
-
-/// Returns the SQL that saves and returns each conflicting row. It saves the row as JSON if the
-/// events need before images, and otherwise only a marker that the row existed.
-fn old_row_sql(
-    entity: &AnyEntity,
-    table: &str,
-    assignments: &[Assignment],
-    needs_before_images: bool,
-) -> OldRowSql {
-    let row_json = if needs_before_images {
-        let to_json = |kind: &ValueKind, value: &str| Some(column_json(kind, value));
-        image(table, entity.model_columns(), to_json)
-    } else {
-        None
-    };
-    let saved = row_json.as_deref().unwrap_or(PLACEHOLDER_IMAGE);
-    OldRowSql::of_upsert(entity, table, assignments, saved)
 }
 
 /// Returns SQL that converts the expression `value` to JSON for a before image.

@@ -2,6 +2,9 @@
 
 use std::iter::successors;
 
+use quote::ToTokens;
+use syn::Type;
+
 /// The endings of names that suggest a secret, in lower case and without separators.
 const SECRET_ENDINGS: &[&str] = &[
     "accesskey",
@@ -69,8 +72,15 @@ const COORDINATION_WORDS: &[&str] = &[
     "version",
 ];
 
-/// Returns true if a field or column called `name` probably holds a credential.
-pub(super) fn suggests_secret(name: &str) -> bool {
+/// Returns true if a field or column called `name`, of the type `ty`, probably holds a credential.
+pub(super) fn looks_secret(name: &str, ty: &Type) -> bool {
+    let ty = ty.to_token_stream().to_string();
+    let is = |wanted| ty.split([' ', '<', '>', ':']).any(|word| word == wanted);
+    let is_harmless = is("bool") || (is("Uuid") && is_coordination_token(name));
+    suggests_secret(name) && !is_harmless
+}
+
+fn suggests_secret(name: &str) -> bool {
     let mut name = name.to_ascii_lowercase();
     // A flag can be an integer, as on MySQL.
     if name.starts_with("is_") || name.starts_with("has_") {
@@ -87,7 +97,7 @@ pub(super) fn suggests_secret(name: &str) -> bool {
 
 /// Returns true if a UUID in the field or column `name` only coordinates writers. Other UUIDs, such
 /// as a `reset_token`, can be secrets.
-pub(super) fn is_coordination_token(name: &str) -> bool {
+fn is_coordination_token(name: &str) -> bool {
     // Compare the whole last word, because `unlock_token` and `lease_access_token` grant access.
     name.strip_suffix("_token").is_some_and(|purpose| {
         let mut words = purpose.rsplit('_').peekable();
