@@ -26,7 +26,7 @@ mod article {
     impl CaptureProfile for Profile {
         type Outbox = hare_seaorm::outbox::Entity;
         type Functions = ();
-        const SENSITIVE: &'static [&'static dyn ProfileColumn] = &[&Column::Draft];
+        const SENSITIVE: &'static [ProfileColumn] = &[Column::Draft.listed()];
     }
 
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
