@@ -8,6 +8,7 @@ use serde_json::{Value as Json, json};
 use super::column::value_schema;
 use super::message::{Channel, Message};
 use super::reference::{sanitize_id, schema_ref};
+use crate::capture::event::envelope::PREVIOUS_PK;
 use crate::capture::{
     AnyEntity, Code, Column, EnvelopeForm, Operation, Payload, SNAPSHOT, piece_text, source_of,
     topic_of, type_of,
@@ -154,7 +155,11 @@ fn envelope_schema(entity: &AnyEntity, kind: EventKind, title: &str) -> Json {
         "occurred_at",
         json!({"type": "string", "format": "date-time"}),
     ));
-    object_schema(title, properties)
+    let mut schema = object_schema(title, properties);
+    if entity.ordering_key_may_change && matches!(kind, EventKind::Change(Operation::Update)) {
+        schema["properties"][PREVIOUS_PK] = key_schema(entity);
+    }
+    schema
 }
 
 /// Returns the schema of the `pk` field: the value itself for a single-column primary key, and an
