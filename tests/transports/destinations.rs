@@ -95,9 +95,11 @@ async fn only_a_parents_label_moves_a_change_and_a_custom_topic_keeps_its_prefix
     let per_topic: &dyn OutboxDelivery = &per_topic;
     let change = json!({"model": "a.Line", "operation": "update", "pk": 1});
     for (delivery, topic, key, stream) in [
-        (by_default, "eu.a.line.updated", "b.Order:1", "eu.b.order"),
-        (by_default, "a.line.updated", "example.com:1", "a.line"),
-        (by_default, "a.lines.snapshot", "a.Line:1", "a.lines"),
+        (by_default, "eu.a.line.updated", "a.Order:1", "eu.a.order"),
+        (by_default, "a.line.7.updated", "a.Order:1", "a.order.7"),
+        (by_default, "a.line.8.updated", "eu.a.Order:1", "a.line.8"),
+        (by_default, "a.line.updated", "jane.Doe:1", "a.line"),
+        (by_default, "a.lines.snapshot", "a.Order:1", "a.lines"),
         (by_default, "lines", "a.Order:1", "lines"),
         (per_topic, "a.line.deleted", "a.Order:1", "a.line.deleted"),
     ] {
@@ -106,4 +108,7 @@ async fn only_a_parents_label_moves_a_change_and_a_custom_topic_keeps_its_prefix
         within(delivery.deliver(&sent)).await.unwrap();
         assert_eq!(topics(&server, stream).await, [topic]);
     }
+    let tuple = event("stock.updated", &json!(["bolt", 1, 2]));
+    within(by_default.deliver(&tuple)).await.unwrap();
+    assert_eq!(topics(&server, "stock.updated").await, ["stock.updated"]);
 }

@@ -185,12 +185,9 @@ impl Contract {
         let mut message_refs_by_channel: BTreeMap<Channel, Map<String, Json>> = BTreeMap::new();
         let mut destinations = BTreeMap::new();
         for message in messages {
-            destinations.extend(
-                message
-                    .destination
-                    .clone()
-                    .map(|to| (message.channel.clone(), to)),
-            );
+            if let Some(destination) = &message.destination {
+                destinations.insert(message.channel.clone(), destination.clone());
+            }
             let id = unique_id(&message.id, |id| messages_by_id.contains_key(id));
             let definition = json!({
                 "name": message.id,

@@ -5,9 +5,9 @@
 #![cfg_attr(not(feature = "kafka"), allow(dead_code, reason = "for brokers"))]
 
 use std::borrow::Cow;
+use std::collections::HashMap;
 
-use serde::Deserialize;
-use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
 
 use crate::capture::OPERATION_TEXTS;
 use crate::outbox::OutboxEvent;
@@ -39,17 +39,17 @@ impl Destinations {
 }
 
 /// Returns the destination of a change of the entity `label`: its topic without the operation. If
-/// `key` starts with a parent's label, that replaces the entity's own at the end of the name.
+/// `key` starts with a parent's label, that replaces the entity's own. A tenant's part stays.
 pub(crate) fn of_change<'t>(topic: &'t str, label: &str, key: &str) -> Cow<'t, str> {
     let Some(entity) = without_operation(topic) else {
         return topic.into();
     };
     if let Some((parent, _)) = key.split_once(':')
-        && parent != label
-        && is_label(parent)
-        && let Some(prefix) = entity.strip_suffix(&label.to_lowercase())
+        && is_parent(parent, label)
+        && let Some((prefix, suffix)) = entity.split_once(label.to_lowercase().as_str())
+        && (suffix.is_empty() || suffix.starts_with('.'))
     {
-        return format!("{prefix}{}", parent.to_lowercase()).into();
+        return format!("{prefix}{}{suffix}", parent.to_lowercase()).into();
     }
     entity.into()
 }
@@ -59,29 +59,21 @@ pub(super) fn without_operation(topic: &str) -> Option<&str> {
     OPERATION_TEXTS.contains(&operation).then_some(entity)
 }
 
-/// Returns true for `shop.Order`, but not for a value that starts a key, such as a host or a name.
-fn is_label(text: &str) -> bool {
-    let is_app_char = |c: char| c.is_lowercase() || c.is_ascii_digit() || "._-".contains(c);
-    text.rsplit_once('.').is_some_and(|(app, name)| {
-        app.chars().all(is_app_char) && name.starts_with(char::is_uppercase)
-    })
+/// Returns true if `text` is another label of the same app. A key can also start with a row's
+/// value, such as `jane.Doe`, which must not choose a destination.
+fn is_parent(text: &str, label: &str) -> bool {
+    let app = label.trim_end_matches(|c: char| c != '.');
+    let name = text.strip_prefix(app).unwrap_or_default();
+    text != label && name.starts_with(char::is_uppercase) && !name.contains('.')
 }
 
 /// Returns the label in the envelope of a captured change, which may be a CloudEvent's `data`.
 fn label_of(payload: &str) -> Option<String> {
-    #[derive(Deserialize)]
-    struct Envelope {
-        model: String,
-        #[serde(rename = "operation")]
-        _operation: IgnoredAny,
-        #[serde(rename = "pk")]
-        _pk: IgnoredAny,
+    // A derived struct would also accept a custom event's array.
+    let mut members: HashMap<String, &RawValue> = serde_json::from_str(payload).ok()?;
+    if !members.contains_key("pk") {
+        members = serde_json::from_str(members.remove("data")?.get()).ok()?;
     }
-    #[derive(Deserialize)]
-    struct CloudEvent {
-        data: Envelope,
-    }
-    let in_cloud_event = |_| serde_json::from_str::<CloudEvent>(payload).map(|event| event.data);
-    let envelope = serde_json::from_str::<Envelope>(payload).or_else(in_cloud_event);
-    Some(envelope.ok()?.model)
+    let label = serde_json::from_str::<String>(members.get("model")?.get()).ok()?;
+    (members.contains_key("pk") && members.contains_key("operation")).then_some(label)
 }

@@ -5,7 +5,7 @@
 
 use chrono::{DateTime, TimeZone, Timelike};
 use sea_orm::Value;
-use sea_orm::sea_query::{ColumnType, OptionEnum};
+use sea_orm::sea_query::{ColumnType, OptionEnum, StringLen};
 use serde_json::Value as Json;
 
 /// The variants are ordered from the most similar to the least.
@@ -82,7 +82,10 @@ fn text(value: &Value) -> Option<&str> {
 /// (<https://dev.mysql.com/doc/refman/8.4/en/char.html>).
 fn compare_text(stored: &str, passed: &str, declared: Option<&ColumnType>) -> Similarity {
     let is_char = matches!(declared, Some(ColumnType::Char(_)));
-    let padding = [' ', '\0'];
+    let padding: &[char] = match declared {
+        Some(ColumnType::Text | ColumnType::String(StringLen::N(_))) => &[],
+        _ => &[' ', '\0'],
+    };
     if stored == passed || is_char && stored.trim_end_matches(' ') == passed.trim_end_matches(' ') {
         Similarity::Equal
     } else if stored.trim_end_matches(padding) == passed.trim_end_matches(padding) {
@@ -116,6 +119,10 @@ fn is_same_json(stored: &Json, passed: &Json) -> bool {
 }
 
 fn is_rounded_float(stored: f64, passed: f64) -> bool {
+    // A number with at most six digits has only one other stored form.
+    if format!("{passed:.5e}").parse::<f32>() == Ok(passed as f32) {
+        return stored == f64::from(passed as f32);
+    }
     passed.is_finite() && (stored - passed).abs() <= passed.abs() * FLOAT_TOLERANCE
 }
 
@@ -208,6 +215,8 @@ mod tests {
         assert_eq!(as_char("ab", "ab "), Equal);
         assert_eq!(as_char(" ab ", "ab"), Different);
         assert_eq!(undeclared("ab  ", "ab"), Near);
+        let as_text = compare(&"ab ".into(), &"ab".into(), Some(&ColumnType::Text));
+        assert_eq!(as_text, Different);
         assert_eq!(undeclared("Ab", "ab"), Different);
         assert_eq!(undeclared(Some(""), None), Different);
         assert_eq!(undeclared(vec![1_u8, 0], vec![1]), Near);
@@ -226,7 +235,8 @@ mod tests {
     #[test]
     fn a_float_is_near_its_single_precision_form() {
         assert_eq!(undeclared(f64::from(0.1_f32), 0.1), Near);
-        assert_eq!(undeclared(0.1001_f64, 0.1), Different);
+        assert_eq!(undeclared(1.234_57_f64, 1.234_567), Near);
+        assert_eq!(undeclared(0.999_999_f64, 1.0), Different);
         assert_eq!(undeclared(1.0, f64::INFINITY), Different);
         assert_eq!(undeclared(f64::NAN, f64::NAN), Equal);
         assert_eq!(undeclared(-0.0_f64, 0.0), Equal);

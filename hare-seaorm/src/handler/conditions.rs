@@ -26,9 +26,9 @@ pub(super) struct Conditions {
 const WHEN_BECOMES: &str = "when_becomes";
 const WHEN_CHANGED: &str = "when_changed";
 
-const NEAR: &str = "the stored value differs only in padding or rounding; for a `char(n)`, add \
-    `#[sea_orm(column_type = \"Char(Some(n))\")]` to the field, and otherwise pass the value as it \
-    is stored; if it is really another value, convert it in `upcast`, or discard the event";
+const NEAR: &str = "the stored value differs only in padding or rounding; declare the field's real \
+    `column_type`, such as `Char(Some(8))`, `Text` or `Decimal(Some((10, 2)))`, or pass the value \
+    as it is stored; if it is really another value, convert it in `upcast`, or discard the event";
 
 /// A column that a condition compares.
 #[derive(Clone)]

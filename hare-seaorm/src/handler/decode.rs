@@ -14,6 +14,7 @@ use sea_orm::{ActiveModelTrait, EntityTrait, IdenStatic, Iterable, PrimaryKeyTra
 use serde_json::value::RawValue;
 
 use super::compare::{Similarity, compare};
+use super::substitutions::Position;
 use super::upcast::Upcasts;
 use crate::capture::{
     AnyEntity, CapturedEntity, Code, Column, EXACT, Operation, value_from_json, value_tuple,
@@ -43,7 +44,7 @@ pub(super) fn read_change<T>(
     upcasts: &Upcasts,
     read: impl FnOnce(Envelope<'_>) -> Result<T, String>,
 ) -> Result<T, Error> {
-    Envelope::parse(entity, event.payload().as_str(), event.sequence(), upcasts)
+    Envelope::parse(entity, event, upcasts)
         // Before `read`, because a condition may skip the only event that has a field's value.
         .inspect(Envelope::record_values)
         .and_then(read)
@@ -60,7 +61,7 @@ pub(super) fn read_change<T>(
 pub(super) struct Envelope<'u> {
     pub(super) change: ReceivedChange<Members>,
     entity: &'static AnyEntity,
-    sequence: i64,
+    position: Position,
     key_hash: u64,
     upcasts: &'u Upcasts,
     /// For each side, the values that its row cannot represent.
@@ -72,11 +73,10 @@ pub(super) struct Envelope<'u> {
 impl<'u> Envelope<'u> {
     fn parse(
         entity: &'static AnyEntity,
-        payload: &str,
-        sequence: i64,
+        event: &impl OutboxEvent,
         upcasts: &'u Upcasts,
     ) -> Result<Self, String> {
-        let change: ReceivedChange<Members> = serde_json::from_str(payload)
+        let change: ReceivedChange<Members> = serde_json::from_str(event.payload().as_str())
             .map_err(|error| format!("it is not a captured change ({error})"))?;
         if !has_label(entity, &change.model) {
             return Err(format!("it is a change of `{}`", change.model));
@@ -90,7 +90,7 @@ impl<'u> Envelope<'u> {
         Ok(Self {
             change,
             entity,
-            sequence,
+            position: (event.created_at(), event.sequence()),
             key_hash: hasher.hash_one(key.as_deref().map(RawValue::get)),
             upcasts,
             exact: exact.unwrap_or_default(),
@@ -118,7 +118,7 @@ impl<'u> Envelope<'u> {
                 }
             };
             let cell = (self.key_hash, column.name);
-            (self.upcasts.substitutions).record(cell, self.sequence, has_other_value);
+            (self.upcasts.substitutions).record(cell, self.position, has_other_value);
         }
     }
 
@@ -146,6 +146,11 @@ impl<'u> Envelope<'u> {
         let mut implied = self.entity.implied_fields.to_vec();
         implied.retain(|former| fields.contains_key(*former));
         let added_nulls = self.upcasts.rewrite(&mut fields, &mut exact)?;
+        // An upcast that converts a `null` leaves the field missing, and `None` is then its value.
+        let cell_of = |it: &String| Some((self.key_hash, column_of_field(self.entity, it)?.name));
+        for cell in added_nulls.iter().filter_map(cell_of) {
+            (self.upcasts.substitutions).record(cell, self.position, false);
+        }
         for former in implied {
             let is_nulled = column_of_field(self.entity, former)
                 .is_some_and(|column| added_nulls.iter().any(|name| name == column.field));
@@ -158,7 +163,7 @@ impl<'u> Envelope<'u> {
         }
         Ok(Some(Image {
             entity: self.entity,
-            sequence: self.sequence,
+            position: self.position,
             key_hash: self.key_hash,
             upcasts: self.upcasts,
             fields,
@@ -234,7 +239,7 @@ impl<'u> Envelope<'u> {
 /// The row before or after a change, with the current names of its fields.
 pub(super) struct Image<'u> {
     entity: &'static AnyEntity,
-    sequence: i64,
+    position: Position,
     key_hash: u64,
     upcasts: &'u Upcasts,
     pub(super) fields: Members,
@@ -274,7 +279,7 @@ impl Image<'_> {
     /// Fails if the row has another value than the `default_value` or `None` of a missing `column`.
     pub(super) fn check_substitute(&self, column: &Column) -> Result<(), String> {
         let cell = (self.key_hash, column.name);
-        if !self.upcasts.substitutions.refuses(cell, self.sequence) {
+        if !self.upcasts.substitutions.refuses(cell, self.position) {
             return Ok(());
         }
         Err(format!(

@@ -141,3 +141,21 @@ async fn only_the_last_known_value_of_the_same_row_causes_a_failure(t: TestDb) {
         assert_eq!(failures, expected, "{calls:?}");
     }
 }
+
+#[on_backends(sqlite)]
+async fn neither_another_outbox_nor_a_converted_null_causes_a_failure(t: TestDb) {
+    let delivery = ChangeDelivery::new(|_: Whole| async { Ok::<_, DbErr>(()) })
+        .default_value(dues::Column::Currency, "EUR")
+        .upcast(|row| {
+            if let Some(remark) = row.as_object_mut().unwrap().remove("remark") {
+                row["note"] = remark;
+            }
+        });
+    let with_values = by_new_version(&t).await;
+    let mut of_another_tenant = by_old_version(&t).await;
+    of_another_tenant.created_at = with_values.created_at - chrono::TimeDelta::hours(1);
+    let cleared = update(&t, "open", json!({"currency": "USD", "remark": null})).await;
+    for event in [with_values, of_another_tenant, cleared] {
+        delivery.deliver(&event).await.unwrap();
+    }
+}

@@ -96,11 +96,8 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
     async fn wait_until_drained(&self) -> Result<(), Error> {
         const POLL_INTERVAL: Duration = Duration::from_millis(200);
         tokio::time::sleep(MAX_CACHE_AGE).await;
-        while self
-            .store
-            .has_leases(&self.handle.options.topics.filter())
-            .await?
-        {
+        let topics = self.handle.options.topics.filter();
+        while self.store.has_leases(&topics).await? {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
@@ -155,10 +152,9 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
 fn hold_lost() -> Error {
     Error::Retryable {
         what: "replaying events",
-        reason:
-            "the hold on new events could not be renewed in the database, so relays may have delivered new \
-             events meanwhile"
-                .to_owned(),
+        reason: "the hold on new events could not be renewed in the database, so relays may have \
+                 delivered new events meanwhile"
+            .to_owned(),
         source: None,
     }
 }

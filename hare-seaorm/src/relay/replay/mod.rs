@@ -52,8 +52,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// even those that [`exclude_topics`](Self::exclude_topics) excludes. Otherwise the receiver
     /// could get an old event after a newer one. The replay starts once none of these events is in
     /// flight, which takes at least a second. If it is cancelled or its process crashes, the hold
-    /// expires within a minute. [`to_another_receiver`](Replay::to_another_receiver) skips the
-    /// hold.
+    /// expires within a minute. [`Replay::to_another_receiver`] skips the hold.
     ///
     /// [Erased](crate::history::erase) events are skipped, because their payloads no longer match
     /// the contract. [`Progress::skipped`] reports their number. With

@@ -70,7 +70,7 @@ impl RedisServer {
         Self::at(client.map(Box::new).map(Address::Fixed))
     }
 
-    /// Makes a server behind Sentinel warn if a failover would lose the events that it stores.
+    /// Makes a server behind Sentinel unavailable while a failover would lose its events.
     pub(super) fn storing_events(mut self) -> Self {
         if let Ok(Address::Sentinel(sentinels)) = &mut self.address {
             sentinels.stores_events = true;
