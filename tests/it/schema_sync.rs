@@ -4,8 +4,8 @@
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{Report, check_only};
 use hare_seaorm::{OutboxMessage, outbox};
-use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
+use hare_seaorm_migration::{OutboxTable, inbox_migrations};
+use hare_seaorm_tests::{Backend, Empty, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::{DbErr, Schema};
 use sea_orm_migration::SchemaManager;
 
@@ -91,6 +91,21 @@ async fn an_outbox_created_from_its_entity_is_rejected_until_it_is_fixed(t: Shop
     assert_findings(check(&t).await.problems(), &[]);
     let message = OutboxMessage::new("a", &1).unwrap();
     outbox::enqueue(&t.db, message).await.unwrap();
+}
+
+#[on_backends(mariadb, mysql)]
+async fn an_inbox_that_ignores_case_is_rejected_until_it_is_fixed(t: Empty) {
+    t.execute(
+        "CREATE TABLE hare_inbox (consumer varchar(255), event_id varchar(255), \
+             processed_at datetime(6) DEFAULT NOW(6), PRIMARY KEY (consumer, event_id))",
+    )
+    .await;
+    let (manager, migrations) = (SchemaManager::new(&t.db), inbox_migrations());
+    let error = migrations[0].up(&manager).await.unwrap_err();
+    apply_fixes(&t, &[error.to_string()]).await;
+    migrations[0].up(&manager).await.unwrap();
+    t.execute("INSERT INTO hare_inbox (consumer, event_id) VALUES ('a', 'id'), ('a', 'ID')")
+        .await;
 }
 
 #[on_backends(postgres)]

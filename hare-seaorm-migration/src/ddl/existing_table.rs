@@ -1,7 +1,7 @@
 //! Checks the columns of a table that a migration finds instead of creating it.
 //!
 //! A table that SeaORM created from an entity has all the column names, but no defaults. The
-//! library's startup check applies the same rule, also rejects wrong types and collations, and
+//! library's startup check applies the same rule, also checks an outbox's types and collations, and
 //! prints the statements that fix the table. Tested in `tests/it/schema_sync.rs`.
 
 use sea_orm_migration::prelude::*;
@@ -18,9 +18,12 @@ impl TableDdl<'_> {
         table: &TableCreateStatement,
         unchecked: &[String],
     ) -> Result<(), DbErr> {
+        self.check_keys().await?;
         let found = self.columns_without_default().await?;
-        let defaulted = table.get_columns().iter().filter_map(name_if_defaulted);
-        let unfilled: Vec<_> = defaulted
+        let is_defaulted = |spec: &ColumnSpec| spec.default.is_some() || spec.auto_increment;
+        let unfilled: Vec<_> = (table.get_columns().iter())
+            .filter(|column| is_defaulted(column.get_column_spec()))
+            .map(ColumnDef::get_column_name)
             .filter(|name| contains_column(&found, name) && !unchecked.contains(name))
             .collect();
         if unfilled.is_empty() || self.may_have_hidden_trigger().await {
@@ -33,6 +36,31 @@ impl TableDdl<'_> {
             self.name,
             unfilled.join("`, `")
         )))
+    }
+
+    /// Fails if a side table merges distinct keys, as MariaDB's and MySQL's default collations do.
+    async fn check_keys(&self) -> Result<(), DbErr> {
+        let keys = match (self.backend(), self.name) {
+            (DbBackend::MySql, "hare_inbox") => "'consumer', 'event_id'",
+            (DbBackend::MySql, "hare_schedule") => "'schedule_key'",
+            (DbBackend::MySql, "hare_subscription") => "'name'",
+            _ => return Ok(()),
+        };
+        let sql = format!(
+            "SELECT CAST(CONCAT('MODIFY ', COLUMN_NAME, ' ', COLUMN_TYPE, ' COLLATE utf8mb4_', \
+                 IF(VERSION() LIKE '%MariaDB%', 'nopad', '0900'), '_bin NOT NULL') AS CHAR) AS name \
+             FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) \
+             AND TABLE_NAME = ? AND COLUMN_NAME IN ({keys}) \
+             AND COLLATION_NAME NOT LIKE '%nopad_bin' AND COLLATION_NAME NOT LIKE '%0900_bin'"
+        );
+        let (table, names) = (self.quoted_name(), [self.schema, Some(self.name)]);
+        match name_values(&self.query_catalog(&sql, &names).await?)?.join(", ") {
+            fix if fix.is_empty() => Ok(()),
+            fix => Err(DbErr::Migration(format!(
+                "table {table} already exists with a collation that merges distinct keys, which \
+                 loses events: before you rerun the migration, run `ALTER TABLE {table} {fix}`"
+            ))),
+        }
     }
 
     /// Returns true for a MariaDB or MySQL table that has a row. These servers hide triggers from
@@ -94,10 +122,4 @@ impl TableDdl<'_> {
         };
         name_values(&self.query_catalog(sql, &names).await?)
     }
-}
-
-/// Returns the column's name if it has a default or an auto-increment.
-fn name_if_defaulted(column: &ColumnDef) -> Option<String> {
-    let spec = column.get_column_spec();
-    (spec.default.is_some() || spec.auto_increment).then(|| column.get_column_name())
 }

@@ -34,7 +34,9 @@ impl OutboxTable {
         let dialect = Dialect::detect(manager).await?;
         self.create_deliveries(manager, &dialect).await?;
         self.side_table(DELIVERIES).upgrade_queue(manager).await?;
-        self.create_subscriptions(manager, &dialect).await
+        self.create_subscriptions(manager, &dialect).await?;
+        let subscriptions = self.side_table(SUBSCRIPTIONS);
+        subscriptions.convert_and_restrict(manager).await
     }
 
     /// Creates only `hare_delivery` and its indexes.

@@ -129,7 +129,6 @@ impl OutboxTable {
         let subscriptions = self.side_table(SUBSCRIPTIONS);
         subscriptions.create_subscription_tables(manager).await?;
         subscriptions.add_pending_copy(manager).await?;
-        subscriptions.convert_and_restrict(manager).await?;
 
         let schedule = self.side_table(SCHEDULE);
         schedule.create_schedule_table(manager).await?;
@@ -148,7 +147,10 @@ impl OutboxTable {
         self.convert_and_restrict(manager).await
     }
 
-    async fn convert_and_restrict(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+    pub(super) async fn convert_and_restrict(
+        &self,
+        manager: &SchemaManager<'_>,
+    ) -> Result<(), DbErr> {
         utf8mb4::convert(manager, self.schema.as_deref(), &self.name).await?;
         privileges::restrict(manager, self.schema.as_deref(), &self.name).await
     }

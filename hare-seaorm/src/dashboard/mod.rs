@@ -2,18 +2,7 @@
 //!
 //! The dashboard shows the backlog, failed events and their errors, the status of each event, and
 //! an audit log of operator actions, for all [subscriptions](crate::Subscription) together or for
-//! one of them. Mount it in an axum application:
-//!
-//! ```no_run
-//! use axum::Router;
-//! use hare_seaorm::dashboard::Dashboard;
-//!
-//! # fn app(db: sea_orm::DatabaseConnection) -> Router {
-//! // Admits every request, so listen only on a loopback address.
-//! let dashboard = Dashboard::new(db).viewer(|_| true);
-//! Router::new().nest_service("/outbox", dashboard.into_router())
-//! # }
-//! ```
+//! one of them. [`Dashboard`] shows how to mount it in an axum application.
 //!
 //! The pages work on a phone, follow the device's light or dark theme, and load nothing from other
 //! servers. JavaScript is optional: it only refreshes the numbers and adds *Select all*.
@@ -125,7 +114,7 @@ type Authorizer<T> = Box<dyn Fn(&Parts) -> T + Send + Sync>;
 
 /// A builder for the web UI of one or more outboxes.
 ///
-/// See the [module documentation](crate::dashboard) for how to mount and secure it.
+/// See the [module documentation](crate::dashboard) for how to secure it.
 ///
 /// ```no_run
 /// use axum::http::request::Parts;
@@ -139,15 +128,15 @@ type Authorizer<T> = Box<dyn Fn(&Parts) -> T + Send + Sync>;
 /// }
 ///
 /// # fn page(db: sea_orm::DatabaseConnection) -> axum::Router {
-/// Dashboard::new(db)
+/// let dashboard = Dashboard::new(db)
 ///     .tables(["hare_outbox", "billing_outbox"])
 ///     .allowed_hosts(["admin.example.com"])
 ///     .viewer(|request: &Parts| request.extensions.get::<User>().is_some())
 ///     .operator(|request: &Parts| {
 ///         let user = request.extensions.get::<User>()?;
 ///         user.is_admin.then(|| user.name.clone())
-///     })
-///     .into_router()
+///     });
+/// axum::Router::new().nest_service("/outbox", dashboard.into_router())
 /// # }
 /// ```
 #[doc(alias = "web UI", alias = "admin panel", alias = "monitoring")]

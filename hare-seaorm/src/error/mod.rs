@@ -32,7 +32,7 @@ pub(crate) use self::database::{
 use self::database::{is_lock_timeout, lacks_temp_directory, retry_reason, unknown_table_message};
 pub(crate) use self::missing_table::{SEARCH_PATH_HINT, library_tables, migration_hint};
 pub(crate) use self::plain::PlainCall;
-use crate::logs::Chain;
+use crate::logs::{Chain, redaction};
 
 /// Returns true if the transaction that failed with `error` may succeed when it is run again.
 ///
@@ -417,11 +417,9 @@ impl From<Error> for DbErr {
     }
 }
 
-/// Returns the message of a panic payload, or "no message" if the payload is not a string.
-pub(crate) fn panic_message(panic: &(dyn Any + Send)) -> &str {
-    panic
-        .downcast_ref::<String>()
-        .map(String::as_str)
-        .or_else(|| panic.downcast_ref::<&str>().copied())
-        .unwrap_or("no message")
+/// Returns the redacted message of a panic payload, or "no message" if it is not a string.
+pub(crate) fn panic_message(panic: &(dyn Any + Send)) -> String {
+    let owned = panic.downcast_ref::<String>().map(String::as_str);
+    let message = owned.or_else(|| panic.downcast_ref::<&str>().copied());
+    redaction::redact(message.unwrap_or("no message"))
 }

@@ -15,6 +15,9 @@ const MIN_SECRET_BYTES: usize = 6;
 /// The length up to which a lower-case part of a URL is taken for a word, such as `webhooks`.
 const MAX_WORD_BYTES: usize = 8;
 
+/// The length at which a text is cut, because each token in it costs a pass over all of it.
+const MAX_TEXT_BYTES: usize = 32 * 1024;
+
 /// Redacts the credentials, path, query and fragment of each URL in `text`, their
 /// [tokens](possible_tokens) elsewhere in `text`, and the value of each `password=`.
 #[must_use]
@@ -24,7 +27,7 @@ pub fn redact(text: &str) -> String {
 
 /// Like [`redact`], but also replaces `secrets`.
 pub(crate) fn redact_with(text: &str, mut secrets: Vec<String>) -> String {
-    let text = without_passwords(text);
+    let text = without_passwords(&text[..text.floor_char_boundary(MAX_TEXT_BYTES)]);
     let mut redacted = String::new();
     let mut rest = text.as_str();
     while let Some((before, after_scheme)) = rest.split_once("://") {
@@ -190,6 +193,15 @@ mod tests {
             ),
             "a `[redacted]`: [redacted]"
         );
+    }
+
+    #[test]
+    fn a_long_text_is_cut_before_it_is_searched() {
+        let urls = (0..100_000).map(|id| format!("https://h/item-{id}"));
+        let redacted = redact(&urls.collect::<Vec<_>>().join(" "));
+        assert!(redacted.starts_with("https://h/… ") && redacted.len() < MAX_TEXT_BYTES);
+        let unaligned = format!("a{}", "é".repeat(MAX_TEXT_BYTES));
+        assert_eq!(redact(&unaligned).len(), MAX_TEXT_BYTES - 1);
     }
 
     #[test]

@@ -45,6 +45,9 @@ async fn supabases_default_grants_allow_only_captured_writes(t: Empty) {
     let custom = OutboxTable::new("outbox").schema("billing");
     custom.create(&SchemaManager::new(&t.db)).await.unwrap();
     expected.insert(0, "INSERT billing.outbox");
+    let manager = SchemaManager::new(&t.db);
+    custom.drop_subscription_tables(&manager).await.unwrap();
+    custom.create_subscription_tables(&manager).await.unwrap();
     assert_eq!(privileges(&t).await, expected);
 
     t.create_table(payslip::Entity).await;

@@ -502,12 +502,17 @@ impl DeliveryError {
 
 /// Returns the error message for a panic that was caught in a delivery.
 pub(crate) fn panic_text(panic: &(dyn Any + Send)) -> String {
-    format!("the delivery panicked: {}", redact(panic_message(panic)))
+    format!("the delivery panicked: {}", panic_message(panic))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_message_of_a_panic_is_redacted() {
+        assert_eq!(panic_message(&"no https://h/s3cret"), "no https://h/…");
+    }
 
     #[test]
     fn only_an_outage_of_the_whole_receiver_stops_sends() {

@@ -37,7 +37,7 @@ pub(super) fn find(error: &AnyError) -> Option<DeliveryError> {
 pub(super) fn with_causes(error: &AnyError) -> String {
     let mut text = error_chain(error);
     if let Some(last) = last_transaction_error(error) {
-        let inner = search(|| format!("{last:#?}")).map(|inner| inner.text());
+        let inner = search(|| format!("{last:#?}")).map(|inner| inner.unredacted_text());
         let causes = format!("{last:#}: {}", inner.unwrap_or_default());
         causes.split(": ").for_each(|it| add_cause(&mut text, it));
     }

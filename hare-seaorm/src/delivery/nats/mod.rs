@@ -630,7 +630,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
             && parse_addresses(urls).is_err()
         {
             problems.push(
-                "the URL of `NatsDelivery` is not valid: use the form `nats://user:password@host:4222`"
+                "the URL of `NatsDelivery` is not valid: use the form `nats://[user[:password]@]host[:port]`"
                     .to_owned(),
             );
         }

@@ -78,9 +78,7 @@ const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
 /// | No response in time | Failed | Failed |
 ///
 /// Redirects are never followed. The delivery honours `Retry-After` on a 429 or 503 response, for
-/// up to an hour.
-///
-/// After a 429 response with `Retry-After`, the pause lasts at least one second.
+/// up to an hour. After a 429 response, that pause lasts at least one second.
 ///
 /// # Per-customer webhooks
 ///
@@ -252,11 +250,9 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// Sends only the listed headers of each event.
     ///
     /// Without this list or that of an enclosing `Receiver` or `Subscription`, [one URL](Self::new)
-    /// gets all headers, and a [target per event](Self::with_target) gets only the library's.
-    ///
-    /// The ordering key is sent only if you list its header, `hare-outbox-ordering-key`. The
-    /// library's other headers are always sent. See [`HeaderNames`](super::HeaderNames#allow-list)
-    /// for how names are matched and validated.
+    /// gets all headers, and a [target per event](Self::with_target) gets only the library's. The
+    /// ordering key counts as an event header, `hare-outbox-ordering-key`. See
+    /// [`HeaderNames`](super::HeaderNames#allow-list) for how names are matched and validated.
     ///
     /// The list does not affect the content type, the signatures, the attributes of a CloudEvent,
     /// or the headers that you set on the [delivery](Self::header) or the [target](Target::header).
@@ -317,20 +313,11 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
 
     /// Sets the policy that checks the URL before each request.
     ///
-    /// The policy can be an async function or a [`PublicUrlPolicy`]. If it rejects the URL, the
-    /// event fails. The policy is checked again on the event's next attempt.
+    /// The policy can be a [`PublicUrlPolicy`], or an async function from [`Url`] to `bool`. If it
+    /// rejects the URL, the event fails. The policy is checked again on the event's next attempt.
     ///
     /// [One URL](Self::new) has no policy by default. For a [target per event](Self::with_target),
     /// this replaces `PublicUrlPolicy::new()`, including its checks of addresses.
-    ///
-    /// ```
-    /// use hare_seaorm::delivery::webhook::Url;
-    /// use hare_seaorm::{OutboxDelivery, WebhookDelivery};
-    ///
-    /// let delivery = WebhookDelivery::new("https://stock.example/events")
-    ///     .url_policy(|url: Url| std::future::ready(url.scheme() == "https"));
-    /// # fn is_delivery(_: &impl OutboxDelivery) {} is_delivery(&delivery);
-    /// ```
     #[doc(alias = "SSRF", alias = "allowlist")]
     #[must_use]
     pub fn url_policy(self, policy: impl UrlPolicy) -> Self {

@@ -107,15 +107,11 @@ type AddressPredicate = dyn Fn(IpAddr) -> bool + Send + Sync;
 /// the checked addresses, which prevents DNS rebinding.
 ///
 /// ```
-/// use hare_seaorm::delivery::webhook::{PublicUrlPolicy, Target};
-/// use hare_seaorm::{WebhookDelivery, outbox};
+/// use hare_seaorm::delivery::webhook::PublicUrlPolicy;
 ///
-/// let delivery = WebhookDelivery::with_target(|event: outbox::Model| async move {
-///     // Look up the subscriber for `event.topic` here.
-///     Ok::<_, sea_orm::DbErr>(Target::new("https://customer.example/hook"))
-/// })
-/// .url_policy(PublicUrlPolicy::new().https_only().ports([443]));
-/// # fn is_delivery(_: &impl hare_seaorm::OutboxDelivery) {} is_delivery(&delivery);
+/// # fn restrict(webhook: hare_seaorm::WebhookDelivery) -> hare_seaorm::WebhookDelivery {
+/// webhook.url_policy(PublicUrlPolicy::new().https_only().ports([443]))
+/// # }
 /// ```
 ///
 /// # Limitations

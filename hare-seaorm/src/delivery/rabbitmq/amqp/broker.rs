@@ -32,7 +32,7 @@ impl Broker {
         };
         Some(format!(
             "the URL of `{owner}` is not valid ({reason}): use the form \
-             `amqp://user:password@host:5672/vhost`"
+             `amqp://[user[:password]@]host[:port][/vhost]`"
         ))
     }
 
