@@ -20,10 +20,6 @@ pub(crate) struct WarningLimit(Mutex<Option<Instant>>);
 impl WarningLimit {
     const INTERVAL: Duration = Duration::from_secs(60);
 
-    pub(crate) const fn new() -> Self {
-        Self(Mutex::new(None))
-    }
-
     /// Returns whether the caller may warn at `now`, and if so counts the warning.
     pub(crate) fn allows(&self, now: Instant) -> bool {
         let mut warned_at = self.0.lock();

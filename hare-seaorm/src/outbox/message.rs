@@ -219,7 +219,7 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     /// The message also deletes the earlier values that await a retry or are dead letters, in the
     /// subscriptions in which they have failed. A value that is in flight is deleted if it fails.
     /// If it has another ordering key, or fails while your transaction is open, it can stay until
-    /// the next message.
+    /// a later message.
     ///
     /// ```
     /// # use std::time::Duration;

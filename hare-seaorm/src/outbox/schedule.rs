@@ -61,10 +61,6 @@ use crate::wakeup::{OutboxWakeup, SignalBatch};
 /// - a catch-up, a switch to or from subscriptions, or a restore;
 /// - a PostgreSQL crash just after the claim of an event that was blocked by its ordering key.
 ///
-/// A key keeps track of 32 undelivered events, which a paused subscription can exceed. It then
-/// forgets some, and logs `hare.schedule_key_overflow` unless they share an ordering key with the
-/// newest one.
-///
 /// The result stays [`TooLate`](Cancellation::TooLate) while a claimed event of the key is
 /// undelivered or a dead letter. In a PostgreSQL transaction above READ COMMITTED, it is also
 /// `TooLate` for a due event that a relay has dispatched since the snapshot.

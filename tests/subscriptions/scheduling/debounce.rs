@@ -8,10 +8,8 @@ use hare_seaorm::outbox::{self, Enqueued, Model};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{OutboxMessage, Subscription};
 use hare_seaorm_tests::bench::{MINUTE, at, manual_delivery, message, relay};
-use hare_seaorm_tests::subscriptions::{
-    HOUR, admin, assert_error, empty_relay, flush, permanent, taken,
-};
-use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend, within};
+use hare_seaorm_tests::subscriptions::{HOUR, assert_error, empty_relay, flush, permanent};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DatabaseConnection};
 
@@ -205,33 +203,6 @@ async fn a_delivery_ends_the_burst(t: TestDb) {
         assert_due_in(&schedule(&t.db, debounced(HOUR)).await, HOUR);
         assert_eq!(cancel(&t.db, "a").await, Cancelled);
     }
-}
-
-#[on_backends(sqlite)]
-async fn a_key_keeps_a_bounded_number_of_undelivered_events(t: TestDb) {
-    logs::listen();
-    let setup = Setup::new(&t, Mode::Subscriptions).await;
-    let sms = admin(&t).subscription("sms").await.unwrap();
-    sms.pause("*").await.unwrap();
-    // An ordering key shows that the forgotten events are delivered before the newest.
-    for (message, warnings) in [(debounced(NOW), 0), (overdue("b"), 1)] {
-        for _ in 0..36 {
-            schedule(&t.db, message.clone()).await;
-            assert_eq!(flush(&setup.relay).await.delivered, 1);
-        }
-        let lines = logs::about(&"more than 32 undelivered events");
-        assert_eq!(lines.len(), warnings);
-    }
-    for row in t
-        .rows("SELECT json_array_length(late_events) FROM hare_schedule")
-        .await
-    {
-        assert_eq!(row.try_get_by_index::<i32>(0).unwrap(), 32);
-    }
-    sms.resume("*").await.unwrap();
-    setup.clock.advance(MINUTE);
-    flush(&setup.relay).await;
-    assert_eq!(taken(&setup.receivers[1]).len(), 72);
 }
 
 #[on_backends(sqlite)]

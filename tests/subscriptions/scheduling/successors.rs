@@ -8,11 +8,12 @@ use hare_seaorm::outbox::Cancellation::{Cancelled, TooLate};
 use hare_seaorm::outbox::{Enqueued, Model};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{OutboxDelivery, OutboxRelay, Subscription};
-use hare_seaorm_tests::bench::relay;
+use hare_seaorm_tests::bench::{message, relay};
 use hare_seaorm_tests::subscriptions::{HOUR, empty_relay, flush};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::DatabaseConnection;
 use tokio::sync::{mpsc, oneshot};
+use uuid::Uuid;
 
 use super::{MODES, Mode, cancel, overdue, reminder, schedule};
 
@@ -250,6 +251,41 @@ async fn a_retry_does_not_supersede_a_successor_that_has_been_attempted(t: TestD
         chain.clock.advance(2 * HOUR);
         assert!(chain.call(&[Step::ScheduleFar]).await[0].is_new);
     }
+}
+
+#[on_every_backend]
+async fn a_key_forgets_none_of_many_undelivered_events(t: TestDb) {
+    let chain = Chain::start(&t, Mode::Direct).await;
+    // Each value is overdue, so the next one leaves it to the relays. They share an ordering key.
+    let value = message("index").debounce("a", Duration::ZERO, Duration::ZERO);
+    let mut values = Vec::new();
+    for _ in 0..40 {
+        values.push(schedule(&t.db, value.clone()).await.event.sequence);
+    }
+    // Deleted events make the list longer than a chunk, and than MySQL's `text`.
+    let deleted = |n| format!("[{n},\"{}\"],", Uuid::nil());
+    let padding = String::from_iter((10_000..12_000).map(deleted));
+    t.execute(&format!(
+        "UPDATE hare_schedule SET late_events = REPLACE(late_events, '[[', '[{padding}[')"
+    ))
+    .await;
+    assert_eq!(schedule(&t.db, reminder("a")).await.replaced, TooLate);
+    // A pending event at the end of the list saves reading the others.
+    let long_lists = "hare_schedule WHERE LENGTH(late_events) > 65535";
+    let has_skipped_events = t.count(long_lists).await == 1;
+
+    // Only one value stays, like a dead letter that later events skip.
+    let (pending, last) = (values[19], values[39]);
+    t.execute(&format!(
+        "DELETE FROM hare_outbox WHERE sequence <> {pending} AND sequence <= {last}"
+    ))
+    .await;
+    assert_superseded(&chain.call(&[Step::Schedule, Step::Fail]).await);
+    assert_eq!(cancel(&t.db, "a").await, TooLate);
+    assert_eq!(chain.delivered_within(2 * HOUR).await, 1);
+    schedule(&t.db, reminder("a")).await;
+    assert_eq!(cancel(&t.db, "a").await, Cancelled);
+    assert!(has_skipped_events);
 }
 
 #[on_backends(sqlite)]

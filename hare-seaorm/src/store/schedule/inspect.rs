@@ -90,18 +90,38 @@ impl Events {
 impl Schedule<'_> {
     /// Reads the events of the locked `keys`. Only the `unwanted` ones can be cancellable. On
     /// PostgreSQL, the same statement locks those that are.
+    ///
+    /// One pending late event decides a call's result. If there is one at either end of a long
+    /// list, the events in between are not read, and count as pending.
     pub(super) async fn inspect(
         &self,
         keys: &[(&str, &Key)],
         unwanted: &HashSet<EventRef>,
     ) -> Result<Events, DbErr> {
-        let listed = Vec::from_iter(keys.iter().flat_map(|(_, key)| key.events()));
+        let parts = Vec::from_iter(keys.iter().map(|(_, key)| key.ends_and_middle()));
+        let mut listed = Vec::from_iter(parts.iter().flat_map(|(ends, _)| ends).copied());
         let mut events = Events::default();
         if listed.is_empty() {
             return Ok(events);
         }
         for chunk in listed.chunks(MAX_CHUNK_ROWS) {
             self.inspect_chunk(chunk, unwanted, &mut events).await?;
+        }
+        for ((_, key), (ends, middle)) in keys.iter().zip(parts) {
+            let current = key.current();
+            if ends
+                .iter()
+                .any(|&it| Some(it) != current && events.is_pending(it))
+            {
+                for event in middle {
+                    events.0.entry(*event).or_default().is_pending = true;
+                }
+                continue;
+            }
+            for chunk in middle.chunks(MAX_CHUNK_ROWS) {
+                self.inspect_chunk(chunk, unwanted, &mut events).await?;
+            }
+            listed.extend(middle);
         }
         if self.names.backend == DbBackend::MySql {
             self.add_unseen(keys, unwanted, &mut events).await?;

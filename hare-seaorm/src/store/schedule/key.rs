@@ -3,13 +3,15 @@
 //! Invariant: the result is `Cancelled` only if no event of the key is pending. Tested against a
 //! model in `tests/subscriptions/life_cycle/`.
 
+use std::collections::HashSet;
+
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use crate::store::queue::publish::EventRef;
 
-/// The maximum number of late events that a key keeps. Each call reads the state of all of them.
-pub(super) const MAX_LATE_EVENTS: usize = 32;
+/// The number of events at each end of a key's late events whose state every call reads.
+const END_LEN: usize = 16;
 
 /// The result of cancelling or replacing the events of a schedule key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -68,8 +70,11 @@ impl Key {
         self.latest.filter(|latest| !self.late.contains(latest))
     }
 
-    pub(super) fn events(&self) -> impl Iterator<Item = EventRef> {
-        self.late.iter().copied().chain(self.current())
+    /// Returns the oldest and the newest late events with the current one, and those in between.
+    pub(super) fn ends_and_middle(&self) -> (Vec<EventRef>, &[EventRef]) {
+        let (oldest, rest) = self.late.split_at(END_LEN.min(self.late.len()));
+        let (middle, newest) = rest.split_at(rest.len().saturating_sub(END_LEN));
+        ([oldest, newest, self.current().as_slice()].concat(), middle)
     }
 
     /// Returns whether the current event is a debounced value.
@@ -146,19 +151,9 @@ impl Key {
         let previous = std::mem::replace(&mut self.cause, cause);
         self.earlier_causes
             .extend(previous.filter(|_| previous != cause));
-        let is_late = |id: &Uuid| self.late.iter().any(|event| event.id == *id);
+        let late: HashSet<Uuid> = self.late.iter().map(|event| event.id).collect();
         self.earlier_causes
-            .retain(|id| cause.is_some() && is_late(id));
-    }
-
-    /// Removes the late events beyond [`MAX_LATE_EVENTS`], and returns them. It keeps the oldest,
-    /// which may be dead letters, and the newest, which a backlog delivers last.
-    pub(super) fn forget_excess(&mut self) -> Vec<EventRef> {
-        let (middle, excess) = (
-            (MAX_LATE_EVENTS / 2).min(self.late.len()),
-            self.late.len().saturating_sub(MAX_LATE_EVENTS),
-        );
-        self.late.drain(middle..middle + excess).collect()
+            .retain(|id| cause.is_some() && late.contains(id));
     }
 }
 

@@ -29,6 +29,9 @@ use crate::store::sql::{
 /// The condition under which the `INSERT` of [`Schedule::insert_if_new`] must add its event.
 pub(super) const IS_NEW_KEY: &str = "NOT EXISTS (SELECT FROM hare_found)";
 
+/// Roughly limits the late events of several keys in one statement, for `max_allowed_packet`.
+const MAX_STORED_EVENTS: usize = 8_192;
+
 /// Keys by name, and the database's time when they were read.
 #[derive(Default)]
 pub(crate) struct Keys {
@@ -123,18 +126,19 @@ impl Schedule<'_> {
 
     /// Writes at most [`MAX_CHUNK_ROWS`] locked keys.
     pub(super) async fn store(&self, keys: &[(&str, &Key)]) -> Result<(), DbErr> {
-        match self.names.backend {
-            _ if keys.is_empty() => Ok(()),
-            // MySQL counts a changed row twice, and its triggers cannot skip a row.
-            DbBackend::MySql => self
-                .execute(store_statement(self.names, keys))
-                .await
-                .map(drop),
-            _ => {
-                self.change(store_statement(self.names, keys), keys.len())
-                    .await
+        let longest = keys
+            .iter()
+            .map(|(_, key)| key.late.len())
+            .fold(1, usize::max);
+        for keys in keys.chunks(MAX_STORED_EVENTS.div_ceil(longest)) {
+            let statement = store_statement(self.names, keys);
+            match self.names.backend {
+                // MySQL counts a changed row twice, and its triggers cannot skip a row.
+                DbBackend::MySql => self.execute(statement).await.map(drop)?,
+                _ => self.change(statement, keys.len()).await?,
             }
         }
+        Ok(())
     }
 
     /// Deletes the locked `key`.

@@ -11,16 +11,14 @@ use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, FromQueryResult};
-use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::inspect::Events;
-use super::key::{Caller, Cancellation, Key, MAX_LATE_EVENTS};
+use super::key::{Caller, Cancellation, Key};
 use super::keys::{IS_NEW_KEY, Keys};
 use super::transaction::{Attempt, Schedule};
 use crate::context::clock_offset;
 use crate::event::OutboxEntity;
-use crate::logs::WarningLimit;
 use crate::store::queue::publish::EventRef;
 use crate::store::sql::MAX_CHUNK_ROWS;
 use crate::store::write::insert::{DueTime, NewEvent, conditional_insert};
@@ -246,29 +244,9 @@ impl Schedule<'_> {
                     }
                 }
             }
-            self.limit_late_events(key, events);
             changed.push((name.as_str(), &*key));
         }
         self.delete(&deleted, events, locked, &changed).await
-    }
-
-    /// Warns if the key has to forget a pending event, unless that event blocks its newest one.
-    fn limit_late_events(&self, key: &mut Key, events: &Events) {
-        static LIMIT: WarningLimit = WarningLimit::new();
-        let newest = key.late.last().and_then(|it| events.ordering_key(*it));
-        let is_covered =
-            |event: &EventRef| newest.is_some() && events.ordering_key(*event) == newest;
-        if let Some(event) = key.forget_excess().iter().find(|it| !is_covered(it))
-            && LIMIT.allows(Instant::now())
-        {
-            tracing::warn!(
-                name: "hare.schedule_key_overflow",
-                outbox = self.names.name, event_id = %event.id,
-                "a schedule key has more than {MAX_LATE_EVENTS} undelivered events, so a \
-                 cancellation may overlook this one, and its handler can still schedule a \
-                 successor: resume the subscription that is behind, or delete its dead letters"
-            );
-        }
     }
 }
 
