@@ -104,13 +104,12 @@ async fn an_idle_direct_relay_that_deletes_on_delivery_prevents_the_switch(t: Te
     let parts = ["`mail.welcome`", "abandon_topics"];
     let (billing, _) = relay_of(&t, "billing", &["billing.*"]);
     assert_error(billing.register_subscriptions().await, &parts);
-    let admin = admin(&t);
-    let create = |name: &'static str| admin.create_subscription(name).topics(["order"]);
-    assert_error(create("first").await, &parts);
-    create("first").abandon_topics(["mail.*"]).await.unwrap();
+    let billing = billing.abandon_topics(["mail.*"]);
+    billing.register_subscriptions().await.unwrap();
     // The second switch is not concerned with events from before the first.
-    admin.remove_subscription("first").await.unwrap();
-    assert!(create("second").await.unwrap());
+    admin(&t).remove_subscription("billing").await.unwrap();
+    let (second, _) = relay_of(&t, "second", &["order"]);
+    second.register_subscriptions().await.unwrap();
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
@@ -152,11 +151,16 @@ async fn a_rare_topic_whose_events_have_expired_prevents_the_switch(t: TestDb) {
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn expired_events_that_were_dispatched_to_nobody_do_not_prevent_a_switch(t: TestDb) {
-    let customers = empty_relay(&t.db)
-        .serve_subscriptions("*", |name| Subscription::new(name, MemoryDelivery::new()));
+    let customers = || {
+        empty_relay(&t.db)
+            .serve_subscriptions("*", |name| Subscription::new(name, MemoryDelivery::new()))
+    };
     write(&t, "unwanted", None).await;
-    flush(&customers).await;
+    flush(&customers()).await;
     expire_the_event(&t).await;
+    // The relay restarts, and has stored nothing that the previous release would lack.
+    flush(&customers()).await;
+    assert_eq!(t.count("hare_subscription").await, 0);
 
     let admin = admin(&t);
     let created = admin.create_subscription("first").topics(["order"]).await;

@@ -13,6 +13,7 @@ use crate::event::subscription::{
     definition_problems,
 };
 use crate::outbox::topics::quote_list;
+use crate::store::check::direct_topics::Deleted;
 use crate::store::subscriptions::in_transaction::Change;
 
 impl OutboxAdmin {
@@ -171,7 +172,9 @@ impl CreateSubscription<'_> {
             return Ok(false);
         }
         let set = store.dispatch_existing(IDLE_TIMEOUT).await?;
-        store.check_switch(&set, &missing, &abandoned).await?;
+        store
+            .check_switch(&set, &missing, &abandoned, Deleted::MayBeDispatched)
+            .await?;
         let ids = store.create_subscriptions(&missing, IDLE_TIMEOUT).await?;
         admin.outbox.wake_relays().await;
         // Another session may have stored the same names first.

@@ -35,7 +35,7 @@ pub(in crate::relay) type Factory<M> = Arc<dyn Fn(&str) -> Subscription<M> + Sen
 pub(in crate::relay) struct Declarations<M> {
     pub(super) fixed: Vec<Arc<Definition<M>>>,
     /// Each factory with the pattern of the names that it serves.
-    factories: Vec<(String, Factory<M>)>,
+    pub(super) factories: Vec<(String, Factory<M>)>,
     /// The inboxes of the subscriptions that the factories have defined, by name.
     run_time_inboxes: Arc<Mutex<HashMap<String, Arc<SubscriptionInbox>>>>,
     /// The topics of direct relays that need no subscription.

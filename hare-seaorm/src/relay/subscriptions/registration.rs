@@ -17,6 +17,7 @@ use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicPattern, parse_patterns, quote_list};
 use crate::relay::shared::state::Registration;
 use crate::store::Store;
+use crate::store::check::direct_topics::Deleted;
 use crate::store::check::survey::Survey;
 use crate::store::subscriptions::new_id;
 
@@ -50,7 +51,6 @@ impl<M: OutboxEvent> Registrar<'_, M> {
         };
         if self.declarations.dispatches_to_nobody(&set) {
             self.check_switch(&set, &[]).await?;
-            self.store.record_switch(&set).await?;
         }
         *self.state = Registration {
             confirmed_at: Some(set.read_at),
@@ -104,9 +104,14 @@ impl<M: OutboxEvent> Registrar<'_, M> {
         if let Some(refusal) = self.state.refusal.clone().filter(|_| set.list.is_empty()) {
             return Err(refusal.into());
         }
+        let deleted = match (self.state.confirmed_at, &self.declarations.factories[..]) {
+            (None, []) => Deleted::AreEvidence,
+            _ => Deleted::MayBeDispatched,
+        };
+        let abandoned = &self.declarations.abandoned;
         let checked = self
             .store
-            .check_switch(set, first, &self.declarations.abandoned)
+            .check_switch(set, first, abandoned, deleted)
             .await;
         if let Err(Error::Config(refusal)) = &checked {
             self.state.refusal = Some(refusal.clone());

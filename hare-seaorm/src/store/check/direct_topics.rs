@@ -17,7 +17,6 @@ use crate::event::topics::{TopicPattern, quote_list};
 use crate::store::history::horizon;
 use crate::store::run::{Store, all, model};
 use crate::store::sql::conventions::dispatched;
-use crate::store::sql::conventions::subscription::NOBODY;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{inline_number, statement};
 
@@ -31,6 +30,14 @@ const FIRST_PAGE_SIZE: usize = 100;
 
 /// A topic whose last event has been deleted counts as in use for this long after that event.
 const MAX_TOPIC_IDLE_TIME: Duration = Duration::from_secs(400 * 24 * 60 * 60);
+
+/// Whether deleted events are evidence of a direct relay, if nothing else is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Deleted {
+    AreEvidence,
+    /// A relay without any subscription may have dispatched them.
+    MayBeDispatched,
+}
 
 /// The evidence of direct relays among the stored events.
 enum Evidence {
@@ -60,9 +67,10 @@ impl Store {
         set: &SubscriptionSet,
         first: &[NewSubscription],
         abandoned: &[String],
+        deleted: Deleted,
     ) -> Result<(), Error> {
         let left_out = Survey::Store(self)
-            .left_out_topics(set, first, abandoned)
+            .left_out_topics(set, first, abandoned, deleted)
             .await?;
         if left_out.is_empty() {
             return Ok(());
@@ -83,7 +91,8 @@ impl Survey<'_> {
     /// `abandoned`. They would keep delivering until a transaction has committed the first one.
     pub(crate) async fn require_no_direct_relay(self, abandoned: &[String]) -> Result<(), Error> {
         let set = self.subscriptions().await?;
-        if self.left_out_topics(&set, &[], abandoned).await?.is_empty() {
+        let left_out = self.left_out_topics(&set, &[], abandoned, Deleted::MayBeDispatched);
+        if left_out.await?.is_empty() {
             return Ok(());
         }
         Err(ConfigError::new(
@@ -99,6 +108,7 @@ impl Survey<'_> {
         set: &SubscriptionSet,
         first: &[NewSubscription],
         abandoned: &[String],
+        deleted: Deleted,
     ) -> Result<Vec<String>, Error> {
         let covered = first.iter().flat_map(|new| &new.topics).chain(abandoned);
         let covered = Vec::from_iter(covered.filter_map(|text| TopicPattern::parse(text).ok()));
@@ -111,7 +121,10 @@ impl Survey<'_> {
         };
         let mut left_out = match self.stored_evidence(&covered, first_page_size).await? {
             Evidence::LeftOut(topics) => topics,
-            evidence => self.deleted_direct_topics(set, &covered, evidence).await?,
+            evidence => {
+                self.horizon_topics(set, &covered, evidence, deleted)
+                    .await?
+            }
         };
         for pattern in set.switched_back_topics() {
             if !covered.iter().any(|other| other.covers(pattern)) {
@@ -158,11 +171,12 @@ impl Survey<'_> {
     }
 
     /// Returns the topics outside `covered` whose deleted events a direct relay may have delivered.
-    async fn deleted_direct_topics(
+    async fn horizon_topics(
         self,
         set: &SubscriptionSet,
         covered: &[TopicPattern],
         evidence: Evidence,
+        deleted: Deleted,
     ) -> Result<Vec<String>, Error> {
         let mut horizons = match self {
             Self::Store(store) => store.recent_horizons(MAX_TOPIC_IDLE_TIME).await?,
@@ -174,7 +188,7 @@ impl Survey<'_> {
             Evidence::Dispatched => i64::MAX,
             Evidence::OfCoveredTopics => i64::MIN,
             _ if is_running => i64::MIN,
-            _ if set.changes.contains_key(&NOBODY) => i64::MAX,
+            _ if deleted == Deleted::MayBeDispatched => i64::MAX,
             // Direct relays can only have resumed after the last subscription was removed.
             _ => set.last_change(),
         };

@@ -1,7 +1,7 @@
 //! Queries that verify an outbox and its server, for the startup check and for relays.
 
 pub(crate) mod citus;
-mod direct_topics;
+pub(crate) mod direct_topics;
 pub(crate) mod engines;
 pub(crate) mod format;
 pub(crate) mod hidden;

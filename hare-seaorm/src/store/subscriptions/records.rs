@@ -10,7 +10,7 @@ use super::registry::{COLUMNS, new_id, new_revision, topics_statement};
 use crate::error::Error;
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
 use crate::store::run::{Store, with_label};
-use crate::store::sql::conventions::subscription::{CHANGE, FORMER_NAME, NOBODY};
+use crate::store::sql::conventions::subscription::{CHANGE, FORMER_NAME};
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, statement, table_sql};
 
@@ -66,16 +66,6 @@ impl Store {
         self.execute_guarded("removing a subscription", statements)
             .await
             .map(drop)
-    }
-
-    /// Records that events are dispatched although `set` is empty. Once those are deleted, nothing
-    /// else distinguishes them from the events of a direct relay.
-    pub(crate) async fn record_switch(&self, set: &SubscriptionSet) -> Result<(), Error> {
-        if !set.changes.contains_key(&NOBODY) {
-            let record = change_statement(&self.names, NOBODY, 0, &[]);
-            self.execute("recording the switch", record).await?;
-        }
-        Ok(())
     }
 
     /// Deletes the expired records of removals. Without subscriptions, the last record may be that

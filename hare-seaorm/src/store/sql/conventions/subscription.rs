@@ -24,10 +24,6 @@ pub(crate) const NAMES_SUFFIX: &str = "#names";
 /// The `start_mode` of a change record.
 pub(crate) const CHANGE: &str = "change";
 
-/// The id in the change record of a relay that dispatches without any subscription. Its number is
-/// 0, so it changes no revision, and expires with the first subscription.
-pub(crate) const NOBODY: i64 = 0;
-
 /// The `start_mode` of the record of a former name.
 pub(crate) const FORMER_NAME: &str = "former_name";
 
