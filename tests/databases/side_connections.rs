@@ -10,7 +10,7 @@ use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, logs, on_backends, unique_name};
 use sea_orm::sqlx::mysql::{MySqlConnectOptions, MySqlPoolOptions};
 use sea_orm::sqlx::{Connection as _, Executor, MySqlPool};
-use sea_orm::{ConnectionTrait, TransactionTrait};
+use sea_orm::{ConnectionTrait, DatabaseConnection, TransactionTrait};
 
 use crate::catalog_lookups::{cart, create_carts, delete_cart, number};
 
@@ -67,16 +67,31 @@ impl<'t> App<'t> {
             txn.rollback().await.unwrap();
             return false;
         }
+        self.assert_no_snapshot(&txn).await;
+        txn.rollback().await.unwrap();
+        true
+    }
+
+    /// Deletes a cart in a plain transaction of a new, known pool, which it returns.
+    async fn delete_plainly(&self, pool: MySqlPoolOptions, default_database: &str) -> MySqlPool {
+        let options: MySqlConnectOptions = self.t.url.parse().unwrap();
+        let pool = pool.connect_lazy_with(options.username(&self.user).database(default_database));
+        let db = DatabaseConnection::from(pool.clone());
+        drop(Connection::new(db.clone()));
+        let txn = db.begin().await.unwrap();
+        let switch = format!("USE {}", database(self.t));
+        txn.execute_unprepared(&switch).await.unwrap();
+        cart::Entity::delete_by_id(1).exec(&txn).await.unwrap();
+        self.assert_no_snapshot(&txn).await;
+        txn.rollback().await.unwrap();
+        pool
+    }
+
+    async fn assert_no_snapshot(&self, txn: &impl ConnectionTrait) {
         let tick = self.t.db.execute_unprepared("INSERT INTO tick VALUES ()");
         let tick = tick.await.unwrap().last_insert_id();
-        let seen = number(
-            &txn,
-            &format!("SELECT COUNT(*) FROM tick WHERE id = {tick}"),
-        )
-        .await;
-        txn.rollback().await.unwrap();
+        let seen = number(txn, &format!("SELECT COUNT(*) FROM tick WHERE id = {tick}")).await;
         assert_eq!(seen, 1, "the delete has started the snapshot");
-        true
     }
 
     async fn sessions(&self) -> i64 {
@@ -112,6 +127,41 @@ async fn concurrent_deletes_with_different_settings_share_four_side_connections(
     };
     join_all((1..=20).map(delete)).await;
     assert_eq!(t.count("hare_outbox").await, 20 + 10);
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn concurrent_deletes_wait_for_the_only_side_connection(t: TestDb) {
+    let app = App::start(&t, "WITH MAX_USER_CONNECTIONS 5", pool_of(4)).await;
+    let deletes = [1, 6, 11, 16].map(|id| app.deletes_aside(id));
+    assert_eq!(join_all(deletes).await, [true; 4]);
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn a_transaction_can_delete_while_its_pool_is_closing(t: TestDb) {
+    let app = App::start(&t, "", pool_of(1)).await;
+    let db = Connection::new(app.pool.clone().into());
+    let txn = db.begin().await.unwrap();
+    drop(app.pool.close());
+    cart::Entity::delete_by_id(1).exec(&txn).await.unwrap();
+    app.assert_no_snapshot(&txn).await;
+    txn.commit().await.unwrap();
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn a_plain_transaction_finds_its_pool_after_use_and_beside_an_outdated_one(t: TestDb) {
+    let short_lived = || MySqlPoolOptions::new().idle_timeout(Duration::from_millis(100));
+    let app = App::start(&t, "", short_lived()).await;
+    let old = app
+        .delete_plainly(short_lived(), "information_schema")
+        .await;
+    eventually(async || app.sessions().await == 0).await;
+    old.set_connect_options((*old.connect_options()).clone().username("outdated"));
+    drop(Connection::new(old.clone().into()));
+    let new = app.delete_plainly(short_lived(), database(&t)).await;
+    new.close().await;
     app.stop().await;
 }
 

@@ -52,7 +52,7 @@ pub(crate) struct Conn<'a> {
     schema_cache: Option<&'a SchemaCache>,
     /// Whether the library began the transaction for a write, and ends it afterwards.
     is_write_transaction: bool,
-    /// Whether the statements run in the savepoint of `atomic`.
+    /// Whether the savepoint of `atomic` will restore the last id after these statements.
     pub(super) is_in_savepoint: bool,
     /// The id of a transaction that the library began for a write.
     write_transaction_id: Option<Uuid>,
@@ -148,8 +148,8 @@ impl<'a> Conn<'a> {
             && self.backend() == DbBackend::MySql
     }
 
-    pub(crate) fn in_savepoint(mut self) -> Self {
-        self.is_in_savepoint = true;
+    pub(crate) fn in_savepoint(mut self, is_in_savepoint: bool) -> Self {
+        self.is_in_savepoint = is_in_savepoint;
         self
     }
 

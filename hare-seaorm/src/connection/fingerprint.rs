@@ -19,6 +19,16 @@ pub(crate) const SESSION_FINGERPRINT: &str = "/*!80000 CAST(CONV(LEFT(SHA2(CONCA
 
 pub(crate) const MARIADB_FINGERPRINT: i64 = 0;
 
+/// The origin of a session's fingerprint.
+#[cfg(feature = "sqlx-mysql")]
+pub(super) struct SessionSettings {
+    /// The statements that give another session of the account the same fingerprint.
+    sql: String,
+    /// The login, as `user@host`.
+    pub(super) user: String,
+    pub(super) database: Option<String>,
+}
+
 impl Conn<'_> {
     /// Records the value of [`SESSION_FINGERPRINT`], so that it need not be queried.
     pub(crate) fn record_fingerprint(self, fingerprint: i64) {
@@ -41,10 +51,8 @@ impl Conn<'_> {
         Ok(fingerprint)
     }
 
-    /// Returns the statements that give another session the fingerprint of this one, and this
-    /// session's `user@host` and database.
     #[cfg(feature = "sqlx-mysql")]
-    pub(super) async fn session_settings(self) -> Result<(String, String, Option<String>), DbErr> {
+    pub(super) async fn session_settings(self) -> Result<SessionSettings, DbErr> {
         let sql = "SELECT CAST(DATABASE() AS CHAR), CAST(CURRENT_ROLE() AS CHAR), \
                    CAST(@@foreign_key_checks AS SIGNED), CAST(USER() AS CHAR)";
         let query = Statement::from_string(DbBackend::MySql, sql);
@@ -53,11 +61,15 @@ impl Conn<'_> {
         let (database, roles, checks, user): (Option<String>, String, i64, String) =
             row.try_get_many_by_index()?;
         // The server has quoted the roles.
-        let mut settings = format!("SET foreign_key_checks = {checks}; SET ROLE {roles}");
+        let mut sql = format!("SET foreign_key_checks = {checks}; SET ROLE {roles}");
         if let Some(database) = &database {
-            settings.push_str(&format!("; USE {}", backticked(database)));
+            sql.push_str(&format!("; USE {}", backticked(database)));
         }
-        Ok((settings, user, database))
+        Ok(SessionSettings {
+            sql,
+            user,
+            database,
+        })
     }
 
     /// Returns true if the session's default isolation level keeps one snapshot per transaction.
@@ -69,15 +81,15 @@ impl Conn<'_> {
     }
 }
 
-/// Applies the [`settings`](Conn::session_settings) to `side`, unless it has their `fingerprint`.
+/// Applies the `settings` to `side`, unless it has their `fingerprint`.
 #[cfg(feature = "sqlx-mysql")]
 pub(super) async fn adopt_fingerprint(
     side: &mut MySqlConnection,
     fingerprint: i64,
-    settings: &str,
+    settings: &SessionSettings,
 ) -> sqlx::Result<()> {
     // Without autocommit, the connection would keep its own first snapshot.
-    for statements in ["SET autocommit = 1", settings] {
+    for statements in ["SET autocommit = 1", settings.sql.as_str()] {
         let sql = format!("{statements}; SELECT {SESSION_FINGERPRINT}");
         let rows = side.fetch_all(AssertSqlSafe(sql)).await?;
         if rows.last().map(|row| row.try_get(0)).transpose()? == Some(fingerprint) {

@@ -38,7 +38,9 @@ impl<T> PerPool<T> {
         }
         entries.retain_mut(|(_, closed, _)| is_open(closed));
         let value = Arc::new(new());
-        entries.push((key, pool.close_event(), Arc::clone(&value)));
+        if !pool.is_closed() {
+            entries.push((key, pool.close_event(), Arc::clone(&value)));
+        }
         value
     }
 

@@ -7,8 +7,8 @@
 //! Side connections have a second sqlx pool, because transactions that fill the application's pool
 //! would wait for each other. It inherits that pool's options, and closes with it.
 //!
-//! A plain transaction does not reveal its pool, so it uses a [registered](register) one that has
-//! its account and database. If there is none, it runs the query itself.
+//! A plain transaction does not reveal its pool, so it tries the [registered](register) ones that
+//! have its user name. If there is none, it runs the query itself.
 //!
 //! Invariant: a side connection sees the same catalog as the transaction, because both have the
 //! same [fingerprint](super::fingerprint). Tested in `tests/databases/catalog_lookups.rs` and
@@ -26,10 +26,10 @@ use sea_orm::sqlx::pool::PoolConnection;
 use sea_orm::sqlx::{self, AssertSqlSafe, MySql, MySqlConnection, MySqlPool};
 use sea_orm::{DatabaseConnection, DatabaseConnectionType, DbErr, QueryResult, Statement, Value};
 use tokio::sync::RwLock;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::conn::Conn;
-use super::fingerprint::{MARIADB_FINGERPRINT, adopt_fingerprint};
+use super::fingerprint::{MARIADB_FINGERPRINT, SessionSettings, adopt_fingerprint};
 use super::per_pool::PerPool;
 use crate::error::Error;
 use crate::logs::Chain;
@@ -50,8 +50,8 @@ static SIDE_POOLS: PerPool<SidePool> = PerPool::new();
 /// The side connections of one pool. It has no handle to that pool, which would keep it open.
 struct SidePool {
     pool: MySqlPool,
-    /// Each fingerprint that a connection in the pool has had, and the statements that produce it.
-    settings: Mutex<HashMap<i64, Arc<str>>>,
+    /// Each fingerprint that a connection in the pool has had, and its settings.
+    settings: Mutex<HashMap<i64, Arc<SessionSettings>>>,
     target: Mutex<Arc<Target>>,
 }
 
@@ -110,26 +110,24 @@ pub(super) async fn query(
     pool: Option<&MySqlPool>,
     query: &Statement,
 ) -> Result<Option<Vec<QueryResult>>, DbErr> {
+    let mut candidates = pool.map_or_else(|| SIDE_POOLS.all(), |pool| vec![SidePool::of(pool)]);
+    if candidates.is_empty() {
+        return Ok(None);
+    }
     let fingerprint = conn.session_fingerprint().await?;
     // MariaDB's catalog queries start no snapshot.
     if fingerprint == MARIADB_FINGERPRINT {
         return Ok(None);
     }
-    let mut candidates = pool.map_or_else(|| SIDE_POOLS.all(), |pool| vec![SidePool::of(pool)]);
     let known = |sides: &Arc<SidePool>| sides.settings.lock().get(&fingerprint).cloned();
-    let settings = if let Some(settings) = candidates.iter().find_map(known) {
-        candidates.retain(|sides| known(sides).is_some());
-        settings
-    } else {
-        let (settings, user, database) = conn.session_settings().await?;
-        candidates.retain(|sides| {
-            let options = &sides.target.lock().options;
-            pool.is_some()
-                || (user.starts_with(&format!("{}@", options.get_username()))
-                    && options.get_database() == database.as_deref())
-        });
-        settings.into()
+    let known = candidates.iter().find_map(known);
+    let settings = match known {
+        Some(settings) => settings,
+        None => Arc::new(conn.session_settings().await?),
     };
+    if pool.is_none() {
+        keep_likely(&mut candidates, fingerprint, &settings);
+    }
     let mut error = None;
     for sides in &candidates {
         let target = Arc::clone(&sides.target.lock());
@@ -142,7 +140,7 @@ pub(super) async fn query(
         };
         match lookup.run().await {
             Ok(rows) => return Ok(Some(rows)),
-            Err(failure) => error = Some(failure.error),
+            Err(failure) => error = error.or(Some(failure.error)),
         }
     }
     match error {
@@ -158,6 +156,21 @@ pub(super) async fn query(
         }
         _ => Ok(None),
     }
+}
+
+/// Keeps the pools that may reach a plain transaction's catalog, with the proven ones first.
+fn keep_likely(pools: &mut Vec<Arc<SidePool>>, fingerprint: i64, settings: &SessionSettings) {
+    let is_proven = |it: &Arc<SidePool>| it.settings.lock().contains_key(&fingerprint);
+    let options = |it: &Arc<SidePool>| Arc::clone(&it.target.lock().options);
+    let user = settings.user.rsplit_once('@').map(|(user, _)| user);
+    let database = settings.database.as_deref();
+    pools.retain(|it| is_proven(it) || Some(options(it).get_username()) == user);
+    // After `USE`, no pool may name the database.
+    let has_database = |it: &Arc<SidePool>| is_proven(it) || options(it).get_database() == database;
+    if pools.iter().any(has_database) {
+        pools.retain(has_database);
+    }
+    pools.sort_by_cached_key(|it| !is_proven(it));
 }
 
 impl SidePool {
@@ -188,11 +201,14 @@ impl SidePool {
             // The application's hook could change the fingerprint.
             .after_release(|_, _| Box::pin(async { Ok(true) }))
             .connect_lazy_with((*target.options).clone());
-        let (closed, sides) = (of.close_event(), pool.clone());
-        tokio::spawn(async move {
-            closed.await;
-            sides.close().await;
-        });
+        // A closing pool waits for its transactions. Each of their queries gets a new side pool.
+        if !of.is_closed() {
+            let (closed, sides) = (of.close_event(), pool.clone());
+            tokio::spawn(async move {
+                closed.await;
+                sides.close().await;
+            });
+        }
         Self {
             pool,
             settings: Mutex::default(),
@@ -206,7 +222,7 @@ struct Lookup<'a> {
     sides: &'a SidePool,
     target: &'a Target,
     fingerprint: i64,
-    settings: &'a Arc<str>,
+    settings: &'a Arc<SessionSettings>,
     query: &'a Statement,
 }
 
@@ -247,6 +263,19 @@ impl Lookup<'_> {
 
     /// Returns a side connection, and true if it has certainly run a query before.
     async fn acquire(&self) -> Result<(PoolConnection<MySql>, bool), Failure> {
+        let result = self.reuse_or_log_in().await;
+        // Without another login, wait for a busy connection. sqlx's `acquire` would log in again.
+        let started_at = Instant::now();
+        while result.is_err() && self.sides.pool.size() > 0 && started_at.elapsed() < TIMEOUT {
+            if let Some(side) = self.sides.pool.try_acquire() {
+                return Ok((side, true));
+            }
+            sleep(Duration::from_millis(1)).await;
+        }
+        result
+    }
+
+    async fn reuse_or_log_in(&self) -> Result<(PoolConnection<MySql>, bool), Failure> {
         let sides = &self.sides.pool;
         if let Some(side) = sides.try_acquire() {
             return Ok((side, true));

@@ -13,7 +13,9 @@ use super::retry::retry_on_conflict;
 use super::schedule;
 use super::validation::check_connection;
 use crate::connection::reservation::Reserve;
-use crate::connection::{Conn, Kind, attribution, in_new_transaction, run_to_completion};
+use crate::connection::{
+    Conn, ExclusiveConn, Kind, attribution, in_new_transaction, run_to_completion,
+};
 use crate::error::Error;
 use crate::event::{OutboxEntity, OutboxEvent};
 use crate::store::schedule::{Attempt, KeyRequest};
@@ -126,6 +128,13 @@ async fn write_one<E: OutboxEntity>(
     events: Arc<Vec<NewEvent>>,
 ) -> Result<Vec<Enqueued<E::Model>>, Error> {
     let Kind::Pool(pool) = conn.kind() else {
+        // A concurrent write would save this event's id as the one to restore.
+        let _exclusive = if conn.must_restore_last_id() {
+            let exclusive = ExclusiveConn::acquire(conn).await;
+            Some(exclusive.map_err(|source| Error::database(DURING, source))?)
+        } else {
+            None
+        };
         return attribution::as_library(idempotency::write::<E>(conn, &events)).await;
     };
     let written = if conn.backend() == DbBackend::MySql {

@@ -104,7 +104,7 @@ where
             };
         }
         let exclusive = ExclusiveConn::acquire(conn).await?;
-        let conn = exclusive.conn().in_savepoint();
+        let conn = exclusive.conn().in_savepoint(true);
         let savepoint = keeping_facts(Savepoint::open(&exclusive)).await?;
         let result = async { Ok(work(conn).await?.finish(conn).await?) }.await;
         match result {

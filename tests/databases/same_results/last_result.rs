@@ -10,10 +10,10 @@ use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::shop::outbox::audit;
 use hare_seaorm_tests::{Backend, TestDb, on_backends};
-use sea_orm::sea_query::Expr;
+use sea_orm::sea_query::{Expr, OnConflict};
 use sea_orm::{
-    ColumnTrait, ConnectionTrait, DbErr, EntityTrait, QueryFilter, Statement, StreamTrait,
-    TransactionTrait,
+    ColumnTrait, ConnectionTrait, DbBackend, DbErr, EntityTrait, MockDatabase, MockExecResult,
+    QueryFilter, Statement, StreamTrait, TransactionTrait,
 };
 use sea_orm_migration::SchemaManager;
 
@@ -129,9 +129,85 @@ async fn a_plain_transaction_keeps_the_id_of_its_row(t: TestDb) {
     row!(seat, id: 7, code: 7).insert(&txn).await.unwrap();
     row!(seat, id: 99, n: 1).update(&txn).await.unwrap();
     seat::Entity::delete_by_id(100).exec(&txn).await.unwrap();
-    let message = OutboxMessage::new("booked", &1).unwrap();
-    outbox::enqueue(&txn, message).await.unwrap();
+    let enqueue = || outbox::enqueue(&txn, OutboxMessage::new("booked", &1).unwrap());
+    tokio::try_join!(enqueue(), enqueue()).unwrap();
     assert_eq!(id().await, 102);
+
+    // Capture splits both statements.
+    let rows = [
+        row!(seat, code: 11),
+        row!(seat, id: 8, code: 8),
+        row!(seat, code: 12),
+    ];
+    seat::Entity::insert_many(rows).exec(&txn).await.unwrap();
+    assert_eq!(id().await, 103);
+    let rows = [row!(seat, code: 1, n: 5), row!(seat, code: 1, n: 6)];
+    let update = OnConflict::new().update_column("n").to_owned();
+    let upsert = seat::Entity::insert_many(rows).on_conflict(update);
+    upsert.exec(&txn).await.unwrap();
+    assert_eq!(id().await, 103);
+}
+
+/// An entity whose hook inserts a seat, and links to it.
+pub mod seat_hooked {
+    use sea_orm::entity::prelude::*;
+
+    use super::{row, seat};
+
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
+    #[sea_orm(table_name = "seat_hooked")]
+    #[hare(capture(app = "shop", hooks))]
+    pub struct Model {
+        #[sea_orm(primary_key)]
+        pub id: i32,
+        pub code: i32,
+        pub n: i32,
+    }
+
+    #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+    pub enum Relation {}
+
+    #[hare_seaorm::behavior]
+    impl ActiveModelBehavior for ActiveModel {
+        async fn after_save<C>(model: Model, db: &C, _insert: bool) -> Result<Model, DbErr>
+        where
+            C: ConnectionTrait,
+        {
+            row!(seat, code: model.id).insert(db).await?;
+            let link = "INSERT INTO link (seat) VALUES (LAST_INSERT_ID())";
+            db.execute_unprepared(link).await?;
+            Ok(model)
+        }
+    }
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_hook_of_update_each_gets_the_id_of_its_row(t: TestDb) {
+    for table in ["seat", "seat_hooked"] {
+        create(&t, table).await;
+    }
+    t.execute("CREATE TABLE link (id serial, seat bigint) AUTO_INCREMENT = 501")
+        .await;
+    let txn = t.db.begin().await.unwrap();
+    let rows = [99, 100].map(|id| row!(seat_hooked, id: id, n: 1));
+    hare_seaorm::capture::update_each(&txn, rows).await.unwrap();
+    let id = txn.query_one_raw(select(&t, last_id(&t))).await.unwrap();
+    assert_eq!(id.unwrap().try_get_by_index::<i64>(0).unwrap(), 502);
+    txn.commit().await.unwrap();
+    assert_eq!(t.count("link WHERE seat = id - 400").await, 2);
+}
+
+#[on_backends(mariadb)]
+async fn a_mock_transaction_needs_no_result_for_restoring_the_id(t: TestDb) {
+    let message = || OutboxMessage::new("booked", &1).unwrap();
+    let stored = outbox::enqueue(&t.db, message()).await.unwrap().event;
+    let message = message().id(stored.id);
+    let db = MockDatabase::new(DbBackend::MySql)
+        .append_exec_results([MockExecResult::default()])
+        .append_query_results([[stored]])
+        .into_connection();
+    let txn = db.begin().await.unwrap();
+    outbox::enqueue(&txn, message).await.unwrap();
 }
 
 #[on_backends(postgres, mariadb, sqlite)]

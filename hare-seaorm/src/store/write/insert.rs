@@ -140,7 +140,7 @@ pub(crate) async fn insert(
         let insert = insert_statement(outbox.clone(), conn.backend(), chunk, id, saving)?;
         let result = conn.execute(&insert).await?;
         if conn.backend() != DbBackend::Postgres && result.rows_affected() > 0 {
-            conn.after_event_insert(result.last_insert_id()).await?;
+            conn.after_event_insert(&result).await?;
         }
     }
     Ok(())
@@ -337,9 +337,9 @@ async fn execute_returning<O: OutboxEntity>(
     events: &[NewEvent],
 ) -> Result<Vec<QueryResult>, DbErr> {
     if conn.backend() == DbBackend::MySql {
-        let first_sequence = conn.execute(&insert).await?.last_insert_id();
-        conn.after_event_insert(first_sequence).await?;
-        return read_inserted::<O>(conn, events, first_sequence).await;
+        let result = conn.execute(&insert).await?;
+        conn.after_event_insert(&result).await?;
+        return read_inserted::<O>(conn, events, result.last_insert_id()).await;
     }
     return_all_columns::<O>(&mut insert, conn.backend());
     let rows = match conn.query_all(&insert).await {

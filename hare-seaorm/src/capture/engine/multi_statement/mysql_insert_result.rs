@@ -61,6 +61,13 @@ impl InsertedRows {
         }
     }
 
+    /// Returns the `LAST_INSERT_ID()` that a split insert would have set as one statement.
+    pub(super) fn id_of_split(&self) -> Option<u64> {
+        let sets_id = self.statements > 1 && self.source != IdSource::LastRow;
+        let id = self.result.as_ref().map(ExecResult::last_insert_id);
+        id.filter(|id| sets_id && *id != 0)
+    }
+
     /// Returns true if the combined result is the key of the last row, even if that row will not
     /// change. A statement for only that row would then report 0.
     pub(super) fn needs_last_key(&self) -> bool {

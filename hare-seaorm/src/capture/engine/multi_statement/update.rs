@@ -63,7 +63,7 @@ pub(super) async fn run(
         let rows = (0..images.after.len()).map(|index| images.after.get(index));
         outcome.add_reloaded_rows(rows.collect::<Result<_, _>>()?)?;
     }
-    if writer.cascades.is_none() && writer.may_have_stale_rows().await? {
+    if writer.cascades.is_none() && images.after.len() > 0 && writer.may_have_stale_rows().await? {
         images.after = update.reload_after_cascade(images.after).await?;
     }
     let mut chunks = images.after.chunks(entity);

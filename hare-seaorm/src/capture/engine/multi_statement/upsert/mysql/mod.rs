@@ -83,9 +83,15 @@ pub(crate) async fn run(
                 && writer.mode == ResultMode::InsertId
                 && entity.generates_keys
                 && written.inserted.needs_last_key();
+            if reports_key {
+                conn.save_last_id(None).await?;
+            }
             upsert
                 .execute(statement, row, reports_key, &time, &mut written)
                 .await?;
+        }
+        if let Some(id) = written.inserted.id_of_split() {
+            conn.save_last_id(Some(id)).await?;
         }
     } else {
         upsert
