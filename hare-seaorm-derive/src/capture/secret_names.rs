@@ -6,60 +6,22 @@ use quote::ToTokens;
 use syn::Type;
 
 /// The endings of names that suggest a secret, in lower case and without separators.
-const SECRET_ENDINGS: &[&str] = &[
-    "accesskey",
-    "apikey",
-    "apikeys",
-    "authcode",
-    "authorizationcode",
-    "backupcode",
-    "backupcodes",
-    "ciphertext",
-    "codeverifier",
-    "connectionstring",
-    "credential",
-    "credentials",
-    "encrypted",
-    "encryptionkey",
-    "hmackey",
-    "masterkey",
-    "otp",
-    "otpcode",
-    "otpseed",
-    "passcode",
-    "passphrase",
-    "passwd",
-    "password",
-    "pkceverifier",
-    "privatekey",
-    "pwd",
-    "recoverycode",
-    "recoverycodes",
-    "secret",
-    "secretkey",
-    "secrets",
-    "seedphrase",
-    "sessionkey",
-    "signingkey",
-    "token",
-];
+const SECRET_ENDINGS: &str = "\
+    accesskey accesstokens activationcode activationkey apikey apikeys authcode authkey \
+    authorizationcode authtokens backupcode backupcodes ciphertext codeverifier connectionstring \
+    credential credentials cvc cvv encrypted encryptionkey hmackey jwt masterkey otp otpcode \
+    otpkey otpseed passcode passhash passphrase passwd password pinhash pkceverifier privatekey \
+    pwd pwhash recoverycode recoverycodes refreshtokens resetcode resetkey secret secretanswer \
+    secretkey secrets securityanswer seedphrase sessionkey signingkey smtppass token userpass \
+    verificationcode";
 
-/// The words that can follow such an ending, as in `password_hash`.
-const STORED_FORMS: &[&str] = &[
-    "blob",
-    "digest",
-    "enc",
-    "hash",
-    "hashed",
-    "json",
-    "pem",
-    "plaintext",
-    "salt",
-    "sealed",
-    "sha",
-    "value",
-    "verifier",
-];
+/// Names that suggest a secret only as a whole, unlike `cache_key_hash`.
+const SECRET_NAMES: &[&str] = &["hashedkey", "keydigest", "keyhash"];
+
+/// The words that can follow an ending, as in `password_hash`.
+const STORED_FORMS: &str = "\
+    base bcrypt blob confirmation current data digest enc hash hashed hashes hex json new old \
+    pem plain plaintext salt sealed sha value verifier";
 
 /// The purposes of tokens that coordinate writers and grant no access, as in `lease_token`.
 const COORDINATION_WORDS: &[&str] = &[
@@ -76,23 +38,27 @@ const COORDINATION_WORDS: &[&str] = &[
 pub(super) fn looks_secret(name: &str, ty: &Type) -> bool {
     let ty = ty.to_token_stream().to_string();
     let is = |wanted| ty.split([' ', '<', '>', ':']).any(|word| word == wanted);
-    let is_harmless = is("bool") || (is("Uuid") && is_coordination_token(name));
+    // On MySQL, a generated entity has `i8` for a flag.
+    let is_flag_or_float = ["bool", "i8", "f32", "f64"].into_iter().any(is);
+    let is_harmless = is_flag_or_float || (is("Uuid") && is_coordination_token(name));
     suggests_secret(name) && !is_harmless
 }
 
 fn suggests_secret(name: &str) -> bool {
     let mut name = name.to_ascii_lowercase();
-    // A flag can be an integer, as on MySQL.
-    if name.starts_with("is_") || name.starts_with("has_") {
+    // A flag or a rate, whatever its type is.
+    if name.starts_with("is_") || name.starts_with("has_") || name.ends_with("_per_token") {
         return false;
     }
     name.retain(|letter| letter.is_ascii_alphabetic());
     let mut stems = successors(Some(name.as_str()), |&stem| {
         STORED_FORMS
-            .iter()
-            .find_map(|&form| stem.strip_suffix(form))
+            .split_whitespace()
+            .find_map(|form| stem.strip_suffix(form))
     });
-    stems.any(|stem| SECRET_ENDINGS.iter().any(|&ending| stem.ends_with(ending)))
+    let endings = || SECRET_ENDINGS.split_whitespace();
+    SECRET_NAMES.contains(&name.as_str())
+        || stems.any(|stem| endings().any(|ending| stem.ends_with(ending)))
 }
 
 /// Returns true if a UUID in the field or column `name` only coordinates writers. Other UUIDs, such
@@ -125,6 +91,12 @@ mod tests {
             "pkce_verifier",
             "private_key_pem",
             "token_sha256",
+            "password_reset_code",
+            "pw_hash",
+            "key_hash",
+            "email_change_token_new",
+            "secret_key_base",
+            "refresh_tokens",
         ] {
             assert!(suggests_secret(name), "{name}");
         }
@@ -138,9 +110,15 @@ mod tests {
             "file_hash",
             "verifier",
             "key",
+            "token_count",
+            "token_threshold",
+            "price_per_token",
+            "cache_key_hash",
         ] {
             assert!(!suggests_secret(name), "{name}");
         }
+        let flag: Type = syn::parse_quote!(Option<i8>);
+        assert!(!looks_secret("must_change_password", &flag));
     }
 
     #[test]

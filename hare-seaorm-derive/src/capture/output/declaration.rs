@@ -277,7 +277,7 @@ impl CheckedEntity<'_> {
     }
 
     /// Generates the `Operations` value that selects which operations produce events.
-    pub(super) fn operations(&self) -> TokenStream {
+    fn operations(&self) -> TokenStream {
         let private = &self.private;
         match (&self.attributes.operations, &self.attributes.profile) {
             (Some(listed), _) => {

@@ -81,9 +81,10 @@ impl CheckedEntity<'_> {
             _ if is_in_rows => (has_rows, hide),
             _ => return assertions,
         };
-        let (operations, profile) = (self.operations(), profile.iter());
+        // `operations()` exempts no entity, because a backfill still emits its rows.
+        let profile = profile.iter();
         let condition = quote! {
-            #is_exposed && #operations.any() #(&& #profile::ENTITIES.selects(#entry)
+            #is_exposed #(&& #profile::ENTITIES.selects(#entry)
                 && !#entry.is_in(#profile::SENSITIVE) && !#entry.is_in(#profile::NOT_SENSITIVE))*
         };
         let why = format!(

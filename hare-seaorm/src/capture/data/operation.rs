@@ -60,7 +60,7 @@ impl Operations {
     };
 
     /// Returns `true` unless the set is empty.
-    pub const fn any(self) -> bool {
+    pub(crate) fn any(self) -> bool {
         self.insert || self.update || self.delete
     }
 

@@ -41,7 +41,7 @@ macro_rules! account {
 }
 
 // These do not compile.
-account!(unlisted, profile = super::Shop);
+account!(unlisted, profile = super::Shop, operations());
 account!(marked_field, fields(id, email));
 account!(listed_field, profile = super::Shop, fields(id, api_key));
 account!(ordered, payload = "keys", ordering_key = "{api_key}");
@@ -50,7 +50,6 @@ account!(ordered, payload = "keys", ordering_key = "{api_key}");
 account!(hidden, profile = super::Shop);
 account!(published, profile = super::Shop);
 account!(left_out, profile = super::Shop);
-account!(silent, operations());
 
 pub struct Shop;
 
