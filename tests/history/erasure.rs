@@ -33,6 +33,23 @@ mod member {
     pub enum Relation {}
 }
 
+/// Like `member`, but its updates have no old row.
+mod guest {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "cases_guest")]
+    #[hare(capture(app = "cases", ordering_key_may_change))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub name: String,
+    }
+
+    #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+    pub enum Relation {}
+}
+
 /// Creates the table of `member`, and returns the type of its key.
 async fn create_members(t: &TestDb, ignores_case: bool) -> String {
     let collation = match (t.backend, ignores_case) {
@@ -241,6 +258,27 @@ async fn the_keys_of_a_deleted_row_are_erased_without_those_of_its_successor(t: 
         .unwrap();
     let remaining = item_history(&t.db, 1).await.changes;
     assert!(matches!(&remaining[..], [insert] if insert.event_id == changes[2].event_id));
+}
+
+#[on_backends(postgres, sqlite)]
+async fn a_former_key_is_found_and_erased_without_the_old_row(t: TestDb) {
+    t.execute("CREATE TABLE cases_guest (name varchar(20) PRIMARY KEY)")
+        .await;
+    let zoe = guest::ActiveModel {
+        name: Set("Zoe".to_owned()),
+    };
+    zoe.insert(&t.db).await.unwrap();
+    let rename = guest::Entity::update_many().col_expr(guest::Column::Name, Expr::val("Max"));
+    rename.exec(&t.db).await.unwrap();
+    deliver(&t.db).await;
+
+    let changes = history::with_key::<guest::Entity>("Zoe", &t.db)
+        .await
+        .unwrap();
+    history::erase_with(&changes, EraseOptions::new().keys(), &t.db)
+        .await
+        .unwrap();
+    assert!(!stored_text(&t).await.contains("Zoe"));
 }
 
 #[on_backends(sqlite)]
