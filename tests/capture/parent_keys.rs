@@ -269,6 +269,18 @@ async fn every_write_has_the_key_of_the_parent_or_its_own_without_one(t: Trips) 
 }
 
 #[on_every_backend]
+async fn raw_sql_cannot_move_a_row_whose_updates_have_no_events(t: Trips) {
+    let db = Connection::new(t.db.clone());
+    for assignment in ["booking = 7", "id = 2", "(seats, booking) = (1, 7)"] {
+        let sql = format!("UPDATE trip_fee SET {assignment}");
+        let error = db.execute_unprepared(&sql).await.unwrap_err().to_string();
+        assert!(error.contains("`trips.Fee`"), "{error}");
+    }
+    let sql = "UPDATE trip_fee SET seats = 2, id = id WHERE booking = 7";
+    db.execute_unprepared(sql).await.unwrap();
+}
+
+#[on_every_backend]
 async fn no_write_moves_a_row_to_another_key(t: Trips) {
     let db = Connection::new(t.db.clone());
     t.execute("INSERT INTO trip_line VALUES (1, 675, 1)").await;

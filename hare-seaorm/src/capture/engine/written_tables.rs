@@ -10,7 +10,7 @@ use sea_orm::{DbBackend, DbErr, Statement};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::table_name::{TableName, same_name};
 use crate::capture::schema::catalog::all_foreign_keys;
 use crate::capture::schema::foreign_keys::{Action, ForeignKeys, ParentChange};
 use crate::capture::schema::lookup::cascades_of_uncaptured;
@@ -63,19 +63,27 @@ pub(crate) async fn check_with_clause(
     Ok(())
 }
 
-/// Returns the entities that capture what `sql` may do to `table`, or to rows that reference it.
+/// Returns the entities that must see what `sql` may do to `table`, or to rows that reference it.
 pub(crate) async fn changed_entities(
     conn: Conn<'_>,
     table: &WrittenTable,
     sql: &str,
 ) -> Result<Vec<&'static AnyEntity>, DbErr> {
-    let mut entities = Vec::new();
-    for captured in possible_tables(&table.name, conn.backend()) {
+    let (backend, mut entities) = (conn.backend(), Vec::new());
+    for captured in possible_tables(&table.name, backend) {
         if is_same_table(conn, &captured.name, &table.name).await? {
             entities.extend(&captured.entities);
         }
     }
-    entities.retain(|entity: &&AnyEntity| table.is_captured_by(entity));
+    // Even if an entity captures no updates, one must not move a row to another key.
+    let moves_row = |entity: &AnyEntity| {
+        let key = entity.key().filter(|_| entity.has_fixed_key());
+        let assigned = assigned_columns(sql, backend);
+        let mut fixed = entity.fixed_columns().chain(key);
+        fixed.any(|column| (assigned.iter()).any(|it| same_name(it, column.name, backend)))
+    };
+    let updates = table.operations.contains(&Operation::Update);
+    entities.retain(|it: &&AnyEntity| table.is_captured_by(it) || (updates && moves_row(it)));
     entities.extend(dependent_entities(conn, table, sql).await?);
     Ok(entities)
 }

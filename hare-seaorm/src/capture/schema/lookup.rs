@@ -35,8 +35,8 @@ use std::sync::Arc;
 use sea_orm::sea_query::{DeleteStatement, Expr, LockType, Query, SqliteQueryBuilder};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
-use super::catalog;
 use super::foreign_keys::{ForeignKeys, ParentChange};
+use super::{catalog, registry};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::options::Code;
 use crate::capture::data::table_name::TableName;
@@ -119,7 +119,7 @@ pub(crate) async fn cascades_of_uncaptured(
     table: &TableName,
     cause: ParentChange,
 ) -> Result<Option<Cascades>, DbErr> {
-    if conn.is_mock() {
+    if conn.is_mock() || registry::all().next().is_none() {
         return Ok(None);
     }
     // In a MySQL transaction, avoid querying the foreign keys if possible. That query takes a side

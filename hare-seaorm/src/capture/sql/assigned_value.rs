@@ -75,7 +75,7 @@ impl AssignedValue {
 }
 
 /// Returns the name of the column that `tokens` consist of, or `None` for any other expression.
-fn column_reference(tokens: &[Token<'_>], backend: DbBackend) -> Option<QualifiedName> {
+pub(super) fn column_reference(tokens: &[Token<'_>], backend: DbBackend) -> Option<QualifiedName> {
     let mut cursor = TokenCursor::new(tokens, backend);
     let may_be_string = backend == DbBackend::MySql && matches!(tokens, [Token::Quoted(_, '"')]);
     if may_be_string || (tokens.len() == 1 && cursor.is_at_any(VALUE_KEYWORDS)) {

@@ -9,6 +9,7 @@ use std::fmt;
 use itertools::Itertools;
 use sea_orm::DbBackend;
 
+use super::assigned_value::column_reference;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
 use crate::capture::data::table_name::TableName;
@@ -22,8 +23,7 @@ const TRAILING_CLAUSES: &[&str] = &["where", "order", "limit", "returning"];
 pub(crate) struct WrittenTable {
     pub(crate) name: TableName,
     pub(crate) kind: BypassKind,
-    /// The operations that the statement may apply to rows. For example, an upsert may insert and
-    /// update.
+    /// The operations that the statement may apply to rows. An upsert has two.
     pub(crate) operations: Vec<Operation>,
 }
 
@@ -81,7 +81,14 @@ pub(crate) fn written_tables(sql: &str, backend: DbBackend) -> Vec<WrittenTable>
     if starts_with_keyword(sql.trim_start(), "select") && !sql.contains(';') {
         return Vec::new();
     }
-    let tokens: Vec<Token<'_>> = Tokenizer::new(sql, backend).collect();
+    let (mut tokenizer, mut tokens) = (Tokenizer::new(sql, backend), Vec::new());
+    while let Some((token, span)) = tokenizer.next_with_span() {
+        tokens.push(match token {
+            // A table's name can look like a literal: `'t'` on SQLite, and `2fa` on MySQL.
+            Token::Literal => Token::Quoted(sql[span].trim_matches('\''), '\''),
+            token => token,
+        });
+    }
     let (mut tables, mut depth) = (Vec::new(), 0_usize);
     for statement in tokens.split(|token| *token == Token::Symbol(';')) {
         let mut cursor = TokenCursor::new(statement, backend);
@@ -99,21 +106,34 @@ pub(crate) fn written_tables(sql: &str, backend: DbBackend) -> Vec<WrittenTable>
     tables
 }
 
-/// Returns the columns that `sql` may assign, in any table. Misses the form `(a, b) = ...`.
+/// Returns the columns that `sql` may change, in any table.
 ///
-/// A name counts as assigned if it has `SET`, `UPDATE` or a comma before it and `=` after it. The
-/// result can therefore include columns that are only compared.
+/// A name or a list of names counts if it has `SET`, `UPDATE` or a comma before it and `=` after
+/// it. The result can therefore include columns that are only compared.
 pub(crate) fn assigned_columns(sql: &str, backend: DbBackend) -> Vec<String> {
     let tokens = Tokenizer::new(sql, backend).collect_vec();
-    let assigned_column = |(index, before): (usize, &Token<'_>)| {
-        if !before.is_any_keyword(&["set", "update"]) && *before != Token::Symbol(',') {
-            return None;
-        }
+    let starts = |t: &Token<'_>| *t == Token::Symbol(',') || t.is_any_keyword(&["set", "update"]);
+    let ends = |t: Token<'_>| matches!(t, Token::Symbol(',' | ';')) || t.is_keyword("where");
+    let mut columns = Vec::new();
+    for index in tokens.iter().positions(starts) {
         let mut cursor = TokenCursor::new(&tokens[index + 1..], backend);
-        let column = cursor.take_qualified_name()?.pop()?;
-        cursor.eat_symbol('=').then_some(column)
-    };
-    Vec::from_iter(tokens.iter().enumerate().filter_map(assigned_column))
+        let mut names = match cursor.take_parenthesized() {
+            Some(mut list) => parse_table_names(&mut list),
+            None => Vec::from_iter(cursor.take_qualified_name()),
+        };
+        // MySQL also assigns with `:=`.
+        cursor.eat_symbol(':');
+        if cursor.eat_symbol('=') {
+            // The upsert idioms `id = id` and `id = LAST_INSERT_ID(id)` change nothing.
+            let value = match cursor.take_until(ends).remaining() {
+                [call, _, argument @ .., _] if call.is_keyword("last_insert_id") => argument,
+                value => value,
+            };
+            names.retain(|name| column_reference(value, backend).as_ref() != Some(name));
+            columns.extend(names.iter_mut().filter_map(Vec::pop));
+        }
+    }
+    columns
 }
 
 /// Returns true if the statement creates or alters an object whose body can contain statements.
@@ -128,11 +148,8 @@ fn is_definition_with_body(mut cursor: TokenCursor<'_, '_>) -> bool {
 /// Returns the tables that one statement writes, starting with those in its `WITH` clause.
 pub(super) fn parse_statement(mut cursor: TokenCursor<'_, '_>) -> Vec<WrittenTable> {
     skip_executing_prefix(&mut cursor);
-    let mut tables = if cursor.eat("with") {
-        parse_with_clause(&mut cursor)
-    } else {
-        Vec::new()
-    };
+    while cursor.eat_symbol('(') {}
+    let mut tables = parse_with_clause(&mut cursor);
     if cursor.eat("insert") {
         tables.extend(parse_insert(&mut cursor));
     } else if cursor.eat("replace") {
@@ -156,35 +173,34 @@ pub(super) fn parse_statement(mut cursor: TokenCursor<'_, '_>) -> Vec<WrittenTab
     tables
 }
 
-/// Skips a prefix that executes the statement after it. These prefixes are `EXPLAIN ANALYZE`,
-/// MariaDB's `ANALYZE` and MariaDB's `SET STATEMENT ... FOR`.
-///
-/// A plain `EXPLAIN` executes nothing, so the cursor stays in front of it. The caller then sees
-/// `EXPLAIN` instead of a keyword such as `DELETE`, and reports no write.
+/// Skips a prefix that executes the statement after it: `EXPLAIN ANALYZE`, `CREATE TABLE ... AS`,
+/// `PREPARE ... AS`, and MariaDB's `ANALYZE`, `BEGIN NOT ATOMIC` and `SET STATEMENT ... FOR`.
 fn skip_executing_prefix(cursor: &mut TokenCursor<'_, '_>) {
     const STATEMENT_KEYWORDS: [&str; 7] = [
         "insert", "replace", "update", "delete", "merge", "with", "select",
     ];
-    let mut lookahead = cursor.clone();
-    let executes_statement = if lookahead.is_at_any(&["explain", "analyze"]) {
-        let prefix = lookahead
-            .take_until_keyword(&STATEMENT_KEYWORDS)
-            .remaining();
-        prefix.iter().any(|token| token.is_keyword("analyze"))
+    cursor.skip_keywords(&["begin", "not", "atomic"]);
+    let mut rest = cursor.clone();
+    let executes_statement = if rest.is_at_any(&["explain", "analyze"]) {
+        let prefix = rest.take_until_keyword(&STATEMENT_KEYWORDS).remaining();
+        (prefix.iter()).any(|token| token.is_any_keyword(&["analyze", "analyse"]))
+    } else if rest.is_at_any(&["create", "prepare"]) {
+        rest.skip_past("as")
     } else {
-        lookahead.eat("set") && lookahead.eat("statement") && lookahead.skip_past("for")
+        rest.eat("set") && rest.eat("statement") && rest.skip_past("for")
     };
     if executes_statement {
-        *cursor = lookahead;
+        *cursor = rest;
     }
 }
 
-/// Parses the queries after `WITH` and returns the tables that they write. Only PostgreSQL allows
-/// writes in such queries. Leaves the cursor at the main statement.
+/// Parses a `WITH` clause, if one is next, and returns the tables that it writes. Only PostgreSQL
+/// allows writes there. Leaves the cursor at the main statement.
 fn parse_with_clause(cursor: &mut TokenCursor<'_, '_>) -> Vec<WrittenTable> {
     let mut tables = Vec::new();
+    let mut has_query = cursor.eat("with");
     cursor.eat("recursive");
-    loop {
+    while has_query {
         // Each query has the form `name [(columns)] AS [[NOT] MATERIALIZED] (query)`.
         cursor.take_identifier();
         cursor.take_parenthesized();
@@ -204,9 +220,7 @@ fn parse_with_clause(cursor: &mut TokenCursor<'_, '_>) -> Vec<WrittenTable> {
         if cursor.eat("cycle") && cursor.skip_past("using") {
             cursor.take_identifier();
         }
-        if !cursor.eat_symbol(',') {
-            break;
-        }
+        has_query = cursor.eat_symbol(',');
     }
     tables
 }
@@ -230,12 +244,8 @@ fn parse_insert(cursor: &mut TokenCursor<'_, '_>) -> Vec<WrittenTable> {
 /// Consumes SQLite's `OR IGNORE`, `OR REPLACE` or a similar clause, if one is next. Returns true
 /// only for `OR REPLACE`, which deletes conflicting rows.
 fn eat_conflict_resolution(cursor: &mut TokenCursor<'_, '_>) -> bool {
-    if !cursor.eat("or") {
-        return false;
-    }
-    let is_replace = cursor.is_at("replace");
-    cursor.advance();
-    is_replace
+    let is_replace = |word: String| word.eq_ignore_ascii_case("replace");
+    cursor.eat("or") && cursor.take_identifier().is_some_and(is_replace)
 }
 
 /// Searches the rest of an INSERT for `ON DUPLICATE KEY UPDATE` or `ON CONFLICT ... DO UPDATE`.
@@ -271,13 +281,8 @@ fn parse_update(cursor: &mut TokenCursor<'_, '_>) -> Vec<WrittenTable> {
     let mut tables = parse_table_references(cursor.take_until_keyword(&["set"]));
     cursor.eat("set");
     let qualifiers = parse_assignment_qualifiers(cursor.take_until_keyword(TRAILING_CLAUSES));
-    // An empty qualifier, as in `SET x = 1`, keeps every table, because `x` may belong to any of
-    // them.
-    tables.retain(|table| {
-        qualifiers
-            .iter()
-            .any(|qualifier| qualifier.is_empty() || table.matches(qualifier))
-    });
+    // An empty qualifier, as in `SET x = 1`, keeps every table, because `x` may be in any.
+    tables.retain(|table| (qualifiers.iter()).any(|it| it.is_empty() || table.matches(it)));
     let names = tables.into_iter().map(|table| table.name);
     to_written_tables(BypassKind::Update, operations, names)
 }
@@ -334,27 +339,25 @@ fn parse_merge(cursor: &mut TokenCursor<'_, '_>) -> Vec<WrittenTable> {
 }
 
 /// Parses the rest of a PostgreSQL statement after the keyword `COPY`. Returns the table of
-/// `COPY table FROM`, and nothing for `COPY ... TO`, which only reads.
+/// `COPY table FROM`, or those that the query of `COPY (query) TO` writes.
 fn parse_copy(cursor: &mut TokenCursor<'_, '_>) -> Vec<WrittenTable> {
+    if let Some(query) = cursor.take_parenthesized() {
+        return parse_statement(query);
+    }
     let name = cursor.take_qualified_name();
     let _columns = cursor.take_parenthesized();
-    if !cursor.is_at("from") {
-        return Vec::new();
-    }
+    let name = name.filter(|_| cursor.is_at("from"));
     to_written_tables(BypassKind::Insert, &[Insert], name)
 }
 
 /// Parses the rest of a MySQL statement after the keyword `LOAD`. Returns the table of
 /// `LOAD DATA ... [REPLACE] INTO TABLE table`.
 fn parse_load(cursor: &mut TokenCursor<'_, '_>) -> Vec<WrittenTable> {
-    let options = cursor.take_until_keyword(&["into"]).remaining();
-    cursor.eat("into");
-    cursor.eat("table");
+    cursor.take_until_keyword(&["replace", "into"]);
+    let is_replace = cursor.eat("replace");
+    cursor.skip_keywords(&["into", "table"]);
     let name = cursor.take_qualified_name();
-    if options
-        .last()
-        .is_some_and(|token| token.is_keyword("replace"))
-    {
+    if is_replace {
         return to_replaced_table(name);
     }
     to_written_tables(BypassKind::Insert, &[Insert], name)
@@ -366,14 +369,10 @@ fn parse_load(cursor: &mut TokenCursor<'_, '_>) -> Vec<WrittenTable> {
 fn parse_table_name(cursor: &mut TokenCursor<'_, '_>) -> Option<QualifiedName> {
     // Treat `only` as the name of a table or schema, not as the modifier, if it is the last token
     // or if `.`, `*` or `,` follows it.
-    let has_only_modifier = cursor.backend() == DbBackend::Postgres
-        && cursor.is_at("only")
-        && !matches!(
-            cursor.remaining().get(1),
-            None | Some(Token::Symbol('.' | '*' | ','))
-        );
-    if has_only_modifier {
-        cursor.advance();
+    let next = cursor.remaining().get(1);
+    let is_name = matches!(next, None | Some(Token::Symbol('.' | '*' | ',')));
+    if cursor.backend() == DbBackend::Postgres && !is_name {
+        cursor.eat("only");
     }
     let is_parenthesized = cursor.eat_symbol('(');
     let name = cursor.take_qualified_name()?;
@@ -452,8 +451,11 @@ pub(super) fn parse_table_references(mut cursor: TokenCursor<'_, '_>) -> Vec<Tab
 fn parse_alias(cursor: &mut TokenCursor<'_, '_>) -> Option<String> {
     // `AS` is optional, so the keywords that can follow a table must not be read as its alias.
     const JOINS: &[&str] = &["join", "inner", "left", "right", "cross", "natural", "full"];
-    const HINTS: &[&str] = &["straight_join", "use", "force", "ignore", "partition"];
+    const HINTS: &[&str] = &["straight_join", "use", "force", "ignore"];
     const CLAUSES: &[&str] = &["on", "using", "where", "set", "for"];
+    if cursor.eat("partition") {
+        cursor.take_parenthesized();
+    }
     cursor.eat("as");
     if cursor.is_at_any(JOINS) || cursor.is_at_any(HINTS) || cursor.is_at_any(CLAUSES) {
         return None;
@@ -483,9 +485,7 @@ pub(super) fn to_table_name(mut name: QualifiedName) -> TableName {
     }
 }
 
-/// Returns the target table of a REPLACE. Its operations are insert and delete, because REPLACE
-/// deletes the existing rows that conflict with the new rows. The result is empty if `name` is
-/// `None`.
+/// Returns the target table of a REPLACE, which deletes the rows that conflict with the new ones.
 fn to_replaced_table(name: Option<QualifiedName>) -> Vec<WrittenTable> {
     to_written_tables(BypassKind::Replace, &[Insert, Delete], name)
 }
@@ -648,6 +648,31 @@ mod tests {
             "Postgres | ALTER TABLE t DISABLE TRIGGER x; DELETE FROM t | DELETE t d",
             "MySql | /*!50000 DELETE */ FROM t # x | DELETE t d",
         ]);
+    }
+
+    #[test]
+    fn unusual_names_and_wrapped_writes_are_found() {
+        assert_written_tables(&[
+            "Sqlite | DELETE FROM 'main'.'t' | DELETE main.t d",
+            "MySql | DELETE FROM 2fa | DELETE 2fa d",
+            "MySql | UPDATE t PARTITION (p0) x SET x.a = 1 | UPDATE t u",
+            "MySql | BEGIN NOT ATOMIC DELETE FROM t; END | DELETE t d",
+            "Postgres | CREATE TABLE a AS (WITH b AS (DELETE FROM t RETURNING *) SELECT * FROM b) | DELETE t d",
+            "Postgres | COPY (DELETE FROM t RETURNING *) TO '/tmp/x' | DELETE t d",
+            "Postgres | PREPARE p (int) AS DELETE FROM t WHERE id = $1 | DELETE t d",
+            "Postgres | EXPLAIN ANALYSE DELETE FROM t | DELETE t d",
+            "Postgres | COPY (SELECT * FROM t) TO '/tmp/x' |",
+            "all | CREATE TABLE a AS SELECT * FROM t |",
+        ]);
+    }
+
+    #[test]
+    fn assigned_columns_include_lists_but_not_those_that_keep_their_value() {
+        let sql = "UPDATE t SET (a, b) = (1, 2), c = c, (d) = ROW(3), e = e + 1, f = f WHERE true";
+        assert_eq!(assigned_columns(sql, Postgres), ["a", "b", "d", "e"]);
+        let sql = "INSERT INTO t VALUES (1), (2) ON DUPLICATE KEY UPDATE \
+                   a = LAST_INSERT_ID(a), b = LAST_INSERT_ID(b + 1), c := 1, d = d";
+        assert_eq!(assigned_columns(sql, MySql), ["b", "c"]);
     }
 
     #[test]

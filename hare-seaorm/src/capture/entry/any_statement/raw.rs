@@ -8,7 +8,7 @@ use sea_orm::DbErr;
 use crate::capture::engine::written_tables::changed_entities;
 use crate::capture::sql::written_tables;
 use crate::capture::triggers::status::are_enabled;
-use crate::connection::Conn;
+use crate::connection::{Conn, attribution};
 use crate::context::is_capture_off;
 use crate::error::Error;
 
@@ -18,7 +18,7 @@ pub(super) async fn check_raw(conn: Conn<'_>, sql: &str) -> Result<(), DbErr> {
         return Ok(());
     }
     for table in written_tables(sql, conn.backend()).into_iter().unique() {
-        for entity in Box::pin(changed_entities(conn, &table, sql)).await? {
+        for entity in attribution::as_library(changed_entities(conn, &table, sql)).await? {
             if !entity.uses_triggers(conn.backend()) || !are_enabled(conn, entity).await? {
                 let what = format!("a raw {} on `{}`", table.kind, table.name);
                 let reason = format!(

@@ -35,11 +35,7 @@ impl StreamTrait for Connection {
         })
     }
 
-    /// Executes a statement and streams its rows.
-    ///
-    /// # Errors
-    /// Returns [`Error::Unsupported`](crate::Error::Unsupported) if the statement writes captured
-    /// rows, because their events can only be written after the last row has been read.
+    /// Fails with [`Error::Unsupported`] if the statement writes captured rows.
     fn stream<'a, S: StatementBuilder + Sync>(
         &'a self,
         statement: &S,
@@ -67,11 +63,7 @@ impl StreamTrait for Transaction {
         })
     }
 
-    /// Executes a statement and streams its rows.
-    ///
-    /// # Errors
-    /// Returns [`Error::Unsupported`](crate::Error::Unsupported) if the statement writes captured
-    /// rows, because their events can only be written after the last row has been read.
+    /// Fails with [`Error::Unsupported`] if the statement writes captured rows.
     fn stream<'a, S: StatementBuilder + Sync>(
         &'a self,
         statement: &S,
