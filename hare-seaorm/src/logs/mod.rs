@@ -36,10 +36,6 @@ impl WarningLimit {
 pub(crate) struct WarningLatch(AtomicBool);
 
 impl WarningLatch {
-    pub(crate) const fn new() -> Self {
-        Self(AtomicBool::new(false))
-    }
-
     /// Returns whether the caller may warn, and closes the latch. Call it after all other
     /// conditions of the warning.
     pub(crate) fn allows(&self) -> bool {
@@ -115,7 +111,7 @@ mod tests {
 
     #[test]
     fn a_latch_allows_one_warning() {
-        let latch = WarningLatch::new();
+        let latch = WarningLatch::default();
         assert!(!latch.is_closed());
         assert_eq!([latch.allows(), latch.allows()], [true, false]);
         assert!(latch.is_closed());
