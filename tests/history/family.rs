@@ -129,7 +129,7 @@ entity!(topic, "family_topic", [payload = "before_and_after", history, ordering_
     pub title: String,
 }, {});
 
-entity!(reply, "family_reply", [payload = "after", history], {
+entity!(reply, "family_reply", [payload = "before_and_after", history], {
     #[sea_orm(primary_key, auto_increment = false)]
     pub id: i32,
     pub topic_id: String,
@@ -413,6 +413,8 @@ async fn unusable_columns_and_cursors_are_refused(t: TestDb) {
     assert_unsupported(&error, "do not record `secret`");
     let error = refusal(topic().children([grant::Column::GrantedBy])).await;
     assert_unsupported(&error, "do not record `granted_by`");
+    let error = refusal(topic().children([crate::library::loan::Column::Status])).await;
+    assert_unsupported(&error, "moved to another parent");
 
     new_line(1, 7, "").insert(&t.db).await.unwrap();
     let (family, options) = (order_family(7), PageOptions::new(1));
@@ -452,9 +454,6 @@ async fn each_cause_of_missing_changes_is_reported(t: TestDb) {
     let only_topic = "insert Topic \"a\"";
 
     add_reply(1, "a").await;
-    let found = reports("a", "family.Reply", "former parent").await;
-    assert_eq!(found, format!("{only_topic}, insert Reply 1"));
-
     replace_in_payloads(&t, "hare_history", "family.Reply", "family.Answer").await;
     assert_eq!(
         reports("a", "family.Topic", "no entity declares").await,

@@ -195,6 +195,14 @@ async fn a_delete_is_undone_after_the_entity_and_a_field_were_renamed(t: Loans) 
     assert_eq!(loans(&t).await, [row]);
 }
 
+#[on_backends(sqlite)]
+async fn an_undo_refuses_to_lose_the_remaining_column_of_a_removed_field(t: Loans) {
+    t.execute("ALTER TABLE cases_loan ADD fax text").await;
+    let row = add_loan(&t).await;
+    in_request("one", row.delete(&t.db)).await.unwrap();
+    undo_losing(&t, &changes_of(&t.db, "one").await, "cases_loan.fax").await;
+}
+
 #[on_every_backend]
 async fn a_removed_field_is_not_mistaken_for_a_renamed_one(t: Loans) {
     let row = add_loan(&t).await;

@@ -201,19 +201,24 @@ mod visit {
 }
 
 #[on_backends(sqlite)]
-async fn an_undo_refuses_to_change_the_text_of_a_time(t: Items) {
+async fn an_undo_restores_the_text_of_a_default_time_and_refuses_to_change_others(t: Items) {
     t.execute(
         "CREATE TABLE stamped_visit (id integer PRIMARY KEY,
-            began_at timestamp_text DEFAULT CURRENT_TIMESTAMP, ended_at timestamp_text);
-        INSERT INTO stamped_visit (ended_at) VALUES ('2026-01-01T00:00:00+00:00')",
+            began_at timestamp_text DEFAULT CURRENT_TIMESTAMP, ended_at text);
+        INSERT INTO stamped_visit VALUES (1, '2026-01-01 08:00:00', '2026-01-01 09:00:00'),
+            (2, '2026-01-01T08:00:00.500+00:00', '2026-01-01 09:00:00')",
     )
     .await;
     visit::Entity::delete_many().exec(&t.db).await.unwrap();
-    let changes = history::of_id::<visit::Entity>(1, &t.db)
-        .await
-        .unwrap()
-        .changes;
-    undo_losing(&t, &changes, "stamped_visit.began_at").await;
+    for (id, text) in [
+        (1, "2026-01-01 08:00:00"),
+        (2, "2026-01-01T08:00:00.500+00:00"),
+    ] {
+        let history = history::of_id::<visit::Entity>(id, &t.db).await.unwrap();
+        undo_losing(&t, &history.changes, "stamped_visit.ended_at").await;
+        let restored = format!("stamped_visit WHERE began_at = '{text}'");
+        assert_eq!(t.count(&restored).await, 1);
+    }
 }
 
 #[on_backends(mariadb, mysql)]

@@ -7,15 +7,15 @@
 use std::collections::HashSet;
 
 use itertools::Itertools;
-use sea_orm::DbErr;
 
 use super::change::Change;
 use super::change::keys::{key_from_pk, key_text, key_text_from_pk};
 use super::change::recorded::RecordedRow;
 use super::scanner::Scanner;
-use super::source::{history_table, table_names};
+use super::source::{history_table, read_error, table_names};
 use crate::capture::{self, AnyEntity, Key, history_key, topics_for_label};
 use crate::connection::Conn;
+use crate::error::Error;
 use crate::store::history::{self as store, Direction, EventFilter, EventKey, EventSearch};
 
 /// How many of a table's oldest events are searched for undeclared labels and former templates.
@@ -28,9 +28,10 @@ const MAX_SAMPLED_TOPICS: usize = 16;
 pub(super) async fn oldest_events(
     conn: Conn<'_>,
     entity: &AnyEntity,
-) -> Result<Vec<EventKey>, DbErr> {
+) -> Result<Vec<EventKey>, Error> {
     let names = table_names(conn, history_table(entity));
-    store::oldest_keys(conn, &names, MAX_SAMPLED_EVENTS).await
+    let sample = store::oldest_keys(conn, &names, MAX_SAMPLED_EVENTS).await;
+    sample.map_err(read_error)
 }
 
 /// Returns true if one of the entity's first events in `sample` has an ordering key under which a
@@ -39,7 +40,7 @@ pub(super) async fn has_former_template(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
     sample: &[EventKey],
-) -> Result<bool, DbErr> {
+) -> Result<bool, Error> {
     let topics = topics_of(entity);
     let sequences = sample
         .iter()
@@ -53,19 +54,21 @@ pub(super) async fn has_former_template(
         return Ok(false);
     }
     let table = history_table(entity);
-    let events = store::events_at(conn, &table_names(conn, table), &sequences).await?;
+    let events = store::events_at(conn, &table_names(conn, table), &sequences).await;
+    let events = events.map_err(read_error)?;
     let is_hidden = |change: Change| {
         key_from_pk(entity, &change.pk).is_some_and(|key| {
             entity
                 .labels()
                 .filter_map(|label| history_key(entity, label, key.clone()).ok())
-                .all(|expected| expected != change.location.ordering_key)
+                .all(|expected| expected.is_some() && expected != change.location.ordering_key)
         })
     };
     Ok(events
         .into_iter()
         .filter_map(|event| Change::from_stored(table, event))
         .filter(|change| change.model == entity.label && change.pk.as_str() != "null")
+        .filter(|change| !change.location.is_received)
         .any(is_hidden))
 }
 
@@ -89,7 +92,7 @@ pub(super) async fn find_undeclared_label(
     key: &Key,
     earliest: Option<&RecordedRow>,
     sample: &[EventKey],
-) -> Result<Option<String>, DbErr> {
+) -> Result<Option<String>, Error> {
     let table = history_table(entity);
     // Extract the labels from the sample, such as `library.Loan` from `library.Loan:7`. For each
     // label that no entity declares, compute the ordering key that the row would have had.
@@ -107,7 +110,7 @@ pub(super) async fn find_undeclared_label(
     let search = EventSearch::all(EventFilter::Keys(candidate_keys), Direction::NewestFirst);
     let mut scanner = Scanner::new(conn, table, search, usize::MAX);
     let mut seen_labels = HashSet::new();
-    while let Some(changes) = scanner.next_changes().await? {
+    while let Some(changes) = scanner.next_changes().await.map_err(read_error)? {
         for change in changes {
             let is_last_of_label = seen_labels.insert(change.model.clone());
             if is_last_of_label

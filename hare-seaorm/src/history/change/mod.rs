@@ -22,6 +22,7 @@ use uuid::Uuid;
 use self::difference::{Difference, differences};
 use self::image::{Image, parse_object, to_json_text};
 use self::recorded::RecordedRow;
+use crate::capture::event::envelope::PREVIOUS_PK;
 use crate::capture::triggers::ORIGIN_HEADER;
 use crate::capture::{self, AnyEntity, EXACT, Operation, TableName, topics_for_label};
 use crate::error::Error;
@@ -29,7 +30,7 @@ use crate::event::{transaction, undo};
 use crate::inbox::ReceivedChange;
 use crate::json::JsonText;
 use crate::outbox::OutboxEvent;
-use crate::store::history::{ERASED_FIELDS, StoredEvent};
+use crate::store::history::StoredEvent;
 
 /// One change to a row: who made it, when, and the values before and after.
 #[doc(alias = "audit entry", alias = "revision", alias = "version")]
@@ -72,6 +73,8 @@ pub struct Change {
     exact_before: Option<JsonText>,
     /// Like `exact_before`, but for `after`.
     exact_after: Option<JsonText>,
+    /// The payload's `hare_previous_pk`, which has the same form as `pk`.
+    pub(super) previous_pk: Option<JsonText>,
     pub(super) location: EventLocation,
 }
 
@@ -116,6 +119,7 @@ impl Change {
     pub(super) fn from_stored(outbox: &TableName, event: StoredEvent) -> Option<Self> {
         let envelope: ReceivedChange<Box<RawValue>> = event.payload.parse().ok()?;
         let exact: Image = envelope.extension(EXACT).ok().flatten().unwrap_or_default();
+        let previous_pk: Option<Box<RawValue>> = envelope.extension(PREVIOUS_PK).ok().flatten();
         // Normally use the database's time (`event.created_at`). Use the application's time
         // (`envelope.occurred_at`) if it is less than a millisecond later. On SQLite both come from
         // one clock, but SQLite keeps only whole milliseconds, so the application's time is the
@@ -128,14 +132,11 @@ impl Change {
             event.created_at
         };
         let mut change = Self {
-            erased_fields: envelope
-                .extension(ERASED_FIELDS)
-                .ok()
-                .flatten()
-                .unwrap_or_default(),
+            erased_fields: envelope.erased_fields(),
             exact_before: exact.get("before").map(|entries| to_json_text(entries)),
             exact_after: exact.get("after").map(|entries| to_json_text(entries)),
             pk: to_json_text(&envelope.pk::<Box<RawValue>>().ok()?),
+            previous_pk: previous_pk.as_deref().map(to_json_text),
             before: envelope.before.as_deref().map(to_json_text),
             after: envelope.after.as_deref().map(to_json_text),
             model: envelope.model,
@@ -251,20 +252,18 @@ impl Change {
 
     /// Returns the row before the change, or `None` if the event has no before image.
     pub(super) fn recorded_before(&self) -> Option<RecordedRow> {
-        let image = self.before.as_ref()?;
-        Some(RecordedRow {
-            erased: self.erased_fields.clone(),
-            ..RecordedRow::new(image, self.exact_before.as_ref())
-        })
+        Some(self.recorded(self.before.as_ref()?, self.exact_before.as_ref()))
     }
 
     /// Returns the row after the change, or `None` if the event has no after image.
     pub(super) fn recorded_after(&self) -> Option<RecordedRow> {
-        let image = self.after.as_ref()?;
-        Some(RecordedRow {
-            erased: self.erased_fields.clone(),
-            ..RecordedRow::new(image, self.exact_after.as_ref())
-        })
+        Some(self.recorded(self.after.as_ref()?, self.exact_after.as_ref()))
+    }
+
+    fn recorded(&self, image: &JsonText, exact: Option<&JsonText>) -> RecordedRow {
+        let mut row = RecordedRow::new(image, exact);
+        row.erased.clone_from(&self.erased_fields);
+        row
     }
 
     /// Returns the change as an undo sees it: without the columns in the entity's `ignore(...)`. A
@@ -321,7 +320,9 @@ impl Change {
         // Rename the members of `pk` only for a composite key. A single-column `pk` is a bare value
         // without a field name.
         if entity.key().len() > 1 {
-            rename_members(&mut self.pk, &renames);
+            for pk in self.previous_pk.iter_mut().chain([&mut self.pk]) {
+                rename_members(pk, &renames);
+            }
         }
         let changed = self.changed.iter_mut().flatten();
         for name in changed.chain(&mut self.erased_fields) {

@@ -380,7 +380,8 @@ impl<'c> KeyScan<'c> {
 /// Returns the row's old primary key if `change` changed it. Returns `None` if the key stayed the
 /// same, or if the event does not show the old key.
 pub(super) fn previous_key(entity: &'static AnyEntity, change: &Change) -> Option<Key> {
-    let old_key = key_from_image(entity, &parse_object(change.before.as_ref()))?;
+    let old_key = key_from_image(entity, &parse_object(change.before.as_ref()))
+        .or_else(|| key_from_pk(entity, change.previous_pk.as_ref()?))?;
     let new_key = key_from_pk(entity, &change.pk)?;
     let has_changed = key_text(entity, old_key.clone()).ok() != key_text(entity, new_key).ok();
     has_changed.then_some(old_key)

@@ -22,8 +22,11 @@ use crate::history::change::order::sort_changes;
 use crate::history::renames::oldest_events;
 use crate::history::scanner::Scanner;
 use crate::history::source::{check_readable, check_source, check_stored, read_error};
-use crate::history::warnings::{UNKNOWN_FORMER_KEY, warn_incomplete};
+use crate::history::warnings::warn_incomplete;
 use crate::store::history::{Direction, EventFilter, EventSearch};
+
+const UNKNOWN_FORMER_KEY: &str = "an update set the primary key, and its event does not \
+    show the former key; if the key changed, also pass the former one to `history::with_key`";
 
 /// The maximum number of a key's words that the database searches for.
 const MAX_WORDS: usize = 8;
@@ -42,9 +45,9 @@ const MAX_WORDS: usize = 8;
 /// It scans the entity's outbox and its `hare_history`, once for the key and once for each earlier
 /// key of those rows. The result is unbounded.
 ///
-/// If an update that set the key is erased or has no `before`, the call cannot find the earlier key
-/// and logs `hare.history_incomplete`. Search for that key too. A spelling with other accents is
-/// never found.
+/// If the event of a key change is erased, or has neither `before` nor `hare_previous_pk`, the call
+/// cannot find the earlier key and logs `hare.history_incomplete`. Search for that key too. A
+/// spelling with other accents is never found.
 ///
 /// # Errors
 ///
@@ -70,21 +73,18 @@ async fn load(conn: Conn<'_>, entity: &'static AnyEntity, key: Key) -> Result<Ve
         let table = &outbox.table;
         check_readable(conn, table)?;
         check_source(conn, entity, table).await?;
-        changes.extend(
-            KeySearch {
-                conn,
-                entity,
-                table,
-            }
-            .run(&key)
-            .await?,
-        );
+        let search = KeySearch {
+            conn,
+            entity,
+            table,
+        };
+        changes.extend(search.run(&key).await?);
     }
     let mut changes = sort_changes(conn, changes).await.map_err(read_error)?;
     keep_times_monotonic_per_row(&mut changes);
     if !changes.first().is_some_and(Change::creates_row) {
         let earliest = changes.first().map_or(RowState::Unknown, RowState::before);
-        let sample = oldest_events(conn, entity).await.map_err(read_error)?;
+        let sample = oldest_events(conn, entity).await?;
         check_undeclared_rename(conn, entity, &key, earliest, &sample).await?;
     }
     Ok(changes)
@@ -152,12 +152,8 @@ impl<'c> KeySearch<'c> {
 
     /// Starts a scan of the events below the sequence `before` that may mention `key`.
     fn scan(&self, key: &Key, before: i64) -> Scanner<'c> {
-        let search = EventSearch {
-            filter: text_filter(self.entity, key),
-            after: 0,
-            before,
-            direction: Direction::NewestFirst,
-        };
+        let mut search = EventSearch::all(text_filter(self.entity, key), Direction::NewestFirst);
+        search.before = before;
         Scanner::new(self.conn, self.table, search, usize::MAX)
     }
 

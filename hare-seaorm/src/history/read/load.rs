@@ -32,7 +32,6 @@ use crate::history::source::{
     check_readable, check_source, check_sources, check_visible, history_table, read_error,
     table_names,
 };
-use crate::history::warnings::{FORMER_TEMPLATE, UNREADABLE_ROW, warn_incomplete};
 use crate::json::JsonText;
 use crate::store::catalog::table_exists;
 use crate::store::history::horizon::{self, Horizon};
@@ -41,22 +40,15 @@ use crate::store::row_security::Command;
 
 /// Loads the history of a row from the events that are still stored.
 ///
-/// With `payload = "before_and_after"`, the history reaches back past changes of the primary key.
-/// It omits an earlier row whose key this row took in an update.
+/// The history reaches back past changes of the primary key whose events show the old key. It omits
+/// an earlier row whose key this row took in an update.
 ///
 /// The result is unbounded: it holds all of the row's changes in memory. To read a long history,
 /// use [`of_paged`](crate::history::of_paged).
 ///
 /// The call also reads the row, to compare it with its last event. If the role may not read the
-/// table, the call fails in a transaction, and succeeds with a warning on a pool.
-///
-/// # Warnings
-///
-/// The call logs `hare.history_incomplete` once per process, entity and cause:
-///
-/// - The row cannot be read. [`History::at`] then assumes no change since the last event.
-/// - The entity lacks `history`, and its `ordering_key` template has changed. Only
-///   [`with_key`](crate::history::with_key) finds the older events.
+/// table, the call fails in a transaction. On a pool, only [`History::at`] fails, for times after
+/// the last event.
 ///
 /// # Errors
 ///
@@ -66,6 +58,8 @@ use crate::store::row_security::Command;
 ///   [`with_key`](crate::history::with_key) finds the events of its rows.
 /// - [`Error::Unsupported`] if several tenants share the outbox, or if the entity seems to have
 ///   been renamed without `renamed_from`.
+/// - [`Error::Unsupported`] if neither the row nor an event is found, but the entity has events
+///   from a former `ordering_key` template. Only `with_key` finds those.
 /// - [`Error::Database`] or [`Error::Retryable`] if a query fails.
 ///
 /// # Cancel safety
@@ -155,12 +149,11 @@ pub(super) async fn search_header(
     let mut changes = Vec::new();
     for &outbox in tables {
         let names = table_names(conn, outbox);
-        let events = store::events_with_header(conn, &names, name, value)
-            .await
-            .map_err(read_error)?;
+        let events = store::events_with_header(conn, &names, name, value).await;
         // Check the header again, because the query only compares text and can return false
         // positives. On PostgreSQL, for example, a search for `7` also finds `"7"`.
         let matching = events
+            .map_err(read_error)?
             .into_iter()
             .filter_map(|event| Change::from_stored(outbox, event))
             .filter(|change| has_header(change, name, value));
@@ -182,10 +175,8 @@ pub(super) async fn event_tables(conn: Conn<'_>) -> Result<Vec<&'static TableNam
     for table in declared {
         check_readable(conn, table)?;
         // Skip a missing table. Some of the program's entities may be in another database.
-        if table_exists(conn, &table_names(conn, table))
-            .await
-            .map_err(read_error)?
-        {
+        let names = table_names(conn, table);
+        if table_exists(conn, &names).await.map_err(read_error)? {
             check_visible(conn, table, Command::Select).await?;
             existing.push(table);
         }
@@ -297,7 +288,7 @@ pub(super) fn may_lack_last_change(
 }
 
 /// Looks for the reason if a history's `first` change is not the row's insert. Fails for an
-/// undeclared rename, and warns about a former ordering key template.
+/// undeclared rename, or if a former ordering key template may hide that the row ever existed.
 pub(super) async fn check_earlier_events(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
@@ -308,12 +299,16 @@ pub(super) async fn check_earlier_events(
     if first.is_some_and(Change::creates_row) {
         return Ok(());
     }
-    let sample = oldest_events(conn, entity).await.map_err(read_error)?;
-    if has_former_template(conn, entity, &sample)
-        .await
-        .map_err(read_error)?
+    let sample = oldest_events(conn, entity).await?;
+    if first.is_none()
+        && matches!(current, RowState::Absent)
+        && has_former_template(conn, entity, &sample).await?
     {
-        warn_incomplete(entity, FORMER_TEMPLATE);
+        return Err(Error::cannot(
+            format!("tell whether a row of `{}` has existed", entity.label),
+            "the entity has events from before its current `ordering_key` template, which a \
+             lookup by row omits; use `history::with_key` to find them",
+        ));
     }
     let earliest = first.map_or_else(|| current.clone(), RowState::before);
     check_undeclared_rename(conn, entity, key, earliest, &sample).await
@@ -332,10 +327,7 @@ pub(super) async fn check_undeclared_rename(
         RowState::Present(recorded) => Some(recorded),
         _ => None,
     };
-    let Some(label) = find_undeclared_label(conn, entity, key, earliest, sample)
-        .await
-        .map_err(read_error)?
-    else {
+    let Some(label) = find_undeclared_label(conn, entity, key, earliest, sample).await? else {
         return Ok(());
     };
     Err(Error::cannot(
@@ -411,9 +403,8 @@ impl CurrentRow {
 /// Reads a row from its table.
 ///
 /// If `has_events` is false, every failure is an error. If it is true, the history is useful even
-/// without the row, so three failures are tolerated. Missing RBAC permission and a failed query on
-/// a pool give [`RowState::Unknown`]. A row that the entity cannot decode gives
-/// [`RowState::WithoutValues`]. These errors are not logged, because they can quote values.
+/// without the row, so missing RBAC permission, a failed query on a pool and a row that the entity
+/// cannot decode give [`RowState::Unreadable`]. They are not logged, because they can quote values.
 pub(super) async fn load_current_row(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
@@ -421,9 +412,9 @@ pub(super) async fn load_current_row(
     has_events: bool,
 ) -> Result<CurrentRow, Error> {
     let permission = check_readable(conn, &entity.table);
+    let unreadable = || Ok(CurrentRow::without_key(RowState::Unreadable));
     if has_events && permission.is_err() {
-        warn_incomplete(entity, UNREADABLE_ROW);
-        return Ok(CurrentRow::without_key(RowState::Unknown));
+        return unreadable();
     }
     permission?;
     let result = match select_row(conn, entity, key).await {
@@ -431,17 +422,11 @@ pub(super) async fn load_current_row(
         Ok(None) => return Ok(CurrentRow::without_key(RowState::Absent)),
         // Tolerate a failed query only on a pool. In a transaction, PostgreSQL rejects all
         // statements after an error, so the caller's next query would fail anyway.
-        Err(_) if has_events && matches!(conn.kind(), Kind::Pool(_)) => {
-            warn_incomplete(entity, UNREADABLE_ROW);
-            return Ok(CurrentRow::without_key(RowState::Unknown));
-        }
+        Err(_) if has_events && matches!(conn.kind(), Kind::Pool(_)) => return unreadable(),
         Err(source) => return Err(read_error(source)),
     };
     match CurrentRow::decode(entity, &result) {
-        Err(_) if has_events => {
-            warn_incomplete(entity, UNREADABLE_ROW);
-            Ok(CurrentRow::without_key(RowState::WithoutValues))
-        }
+        Err(_) if has_events => unreadable(),
         decoded => decoded,
     }
 }

@@ -19,6 +19,8 @@ use crate::history::change::difference::{Difference, differences};
 use crate::history::change::recorded::RecordedRow;
 use crate::store::history::horizon::Horizon;
 
+const LEFT_OUT: &str = "the history is incomplete, because `operations(...)` leaves out";
+
 /// The recorded changes of one row, returned by [`of`](crate::history::of) and
 /// [`of_id`](crate::history::of_id).
 #[doc(alias = "audit log", alias = "audit trail", alias = "versions")]
@@ -78,6 +80,7 @@ impl<E: CapturedEntity> History<E> {
     /// - `time` is before [`known_since`](Self::known_since).
     /// - `time` is in a gap: the row differs between two consecutive events, or between its last
     ///   event and its table.
+    /// - `time` is after the last event, and the row could not be read from its table.
     /// - The events do not contain the row's values, or the entity does not capture updates.
     /// - A field seems to have been renamed without `renamed_from`.
     ///
@@ -149,15 +152,14 @@ impl<E: CapturedEntity> History<E> {
             RowState::Absent => return Ok(None),
             RowState::Present(recorded) => recorded,
             RowState::WithoutValues => {
-                return Err(cannot_reconstruct(
-                    "its events do not contain the row; they were erased, or were not written \
-                     with `payload = \"before_and_after\"`"
-                        .to_owned(),
-                ));
+                let reason = "its events do not contain the row; they were erased, or were not \
+                              written with `payload = \"before_and_after\"`";
+                return Err(cannot_reconstruct(reason.to_owned()));
             }
-            RowState::Unknown => {
-                let reason =
-                    "the history is incomplete, and the row could not be read from its table";
+            RowState::Unknown | RowState::Unreadable => {
+                let reason = "the history may be incomplete, and the row could not be read from \
+                              its table; check that the role can read it and the entity decode \
+                              it, or pass the time of an event";
                 return Err(cannot_reconstruct(reason.to_owned()));
             }
         };
@@ -203,10 +205,7 @@ impl<E: CapturedEntity> History<E> {
             // last change. Rely on `state_before_next` alone. For a past time, that requires
             // captured inserts: without them, the row may not have existed yet at `time`.
             if !is_present_time && !entity.operations.contains(Operation::Insert) {
-                return Err(
-                    "the history is incomplete, because `operations(...)` leaves out inserts"
-                        .to_owned(),
-                );
+                return Err(format!("{LEFT_OUT} inserts"));
             }
             return Ok(state_before_next);
         };
@@ -214,7 +213,7 @@ impl<E: CapturedEntity> History<E> {
         if time == last.occurred_at || !state_after_last.contradicts(&state_before_next, entity) {
             return Ok(state_after_last);
         }
-        if is_present_time {
+        if is_present_time || matches!(state_before_next, RowState::Unreadable) {
             return Ok(state_before_next);
         }
         let happened = match state_before_next {
@@ -241,10 +240,7 @@ impl<E: CapturedEntity> History<E> {
     /// [`known_since`](Self::known_since).
     fn check_complete_at(&self, time: DateTimeUtc) -> Result<(), String> {
         if !E::captured().operations.contains(Operation::Update) {
-            return Err(
-                "the history is incomplete, because `operations(...)` leaves out updates"
-                    .to_owned(),
-            );
+            return Err(format!("{LEFT_OUT} updates"));
         }
         let Some(since) = self.known_since().filter(|since| time < *since) else {
             return Ok(());
@@ -307,8 +303,10 @@ pub(super) enum RowState {
     Absent,
     /// The row exists and has these values.
     Present(RecordedRow),
-    /// The row exists, but its values were not recorded or cannot be decoded.
+    /// The row exists, but its values were not recorded.
     WithoutValues,
+    /// Reading the row has failed, so it cannot confirm the last event.
+    Unreadable,
     /// It is not known whether the row exists.
     Unknown,
 }
@@ -336,11 +334,11 @@ impl RowState {
         }
     }
 
-    /// Returns true if the row must have been written between these two states.
+    /// Returns true if the row must have been written between these two states, or is unreadable.
     pub(super) fn contradicts(&self, other: &Self, entity: &AnyEntity) -> bool {
         match (self, other) {
             (Self::Unknown, _) | (_, Self::Unknown) | (Self::Absent, Self::Absent) => false,
-            (Self::Absent, _) | (_, Self::Absent) => true,
+            (Self::Absent, _) | (_, Self::Absent | Self::Unreadable) => true,
             // Skip columns with a custom serialiser (`json_with`). If the serialiser encrypts, for
             // example, an unchanged value can have different JSON each time. Also skip columns that
             // `skip_unchanged` or `ignore` lets change without an event.

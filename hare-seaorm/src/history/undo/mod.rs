@@ -166,7 +166,8 @@ pub async fn undo<C: ConnectionTrait>(changes: &[Change], db: &C) -> Result<(), 
 /// to which one of these cases applies:
 ///
 /// - The entity has no field for the column, and the undo inserts or deletes a row, or reverts an
-///   update that set no field. Generated columns and those in `removed_fields` are exempt.
+///   update that set no field. Generated columns are exempt. If an update set both a field and
+///   such a column, only the field is reverted, without an error.
 /// - A delete event lacks a nullable column, for example because the column was added later. The
 ///   restored row gets the default.
 /// - A trigger overwrites a restored value, other than an [`updated_at`](undo#triggers). This is
@@ -178,7 +179,8 @@ pub async fn undo<C: ConnectionTrait>(changes: &[Change], db: &C) -> Result<(), 
 /// - `skip_unchanged` hides the updates of an omitted column. Undoing the insert discards them.
 /// - A referenced key changed only in case. All references get the old spelling.
 /// - On SQLite, a time column has a default, or a type name that is not SeaORM's. The time is
-///   restored in SeaORM's text format.
+///   restored in SeaORM's text format. A column with `DEFAULT CURRENT_TIMESTAMP` is exempt, and
+///   gets that format for whole seconds in UTC.
 ///
 /// # Errors
 ///
@@ -263,8 +265,9 @@ impl UndoPlan {
             let parsed = ParsedChange::new(change)?;
             rows.track(&parsed)?;
             losses.add_unmapped(&parsed, &tables);
-            let generated = &tables[&parsed.entity.id].generated;
-            steps.extend(Step::reversing(parsed, generated, backend)?);
+            let table = &tables[&parsed.entity.id];
+            let step = Step::reversing(parsed, &table.generated, &table.clocked, backend)?;
+            steps.extend(step);
         }
         Ok(Self {
             steps,

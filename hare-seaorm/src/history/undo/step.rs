@@ -5,9 +5,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use chrono::{NaiveDateTime, Timelike};
 use itertools::Itertools;
 use sea_orm::sea_query::{Expr, Keyword, Query};
-use sea_orm::{Condition, DbBackend};
+use sea_orm::{Condition, DbBackend, Value};
 
 use super::parsed_change::ParsedChange;
 use crate::capture::{
@@ -51,11 +52,13 @@ pub(super) struct SplitStep {
 impl Step {
     /// Returns the step that reverses a change, or `None` if there is nothing to write.
     ///
-    /// `generated` names the table's generated columns, which the step does not write. Fails if the
-    /// event lacks a value that the step needs, or has a field that the entity does not know.
+    /// `generated` names the table's generated columns, which the step does not write. `clocked`
+    /// names those that need [`clock_expr`]. Fails if the event lacks a value that the step needs,
+    /// or has a field that the entity does not know.
     pub(super) fn reversing(
         parsed: ParsedChange,
         generated: &[String],
+        clocked: &[String],
         backend: DbBackend,
     ) -> Result<Option<Self>, Error> {
         let ParsedChange {
@@ -66,10 +69,8 @@ impl Step {
             before,
             after,
         } = parsed;
-        let is_generated = |column: &Column| {
-            generated
-                .iter()
-                .any(|name| same_name(name, column.name, backend))
+        let is_in = |names: &[String], column: &Column| {
+            names.iter().any(|it| same_name(it, column.name, backend))
         };
         let (operation, mut columns) = match (&before, &after) {
             (None, None) => return Ok(None),
@@ -83,7 +84,7 @@ impl Step {
                 updated_columns(entity, &change, before, after)?,
             ),
         };
-        columns.retain(|column| !is_generated(column));
+        columns.retain(|column| !is_in(generated, column));
         if operation == Operation::Update && columns.is_empty() {
             return Ok(None);
         }
@@ -91,10 +92,10 @@ impl Step {
         let assigned = call_before_undo(entity, &change, operation, &to, backend)?;
         columns.retain(|column| !assigned.contains_key(column.name));
         let assignment = |column: &Column| {
-            let expr = to
-                .expr(column, backend)
-                .ok_or_else(|| change.missing_value_error(column.field))?;
-            Ok((column.name, expr))
+            let missing = || change.missing_value_error(column.field);
+            let expr = to.expr(column, backend).ok_or_else(missing)?;
+            let clock = is_in(clocked, column).then(|| clock_expr(&to, column));
+            Ok((column.name, clock.flatten().unwrap_or(expr)))
         };
         let values = columns
             .into_iter()
@@ -378,6 +379,15 @@ pub(super) fn column_named<'e>(
     entity
         .model_columns()
         .find(|column| same_name(column.name, name, backend))
+}
+
+/// Returns a time in the format of SQLite's `CURRENT_TIMESTAMP`, if that can have produced it.
+/// SeaORM's format sorts differently, and the application's own times have fractions of a second.
+fn clock_expr(row: &RecordedRow, column: &Column) -> Option<Expr> {
+    let (text, format) = (row.json(column)?.get(), "\"%Y-%m-%dT%H:%M:%S%.f");
+    let (time, offset) = NaiveDateTime::parse_and_remainder(text, format).ok()?;
+    let is_default = time.nanosecond() == 0 && ["\"", "+00:00\""].contains(&offset);
+    is_default.then(|| column.value_expr(Value::from(time.to_string())))
 }
 
 fn is_ignored(entity: &AnyEntity, name: &str) -> bool {

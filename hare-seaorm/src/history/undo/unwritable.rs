@@ -23,9 +23,11 @@ pub(super) struct UnwritableColumns {
     pub(super) generated: Vec<String>,
     /// The columns with MySQL's `ON UPDATE CURRENT_TIMESTAMP`.
     pub(super) auto_updated: Vec<String>,
-    /// The columns that are not generated, and that have neither a field nor a removed one.
+    /// The columns that are not generated, and that have no field.
     pub(super) unmapped: Vec<String>,
-    /// The time columns whose stored text may differ from what an undo writes.
+    /// The time columns with SQLite's `DEFAULT CURRENT_TIMESTAMP`.
+    pub(super) clocked: Vec<String>,
+    /// The other time columns whose stored text may differ from what an undo writes.
     pub(super) reformatted: Vec<String>,
 }
 
@@ -40,17 +42,22 @@ pub(super) async fn load_tables(conn: Conn<'_>, changes: &[Change]) -> Result<Ta
         table.generated = catalog::generated_columns(conn, &names).await?;
         table.unmapped = catalog::column_names(conn, &names).await?;
         table.unmapped.retain(|name| {
-            !table.generated.contains(name)
-                && !entity.removed_fields.contains(&name.as_str())
-                && column_named(entity, name, backend).is_none()
+            !table.generated.contains(name) && column_named(entity, name, backend).is_none()
         });
         if backend == DbBackend::MySql {
-            table.auto_updated = catalog::mysql_auto_updated(conn, &names).await?;
+            table.auto_updated = catalog::clock_columns(conn, &names).await?;
         }
         if backend == DbBackend::Sqlite && entity.model_columns().any(has_own_format) {
             let mut found = catalog::sqlite_foreign_formats(conn, &names).await?;
             found.retain(|name| column_named(entity, name, backend).is_some_and(has_own_format));
-            table.reformatted = found;
+            let defaults = catalog::clock_columns(conn, &names).await?;
+            // A local time does not show whether it was stored in UTC.
+            let is_clocked = |name: &String| {
+                let kind = column_named(entity, name, backend).and_then(|it| it.kind.as_ref());
+                defaults.contains(name)
+                    && kind.is_some_and(|kind| kind.element != ArrayType::ChronoDateTimeLocal)
+            };
+            (table.clocked, table.reformatted) = found.into_iter().partition(is_clocked);
         }
     }
     Ok(tables)

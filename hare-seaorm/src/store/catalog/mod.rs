@@ -150,17 +150,20 @@ fn generated_columns_statement(names: &TableNames) -> Statement {
     statement!(names, template)
 }
 
-/// Returns the columns of a MariaDB or MySQL table that have `ON UPDATE CURRENT_TIMESTAMP`:
+/// Returns the columns that get `CURRENT_TIMESTAMP`: on SQLite as the default of a non-key column,
+/// and on MariaDB and MySQL through `ON UPDATE`:
 /// <https://dev.mysql.com/doc/refman/8.4/en/information-schema-columns-table.html>.
-pub(crate) async fn mysql_auto_updated(
+pub(crate) async fn clock_columns(
     conn: Conn<'_>,
     names: &TableNames,
 ) -> Result<Vec<String>, DbErr> {
-    let statement = statement!(
-        names,
+    let template = if names.backend == DbBackend::MySql {
         "SELECT column_name AS name FROM information_schema.columns\
-         \nWHERE table_schema = COALESCE({schema_name}, DATABASE()) AND table_name = {table_name} AND extra LIKE '%on update%'",
-    );
+         \nWHERE table_schema = COALESCE({schema_name}, DATABASE()) AND table_name = {table_name} AND extra LIKE '%on update%'"
+    } else {
+        "SELECT name FROM pragma_table_xinfo({table_name}, {schema_name}) WHERE upper(dflt_value) = 'CURRENT_TIMESTAMP' AND pk = 0"
+    };
+    let statement = statement!(names, template);
     conn.catalog_rows(statement, CatalogScope::OneTable).await
 }
 

@@ -17,10 +17,6 @@ use crate::history::warnings::warn_incomplete;
 use crate::json::write_value;
 use crate::store::history::{self as store, Direction, EventFilter, EventSearch, ParentField};
 
-const UNKNOWN_FORMER_PARENT: &str = "the events do not show a row's former parent, so a family's \
-    history omits an update that moves the row away; use `payload = \"before_and_after\"`, and \
-    record every change of the foreign key";
-
 const UNKNOWN_PARENT: &str = "some events lack the foreign key, so no family's history has them; \
     they were erased, predate the field or its capture, or need a `renamed_from`";
 
@@ -87,6 +83,13 @@ impl Child {
             }
             values.push((column, value));
         }
+        if !values.iter().all(|it| shows_moves(entity, it.0)) {
+            return Err(cannot(
+                "its events would not show that a row has moved to another parent; use `payload = \
+                 \"before_and_after\"` and do not ignore the foreign key, or forbid moves with an \
+                 `ordering_key` that contains it",
+            ));
+        }
         let reason = "the key needs an integer, string, enum, UUID or binary column; find the \
                       changes with `history::with_header` instead";
         Ok(Self {
@@ -115,16 +118,11 @@ impl Child {
             former.push(field);
         }
         if should_check {
-            if !self.values.iter().all(|it| shows_moves(entity, it.0)) {
-                warn_incomplete(entity, UNKNOWN_FORMER_PARENT);
-            }
             for label in entity.labels() {
                 let filter = current.missing_in(label, &former);
                 let search = EventSearch::all(filter, Direction::OldestFirst);
-                if !store::event_sizes(conn, &names, &search, 1)
-                    .await?
-                    .is_empty()
-                {
+                let found = store::event_sizes(conn, &names, &search, 1).await?;
+                if !found.is_empty() {
                     warn_incomplete(entity, UNKNOWN_PARENT);
                 }
             }
@@ -169,10 +167,11 @@ fn is_in_images(entity: &AnyEntity, column: &Column) -> bool {
 
 /// Returns true if `column` cannot change without an event that has its former value.
 fn shows_moves(entity: &AnyEntity, column: &Column) -> bool {
-    let has_former_value = entity.payload == Payload::BeforeAndAfter
+    (entity.payload == Payload::BeforeAndAfter
         && is_in_images(entity, column)
-        && !entity.may_change_unrecorded(column);
-    has_former_value || entity.fixed_columns().any(|it| it.name == column.name)
+        && !entity.may_change_unrecorded(column))
+        || (column.is_key && entity.has_fixed_key())
+        || entity.fixed_columns().any(|it| it.name == column.name)
 }
 
 /// Returns false for types whose equal values can have different JSON, such as decimals and times.

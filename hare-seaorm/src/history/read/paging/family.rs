@@ -55,8 +55,6 @@ const UNDECLARED_LABEL: &str = "a family's history omits events that have its ke
 ///
 /// The call logs `hare.history_incomplete` once per process, entity and cause:
 ///
-/// - A child lacks `payload = "before_and_after"`, so a move is missing from the history of the
-///   former parent. This does not apply if its `ordering_key` forbids moves.
 /// - Some events of a child entity lack the foreign key, for example after an erasure.
 /// - A child's key differs from the parent's only in type, case or padding.
 /// - The key appears under a label that no entity declares.
@@ -71,6 +69,8 @@ const UNDECLARED_LABEL: &str = "a family's history omits events that have its ke
 ///   values of its conditions.
 /// - [`Error::Unsupported`] if a child's events do not record those columns, or if none of them has
 ///   one of the types above.
+/// - [`Error::Unsupported`] if a child lacks `payload = "before_and_after"`, unless its primary key
+///   or `ordering_key` forbids a move to another parent.
 /// - [`Error::Unsupported`] if an entity has a `sink`, if several tenants share a table of events,
 ///   or if the parent seems to have been renamed without `renamed_from`.
 /// - [`Error::Database`] or [`Error::Retryable`] if a query fails.
