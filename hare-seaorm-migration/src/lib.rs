@@ -55,6 +55,9 @@
     reason = "`MigrationTrait` elides the lifetime of `SchemaManager`"
 )]
 
+#[macro_use]
+mod table_migration;
+
 mod citus;
 mod ddl;
 mod dialect;

@@ -1,28 +1,9 @@
 //! Adds the columns for late cancellations and debouncing to `hare_schedule`.
 
-use sea_orm_migration::prelude::*;
-
-use crate::outbox_table::OutboxTable;
-
-#[derive(DeriveMigrationName)]
-pub(crate) struct Migration;
-
-#[async_trait::async_trait]
-impl MigrationTrait for Migration {
-    async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
-        OutboxTable::new("hare_outbox")
-            .extend_schedule_table(manager)
-            .await
-    }
-
-    async fn down(&self, manager: &SchemaManager) -> Result<(), DbErr> {
-        OutboxTable::new("hare_outbox")
-            .revert_schedule_extension(manager)
-            .await
-    }
-
-    /// Makes the migration atomic on SQLite as well as PostgreSQL.
-    fn use_transaction(&self) -> Option<bool> {
-        Some(true)
-    }
-}
+table_migration!(
+    "hare_outbox",
+    up: extend_schedule_table,
+    down: revert_schedule_extension,
+    // Makes the migration atomic on SQLite as well as PostgreSQL.
+    use_transaction: true
+);
