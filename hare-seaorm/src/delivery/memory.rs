@@ -2,9 +2,10 @@
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use derive_where::derive_where;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{DeliveryError, OutboxDelivery, Receipt};
@@ -47,7 +48,7 @@ struct State<M> {
 impl<M> fmt::Debug for MemoryDelivery<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("MemoryDelivery")
-            .field("events", &self.state().events.len())
+            .field("events", &self.state.lock().events.len())
             .finish_non_exhaustive()
     }
 }
@@ -62,21 +63,16 @@ impl MemoryDelivery {
 }
 
 impl<M> MemoryDelivery<M> {
-    /// Locks the state. Poisoning is ignored, so the delivery survives a panic in the failure rule.
-    fn state(&self) -> MutexGuard<'_, State<M>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Makes the next `count` sends fail, after any failures that are already queued.
     pub fn fail_next(&self, count: usize) {
         let failures =
             (0..count).map(|_| DeliveryError::failed("a failure injected by `fail_next`"));
-        self.state().next_failures.extend(failures);
+        self.state.lock().next_failures.extend(failures);
     }
 
     /// Makes the next send fail with `error`, after any failures that are already queued.
     pub fn fail_next_with(&self, error: DeliveryError) {
-        self.state().next_failures.push_back(error);
+        self.state.lock().next_failures.push_back(error);
     }
 
     /// Sets a function that decides which events fail, replacing any previous function.
@@ -84,12 +80,12 @@ impl<M> MemoryDelivery<M> {
     /// If `rule` returns an error, the event fails with that error. If it returns `None`, the
     /// event is delivered.
     pub fn fail_when(&self, rule: impl FnMut(&M) -> Option<DeliveryError> + Send + 'static) {
-        self.state().failure_rule = Some(Box::new(rule));
+        self.state.lock().failure_rule = Some(Box::new(rule));
     }
 
     /// Removes all injected failures, so that every event is delivered.
     pub fn recover(&self) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.failure_rule = None;
         state.next_failures.clear();
     }
@@ -109,19 +105,20 @@ impl<M> MemoryDelivery<M> {
 
     /// Removes and returns the stored events.
     pub fn take(&self) -> Vec<M> {
-        std::mem::take(&mut self.state().events)
+        std::mem::take(&mut self.state.lock().events)
     }
 }
 
 impl<M: OutboxEvent> MemoryDelivery<M> {
     /// Returns a copy of the stored events.
     pub fn events(&self) -> Vec<M> {
-        self.state().events.clone()
+        self.state.lock().events.clone()
     }
 
     /// Returns the topic of each stored event.
     pub fn topics(&self) -> Vec<String> {
-        self.state()
+        self.state
+            .lock()
             .events
             .iter()
             .map(|event| event.topic().to_owned())
@@ -132,7 +129,7 @@ impl<M: OutboxEvent> MemoryDelivery<M> {
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for MemoryDelivery<M> {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if let Some(error) = state.next_failures.pop_front() {
             return Err(error);
         }

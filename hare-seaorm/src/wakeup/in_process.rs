@@ -1,9 +1,10 @@
 //! Wakes the relays of this process, from any thread and any runtime.
 
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use sea_orm::{DatabaseConnection, DbBackend, Statement};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -38,12 +39,6 @@ impl InProcessWakeup {
     /// Creates a wakeup with no listeners.
     pub fn new() -> Self {
         Self::default()
-    }
-
-    fn lock_listeners(&self) -> MutexGuard<'_, Vec<Listener>> {
-        self.listeners
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -91,7 +86,8 @@ struct Subscription<'a> {
 impl Drop for Subscription<'_> {
     fn drop(&mut self) {
         self.wakeup
-            .lock_listeners()
+            .listeners
+            .lock()
             .retain(|listener| !listener.signals.is_same(&self.listener.signals));
     }
 }
@@ -99,7 +95,7 @@ impl Drop for Subscription<'_> {
 #[async_trait::async_trait]
 impl OutboxWakeup for InProcessWakeup {
     async fn signal(&self, topics: &[String]) -> Result<(), WakeupError> {
-        for listener in self.lock_listeners().iter() {
+        for listener in self.listeners.lock().iter() {
             listener.signals.merge(topics);
         }
         Ok(())
@@ -108,7 +104,7 @@ impl OutboxWakeup for InProcessWakeup {
     /// Makes every listening relay poll more often for up to a minute, so that it notices the
     /// commit soon. Returns no statement, because this wakeup does not use the database.
     fn in_transaction(&self, _backend: DbBackend, _topics: &[String]) -> Option<Statement> {
-        for listener in self.lock_listeners().iter() {
+        for listener in self.listeners.lock().iter() {
             listener.uncommitted_write.notify_one();
         }
         None
@@ -119,7 +115,7 @@ impl OutboxWakeup for InProcessWakeup {
             signals: signals.clone(),
             uncommitted_write: Arc::default(),
         };
-        self.lock_listeners().push(listener.clone());
+        self.listeners.lock().push(listener.clone());
         let subscription = Subscription {
             wakeup: self,
             listener,

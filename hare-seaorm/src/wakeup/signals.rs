@@ -1,8 +1,9 @@
 //! [`Signals`], which passes signals from a wakeup's listener to a relay and coalesces them.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// The signals that a relay has received but not yet processed.
@@ -49,7 +50,7 @@ impl Signals {
     /// An empty slice means that any topic may have new events. This method does not wait for the
     /// relay.
     pub fn merge(&self, topics: &[String]) {
-        self.lock_pending().add(topics);
+        self.inner.pending.lock().add(topics);
         self.inner.arrived.notify_one();
     }
 
@@ -66,19 +67,12 @@ impl Signals {
         loop {
             let arrived = self.inner.arrived.notified();
             {
-                let mut pending = self.lock_pending();
+                let mut pending = self.inner.pending.lock();
                 if !pending.is_empty() {
                     return std::mem::take(&mut pending);
                 }
             }
             arrived.await;
         }
-    }
-
-    fn lock_pending(&self) -> MutexGuard<'_, PendingSignals> {
-        self.inner
-            .pending
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -13,9 +13,10 @@
 mod report;
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use itertools::Itertools;
+use parking_lot::Mutex;
 use sea_orm::DatabaseConnection;
 use sea_orm::metric::Info;
 
@@ -118,7 +119,7 @@ type MetricCallback = Arc<dyn Fn(&Info<'_>) + Send + Sync>;
 impl fmt::Debug for BypassDetector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("BypassDetector")
-            .field("found", &*self.lock())
+            .field("found", &*self.found.lock())
             .finish_non_exhaustive()
     }
 }
@@ -197,18 +198,18 @@ impl BypassDetector {
     ///
     /// Each distinct statement appears once. The detector keeps at most 1,000 of them.
     pub fn found(&self) -> Vec<Bypass> {
-        self.lock().clone()
+        self.found.lock().clone()
     }
 
     /// Returns the statements detected so far and clears the list.
     pub fn take(&self) -> Vec<Bypass> {
-        std::mem::take(&mut *self.lock())
+        std::mem::take(&mut *self.found.lock())
     }
 
     /// Returns the statements detected so far as text, grouped by table and kind, with the fix for
     /// each group.
     pub fn report(&self) -> String {
-        report(&self.lock())
+        report(&self.found.lock())
     }
 
     /// Asserts that no uncaptured write was detected. Call it at the end of a test.
@@ -219,10 +220,6 @@ impl BypassDetector {
     pub fn assert_none(&self) {
         let found = self.found();
         assert!(found.is_empty(), "{}", report(&found));
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<Bypass>> {
-        self.found.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records a bypass for each captured table that the finished statement writes, unless the
@@ -277,7 +274,7 @@ impl BypassDetector {
             sql,
             ..
         } = bypass;
-        let mut found = self.lock();
+        let mut found = self.found.lock();
         let is_same =
             |known: &&mut Bypass| known.table == *table && known.kind == *kind && known.sql == *sql;
         if let Some(known) = found.iter_mut().find(is_same) {
