@@ -6,9 +6,9 @@
 //! Invariant: memory is bounded, and ordering keys, which can be personal data, are never logged.
 //! Tested here and, for each transport, with `tests/transports/ordering.rs`.
 
-use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
+use derive_where::derive_where;
 use hashlink::LruCache;
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -19,6 +19,8 @@ use crate::outbox::OutboxEvent;
 const MAX_KEYS: usize = 2048;
 
 /// Logs `hare.order_not_preserved` at most once for a delivery.
+#[derive_where(Debug)]
+#[derive_where(skip_inner)]
 pub(crate) struct OrderMonitor {
     /// The end of the warning, which names the transport's fix.
     advice: &'static str,
@@ -76,11 +78,5 @@ impl OrderMonitor {
                 self.advice
             );
         }
-    }
-}
-
-impl fmt::Debug for OrderMonitor {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("OrderMonitor").finish_non_exhaustive()
     }
 }

@@ -4,9 +4,9 @@
 //! and a router divides the topics with [`RouteFilter::partition`].
 
 use std::collections::HashSet;
-use std::fmt;
 use std::sync::Arc;
 
+use derive_where::derive_where;
 use itertools::Itertools;
 
 use crate::event::rate_limit::RateLimit;
@@ -47,7 +47,8 @@ enum NameSource {
 }
 
 /// The configuration of one pipeline. An option that is `None` is left to the relay.
-#[derive(Clone)]
+#[derive(Clone, Default)]
+#[derive_where(Debug)]
 pub(crate) struct ReceiverSpec {
     pub(crate) name: String,
     /// A topic must pass all of these filters. Empty for every topic.
@@ -57,6 +58,7 @@ pub(crate) struct ReceiverSpec {
     pub(crate) rate_limit: Option<RateLimit>,
     pub(crate) sends_individually: bool,
     /// The `receiver_of` method of the route's own delivery. If `None`, ask the root delivery.
+    #[derive_where(skip)]
     pub(crate) destination_of: Option<DestinationFn>,
 }
 
@@ -65,30 +67,13 @@ impl ReceiverSpec {
     pub(super) fn named(name: impl Into<String>) -> Self {
         Self {
             name: name.into(),
-            routes: Vec::new(),
-            concurrency: None,
-            max_in_flight: None,
-            rate_limit: None,
-            sends_individually: false,
-            destination_of: None,
+            ..Self::default()
         }
     }
 
     /// Returns whether `topic` is routed to this receiver.
     pub(crate) fn receives(&self, topic: &str) -> bool {
         self.routes.iter().all(|route| route.includes(topic))
-    }
-}
-
-impl fmt::Debug for ReceiverSpec {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ReceiverSpec")
-            .field("name", &self.name)
-            .field("routes", &self.routes)
-            .field("concurrency", &self.concurrency)
-            .field("max_in_flight", &self.max_in_flight)
-            .field("rate_limit", &self.rate_limit)
-            .finish_non_exhaustive()
     }
 }
 

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use derive_where::derive_where;
 use parking_lot::Mutex;
 use sea_orm::DatabaseConnection;
 use tokio::runtime::Handle;
@@ -36,6 +37,7 @@ const MAX_BUFFER: usize = 1_000_000;
 ///
 /// See the [module documentation](crate::feed) for an example and the guarantees.
 #[doc(alias = "SSE", alias = "broadcast", alias = "change stream")]
+#[derive_where(Clone)]
 #[must_use = "a feed does nothing until a listener is started"]
 pub struct LiveFeed<E: OutboxEntity = outbox::Entity> {
     db: DatabaseConnection,
@@ -198,18 +200,6 @@ impl<E: OutboxEntity> LiveFeed<E> {
         let task = Arc::new(TaskHandle::spawn(&runtime, settings));
         *current = Arc::downgrade(&task);
         Ok(task)
-    }
-}
-
-impl<E: OutboxEntity> Clone for LiveFeed<E> {
-    fn clone(&self) -> Self {
-        Self {
-            db: self.db.clone(),
-            options: self.options,
-            wakeup: self.wakeup.clone(),
-            task: Arc::clone(&self.task),
-            verified: Arc::clone(&self.verified),
-        }
     }
 }
 
