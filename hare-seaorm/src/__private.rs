@@ -25,6 +25,8 @@ pub use crate::history::Entity as HistoryEntity;
 pub use crate::json::JsonText;
 pub use crate::logs::{error_chain, redaction::redact};
 pub use crate::outbox::{OutboxEntity, OutboxEvent};
+#[cfg(feature = "dashboard")]
+pub use crate::store::sql::conventions::last_error::{is_deferral, is_outage};
 pub use crate::wakeup::OutboxWakeup;
 
 /// Detects at compile time whether the entity `E` is an outbox.
@@ -84,16 +86,4 @@ pub async fn retry_and_probe(
 #[cfg(feature = "dashboard")]
 pub fn is_dispatched(event: &crate::outbox::Model) -> bool {
     crate::store::sql::conventions::dispatched::is_dispatched(event.leased_by.as_deref())
-}
-
-/// Returns whether `last_error` was written by a deferral.
-#[cfg(feature = "dashboard")]
-pub fn is_deferral(last_error: Option<&str>) -> bool {
-    crate::store::sql::conventions::last_error::is_deferral(last_error)
-}
-
-/// Returns whether `last_error` was written by a send that found the receiver unavailable.
-#[cfg(feature = "dashboard")]
-pub fn is_outage(last_error: Option<&str>) -> bool {
-    crate::store::sql::conventions::last_error::is_outage(last_error)
 }

@@ -39,7 +39,7 @@ pub(crate) fn outage_error(last_error: &str) -> Option<&str> {
 
 /// Returns whether `last_error` was written by a send that found the receiver unavailable.
 #[cfg(feature = "dashboard")]
-pub(crate) fn is_outage(last_error: Option<&str>) -> bool {
+pub fn is_outage(last_error: Option<&str>) -> bool {
     last_error.and_then(outage_error).is_some()
 }
 
@@ -49,7 +49,7 @@ pub(crate) fn is_outage_without_deferral(last_error: &str) -> bool {
 }
 
 /// Returns whether `last_error` was written by a deferral.
-pub(crate) fn is_deferral(last_error: Option<&str>) -> bool {
+pub fn is_deferral(last_error: Option<&str>) -> bool {
     last_error.is_some_and(|error| error.starts_with(DEFERRAL_PREFIX))
 }
 
