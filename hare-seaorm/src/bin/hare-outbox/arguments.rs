@@ -398,22 +398,7 @@ pub(crate) enum StartAt {
 #[derive(Subcommand)]
 pub(crate) enum RetryingCommand {
     /// List pending events that have failed or were deferred, oldest first
-    List {
-        /// Maximum number of events to list, at most 10000
-        #[arg(
-            short = 'n',
-            long,
-            value_name = "COUNT",
-            default_value_t = 100,
-            value_parser = clap::value_parser!(u64).range(1..=10_000)
-        )]
-        limit: u64,
-        /// Start after this sequence number
-        #[arg(long, value_name = "SEQUENCE")]
-        after: Option<i64>,
-        #[command(flatten)]
-        filter: TopicOptions,
-    },
+    List(PageOptions),
     /// Stop retrying events, and turn them into dead letters
     ///
     /// They block their ordering keys until you run `hare-outbox dead delete` or
@@ -427,22 +412,7 @@ pub(crate) enum RetryingCommand {
 #[derive(Subcommand)]
 pub(crate) enum DeadLetterCommand {
     /// List dead letters, oldest first
-    List {
-        /// Maximum number of dead letters to list, at most 10000
-        #[arg(
-            short = 'n',
-            long,
-            value_name = "COUNT",
-            default_value_t = 100,
-            value_parser = clap::value_parser!(u64).range(1..=10_000)
-        )]
-        limit: u64,
-        /// Start after this sequence number
-        #[arg(long, value_name = "SEQUENCE")]
-        after: Option<i64>,
-        #[command(flatten)]
-        filter: TopicOptions,
-    },
+    List(PageOptions),
     /// Show a dead letter with its payload
     Show {
         /// Event ID
@@ -491,6 +461,24 @@ pub(crate) struct ReplayOptions {
     /// Do not pause new events during the replay, because no running relay delivers to --to
     #[arg(long)]
     pub(crate) another_receiver: bool,
+    #[command(flatten)]
+    pub(crate) filter: TopicOptions,
+}
+
+#[derive(Args)]
+pub(crate) struct PageOptions {
+    /// Maximum number of events to list, at most 10000
+    #[arg(
+        short = 'n',
+        long,
+        value_name = "COUNT",
+        default_value_t = 100,
+        value_parser = clap::value_parser!(u64).range(1..=10_000)
+    )]
+    pub(crate) limit: u64,
+    /// Start after this sequence number
+    #[arg(long, value_name = "SEQUENCE")]
+    pub(crate) after: Option<i64>,
     #[command(flatten)]
     pub(crate) filter: TopicOptions,
 }

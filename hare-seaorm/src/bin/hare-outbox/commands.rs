@@ -17,7 +17,7 @@ use sea_orm::{ConnectOptions, Database, DatabaseConnection, DbBackend};
 use uuid::Uuid;
 
 use crate::arguments::{
-    Arguments, CleanupAges, Command, DeadLetterCommand, EventSelection, ReplayOptions,
+    Arguments, CleanupAges, Command, DeadLetterCommand, EventSelection, PageOptions, ReplayOptions,
     RetryingCommand, SubscriptionCommand,
 };
 use crate::errors::{BoxError, error_chain};
@@ -258,19 +258,11 @@ impl Session {
             } => self.pause(topic, reason, duration).await,
             Command::Resume { topic } => self.resume(&topic).await,
             Command::Paused => self.list_pauses().await,
-            Command::Retrying(RetryingCommand::List {
-                limit,
-                after,
-                filter,
-            }) => self.list_retrying(&filter.topics, limit, after).await,
+            Command::Retrying(RetryingCommand::List(page)) => self.list_retrying(&page).await,
             Command::Retrying(RetryingCommand::DeadLetter { selection }) => {
                 self.dead_letter_retrying(&selection).await
             }
-            Command::Dead(DeadLetterCommand::List {
-                limit,
-                after,
-                filter,
-            }) => self.list_dead_letters(&filter.topics, limit, after).await,
+            Command::Dead(DeadLetterCommand::List(page)) => self.list_dead_letters(&page).await,
             Command::Dead(DeadLetterCommand::Show { id }) => self.show_dead_letter(id).await,
             Command::Dead(DeadLetterCommand::Retry { selection }) => {
                 self.retry_dead_letters(&selection).await
@@ -548,32 +540,18 @@ impl Session {
         Ok(Outcome::Success)
     }
 
-    /// Prints a page of the retrying events with a sequence above `after`.
-    async fn list_retrying(
-        &self,
-        topics: &[String],
-        limit: u64,
-        after: Option<i64>,
-    ) -> Result<Outcome, BoxError> {
-        let admin = self.selected(topics).await?;
+    /// Prints a page of the retrying events.
+    async fn list_retrying(&self, page: &PageOptions) -> Result<Outcome, BoxError> {
+        let admin = self.selected(&page.filter.topics).await?;
         let all = DeadLetterFilter::all();
-        let events = admin.retrying().list(&all, limit, after).await?;
+        let events = admin.retrying().list(&all, page.limit, page.after).await?;
         if events.is_empty() && !self.output.json {
             write_stderr("No retrying events found\n");
         } else {
             self.output.print_retrying(&events)?;
         }
-        if let Some(last) = events.last()
-            && events.len() as u64 >= limit
-        {
-            write_stderr(&format!(
-                "note: there may be more retrying events; to list them, add `--after {}`\n",
-                last.sequence
-            ));
-        }
-        if events.is_empty() && after.is_none() {
-            self.warn_about_unknown_topics(topics).await;
-        }
+        let sequences = Vec::from_iter(events.iter().map(|event| event.sequence));
+        self.explain_page(page, "retrying events", &sequences).await;
         Ok(Outcome::Success)
     }
 
@@ -598,35 +576,33 @@ impl Session {
         Ok(check_all_dead_lettered(&admin, selection, count).await?)
     }
 
-    /// Prints up to `limit` dead letters with a sequence above `after`. If the page is full, a note
-    /// explains how to get the next one.
-    async fn list_dead_letters(
-        &self,
-        topics: &[String],
-        limit: u64,
-        after: Option<i64>,
-    ) -> Result<Outcome, BoxError> {
-        let queues = self.queues(topics).await?;
+    /// Prints a page of the dead letters.
+    async fn list_dead_letters(&self, page: &PageOptions) -> Result<Outcome, BoxError> {
+        let queues = self.queues(&page.filter.topics).await?;
         let dead_letters = queues
-            .list_dead_letters(&DeadLetterFilter::all(), limit, after)
+            .list_dead_letters(&DeadLetterFilter::all(), page.limit, page.after)
             .await?;
         if dead_letters.is_empty() && !self.output.json {
             write_stderr("No dead letters found\n");
         } else {
             self.output.print_dead_letters(&dead_letters)?;
         }
-        if let Some(last) = dead_letters.last()
-            && dead_letters.len() as u64 >= limit
-        {
-            write_stderr(&format!(
-                "note: there may be more dead letters; to list them, add `--after {}`\n",
-                last.sequence
-            ));
-        }
-        if dead_letters.is_empty() && after.is_none() {
-            self.warn_about_unknown_topics(topics).await;
-        }
+        let sequences = Vec::from_iter(dead_letters.iter().map(|event| event.sequence));
+        self.explain_page(page, "dead letters", &sequences).await;
         Ok(Outcome::Success)
+    }
+
+    /// Explains how to get the next page after a full one, or why the first one may be empty.
+    async fn explain_page(&self, page: &PageOptions, noun: &str, sequences: &[i64]) {
+        match sequences.last() {
+            Some(last) if sequences.len() as u64 >= page.limit => write_stderr(&format!(
+                "note: there may be more {noun}; to list them, add `--after {last}`\n"
+            )),
+            None if page.after.is_none() => {
+                self.warn_about_unknown_topics(&page.filter.topics).await;
+            }
+            _ => {}
+        }
     }
 
     async fn show_dead_letter(&self, id: Uuid) -> Result<Outcome, BoxError> {
