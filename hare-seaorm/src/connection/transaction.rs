@@ -108,7 +108,10 @@ struct PendingNested {
 macro_rules! define_transaction_async {
     ($(#[$attribute:meta])* $transaction:ty) => {
         $(#[$attribute])*
-        pub async fn transaction_async<F, T, E>(&self, callback: F) -> Result<T, TransactionError<E>>
+        pub async fn transaction_async<F, T, E>(
+            &self,
+            callback: F,
+        ) -> Result<T, TransactionError<E>>
         where
             F: for<'c> AsyncFnOnce(&'c $transaction) -> Result<T, E> + Send,
             T: Send,
@@ -118,8 +121,8 @@ macro_rules! define_transaction_async {
                 .await
         }
 
-        /// Like [`transaction_async`](Self::transaction_async), with an isolation level and an access
-        /// mode.
+        /// Like [`transaction_async`](Self::transaction_async), with an isolation level and an
+        /// access mode.
         ///
         /// # Errors
         /// Returns the same errors as [`transaction_async`](Self::transaction_async).

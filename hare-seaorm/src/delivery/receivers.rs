@@ -47,8 +47,8 @@ enum NameSource {
 }
 
 /// The configuration of one pipeline. An option that is `None` is left to the relay.
-#[derive(Clone, Default)]
 #[derive_where(Debug)]
+#[derive(Clone, Default)]
 pub(crate) struct ReceiverSpec {
     pub(crate) name: String,
     /// A topic must pass all of these filters. Empty for every topic.
