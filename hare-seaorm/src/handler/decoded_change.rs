@@ -1,8 +1,6 @@
 //! Decodes a captured change for [`EntityChange`](crate::inbox::EntityChange) and
 //! [`PartialChange`](crate::inbox::PartialChange), which differ in how they treat absent values.
 
-use std::fmt;
-
 use sea_orm::sea_query::ColumnType;
 use sea_orm::{ActiveModelTrait, EntityTrait};
 
@@ -104,19 +102,88 @@ impl<E: CapturedEntity, R> DecodedChange<E, R> {
             event,
         })
     }
-
-    pub(super) fn try_row(&self) -> Result<&R, Error> {
-        self.change.row().ok_or_else(|| no_row(E::captured()))
-    }
-
-    /// Implements `Debug` for the public type `name`.
-    pub(super) fn fmt_as(&self, name: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct(name)
-            .field("change", &self.change)
-            .field("missing_fields", &self.missing_fields)
-            .finish_non_exhaustive()
-    }
 }
+
+/// Defines the methods and traits that the public changes share. `$change` keeps a
+/// [`DecodedChange`] with rows of the type `$row` in its field `decoded`.
+macro_rules! impl_change {
+    ($change:ident, $row:ty) => {
+        impl<E: CapturedEntity> $change<E> {
+            /// Returns the row before the change.
+            ///
+            /// An update has it with `payload = "before_and_after"`. A delete has it unless the
+            /// payload is `"keys"`.
+            pub fn before(&self) -> Option<&$row> {
+                self.decoded.change.before.as_ref()
+            }
+
+            /// Returns the row after the change, or `None` for a delete and with
+            /// `payload = "keys"`.
+            pub fn after(&self) -> Option<&$row> {
+                self.decoded.change.after.as_ref()
+            }
+
+            /// Returns the row after the change, or the row before it for a delete.
+            ///
+            /// # Errors
+            ///
+            /// Returns [`Error::Unsupported`] if the entity has `payload = "keys"`.
+            pub fn try_row(&self) -> Result<&$row, Error> {
+                let row = self.decoded.change.row();
+                row.ok_or_else(|| super::decoded_change::no_row(E::captured()))
+            }
+
+            /// Returns the row's primary key, which is a tuple if the key is composite.
+            #[doc(alias = "primary_key")]
+            pub fn key(&self) -> &PrimaryKeyOf<E> {
+                &self.decoded.key
+            }
+
+            /// Returns the row's old primary key if an update has changed it, and `None` otherwise.
+            ///
+            /// Only an entity with `ordering_key_may_change` has such updates. They have the
+            /// ordering key of the new row. A handler that stores rows by their key must remove the
+            /// old one.
+            ///
+            /// # Errors
+            ///
+            /// Returns [`Error::Unsupported`] if the old key does not fit the model.
+            #[doc(alias = "old key", alias = "primary key change")]
+            pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
+                self.decoded.previous_key.get(&self.decoded.event)
+            }
+
+            /// Returns true if [`history::undo`](crate::history::undo()) made this change.
+            ///
+            /// An undo matches conditions like any other write. For example, undoing the
+            /// cancellation of a paid order makes it paid again, and a handler should not ship it a
+            /// second time.
+            #[doc(alias = "revert", alias = "hare-undo")]
+            pub fn is_undo(&self) -> bool {
+                is_undo(self.decoded.event.headers())
+            }
+        }
+
+        impl<E: CapturedEntity> Deref for $change<E> {
+            type Target = ReceivedChange<$row>;
+
+            fn deref(&self) -> &Self::Target {
+                &self.decoded.change
+            }
+        }
+
+        /// Omits the key, the rows and the event, to keep column values out of logs.
+        impl<E: CapturedEntity> fmt::Debug for $change<E> {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.debug_struct(stringify!($change))
+                    .field("change", &self.decoded.change)
+                    .field("missing_fields", &self.decoded.missing_fields)
+                    .finish_non_exhaustive()
+            }
+        }
+    };
+}
+pub(super) use impl_change;
 
 /// Decodes a row, and adds the fields that it lacks to `missing_fields`. Without an `image`, it
 /// lacks them all.
@@ -169,7 +236,7 @@ fn missing_field<E: EntityTrait>(column: &Column) -> String {
 }
 
 /// Returns the error of `try_row` for a change without a row.
-fn no_row(entity: &AnyEntity) -> Error {
+pub(super) fn no_row(entity: &AnyEntity) -> Error {
     Error::cannot(
         format!("read the row of a change of `{}`", entity.label),
         "the entity has `payload = \"keys\"`; load the row by its `key()`, or remove that option",

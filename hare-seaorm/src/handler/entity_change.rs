@@ -6,7 +6,7 @@ use std::ops::Deref;
 use sea_orm::TryIntoModel;
 
 use super::decode::{EventOf, PrimaryKeyOf};
-use super::decoded_change::{DecodedChange, Rows};
+use super::decoded_change::{DecodedChange, Rows, impl_change};
 use super::upcast::Upcasts;
 use crate::capture::CapturedEntity;
 use crate::error::Error;
@@ -72,59 +72,9 @@ impl<E: CapturedEntity> EntityChange<E> {
         Ok(Self { decoded })
     }
 
-    /// Returns the row before the change.
-    ///
-    /// An update has it with `payload = "before_and_after"`. A delete has it unless the payload is
-    /// `"keys"`.
-    pub fn before(&self) -> Option<&E::Model> {
-        self.decoded.change.before.as_ref()
-    }
-
-    /// Returns the row after the change, or `None` for a delete and with `payload = "keys"`.
-    pub fn after(&self) -> Option<&E::Model> {
-        self.decoded.change.after.as_ref()
-    }
-
-    /// Returns the row after the change, or the row before it for a delete.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Unsupported`] if the entity has `payload = "keys"`.
-    pub fn try_row(&self) -> Result<&E::Model, Error> {
-        self.decoded.try_row()
-    }
-
-    /// Returns the row's primary key, which is a tuple if the key is composite.
-    #[doc(alias = "primary_key")]
-    pub fn key(&self) -> &PrimaryKeyOf<E> {
-        &self.decoded.key
-    }
-
-    /// Returns the row's old primary key if an update has changed it, and `None` otherwise.
-    ///
-    /// Only an entity with `ordering_key_may_change` has such updates. They have the ordering key
-    /// of the new row. A handler that stores rows by their key must remove the old one.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Unsupported`] if the old key does not fit the model.
-    #[doc(alias = "old key", alias = "primary key change")]
-    pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
-        self.decoded.previous_key.get(&self.decoded.event)
-    }
-
     /// Returns the outbox row, with the event's id, topic and headers.
     pub fn event(&self) -> &EventOf<E> {
         &self.decoded.event
-    }
-
-    /// Returns true if [`history::undo`](crate::history::undo()) made this change.
-    ///
-    /// An undo matches conditions like any other write. For example, undoing the cancellation of a
-    /// paid order makes it paid again, and a handler should not ship it a second time.
-    #[doc(alias = "revert", alias = "hare-undo")]
-    pub fn is_undo(&self) -> bool {
-        is_undo(self.decoded.event.headers())
     }
 
     /// Returns the fields that the event lacks. Each is `None`, or has its
@@ -137,17 +87,4 @@ impl<E: CapturedEntity> EntityChange<E> {
     }
 }
 
-impl<E: CapturedEntity> Deref for EntityChange<E> {
-    type Target = ReceivedChange<E::Model>;
-
-    fn deref(&self) -> &Self::Target {
-        &self.decoded.change
-    }
-}
-
-/// Omits the key, the rows and the event, to keep column values out of logs.
-impl<E: CapturedEntity> fmt::Debug for EntityChange<E> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.decoded.fmt_as("EntityChange", f)
-    }
-}
+impl_change!(EntityChange, E::Model);

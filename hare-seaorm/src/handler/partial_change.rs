@@ -7,7 +7,7 @@ use itertools::Itertools;
 use sea_orm::{ActiveModelTrait, ActiveValue, Value};
 
 use super::decode::{EventOf, PrimaryKeyOf, typed_column};
-use super::decoded_change::{DecodedChange, Rows};
+use super::decoded_change::{DecodedChange, Rows, impl_change};
 use super::upcast::Upcasts;
 use crate::capture::CapturedEntity;
 use crate::error::Error;
@@ -79,28 +79,6 @@ impl<E: CapturedEntity> PartialChange<E> {
         Ok(Self { decoded })
     }
 
-    /// Returns the row before the change.
-    ///
-    /// An update has it with `payload = "before_and_after"`. A delete has it unless the payload is
-    /// `"keys"`.
-    pub fn before(&self) -> Option<&E::ActiveModel> {
-        self.decoded.change.before.as_ref()
-    }
-
-    /// Returns the row after the change, or `None` for a delete and with `payload = "keys"`.
-    pub fn after(&self) -> Option<&E::ActiveModel> {
-        self.decoded.change.after.as_ref()
-    }
-
-    /// Returns the row after the change, or the row before it for a delete.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`Error::Unsupported`] if the entity has `payload = "keys"`.
-    pub fn try_row(&self) -> Result<&E::ActiveModel, Error> {
-        self.decoded.try_row()
-    }
-
     /// Returns one field of [`try_row`](Self::try_row), as in `change.get(|user| &user.email)?`.
     ///
     /// # Errors
@@ -136,32 +114,10 @@ impl<E: CapturedEntity> PartialChange<E> {
         )
     }
 
-    /// Returns the row's primary key, which is a tuple if the key is composite.
-    #[doc(alias = "primary_key")]
-    pub fn key(&self) -> &PrimaryKeyOf<E> {
-        &self.decoded.key
-    }
-
-    /// Returns the row's old primary key if an update has changed it, and `None` otherwise.
-    ///
-    /// # Errors
-    ///
-    /// Fails like [`EntityChange::previous_key`](crate::inbox::EntityChange::previous_key).
-    #[doc(alias = "old key", alias = "primary key change")]
-    pub fn previous_key(&self) -> Result<Option<&PrimaryKeyOf<E>>, Error> {
-        self.decoded.previous_key.get(&self.decoded.event)
-    }
-
     /// Returns the outbox row, with the event's id, topic and headers. Its payload is as it was
     /// written, so it can contain a field that has since become `sensitive`.
     pub fn event(&self) -> &EventOf<E> {
         &self.decoded.event
-    }
-
-    /// Returns true if an undo made this change, like
-    /// [`EntityChange::is_undo`](crate::inbox::EntityChange::is_undo).
-    pub fn is_undo(&self) -> bool {
-        is_undo(self.decoded.event.headers())
     }
 
     /// Returns the fields that the entity's events have and this event lacks. Each is `NotSet`, or
@@ -173,17 +129,4 @@ impl<E: CapturedEntity> PartialChange<E> {
     }
 }
 
-impl<E: CapturedEntity> Deref for PartialChange<E> {
-    type Target = ReceivedChange<E::ActiveModel>;
-
-    fn deref(&self) -> &Self::Target {
-        &self.decoded.change
-    }
-}
-
-/// Omits the key, the rows and the event, to keep column values out of logs.
-impl<E: CapturedEntity> fmt::Debug for PartialChange<E> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.decoded.fmt_as("PartialChange", f)
-    }
-}
+impl_change!(PartialChange, E::ActiveModel);
