@@ -75,33 +75,50 @@ fn execute_unprepared<'a>(db: CapturingConnection<'a>, sql: &'a str) -> DbFuture
     })
 }
 
-/// Defines a function that runs a statement builder. If the statement is captured, the function
-/// returns `$result`, which uses the `$content` of a `StatementOutput::$variant`.
-macro_rules! builder_function {
-    ($name:ident or $raw:ident -> $output:ty, $kind:ident,
-     $variant:ident($content:ident) => $result:expr) => {
-        fn $name<'a, S: StatementBuilder>(
-            db: CapturingConnection<'a>,
-            statement: &'a S,
-        ) -> DbFuture<'a, $output> {
-            Box::pin(async move {
-                let Some(data) = downcast_statement(statement) else {
-                    return $raw(db, db.conn().backend().build(statement)).await;
-                };
-                match db.run(data, ReturnKind::$kind).await? {
-                    Handled::Captured(StatementOutput::$variant($content)) => Ok($result),
-                    _ => db.conn().$name(statement).await,
-                }
-            })
+fn execute<'a, S: StatementBuilder>(
+    db: CapturingConnection<'a>,
+    statement: &'a S,
+) -> DbFuture<'a, ExecResult> {
+    Box::pin(async move {
+        let Some(data) = downcast_statement(statement) else {
+            return execute_raw(db, db.conn().backend().build(statement)).await;
+        };
+        match db.run(data, ReturnKind::ExecResult).await? {
+            Handled::Captured(StatementOutput::Result(result)) => Ok(result),
+            _ => db.conn().execute(statement).await,
         }
-    };
+    })
 }
 
-builder_function!(execute or execute_raw -> ExecResult, ExecResult, Result(result) => result);
-builder_function!(query_all or query_all_raw -> Vec<QueryResult>, Rows, Rows(rows) => rows);
-builder_function!(
-    query_one or query_one_raw -> Option<QueryResult>, Rows, Rows(rows) => rows.into_iter().next()
-);
+fn query_one<'a, S: StatementBuilder>(
+    db: CapturingConnection<'a>,
+    statement: &'a S,
+) -> DbFuture<'a, Option<QueryResult>> {
+    Box::pin(async move {
+        let Some(data) = downcast_statement(statement) else {
+            return query_one_raw(db, db.conn().backend().build(statement)).await;
+        };
+        match db.run(data, ReturnKind::Rows).await? {
+            Handled::Captured(StatementOutput::Rows(rows)) => Ok(rows.into_iter().next()),
+            _ => db.conn().query_one(statement).await,
+        }
+    })
+}
+
+fn query_all<'a, S: StatementBuilder>(
+    db: CapturingConnection<'a>,
+    statement: &'a S,
+) -> DbFuture<'a, Vec<QueryResult>> {
+    Box::pin(async move {
+        let Some(data) = downcast_statement(statement) else {
+            return query_all_raw(db, db.conn().backend().build(statement)).await;
+        };
+        match db.run(data, ReturnKind::Rows).await? {
+            Handled::Captured(StatementOutput::Rows(rows)) => Ok(rows),
+            _ => db.conn().query_all(statement).await,
+        }
+    })
+}
 
 /// Implements `ConnectionTrait` for `$connection`. The method `$inner` returns the connection that
 /// it wraps, and the function `$capturing` converts it to a [`CapturingConnection`].
