@@ -2,7 +2,7 @@
 //!
 //! To enable capture, derive `ChangeCapture` on the entity's `Model`. The library then writes each
 //! event in the same transaction as its row, and call sites do not change. Capture runs in the
-//! application, so it does not see raw SQL unless you add [`triggers`].
+//! application, so raw SQL is captured only if you add [`triggers`].
 //!
 //! | Task | Use |
 //! |---|---|

@@ -91,7 +91,7 @@ use crate::store::sql::layout::NeededIndex;
 /// - Several entities capture one table, or recent events look like duplicates from a trigger.
 /// - A trigger or rule can skip a captured row, or MariaDB hides the actions of a foreign key.
 /// - Row-level security hides the library's rows from this role, or the library's tables are open
-///   to a role that an entity's row-level security restricts.
+///   to a custom role that an entity's row-level security restricts.
 /// - An outbox lacks an index, or `auto_increment_increment` suggests several writing nodes.
 ///
 /// ## Notes

@@ -159,8 +159,7 @@ pub enum Error {
     /// This error is retryable if the statement's error is.
     ///
     /// Detecting the rollback costs a round trip, so the library checks only after a failed or
-    /// cancelled statement, a stream, a write with a sink, or a use of the transaction as a
-    /// `&DatabaseTransaction`.
+    /// cancelled statement, a stream, a write with a sink, or a call of `Transaction::plain`.
     ///
     /// The library cannot observe the errors of a plain `DatabaseTransaction`. If you pass one to
     /// `Inbox::process_once` and the handler aborts it, the call fails on MySQL, MariaDB and SQLite

@@ -50,7 +50,8 @@
 //!
 //! The last case occurs, for example, when two rows have the same timestamp as their key, but only
 //! one stores the time zone. The restrictions for `before_and_after` also apply to entities with
-//! `skip_unchanged`, and to those that refuse a change of their ordering key.
+//! `skip_unchanged`, to those that refuse a change of their ordering key, and to updates that
+//! assign the primary key.
 //!
 //! An assignment that cannot change a key is allowed:
 //!
