@@ -101,7 +101,7 @@ async fn a_foreign_key_that_the_transaction_adds_is_seen(t: TestDb) {
         set(&txn, 0).await;
         let ddl = add_cascade(&t);
         let result = match is_observed {
-            true => txn.execute_unprepared(&ddl).await,
+            true => hare_seaorm::without_capture(txn.execute_unprepared(&ddl)).await,
             false => txn.plain().execute_unprepared(&ddl).await,
         };
         result.unwrap();

@@ -34,7 +34,8 @@ async fn numbers_in_documents_keep_every_digit(t: TestDb) {
         '{\"wei\": 1234567890123456789012, \"fee\": 0.10, \"x\": 1.5e+300}')";
     on_every_write_path!(t, payment, |db| {
         use sea_orm::ConnectionTrait;
-        db.execute_unprepared(insert).await.unwrap();
+        let insert = db.execute_unprepared(insert);
+        hare_seaorm::without_capture(insert).await.unwrap();
         let row = Entity::find_by_id(1).one(db).await.unwrap().unwrap();
         let changed = ActiveModel {
             id: Unchanged(1),
@@ -102,7 +103,8 @@ async fn rows_with_zero_dates_can_be_updated_and_deleted(t: TestDb) {
         use sea_orm::ConnectionTrait;
         let old = "INSERT IGNORE INTO visit VALUES (1, 'old', '0000-00-00', '2026-12-01'), \
             (2, 'old', '2026-12-01 10:00:00', '0000-00-00')";
-        db.execute_unprepared(old).await.unwrap();
+        let insert = db.execute_unprepared(old);
+        hare_seaorm::without_capture(insert).await.unwrap();
         Entity::update_many()
             .col_expr(Column::State, "new".into())
             .exec(db)

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::conn::Conn;
 use super::kind::Kind;
+use super::session::Fact;
 use crate::error::Error;
 
 /// How long to retry while a table is locked. The session that alters the table may itself be
@@ -61,11 +62,18 @@ impl Conn<'_> {
         if let Kind::CapturingTransaction(session) = self.kind()
             && let Some(pool) = &session.pool().mysql
         {
-            return Box::pin(super::side::query(self, Some(pool), query)).await;
+            return Box::pin(self.query_on_side(Some(pool), query)).await;
         } else if self.is_plain_on_mysql() {
-            return Box::pin(super::side::query(self, None, query)).await;
+            return Box::pin(self.query_on_side(None, query)).await;
         }
         Ok(None)
+    }
+
+    /// Records the value of [`SESSION_FINGERPRINT`](super::SESSION_FINGERPRINT).
+    pub(crate) fn record_fingerprint(self, fingerprint: i64) {
+        if let Some(facts) = self.locked_facts() {
+            facts.insert(Fact::HasFingerprint(fingerprint));
+        }
     }
 
     /// Runs a [catalog query](Self::query_catalog), and decodes each row by position. `T` is a

@@ -40,6 +40,8 @@ mod server;
 mod session;
 #[cfg(feature = "sqlx-mysql")]
 mod side;
+#[cfg(feature = "sqlx-mysql")]
+mod side_query;
 mod termination;
 pub(crate) mod transaction;
 mod transaction_state;

@@ -24,18 +24,16 @@ use parking_lot::Mutex;
 use sea_orm::sqlx::mysql::MySqlConnectOptions;
 use sea_orm::sqlx::pool::PoolConnection;
 use sea_orm::sqlx::{self, AssertSqlSafe, MySql, MySqlConnection, MySqlPool};
-use sea_orm::{DatabaseConnection, DatabaseConnectionType, DbErr, QueryResult, Statement, Value};
+use sea_orm::{DatabaseConnection, DatabaseConnectionType, QueryResult, Statement, Value};
 use tokio::sync::RwLock;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::conn::Conn;
-use super::fingerprint::{MARIADB_FINGERPRINT, SessionSettings, adopt_fingerprint};
+use super::fingerprint::{SessionSettings, adopt_fingerprint};
 use super::per_pool::PerPool;
-use crate::error::Error;
 use crate::logs::Chain;
 
 /// The maximum number of side connections of one pool.
-const MAX_CONNECTIONS: u32 = 4;
+pub(super) const MAX_CONNECTIONS: u32 = 4;
 
 /// How long a side connection may take to open or to answer, while the transaction holds its locks.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -48,7 +46,7 @@ const MIN_BACKOFF: Duration = Duration::from_secs(1);
 static SIDE_POOLS: PerPool<SidePool> = PerPool::new();
 
 /// The side connections of one pool. It has no handle to that pool, which would keep it open.
-struct SidePool {
+pub(super) struct SidePool {
     pool: MySqlPool,
     /// Each fingerprint that a connection in the pool has had, and its settings.
     settings: Mutex<HashMap<i64, Arc<SessionSettings>>>,
@@ -97,69 +95,17 @@ pub(super) fn register(db: &DatabaseConnection) {
     }
 }
 
-/// Runs `query` for the transaction `conn`, which began on `pool` or on an unknown one. Returns
-/// `None` if the transaction has to run it itself.
-///
-/// # Errors
-/// Returns [`Error::Unsupported`] if the side connection fails under `REPEATABLE READ`.
-///
-/// # Cancel safety
-/// If cancelled, the side connection is closed.
-pub(super) async fn query(
-    conn: Conn<'_>,
-    pool: Option<&MySqlPool>,
-    query: &Statement,
-) -> Result<Option<Vec<QueryResult>>, DbErr> {
-    let mut candidates = pool.map_or_else(|| SIDE_POOLS.all(), |pool| vec![SidePool::of(pool)]);
-    if candidates.is_empty() {
-        return Ok(None);
-    }
-    let fingerprint = conn.session_fingerprint().await?;
-    // MariaDB's catalog queries start no snapshot.
-    if fingerprint == MARIADB_FINGERPRINT {
-        return Ok(None);
-    }
-    let known = |sides: &Arc<SidePool>| sides.settings.lock().get(&fingerprint).cloned();
-    let known = candidates.iter().find_map(known);
-    let settings = match known {
-        Some(settings) => settings,
-        None => Arc::new(conn.session_settings().await?),
-    };
-    if pool.is_none() {
-        keep_likely(&mut candidates, fingerprint, &settings);
-    }
-    let mut error = None;
-    for sides in &candidates {
-        let target = Arc::clone(&sides.target.lock());
-        let lookup = Lookup {
-            sides,
-            target: &target,
-            fingerprint,
-            settings: &settings,
-            query,
-        };
-        match lookup.run().await {
-            Ok(rows) => return Ok(Some(rows)),
-            Err(failure) => error = error.or(Some(failure.error)),
-        }
-    }
-    match error {
-        Some(error) if conn.is_repeatable_read().await? => {
-            let reason = format!(
-                "no side connection could do that ({}), and the transaction's own read would make \
-                 it miss newer commits; allow {MAX_CONNECTIONS} connections to the same server \
-                 beyond the pool's, pass the pool with valid connect options to \
-                 `hare_seaorm::Connection::new`, or make READ COMMITTED the session's default",
-                Chain(&*error)
-            );
-            Err(Error::cannot("read MySQL's catalog for a write", reason).into())
-        }
-        _ => Ok(None),
-    }
+/// Returns the side connections of `pool`, or those of every registered pool.
+pub(super) fn candidates(pool: Option<&MySqlPool>) -> Vec<Arc<SidePool>> {
+    pool.map_or_else(|| SIDE_POOLS.all(), |pool| vec![SidePool::of(pool)])
 }
 
 /// Keeps the pools that may reach a plain transaction's catalog, with the proven ones first.
-fn keep_likely(pools: &mut Vec<Arc<SidePool>>, fingerprint: i64, settings: &SessionSettings) {
+pub(super) fn keep_likely(
+    pools: &mut Vec<Arc<SidePool>>,
+    fingerprint: i64,
+    settings: &SessionSettings,
+) {
     let is_proven = |it: &Arc<SidePool>| it.settings.lock().contains_key(&fingerprint);
     let options = |it: &Arc<SidePool>| Arc::clone(&it.target.lock().options);
     let user = settings.user.rsplit_once('@').map(|(user, _)| user);
@@ -191,6 +137,29 @@ impl SidePool {
         }
         drop(target);
         sides
+    }
+
+    /// Returns the settings behind `fingerprint`, if a side connection has had it.
+    pub(super) fn settings_of(&self, fingerprint: i64) -> Option<Arc<SessionSettings>> {
+        self.settings.lock().get(&fingerprint).cloned()
+    }
+
+    /// Runs `query` on a side connection that has `fingerprint`. If cancelled, closes it.
+    pub(super) async fn query(
+        &self,
+        fingerprint: i64,
+        settings: &Arc<SessionSettings>,
+        query: &Statement,
+    ) -> Result<Vec<QueryResult>, Arc<sqlx::Error>> {
+        let target = Arc::clone(&self.target.lock());
+        let lookup = Lookup {
+            sides: self,
+            target: &target,
+            fingerprint,
+            settings,
+            query,
+        };
+        lookup.run().await.map_err(|failure| failure.error)
     }
 
     fn new(of: &MySqlPool, target: Arc<Target>) -> Self {

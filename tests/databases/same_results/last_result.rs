@@ -258,7 +258,7 @@ async fn an_insert_that_sets_no_id_does_not_hide_the_event(t: TestDb) {
     let txn = after_insert(&t).await;
     let insert = match t.backend {
         Backend::Sqlite => {
-            "CREATE TABLE keyed (id integer PRIMARY KEY) WITHOUT ROWID; INSERT INTO keyed VALUES (1)"
+            "CREATE TABLE bare (id integer PRIMARY KEY) WITHOUT ROWID; INSERT INTO bare VALUES (1)"
         }
         _ => "INSERT INTO seat_plain (id, code) VALUES (7, 7)",
     };

@@ -240,7 +240,17 @@ impl Policies {
 
     /// Returns a finding for each table whose policies affect the library. `is_relayed` is false
     /// for `hare_history`, whose events no relay updates.
-    pub(crate) fn findings(&self, is_relayed: bool) -> Vec<Finding> {
+    pub(crate) fn findings(self, is_relayed: bool) -> Vec<Finding> {
+        // A starting relay stores the first subscription, so a problem also counts before that.
+        let is_problem = |finding: &Finding| matches!(finding, Finding::Problem(_));
+        let mut findings = self.of_tables(is_relayed);
+        findings.retain(|finding| !is_problem(finding));
+        let all = self.including_unused().of_tables(is_relayed);
+        findings.extend(all.into_iter().filter(is_problem));
+        findings
+    }
+
+    fn of_tables(&self, is_relayed: bool) -> Vec<Finding> {
         let finding = |table: &ProtectedTable| {
             let command = match table.kind {
                 Table::Outbox if !is_relayed => Command::Select,
