@@ -17,7 +17,7 @@ pub(crate) mod item {
 
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "cases_item")]
-    #[hare(capture(app = "cases", payload = "before_and_after"))]
+    #[hare(capture(app = "cases", payload = "before_and_after", ordering_key_may_change))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,

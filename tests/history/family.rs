@@ -13,7 +13,9 @@ use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, ConnectionTrait, DbErr, EntityTrait, QueryFilter, Set, Statement};
 use sea_orm_migration::SchemaManager;
 
-use crate::entities::{assert_unsupported, refused_undo, replace_in_payloads, warnings};
+use crate::entities::{
+    assert_unsupported, refused_undo, replace_in_payloads, undo_losing, warnings,
+};
 
 macro_rules! entity {
     ($name:ident, $table:tt, [$($options:tt)*], {$($fields:tt)*}, {$($relations:tt)*}) => {
@@ -261,7 +263,8 @@ async fn an_order_has_the_changes_of_its_present_and_former_children(t: TestDb) 
     }
 
     let changes = history::of_family(&order_family(7), db).await.unwrap();
-    history::undo(&changes[9..], db).await.unwrap();
+    // Without headers, the recent delete of line 2 could be part of the cascade.
+    undo_losing(&t, &changes[9..], "family_line.order_id").await;
     let restored = line::Entity::find_by_id(1).one(db).await.unwrap().unwrap();
     assert_eq!((restored.order_id, restored.note.as_str()), (7, "edited"));
     let changes = history::of_family(&order_family(70), db).await.unwrap();

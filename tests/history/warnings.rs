@@ -6,7 +6,7 @@ use hare_seaorm_tests::on_backends;
 use sea_orm::Set;
 use sea_orm::sea_query::Expr;
 
-use crate::entities::{assert_unsupported, edit_envelopes};
+use crate::entities::{assert_unsupported, edit_envelopes, warnings};
 use crate::library::{Library, cloud};
 
 fn new_loan(id: i32) -> cloud::ActiveModel {
@@ -19,6 +19,7 @@ fn new_loan(id: i32) -> cloud::ActiveModel {
 
 #[on_backends(sqlite)]
 async fn a_former_template_does_not_hide_that_a_row_has_existed(t: Library) {
+    hare_seaorm_tests::logs::listen();
     let loan = new_loan(1).insert(&t.db).await.unwrap();
     new_loan(2).insert(&t.db).await.unwrap();
     cloud::Entity::delete_by_id(2).exec(&t.db).await.unwrap();
@@ -27,6 +28,7 @@ async fn a_former_template_does_not_hide_that_a_row_has_existed(t: Library) {
         .await;
     let existing = history::of(&loan, &t.db).await.unwrap();
     assert!(existing.known_since().is_some());
+    assert_eq!(warnings("archive.", "`ordering_key` template"), 1);
     let deleted = history::of_id::<cloud::Entity>(2, &t.db).await;
     assert_unsupported(&deleted.unwrap_err(), "with_key");
 }

@@ -512,19 +512,7 @@ async fn a_replay_warns_of_the_events_that_it_leaves_out(t: TestDb) {
         code == 0 && errors.contains("warning: the replay left out"),
         "{errors}"
     );
-}
-
-#[on_backends(sqlite)]
-async fn the_warnings_of_the_library_are_printed_with_their_fields(t: TestDb) {
-    t.execute(&format!(
-        "INSERT INTO hare_horizon (outbox, topic, deleted_until) VALUES ('hare_outbox', 'mail', {})",
-        at(&t, -3600.0)
-    )).await;
-    let (code, _, errors) = run(&t.url, &["subscriptions", "create", "a", "--topic", "a"]).await;
-    assert!(
-        code == 0 && errors.starts_with("warning: ") && errors.contains("`mail`"),
-        "{errors}"
-    );
+    assert!(errors.contains("\n  outbox: "), "{errors}");
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]

@@ -456,7 +456,7 @@ async fn a_misconfigured_queue_uses_no_attempts() {
             let error = error_of(&delivery).await;
             assert_error(&error, is_misconfigured, code, &delivery);
             assert_eq!(
-                error.to_string().contains("/1/events"),
+                error.to_string().contains("the queue `events`"),
                 is_misconfigured,
                 "{error}"
             );

@@ -22,7 +22,7 @@ macro_rules! entities {
 
 entities! {
     reader, "reader", [triggers, strategy = "portable", ordering_key_may_change];
-    visit, "visit", [triggers, operations(update)];
+    visit, "visit", [triggers, operations(update), ordering_key_may_change];
     shelf, "shelf", [extend = super::close_renewals, ordering_key_may_change];
     shelf_sign, "shelf_sign", [ordering_key_may_change];
 }

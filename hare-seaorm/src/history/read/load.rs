@@ -32,11 +32,15 @@ use crate::history::source::{
     check_readable, check_source, check_sources, check_visible, history_table, read_error,
     table_names,
 };
+use crate::history::warnings::warn_incomplete;
 use crate::json::JsonText;
 use crate::store::catalog::table_exists;
 use crate::store::history::horizon::{self, Horizon};
 use crate::store::history::{self as store, EventKey};
 use crate::store::row_security::Command;
+
+const FORMER_TEMPLATE: &str = "the entity has events from before its current `ordering_key` \
+    template, which a lookup by row omits; use `history::with_key` to find them";
 
 /// Loads the history of a row from the events that are still stored.
 ///
@@ -59,7 +63,8 @@ use crate::store::row_security::Command;
 /// - [`Error::Unsupported`] if several tenants share the outbox, or if the entity seems to have
 ///   been renamed without `renamed_from`.
 /// - [`Error::Unsupported`] if neither the row nor an event is found, but the entity has events
-///   from a former `ordering_key` template. Only `with_key` finds those.
+///   from a former `ordering_key` template. Only `with_key` finds those. Another history that
+///   may lack such events logs `hare.history_incomplete`.
 /// - [`Error::Database`] or [`Error::Retryable`] if a query fails.
 ///
 /// # Cancel safety
@@ -300,15 +305,12 @@ pub(super) async fn check_earlier_events(
         return Ok(());
     }
     let sample = oldest_events(conn, entity).await?;
-    if first.is_none()
-        && matches!(current, RowState::Absent)
-        && has_former_template(conn, entity, &sample).await?
-    {
-        return Err(Error::cannot(
-            format!("tell whether a row of `{}` has existed", entity.label),
-            "the entity has events from before its current `ordering_key` template, which a \
-             lookup by row omits; use `history::with_key` to find them",
-        ));
+    if has_former_template(conn, entity, &sample).await? {
+        if first.is_none() && matches!(current, RowState::Absent) {
+            let what = format!("tell whether a row of `{}` has existed", entity.label);
+            return Err(Error::cannot(what, FORMER_TEMPLATE));
+        }
+        warn_incomplete(entity, FORMER_TEMPLATE);
     }
     let earliest = first.map_or_else(|| current.clone(), RowState::before);
     check_undeclared_rename(conn, entity, key, earliest, &sample).await
