@@ -28,7 +28,7 @@ async fn a_former_template_does_not_hide_that_a_row_has_existed(t: Library) {
         .await;
     let existing = history::of(&loan, &t.db).await.unwrap();
     assert!(existing.known_since().is_some());
-    assert_eq!(warnings("archive.", "`ordering_key` template"), 1);
+    assert_eq!(warnings("archive.CloudLoan", "`ordering_key` template"), 1);
     let deleted = history::of_id::<cloud::Entity>(2, &t.db).await;
     assert_unsupported(&deleted.unwrap_err(), "with_key");
 }

@@ -19,7 +19,7 @@ const MAX_WORD_BYTES: usize = 8;
 const MAX_TEXT_BYTES: usize = 32 * 1024;
 
 /// Redacts the credentials, path, query and fragment of each URL in `text`, their
-/// [tokens](possible_tokens) elsewhere in `text`, and the value of each `password=`.
+/// tokens elsewhere in `text`, and the value of each `password=`.
 #[must_use]
 pub fn redact(text: &str) -> String {
     redact_with(text, Vec::new())
