@@ -3,6 +3,7 @@
 //! Invariant: a relay whose check has found a problem stores no subscription and claims no event.
 //! A failure is not remembered, so the next call checks again. Tested in `tests/relay/start/`.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -86,6 +87,8 @@ async fn verify_once<E: OutboxEntity>(relay: &OutboxRelay<E>) -> Result<(), Erro
     // If the outbox is locked, fail within `statement_timeout`.
     context.store.newest_sequence().await?;
     run_check(relay).await?;
+    let is_accepted = relay.accepted.contains(&Finding::HiddenSubscription);
+    (relay.state.policy_check.accepts_hidden_subscription).store(is_accepted, Ordering::Relaxed);
     context.require_rows().await?;
     if let Mode::Subscriptions(all) = &relay.mode {
         all.declarations.require_inboxes().await?;

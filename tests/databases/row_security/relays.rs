@@ -301,6 +301,21 @@ async fn one_relay_per_tenant_keeps_working(t: Payroll) {
 }
 
 #[on_backends(postgres)]
+async fn a_running_relay_notices_a_policy_that_can_hide_a_subscription(t: Payroll) {
+    let tenant = granted_role(&t).await;
+    protect(&t, "hare_outbox", &["USING (topic = current_user)"]).await;
+    let clock = TestClock::new();
+    let relay = subscriber(&tenant.db, &tenant.name).clock(clock.clone());
+    flush(&relay).await.unwrap();
+    protect(&t, "hare_subscription", &["USING (name = current_user)"]).await;
+    clock.advance(MINUTE);
+    let result = flush(&relay).await;
+    tenant.drop().await;
+    let error = result.unwrap_err().to_string();
+    assert!(error.contains("a subscription loses events"), "{error}");
+}
+
+#[on_backends(postgres)]
 async fn a_tenants_relay_does_not_end_a_copy_whose_events_it_cannot_see(t: Payroll) {
     let reminder = OutboxMessage::new("other.reminder", &1).unwrap();
     enqueue(&t.db, reminder.delay(60 * MINUTE)).await.unwrap();

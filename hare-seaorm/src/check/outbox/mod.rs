@@ -81,9 +81,7 @@ impl Checker<'_> {
         self.check_column_definitions(table, &found.indexes).await?;
         self.check_sequence(table).await?;
         self.check_citus_outbox(table).await?;
-        if !self.is_relay {
-            self.check_policies(table).await?;
-        }
+        self.check_policies(table).await?;
         self.check_hidden_tables(table).await
     }
 

@@ -1,5 +1,6 @@
 //! Stops a relay whose queues row-level security hides.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -17,16 +18,22 @@ const MAX_CHECK_AGE: Duration = Duration::from_secs(30);
 #[derive(Debug, Default)]
 pub(in crate::relay) struct PolicyCheck {
     valid_until: Mutex<Option<Instant>>,
+    pub(in crate::relay) accepts_hidden_subscription: AtomicBool,
 }
 
 impl PolicyCheck {
-    /// Like [`Store::require_rows`], unless a check has succeeded recently.
+    /// Fails if policies hide the rows in `needs`, or only some subscriptions. A recent success
+    /// is reused.
     pub(super) async fn require(&self, store: &Store, needs: &[Need]) -> Result<(), Error> {
         let now = store.clock().monotonic();
         if self.valid_until.lock().is_some_and(|until| now < until) {
             return Ok(());
         }
-        store.require_rows(needs).await?;
+        let policies = store.policies().await?;
+        policies.require(needs)?;
+        if !self.accepts_hidden_subscription.load(Ordering::Relaxed) {
+            policies.require_no_problem()?;
+        }
         *self.valid_until.lock() = Some(now + MAX_CHECK_AGE);
         Ok(())
     }

@@ -38,7 +38,7 @@ pub(in crate::relay) struct RelayState {
     pub(in crate::relay) queues: QueueStates,
     /// The number of runs that have started and not ended.
     pub(in crate::relay) runs: AtomicUsize,
-    pub(super) policy_check: PolicyCheck,
+    pub(in crate::relay) policy_check: PolicyCheck,
     /// Set once the relay has looked for the index of previous events.
     pub(in crate::relay) previous_index_checked: OnceCell<()>,
     /// The messages about mistaken topics that the relay has logged.

@@ -238,6 +238,15 @@ impl Policies {
         }
     }
 
+    /// Fails if a subscription can lose events.
+    pub(crate) fn require_no_problem(self) -> Result<(), ConfigError> {
+        let problems = self.findings(true).into_iter().filter_map(|it| match it {
+            Finding::Problem(problem) => Some(problem),
+            Finding::Warning(_) | Finding::Note(_) => None,
+        });
+        ConfigError::check(problems)
+    }
+
     /// Returns a finding for each table whose policies affect the library. `is_relayed` is false
     /// for `hare_history`, whose events no relay updates.
     pub(crate) fn findings(self, is_relayed: bool) -> Vec<Finding> {
