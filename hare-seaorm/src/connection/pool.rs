@@ -11,9 +11,7 @@ use sea_orm::{
 };
 
 use super::schema_cache::SchemaCache;
-use super::transaction::{
-    Transaction, begin_with_options, define_transaction_async, impl_transaction_trait,
-};
+use super::transaction::{Transaction, begin_with_options, commit_if_ok, impl_transaction_trait};
 
 /// A wrapper around a SeaORM pool that captures every ORM or sea-query `INSERT`, `UPDATE` and
 /// `DELETE` on a captured table.
@@ -102,19 +100,52 @@ impl Connection {
         }
     }
 
-    define_transaction_async! {
-        /// Runs an async closure in a [`Transaction`]. Commits if the closure returns `Ok`, and
-        /// rolls back if it returns `Err`.
-        ///
-        /// # Errors
-        /// Returns [`TransactionError::Transaction`] with the closure's error. Returns
-        /// [`TransactionError::Connection`] if the transaction fails to begin, to
-        /// [commit](Transaction::commit) or to roll back.
-        ///
-        /// # Cancel safety
-        /// If cancelled before the commit, the transaction is rolled back. The outcome is unknown
-        /// if it is cancelled while `COMMIT` is in flight.
-        Transaction
+    /// Runs an async closure in a [`Transaction`]. Commits if the closure returns `Ok`, and rolls
+    /// back if it returns `Err`.
+    ///
+    /// # Errors
+    /// Returns [`TransactionError::Transaction`] with the closure's error. Returns
+    /// [`TransactionError::Connection`] if the transaction fails to begin, to
+    /// [commit](Transaction::commit) or to roll back.
+    ///
+    /// # Cancel safety
+    /// If cancelled before the commit, the transaction is rolled back. The outcome is unknown if it
+    /// is cancelled while `COMMIT` is in flight.
+    pub async fn transaction_async<F, T, E>(&self, callback: F) -> Result<T, TransactionError<E>>
+    where
+        F: for<'c> AsyncFnOnce(&'c Transaction) -> Result<T, E> + Send,
+        T: Send,
+        E: Display + Debug + Send,
+    {
+        self.transaction_with_config_async(callback, None, None)
+            .await
+    }
+
+    /// Like [`transaction_async`](Self::transaction_async), with an isolation level and an access
+    /// mode.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`transaction_async`](Self::transaction_async).
+    ///
+    /// # Cancel safety
+    /// Same as [`transaction_async`](Self::transaction_async).
+    pub async fn transaction_with_config_async<F, T, E>(
+        &self,
+        callback: F,
+        isolation_level: Option<IsolationLevel>,
+        access_mode: Option<AccessMode>,
+    ) -> Result<T, TransactionError<E>>
+    where
+        F: for<'c> AsyncFnOnce(&'c Transaction) -> Result<T, E> + Send,
+        T: Send,
+        E: Display + Debug + Send,
+    {
+        let transaction = self
+            .begin_with_config(isolation_level, access_mode)
+            .await
+            .map_err(TransactionError::Connection)?;
+        let outcome = callback(&transaction).await;
+        commit_if_ok(transaction, outcome).await
     }
 
     /// Begins a transaction that shares this pool's schema cache.

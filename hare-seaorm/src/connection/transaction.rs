@@ -103,54 +103,6 @@ struct PendingNested {
     lock: LockGuard,
 }
 
-/// Defines `transaction_async`, with the given documentation, and `transaction_with_config_async`.
-/// Their closures receive a `$transaction`.
-macro_rules! define_transaction_async {
-    ($(#[$attribute:meta])* $transaction:ty) => {
-        $(#[$attribute])*
-        pub async fn transaction_async<F, T, E>(
-            &self,
-            callback: F,
-        ) -> Result<T, TransactionError<E>>
-        where
-            F: for<'c> AsyncFnOnce(&'c $transaction) -> Result<T, E> + Send,
-            T: Send,
-            E: Display + Debug + Send,
-        {
-            self.transaction_with_config_async(callback, None, None)
-                .await
-        }
-
-        /// Like [`transaction_async`](Self::transaction_async), with an isolation level and an
-        /// access mode.
-        ///
-        /// # Errors
-        /// Returns the same errors as [`transaction_async`](Self::transaction_async).
-        ///
-        /// # Cancel safety
-        /// Same as [`transaction_async`](Self::transaction_async).
-        pub async fn transaction_with_config_async<F, T, E>(
-            &self,
-            callback: F,
-            isolation_level: Option<IsolationLevel>,
-            access_mode: Option<AccessMode>,
-        ) -> Result<T, TransactionError<E>>
-        where
-            F: for<'c> AsyncFnOnce(&'c $transaction) -> Result<T, E> + Send,
-            T: Send,
-            E: Display + Debug + Send,
-        {
-            let transaction = self
-                .begin_with_config(isolation_level, access_mode)
-                .await
-                .map_err(TransactionError::Connection)?;
-            let outcome = callback(&transaction).await;
-            $crate::connection::transaction::commit_if_ok(transaction, outcome).await
-        }
-    };
-}
-pub(super) use define_transaction_async;
-
 impl Transaction {
     pub(crate) fn session(&self) -> &Session {
         &self.session
@@ -171,18 +123,51 @@ impl Transaction {
         self.session.get_database_backend()
     }
 
-    define_transaction_async! {
-        /// Runs an async closure in a nested transaction, which captures writes like this one.
-        /// Commits it if the closure returns `Ok`, and rolls it back if the closure returns `Err`.
-        ///
-        /// # Errors
-        /// Returns the same errors as
-        /// [`Connection::transaction_async`](crate::Connection::transaction_async).
-        ///
-        /// # Cancel safety
-        /// If cancelled before the commit, the nested transaction is rolled back. The commit itself
-        /// is [not cancel safe](Self::commit).
-        Self
+    /// Runs an async closure in a nested transaction, which captures writes like this one. Commits
+    /// it if the closure returns `Ok`, and rolls it back if the closure returns `Err`.
+    ///
+    /// # Errors
+    /// Returns the same errors as
+    /// [`Connection::transaction_async`](crate::Connection::transaction_async).
+    ///
+    /// # Cancel safety
+    /// If cancelled before the commit, the nested transaction is rolled back. The commit itself is
+    /// [not cancel safe](Self::commit).
+    pub async fn transaction_async<F, T, E>(&self, callback: F) -> Result<T, TransactionError<E>>
+    where
+        F: for<'c> AsyncFnOnce(&'c Self) -> Result<T, E> + Send,
+        T: Send,
+        E: Display + Debug + Send,
+    {
+        self.transaction_with_config_async(callback, None, None)
+            .await
+    }
+
+    /// Like [`transaction_async`](Self::transaction_async), with an isolation level and an access
+    /// mode.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`transaction_async`](Self::transaction_async).
+    ///
+    /// # Cancel safety
+    /// Same as [`transaction_async`](Self::transaction_async).
+    pub async fn transaction_with_config_async<F, T, E>(
+        &self,
+        callback: F,
+        isolation_level: Option<IsolationLevel>,
+        access_mode: Option<AccessMode>,
+    ) -> Result<T, TransactionError<E>>
+    where
+        F: for<'c> AsyncFnOnce(&'c Self) -> Result<T, E> + Send,
+        T: Send,
+        E: Display + Debug + Send,
+    {
+        let transaction = self
+            .begin_with_config(isolation_level, access_mode)
+            .await
+            .map_err(TransactionError::Connection)?;
+        let outcome = callback(&transaction).await;
+        commit_if_ok(transaction, outcome).await
     }
 
     /// Commits the transaction, then wakes the relays for the events that it wrote.
