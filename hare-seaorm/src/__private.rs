@@ -25,8 +25,9 @@ pub use crate::history::Entity as HistoryEntity;
 pub use crate::json::JsonText;
 pub use crate::logs::{error_chain, redaction::redact};
 pub use crate::outbox::{OutboxEntity, OutboxEvent};
+pub use crate::store::sql::conventions::last_error::is_deferral;
 #[cfg(feature = "dashboard")]
-pub use crate::store::sql::conventions::last_error::{is_deferral, is_outage};
+pub use crate::store::sql::conventions::last_error::is_outage;
 pub use crate::wakeup::OutboxWakeup;
 
 /// Detects at compile time whether the entity `E` is an outbox.

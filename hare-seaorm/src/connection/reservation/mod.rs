@@ -24,9 +24,11 @@ use tokio::sync::oneshot;
 use super::rollback::reopen_on_sqlite;
 
 /// The largest pool that is reserved. Each of its connections must be open, and has a thread.
+#[cfg(feature = "sqlx-sqlite")]
 pub(crate) const MAX_RESERVED_CONNECTIONS: u32 = 32;
 
 /// How an application makes its transactions safe without a reservation.
+#[cfg(feature = "sqlx-sqlite")]
 pub(crate) const IMMEDIATE_TRANSACTIONS: &str = "begin transactions on a \
     `hare_seaorm::Connection`, with `hare_seaorm::begin` or with SeaORM's \
     `SqliteTransactionMode::Immediate`";
@@ -86,9 +88,9 @@ impl Reserve {
 }
 
 /// Returns `max_connections` if `db` is a SQLite pool.
+#[cfg(feature = "sqlx-sqlite")]
 pub(crate) fn sqlite_pool_size(db: &DatabaseConnection) -> Option<u32> {
     match db.inner {
-        #[cfg(feature = "sqlx-sqlite")]
         sea_orm::DatabaseConnectionType::SqlxSqlitePoolConnection(_) => Some(
             db.get_sqlite_connection_pool()
                 .options()
