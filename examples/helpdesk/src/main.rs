@@ -62,8 +62,8 @@ async fn main() -> Result<(), BoxError> {
 
     let shutdown = ctrl_c().boxed().shared();
     let handle = relay.clone();
-    // The server listens only on loopback, so everyone may read. Without an `operator`, nobody can
-    // make changes.
+    // The server listens only on loopback, so it admits every viewer. Without an `operator`, the
+    // dashboard is read-only.
     let dashboard = Dashboard::new(db.clone())
         .tables(["hare_outbox", "hare_history"])
         .viewer(|_| true);

@@ -161,7 +161,7 @@ impl fmt::Debug for Dashboard {
 }
 
 impl Dashboard {
-    /// Creates a dashboard for the built-in outbox, `hare_outbox`, which admits nobody.
+    /// Creates a dashboard for the built-in outbox, `hare_outbox`. It denies access by default.
     pub fn new(db: impl Into<AnyPool>) -> Self {
         let db = db.into().plain().clone();
         Self {
@@ -202,7 +202,7 @@ impl Dashboard {
     }
 
     /// Sets the function that decides who can retry events, delete dead letters, and pause and
-    /// resume topics. By default nobody can.
+    /// resume topics. By default, all changes are denied.
     ///
     /// The function is called for every request. It returns the user's name to allow reading and
     /// changes, or `None` to let [`viewer`](Self::viewer) decide. The name is recorded in the audit

@@ -217,6 +217,11 @@ impl AnyEntity {
         !self.ordering_key_may_change && (self.operations.update || self.operations.delete)
     }
 
+    /// Returns the primary key's columns if [they are fixed](Self::has_fixed_key), or else none.
+    pub(crate) fn fixed_key(&self) -> impl Iterator<Item = &Column> + Clone {
+        self.key().filter(|_| self.has_fixed_key())
+    }
+
     /// Returns true if a row's ordering key may be that of another row, such as its parent.
     pub(crate) fn may_share_key(&self) -> bool {
         let named_keys = self.ordering_columns().filter(|it| it.is_key).count();

@@ -77,9 +77,8 @@ pub(crate) async fn changed_entities(
     }
     // Even if an entity captures no updates, one must not move a row to another key.
     let moves_row = |entity: &AnyEntity| {
-        let key = entity.key().filter(|_| entity.has_fixed_key());
         let assigned = assigned_columns(sql, backend);
-        let mut fixed = entity.fixed_columns().chain(key);
+        let mut fixed = entity.fixed_columns().chain(entity.fixed_key());
         fixed.any(|column| (assigned.iter()).any(|it| same_name(it, column.name, backend)))
     };
     let updates = table.operations.contains(&Operation::Update);

@@ -359,7 +359,7 @@ impl ParentChange {
 
     /// Returns true if the library must see the rows of `entity` that get this change.
     pub(crate) fn is_observed_by(&self, entity: &AnyEntity, backend: DbBackend) -> bool {
-        let mut key = entity.key().filter(|_| entity.has_fixed_key());
+        let mut key = entity.fixed_key();
         entity.observes(self.operation())
             || key.any(|column| self.find_assigned(column.name, backend).is_some())
     }

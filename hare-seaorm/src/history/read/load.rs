@@ -307,7 +307,7 @@ pub(super) async fn check_earlier_events(
     let sample = oldest_events(conn, entity).await?;
     if has_former_template(conn, entity, &sample).await? {
         if first.is_none() && matches!(current, RowState::Absent) {
-            let what = format!("tell whether a row of `{}` has existed", entity.label);
+            let what = format!("determine whether a row of `{}` existed", entity.label);
             return Err(Error::cannot(what, FORMER_TEMPLATE));
         }
         warn_incomplete(entity, FORMER_TEMPLATE);

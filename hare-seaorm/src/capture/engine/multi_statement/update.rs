@@ -236,7 +236,7 @@ impl<'s> Update<'s> {
         let is_computed = |assignment: &&KeyAssignment| assignment.value.is_none();
         if let Some(KeyAssignment { index, .. }) = self.key_assignments.iter().find(is_computed) {
             let entity = self.writer.entity;
-            if let Some(column) = entity.key().nth(*index).filter(|_| entity.has_fixed_key()) {
+            if let Some(column) = entity.fixed_key().nth(*index) {
                 return Err(key_change_error(entity, column));
             }
             return Err(Error::unsupported(

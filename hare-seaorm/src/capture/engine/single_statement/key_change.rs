@@ -25,8 +25,7 @@ pub(super) fn checked_columns(
     entity: &AnyEntity,
     assigns_key: bool,
 ) -> impl Iterator<Item = &Column> + Clone {
-    let checks_key = assigns_key && entity.has_fixed_key();
-    (entity.fixed_columns()).chain(entity.key().filter(move |_| checks_key))
+    (entity.fixed_columns()).chain(entity.fixed_key().filter(move |_| assigns_key))
 }
 
 /// Returns SQL for the [`fingerprint`] of each of `columns`, in the row whose columns `column_sql`
