@@ -2,7 +2,7 @@
 #
 #   docker build --file Containerfile --tag hare-outbox .
 #   docker run --rm --env DATABASE_URL hare-outbox status
-FROM rust:1.94-slim-bookworm AS build
+FROM rust:1.100-slim-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --locked --release --package hare-seaorm --no-default-features --features cli --bin hare-outbox

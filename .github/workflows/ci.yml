@@ -27,7 +27,7 @@ env:
 jobs:
   lint:
     runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
@@ -41,7 +41,7 @@ jobs:
     runs-on: ubuntu-24.04
     # scripts/services installs and starts the servers, which needs root on Debian 12.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # --init reaps the servers that tests kill. MySQL keeps its data in /dev/shm if 4 GB are free.
       options: --init --shm-size=6g
     timeout-minutes: 150
@@ -54,7 +54,7 @@ jobs:
       - uses: ./.github/actions/setup
       - uses: actions/setup-node@v5
         with:
-          node-version: 20 # the CloudEvents SDK does not support Debian's 18
+          node-version: 26
       - uses: taiki-e/install-action@v2
         with:
           tool: cargo-nextest
@@ -77,8 +77,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: rustup toolchain install 1.95 --profile minimal --no-self-update
-      - run: rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal --no-self-update
+      - run: rustup default 1.100
       - uses: Swatinem/rust-cache@v2
         with:
           save-if: ${{ github.ref == 'refs/heads/main' }}
@@ -86,7 +86,7 @@ jobs:
 
   features:
     runs-on: ubuntu-24.04
-    container: rust:1.94-bookworm # rust-version in Cargo.toml, so this job also checks the MSRV
+    container: rust:1.100-bookworm
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
@@ -98,7 +98,7 @@ jobs:
 
   deny:
     runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 15
     steps:
       - uses: actions/checkout@v5
