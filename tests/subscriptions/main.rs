@@ -19,6 +19,7 @@ mod dashboard_cost;
 mod deduplication;
 mod delivery;
 mod deploys;
+mod deselection;
 mod direct_relays;
 mod discarding;
 mod earlier_reminders;
