@@ -212,6 +212,7 @@ pub use delivery::{
     CallableDelivery, DeliveryError, MemoryDelivery, OutboxDelivery, Receiver, TopicRouter,
 };
 pub use error::{Cause, ConfigError, Error, is_retryable};
+pub use event::disabling::SubscriptionDisabled;
 pub use event::transaction::enable_transaction_ids;
 pub use feed::LiveFeed;
 #[cfg(feature = "macros")]

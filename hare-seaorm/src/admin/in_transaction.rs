@@ -1,4 +1,4 @@
-//! Creates, changes and removes subscriptions in the application's transaction.
+//! Creates, changes, enables and removes subscriptions in the application's transaction.
 
 use derive_where::derive_where;
 use futures_util::{FutureExt, TryFutureExt};
@@ -7,15 +7,16 @@ use sea_orm::ConnectionTrait;
 use super::OutboxAdmin;
 use crate::connection::Conn;
 use crate::error::{ConfigError, Error};
-use crate::event::subscription::{definition_problems, name_problem};
+use crate::event::disabling::MissedEvents;
+use crate::event::subscription::{about_subscription, definition_problems, name_problem};
 use crate::outbox::{check_connection, retry_on_conflict};
 use crate::store::check::survey::Survey;
-use crate::store::subscriptions::in_transaction::{Change, DURING, Registry};
+use crate::store::subscriptions::in_transaction::{Author, Change, DURING, Registry};
 use crate::transaction::{Written, atomic};
 use crate::wakeup::SignalBatch;
 
 impl OutboxAdmin {
-    /// Returns a handle that creates, changes and removes subscriptions in the transaction `txn`.
+    /// Returns a handle that changes subscriptions in the transaction `txn`.
     ///
     /// The change commits or rolls back together with your own rows, such as a customer's endpoint.
     ///
@@ -40,11 +41,11 @@ impl OutboxAdmin {
     }
 }
 
-/// Creates, changes and removes subscriptions in a transaction. Get it from
+/// Creates, changes, enables and removes subscriptions in a transaction. Get it from
 /// [`OutboxAdmin::in_transaction`].
 ///
 /// A call reads and writes a few rows, however many events and subscriptions there are. After the
-/// commit, a relay adds the scheduled events of a new subscription or topic. That subscription's
+/// commit, a relay adds or discards the events that the change concerns. That subscription's
 /// deliveries wait until it has done so.
 ///
 /// The role needs `SELECT`, `INSERT`, `UPDATE` and `DELETE` on `hare_subscription`, and `SELECT` on
@@ -84,9 +85,9 @@ pub struct InTransaction<'a> {
 impl InTransaction<'_> {
     /// Replaces the topics of a subscription, for the events that are dispatched after the commit.
     ///
-    /// A new pattern also applies to the scheduled events that are not due yet. Unlike with
-    /// [`OutboxAdmin::set_subscription_topics`], the events that are already queued for the
-    /// subscription stay, whatever their topic.
+    /// A new pattern also applies to the scheduled events that are not due yet. A relay discards
+    /// the pending events and dead letters of all other topics, so that they block no key. It lets
+    /// the sends in flight finish first.
     ///
     /// # Errors
     /// Also returns [`Error::Config`] if the subscription does not exist, or is still getting the
@@ -101,6 +102,29 @@ impl InTransaction<'_> {
         self.run(Change::SetTopics(name.to_owned(), topics))
             .await
             .map(drop)
+    }
+
+    /// Enables a [disabled](crate::Subscription::disable_after) subscription. Returns `false`, and
+    /// changes nothing, if it is not disabled.
+    ///
+    /// It gets the events of the transaction and of later commits, and the scheduled events that
+    /// are not due yet.
+    ///
+    /// With [`MissedEvents::Send`], a relay first queues the retained events of its topics that it
+    /// has not received, from the oldest that was undelivered when it was disabled. Each starts
+    /// again at its first attempt. As in a [catch-up](OutboxAdmin::catch_up_subscription), that
+    /// includes deleted dead letters, and leaves out erased and outdated events.
+    ///
+    /// # Errors
+    /// Also returns [`Error::Config`] if the subscription does not exist.
+    #[doc(alias = "recover", alias = "reactivate")]
+    pub async fn enable_subscription(
+        self,
+        name: &str,
+        missed: MissedEvents,
+    ) -> Result<bool, Error> {
+        ConfigError::check(name_problem(name).map(|problem| about_subscription(name, &problem)))?;
+        self.run(Change::Enable(name.to_owned(), missed)).await
     }
 
     /// Removes a subscription. Returns `false` if none has the name `name` now.
@@ -128,7 +152,7 @@ impl InTransaction<'_> {
             }
             let written = atomic(self.conn, move |conn| {
                 Box::pin(async move {
-                    let registry = Registry::open(conn, &names).await?;
+                    let registry = Registry::open(conn, &names, Author::Application).await?;
                     if let (Change::Create(_, abandoned), false) = (&change, registry.has_any) {
                         let survey = Survey::Caller(conn, &names);
                         survey.require_no_direct_relay(abandoned).await?;

@@ -32,20 +32,23 @@ impl OutboxAdmin {
     /// deduplicates.
     ///
     /// # Errors
-    /// Returns [`Error::Config`] if no subscription is selected, and [`Error::Database`] or
-    /// [`Error::Retryable`] if a statement fails.
+    /// Returns [`Error::Config`] if no subscription is selected or it is disabled, and
+    /// [`Error::Database`] or [`Error::Retryable`] if a statement fails.
     ///
     /// # Cancel safety
     /// If cancelled, the event may still be queued, without an audit log entry.
     #[doc(alias = "redeliver")]
     pub async fn resend(&self, id: Uuid) -> Result<Resend, Error> {
-        if self.subscription_name().is_none() {
+        let Some(name) = self.subscription_name() else {
             let problem = "an event is resent to one subscription: select it with `subscription`";
             return Err(ConfigError::new(problem).into());
-        }
+        };
         let (store, topics) = self.outbox.checked_store()?;
         store.verify(Needs::RETRY | Needs::SHOW).await?;
         store.require_queue(&[Command::Update]).await?;
+        let set = store.subscriptions().await?;
+        set.known_as(name)
+            .map_or(Ok(()), |it| it.require_enabled())?;
         let event = self.show(id).await?.map(|shown| shown.event);
         let Some(event) = event.filter(|event| topics.includes(&event.topic)) else {
             return Ok(Resend::NotFound);

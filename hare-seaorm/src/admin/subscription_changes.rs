@@ -1,22 +1,22 @@
-//! Changes, renames and removes subscriptions, and switches back to direct relays.
+//! Changes, enables, renames and removes subscriptions, and switches back to direct relays.
 
 use std::time::Duration;
 
-use futures_util::FutureExt;
 use itertools::Itertools;
 
 use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
+use crate::event::disabling::MissedEvents;
 use crate::event::subscription::{
-    STILL_COPYING, StoredSubscription, SubscriptionSet, about_subscription, definition_problems,
-    name_problem,
+    StoredSubscription, SubscriptionSet, about_subscription, definition_problems, name_problem,
 };
-use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns, quote, quote_list};
+use crate::outbox::topics::{quote, quote_list};
 use crate::relay::{Scope, is_inside_delivery};
 use crate::store::Store;
 use crate::store::operate::operations::Action;
 use crate::store::row_security::{Command, Table};
 use crate::store::subscriptions::InFlight;
+use crate::store::subscriptions::in_transaction::Change;
 use crate::store::verify::Needs;
 
 /// How long a transaction that dispatches events may be idle before the server ends it.
@@ -47,43 +47,61 @@ impl OutboxAdmin {
     ) -> Result<u64, Error> {
         let topics: Vec<String> = patterns.into_iter().map(Into::into).collect();
         ConfigError::check(definition_problems(name, &topics))?;
-        let (store, _) = self.subscriptions_to_change().await?;
-        let has_name = |stored: &StoredSubscription| *stored.name == *name;
-        let set = store.finish_copies(&has_name, IDLE_TIMEOUT).await?;
-        let stored = set.require(name)?;
+        let (store, set) = self.subscriptions_to_change().await?;
+        let id = set.require(name)?.id;
         set.require_no_switch_back()?;
-        // The copy would keep adding events of the old topics.
-        if !stored.is_claimable() {
-            return Err(refusal(name, STILL_COPYING));
-        }
-        let change = |copy| store.set_topics(&set, stored, &topics, copy).boxed();
-        store
-            .with_scheduled_events(stored, &topics, IDLE_TIMEOUT, change)
-            .await?;
-        self.outbox.wake_relays().await;
+        store.require_queue(&[]).await?;
         let list = quote_list(&topics);
+        store
+            .apply_change(Change::SetTopics(name.to_owned(), topics))
+            .await?;
         // A failure to record the change must not leave it half done.
         let description = format!("Set the topics of the subscription {name} to {list}");
         let recorded = self.record_change(description).await;
-        let excluded = parse_patterns("topics", &topics).unwrap_or_default();
-        if excluded.iter().any(TopicPattern::is_every_topic) {
-            return recorded.and(Ok(0));
-        }
-        let others = TopicFilter {
-            excluded,
-            ..TopicFilter::default()
-        };
-        // A dispatch that has read the old topics must not add rows after they are discarded.
-        store.dispatch_existing(IDLE_TIMEOUT).await?;
-        let queue = store.for_subscription(stored.reference());
-        let discarded = queue.discard_undelivered(&others, in_flight()).await?;
-        queue.unpark_all_heads().await?;
+        let discarded = store
+            .discard_unwanted(id, in_flight(), IDLE_TIMEOUT)
+            .await?;
+        let is_changed = |stored: &StoredSubscription| stored.id == id;
+        store.finish_copies(&is_changed, IDLE_TIMEOUT).await?;
         self.finish_discarding(
             format!("Other topics of the subscription {name}"),
             discarded,
         )
         .await?;
         recorded.and(Ok(discarded))
+    }
+
+    /// Enables a disabled subscription, like [`InTransaction::enable_subscription`], and records
+    /// that in the audit log. It does not wait until a relay has queued the missed events.
+    ///
+    /// [`InTransaction::enable_subscription`]: super::InTransaction::enable_subscription
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if the subscription does not exist, and [`Error::Database`] or
+    /// [`Error::Retryable`] if a statement fails.
+    ///
+    /// # Cancel safety
+    /// If cancelled, the subscription may be enabled without an audit log entry.
+    pub async fn enable_subscription(
+        &self,
+        name: &str,
+        missed: MissedEvents,
+    ) -> Result<bool, Error> {
+        let (store, set) = self.stored_subscriptions().await?;
+        set.require(name)?;
+        if !store
+            .apply_change(Change::Enable(name.to_owned(), missed))
+            .await?
+        {
+            return Ok(false);
+        }
+        self.outbox.wake_relays().await;
+        let with = match missed {
+            MissedEvents::Send => "with",
+            MissedEvents::Skip => "without",
+        };
+        let description = format!("Enabled the subscription {name}, {with} its missed events");
+        self.record_change(description).await.map(|()| true)
     }
 
     /// Removes a subscription, with its pending events and dead letters. Returns their number.
@@ -107,16 +125,14 @@ impl OutboxAdmin {
     pub async fn remove_subscription(&self, name: &str) -> Result<u64, Error> {
         let (store, set) = self.subscriptions_to_change().await?;
         let stored = set.require(name)?;
-        store.remove_subscription(&set, stored).await?;
+        store.apply_change(Change::Remove(name.to_owned())).await?;
         // A failure to record the removal must not leave it half done.
         let recorded = self
             .record_change(format!("Removed the subscription {name}"))
             .await;
         self.outbox.wake_relays().await;
         let queue = store.for_subscription(stored.reference());
-        let discarded = queue
-            .discard_undelivered(&TopicFilter::default(), in_flight())
-            .await?;
+        let discarded = queue.discard_undelivered(in_flight()).await?;
         self.finish_discarding(format!("The subscription {name}"), discarded)
             .await?;
         recorded.and(Ok(discarded))
@@ -171,9 +187,9 @@ impl OutboxAdmin {
     /// for the events in flight. Direct relays then resume by themselves.
     ///
     /// # Errors
-    /// Returns [`Error::Config`] if two subscriptions share a topic, or if one is paused or still
-    /// starting. Nothing has changed then. Returns [`Error::Database`] or [`Error::Retryable`] if a
-    /// statement fails, after which you must call it again.
+    /// Returns [`Error::Config`] if two subscriptions share a topic, or if one is paused, disabled
+    /// or still starting. Nothing has changed then. Returns [`Error::Database`] or
+    /// [`Error::Retryable`] if a statement fails, after which you must call it again.
     ///
     /// # Cancel safety
     /// If cancelled, no event is lost, but delivery may stop until another call has completed.
@@ -269,7 +285,8 @@ async fn check_switch_back(store: &Store, set: &SubscriptionSet) -> Result<(), E
     store.verify(Needs::PAUSES).await?;
     let outbox = store.name_in_operations().await?;
     for stored in &set.list {
-        if !stored.has_initial_events() {
+        stored.require_enabled()?;
+        if !stored.has_initial_events() || stored.discard_before.is_some() {
             let problem = "it is still getting its initial events: wait for that, or remove it";
             return Err(refusal(&stored.name, problem));
         }

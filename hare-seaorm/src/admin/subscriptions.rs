@@ -8,6 +8,7 @@ use super::OutboxAdmin;
 use crate::capture::Report;
 use crate::check::deploys::Writers;
 use crate::error::Error;
+use crate::event::disabling::{Disabled, RecentError};
 use crate::event::subscription::{Start, StoredSubscription, SubscriptionSet};
 use crate::relay::Scope;
 use crate::store::Store;
@@ -27,7 +28,7 @@ pub struct SubscriptionStatus {
     pub topics: Vec<String>,
     /// How it was started.
     pub start: Start,
-    /// Whether it has got all its retained events or its whole backfill, and its scheduled events.
+    /// Whether it has got all its retained, missed and scheduled events, and its whole backfill.
     pub is_started: bool,
     /// When it was stored.
     pub created_at: DateTimeUtc,
@@ -42,6 +43,14 @@ pub struct SubscriptionStatus {
     pub lag: Option<Duration>,
     /// The number of its dead letters.
     pub dead_lettered: u64,
+    /// When and why it was [disabled](crate::Subscription::disable_after), if it is.
+    pub disabled: Option<Disabled>,
+    /// When it last delivered an event, which can be up to a minute out of date. Relays record this
+    /// only for a subscription with `disable_after`.
+    pub last_success_at: Option<DateTimeUtc>,
+    /// Up to five distinct errors since that success or since it was enabled, newest first. Relays
+    /// record these only for a subscription with `disable_after`.
+    pub last_errors: Vec<RecentError>,
 }
 
 impl OutboxAdmin {
@@ -83,6 +92,9 @@ impl OutboxAdmin {
                 pending: backlog.pending,
                 lag: backlog.lag,
                 dead_lettered: backlog.dead_lettered,
+                disabled: stored.disabled,
+                last_success_at: stored.recent.last_success_at,
+                last_errors: stored.recent.errors.clone(),
             })
         };
         let mut subscriptions = Vec::from_iter(set.list.iter().filter_map(status));

@@ -24,7 +24,7 @@ use super::{
 use crate::error::ConfigError;
 use crate::event::glob::Glob;
 use crate::event::routes::RouteFilter;
-use crate::event::topics::{FAILURES, shadowed_rule};
+use crate::event::topics::{names_failures, shadowed_rule};
 use crate::outbox::{self, OutboxEvent};
 
 /// The name of the receiver whose pipeline fails the events that have no route.
@@ -221,7 +221,7 @@ impl<M: OutboxEvent> TopicRouter<M> {
             return Some(index);
         }
         let route = self.patterns.iter().find(|route| route.glob.matches(topic));
-        if route.is_some_and(|route| route.pattern.starts_with(FAILURES)) {
+        if route.is_some_and(|route| names_failures(&route.pattern)) {
             failure_events::request(topic);
         }
         route.map(|route| route.delivery_index).or(self.default)

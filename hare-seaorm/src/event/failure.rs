@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::subscription::{StoredSubscription, SubscriptionSet, about_subscription};
-use super::topics::{TopicPattern, quote};
+use super::topics::{DISABLED_TOPIC, TopicPattern, quote};
 
 /// The start of a failure event's topic. The name of the dead letter's subscription follows.
 pub(crate) const FAILURE_TOPIC_PREFIX: &str = "hare.failed.";
@@ -118,10 +118,12 @@ pub(crate) fn selected_groups(
     selected.cloned().collect()
 }
 
-/// Returns false for a failure event that none of `patterns` asks for by name.
+/// Returns false for a failure event, or the event of a disabled subscription, that none of
+/// `patterns` asks for by name.
 pub(crate) fn is_requested(patterns: &[TopicPattern], topic: &str) -> bool {
     let names_it = |pattern: &TopicPattern| pattern.names_failures() && pattern.matches(topic);
-    !topic.starts_with(FAILURE_TOPIC_PREFIX) || patterns.iter().any(names_it)
+    let is_notice = topic.starts_with(FAILURE_TOPIC_PREFIX) || topic == DISABLED_TOPIC;
+    !is_notice || patterns.iter().any(names_it)
 }
 
 fn failure_topics(stored: &StoredSubscription) -> impl Iterator<Item = String> {

@@ -6,6 +6,7 @@ pub(crate) mod backlog;
 pub(crate) mod cause;
 mod columns;
 mod dead_letter;
+pub(crate) mod disabling;
 pub(crate) mod failure;
 pub(crate) mod glob;
 mod headers;

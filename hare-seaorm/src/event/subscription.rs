@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use sea_orm::prelude::DateTimeUtc;
 
+use super::disabling::{Disabled, RecentAttempts};
 use super::topics::{
     MAX_TOPIC_CHARS, TopicFilter, TopicPattern, parse_patterns, quote, quote_list,
 };
@@ -123,9 +124,16 @@ pub(crate) struct StoredSubscription {
     pub(crate) is_switching_back: bool,
     /// The JSON text that describes the scheduled events that it is still to get.
     pub(crate) pending_copy: Option<String>,
+    /// If set, a relay is still to discard the undelivered events that the subscription no longer
+    /// [wants](Self::wants), and those that were dispatched before this time.
+    pub(crate) discard_before: Option<DateTimeUtc>,
+    pub(crate) disabled: Option<Disabled>,
+    /// The time from which it has missed events, while it is disabled and until it has got them.
+    pub(crate) missed_since: Option<DateTimeUtc>,
     /// A random number that changes with any of the fields above, and with a catch-up.
     pub(crate) revision: i64,
     pub(crate) created_at: DateTimeUtc,
+    pub(crate) recent: RecentAttempts,
 }
 
 impl StoredSubscription {
@@ -139,6 +147,20 @@ impl StoredSubscription {
     pub(crate) fn matches(&self, topic: &str) -> bool {
         self.topics.iter().any(|pattern| pattern.matches(topic))
             || self.failure_aliases.iter().flatten().any(|it| it == topic)
+    }
+
+    /// Like [`matches`](Self::matches), but returns false while the subscription is disabled.
+    pub(crate) fn wants(&self, topic: &str) -> bool {
+        self.disabled.is_none() && self.matches(topic)
+    }
+
+    /// Fails if the subscription is disabled.
+    pub(crate) fn require_enabled(&self) -> Result<(), ConfigError> {
+        let problem = "it is disabled: first run `hare-outbox subscriptions enable`, or remove it";
+        ConfigError::check(
+            self.disabled
+                .map(|_| about_subscription(&self.name, problem)),
+        )
     }
 
     /// Returns the patterns that ask for failure events.
@@ -181,10 +203,12 @@ impl StoredSubscription {
     }
 
     /// Returns whether relays may claim its events. They must not while older events of the same
-    /// keys are still to be copied.
+    /// keys are still to be copied or discarded.
     pub(crate) fn is_claimable(&self) -> bool {
         (self.is_started || self.start != Start::Retained)
             && self.pending_copy.is_none()
+            && self.discard_before.is_none()
+            && self.missed_since.is_none()
             && !self.is_switching_back
     }
 }
@@ -314,9 +338,9 @@ impl SubscriptionSet {
         Ok(missing)
     }
 
-    /// Returns the ids of the subscriptions to `topic`.
+    /// Returns the ids of the enabled subscriptions to `topic`.
     pub(crate) fn matching(&self, topic: &str) -> impl Iterator<Item = i64> {
-        let matching = self.list.iter().filter(move |stored| stored.matches(topic));
+        let matching = self.list.iter().filter(move |stored| stored.wants(topic));
         matching.map(|stored| stored.id)
     }
 }

@@ -5,6 +5,8 @@ use serde::Serialize;
 use super::message::OutboxMessage;
 use crate::error::Error;
 use crate::event::OutboxEntity;
+use crate::event::disabling::SubscriptionDisabled;
+use crate::event::topics::DISABLED_TOPIC;
 
 /// The payload of a custom event, with its topic.
 ///
@@ -70,4 +72,8 @@ pub trait CustomEvent {
     {
         OutboxMessage::for_outbox(Self::TOPIC, self)
     }
+}
+
+impl CustomEvent for SubscriptionDisabled {
+    const TOPIC: &'static str = DISABLED_TOPIC;
 }

@@ -77,7 +77,7 @@ async fn read<E: OutboxEntity>(
     let will_be_dispatched = |event: &E::Model| {
         let recipient = backfill_recipient(event.headers().as_str(), event.id());
         event.published_at().is_none()
-            && stored.matches(event.topic())
+            && stored.wants(event.topic())
             && recipient.is_none_or(|id| id == stored.id)
     };
 

@@ -51,6 +51,8 @@ pub struct DeliveryError {
     kind: Kind,
     is_untried: bool,
     is_permanent: bool,
+    /// Whether the receiver has declined all further events.
+    is_gone: bool,
     is_aborted: bool,
     is_timeout: bool,
     /// Whether it is the result of a batch handler's call that had several events.
@@ -202,6 +204,17 @@ impl DeliveryError {
         self.is_timeout
     }
 
+    /// Marks the error as status 410, with which a receiver declines all further events.
+    #[cfg(feature = "webhook")]
+    pub(super) fn gone(mut self) -> Self {
+        self.is_gone = true;
+        self
+    }
+
+    pub(crate) fn is_gone(&self) -> bool {
+        self.is_gone
+    }
+
     /// Marks the error as the result of one call that had this many events.
     pub(super) fn shared_by(mut self, events: usize) -> Self {
         self.is_shared = events > 1;
@@ -259,6 +272,7 @@ impl DeliveryError {
             kind,
             is_untried: false,
             is_permanent: false,
+            is_gone: false,
             is_aborted: false,
             is_timeout: false,
             is_shared: false,

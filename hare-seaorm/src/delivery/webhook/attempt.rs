@@ -57,7 +57,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         let Some(error) = error else {
             return Ok(Receipt { report });
         };
-        let mut error = self.reclassify(error, response.as_ref());
+        let mut error = self.reclassify(error);
         error.report = report;
         Err(error)
     }
@@ -67,16 +67,12 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// An `unavailable` or `busy` error becomes `failed`. The relay sees all endpoints as one
     /// receiver, so reporting one endpoint as unavailable would pause the events of all of them.
     /// Status 410 (Gone) makes the failure permanent.
-    fn reclassify(
-        &self,
-        error: DeliveryError,
-        response: Option<&WebhookResponse>,
-    ) -> DeliveryError {
+    fn reclassify(&self, error: DeliveryError) -> DeliveryError {
         if !self.has_target_per_event() {
             error
         } else if error.is_unavailable() {
             error.into_failed()
-        } else if response.is_some_and(WebhookResponse::is_gone) {
+        } else if error.is_gone() {
             error.permanent()
         } else {
             error

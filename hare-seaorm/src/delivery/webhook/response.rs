@@ -89,11 +89,6 @@ impl WebhookResponse {
         matches!(self.status.as_u16(), 502..=504)
     }
 
-    /// Returns `true` for status 410, with which a receiver declines all further events.
-    pub(super) fn is_gone(&self) -> bool {
-        self.status == StatusCode::GONE
-    }
-
     /// Returns the delay that the receiver requested with `Retry-After`. The header is ignored
     /// unless the status is 429 or 503.
     fn requested_delay(&self) -> Option<Duration> {
@@ -130,6 +125,7 @@ impl WebhookResponse {
             // A rate limit applies to all events, so it is not a failure of this one.
             StatusCode::TOO_MANY_REQUESTS => DeliveryError::unavailable(message),
             _ if self.is_gateway_error() => DeliveryError::busy(message),
+            StatusCode::GONE => DeliveryError::failed(message).gone(),
             status if status.is_redirection() => {
                 DeliveryError::failed(message + ": redirects are not followed")
             }

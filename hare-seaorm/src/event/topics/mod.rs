@@ -19,8 +19,13 @@ use super::routes::RouteFilter;
 /// The maximum length of a topic, in characters.
 pub(crate) const MAX_TOPIC_CHARS: usize = 255;
 
-/// The start of a pattern that asks for [failure events](super::failure).
-pub(crate) const FAILURES: &str = "hare.failed";
+/// The topic of the event that reports a [disabled](super::disabling) subscription.
+pub(crate) const DISABLED_TOPIC: &str = "hare.disabled";
+
+/// Returns whether `pattern` asks for [failure events](super::failure) or for [`DISABLED_TOPIC`].
+pub(crate) fn names_failures(pattern: &str) -> bool {
+    pattern.starts_with("hare.failed") || pattern.starts_with(DISABLED_TOPIC)
+}
 
 /// The most topics or invalid patterns that one message names.
 const MAX_NAMED: usize = 10;
@@ -84,7 +89,7 @@ impl TopicPattern {
     /// Returns whether the pattern asks for failure events. A wider one, such as `*`, does not.
     pub(crate) fn names_failures(&self) -> bool {
         let (Self::Name(text) | Self::Prefix(text)) = self;
-        text.starts_with(FAILURES)
+        names_failures(text)
     }
 }
 

@@ -27,6 +27,8 @@ pub(in crate::relay) struct Outcomes<M> {
     /// The sequence and new `last_error` of each event whose send failed without counting an
     /// attempt, as in an outage.
     pub(in crate::relay) errors: Vec<(i64, String)>,
+    /// An event that has met an outage, and the [loggable](loggable_text) error.
+    pub(in crate::relay) outage: Option<(EventRef, String)>,
     /// The values for the delivery's report column.
     pub(in crate::relay) reports: Vec<(EventRef, serde_json::Value)>,
 }
@@ -65,6 +67,7 @@ impl<M: OutboxEvent> Outcomes<M> {
         self.released.extend(other.released);
         self.interrupted += other.interrupted;
         self.errors.extend(other.errors);
+        self.outage = other.outage.or(self.outage.take());
         self.reports.extend(other.reports);
     }
 

@@ -61,6 +61,8 @@ pub(super) struct RelayOptions {
     pub(super) batch_wait: Duration,
     /// Whether the handler deletes the dead letters of other subscriptions.
     pub(super) discards_dead_letters: bool,
+    /// How long all attempts may fail. Only a subscription can set it.
+    pub(super) disable_after: Option<Duration>,
 }
 
 /// Returns a relay name made of the host name, the process id and a random suffix.
@@ -151,6 +153,8 @@ impl RelayOptions {
             check("`retry_jitter`", self.retry_jitter, 0.0..=1.0),
             check("the length of `retry_delays`", delays, 0..=9_999),
             check("the longest of `retry_delays`", longest, up_to_a_year),
+            (self.disable_after)
+                .and_then(|it| check("`disable_after`", it, min_duration..=365 * DAY)),
             check("`lease`", self.lease, min_duration..=DAY),
             check(
                 "`delivery_timeout`",
@@ -224,6 +228,7 @@ impl Default for RelayOptions {
             has_batch_handler: false,
             batch_wait: Duration::ZERO,
             discards_dead_letters: false,
+            disable_after: None,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The topic filter options of a relay.
 
-use crate::event::topics::FAILURES;
+use crate::event::topics::names_failures;
 use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns};
 
 /// The unparsed [topic patterns](TopicPattern) of a relay.
@@ -40,7 +40,7 @@ impl Topics {
     pub(in crate::relay) fn failure_patterns(&self) -> Vec<TopicPattern> {
         // This runs for each call of a delivery, so it does not parse all patterns.
         let texts = self.included.iter().flatten();
-        let named = texts.filter(|text| text.starts_with(FAILURES));
+        let named = texts.filter(|text| names_failures(text));
         named.flat_map(|text| TopicPattern::parse(text)).collect()
     }
 

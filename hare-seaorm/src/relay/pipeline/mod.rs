@@ -12,6 +12,7 @@ mod batch_wait;
 mod calls;
 mod claim;
 mod control;
+mod disabling;
 mod exclusion;
 mod fitting;
 mod in_flight;

@@ -19,7 +19,7 @@ use crate::delivery::{
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::batch::key_locks::{ContendedLane, LockedLane};
 use crate::relay::batch::lane::Lane;
-use crate::relay::batch::outcomes::{Outcomes, storable_text};
+use crate::relay::batch::outcomes::{Outcomes, loggable_text, storable_text};
 use crate::relay::batch::suspects::SendLock;
 use crate::store::queue::publish::EventRef;
 use crate::store::queue::settle::Deferral;
@@ -185,6 +185,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             if !is_blocked {
                 let text = outage_text(event.last_error(), &error.text_with_answer());
                 self.outcomes.errors.push((sequence, storable_text(&text)));
+                self.outcomes.outage = Some((EventRef::of(&event), loggable_text(&error)));
             }
             self.release_unsent(&event);
         } else if error.is_throttled() && !self.is_overdue_if_throttled(&event) {

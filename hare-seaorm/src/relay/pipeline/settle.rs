@@ -20,6 +20,7 @@ use sea_orm::prelude::DateTimeUtc;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::disabling::report_attempts;
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
@@ -121,6 +122,10 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         if self.is_abandoned {
             return (self.abandon(outcomes.sent().collect()), BTreeSet::new());
         }
+        // This comes first, so that a crash repeats the send instead of losing a success.
+        let now = self.claimed_at + self.time_since(self.claimed_at);
+        let reported = report_attempts(self.queue, &outcomes, self.claimed_at, now).await;
+        let is_disabled = self.keep_lasting_error(reported) == Some(true);
         let options = &self.queue.options;
         let mut failures = Vec::new();
         let mut scheduled = Vec::new();
@@ -136,8 +141,10 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         }
 
         // A follower that would become a dead letter is sent again, as the head of the next lane.
+        // A disabled subscription would discard a dead letter before its failure handler had run.
         let dead_followers = failures.extract_if(.., |FailedAttempt { record, .. }| {
-            record.retry_after.is_none() && self.followers.binary_search(&record.sequence).is_ok()
+            record.retry_after.is_none()
+                && (is_disabled || self.followers.binary_search(&record.sequence).is_ok())
         });
         for FailedAttempt { record, .. } in dead_followers {
             outcomes.errors.push((record.sequence, record.error));
@@ -157,6 +164,9 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
 
         self.write_reports(&outcomes.reports).await;
         self.report_lost_leases();
+        if is_disabled {
+            self.wake_other_queues().await;
+        }
         (take(&mut self.settled), take(&mut self.freed_keys))
     }
 

@@ -88,6 +88,15 @@ pub(in crate::relay) struct QueueState {
     pub(in crate::relay) pauses: PauseCache,
     /// Limits the warnings that a handler of this queue may be in a loop.
     pub(in crate::relay) loop_warnings: WarningLimit,
+    pub(in crate::relay) successes: Mutex<Successes>,
+}
+
+/// The successes of a subscription with `disable_after`, by the database's clock.
+#[derive(Debug, Default)]
+pub(in crate::relay) struct Successes {
+    pub(in crate::relay) last_at: Option<DateTimeUtc>,
+    /// The last one that the relay has stored, unless an attempt has failed since.
+    pub(in crate::relay) stored_at: Option<DateTimeUtc>,
 }
 
 impl QueueState {

@@ -257,7 +257,10 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
         let active = context.activity.begin();
         self.tasks.spawn(async move {
             let _permit = permits.acquire().await;
-            match catch_failure(start(served, &stored, &stop.0)).await {
+            let result = catch_failure(start(served, &stored, &stop.0)).await;
+            // The next round must be able to begin the work that has appeared meanwhile.
+            drop(stop);
+            match result {
                 Ok(true) => {
                     signals.merge(&[]);
                     // The relay stays active until the scheduler has seen the signal.
@@ -267,10 +270,11 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
                 Err(error) => tracing::error!(
                     name: "hare.subscription_start_failed",
                     outbox = context.store.outbox(), subscription = &*stored.name, error,
-                    "failed to give the subscription its initial events; retrying at the next poll"
+                    "failed to give the subscription its initial events, or to discard those that \
+                     it no longer wants; retrying at the next poll"
                 ),
             }
-            drop((stop, active));
+            drop(active);
         });
     }
 }

@@ -13,8 +13,10 @@ impl<M: OutboxEvent> Declarations<M> {
         let mut needs = Needs::SUBSCRIPTIONS;
         for definition in &self.fixed {
             needs |= of_delivery(&*definition.delivery);
-            let failures = definition.options(options).topics.failure_patterns();
-            if definition.start == Some(Start::Backfill) || !failures.is_empty() {
+            let own = definition.options(options);
+            let has_notices =
+                own.disable_after.is_some() || !own.topics.failure_patterns().is_empty();
+            if definition.start == Some(Start::Backfill) || has_notices {
                 needs |= Needs::ENQUEUE;
             }
         }

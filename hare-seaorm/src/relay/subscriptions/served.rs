@@ -283,13 +283,13 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
             .is_some_and(|entry| entry.is_local)
     }
 
-    /// Returns the subscriptions of this relay that still need their retained events or backfill.
+    /// Returns the subscriptions of this relay that need a [start](super::start).
     pub(super) fn unstarted(&self) -> Vec<StoredSubscription> {
         let set = self.set();
         let unstarted = set
             .list
             .iter()
-            .filter(|stored| !stored.is_started && self.is_local(stored.id));
+            .filter(|it| (!it.is_started || it.discard_before.is_some()) && self.is_local(it.id));
         unstarted.cloned().collect()
     }
 

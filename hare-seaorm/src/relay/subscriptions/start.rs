@@ -1,4 +1,5 @@
-//! Gives a new subscription its retained events or its backfill.
+//! Gives a new subscription its retained events or its backfill, and an enabled one its missed
+//! events. It also discards the events that a subscription no longer wants.
 //!
 //! Invariant: a subscription that starts with the retained events misses none, and gets each key in
 //! order. An event that committed before the copy began is copied. Any other event committed after
@@ -12,12 +13,14 @@ use uuid::Uuid;
 
 use super::served::{Served, idle_timeout};
 use crate::capture::{TableName, subscription_backfill};
+use crate::check::deploys::Writers;
 use crate::delivery::StopSignal;
 use crate::error::Error;
 use crate::event::subscription::{Start, StoredSubscription};
 use crate::outbox::OutboxEntity;
 use crate::relay::shared::context::RunContext;
 use crate::relay::shared::telemetry;
+use crate::store::subscriptions::{CatchUpRequest, Scan};
 
 /// Does the work of the subscription's start, unless another relay is doing it. Returns whether
 /// this call has completed it.
@@ -61,6 +64,16 @@ async fn attempt<E: OutboxEntity>(
 ) -> Result<bool, Error> {
     let store = &context.store;
     let lease = idle_timeout(&context.options);
+    if stored.discard_before.is_some() {
+        let is_same = |other: &StoredSubscription| other.id == stored.id;
+        tokio::select! {
+            result = store.finish_copies(&is_same, lease).boxed() => drop(result?),
+            () = stop.requested() => return Ok(false),
+        }
+        if stored.is_started {
+            return Ok(true);
+        }
+    }
     if stop.is_requested() || !store.lease_start(stored.id, token, lease).await? {
         return Ok(false);
     }
@@ -103,6 +116,15 @@ async fn work<E: OutboxEntity>(
     token: Uuid,
 ) -> Result<String, Error> {
     let timeout = idle_timeout(&context.options);
+    // It may have been disabled and enabled since `stored` was read.
+    let current = context.store.on_primary().subscriptions().await?;
+    if current
+        .get(stored.id)
+        .is_some_and(|it| it.missed_since.is_some())
+    {
+        queue_missed::<E>(context, stored.id).boxed().await?;
+        return Ok(String::new());
+    }
     match stored.start {
         Start::Now => Ok(String::new()),
         Start::Retained => {
@@ -129,4 +151,33 @@ async fn work<E: OutboxEntity>(
             .await
         }
     }
+}
+
+/// Queues the events that the subscription `id` has missed while it was disabled.
+async fn queue_missed<E: OutboxEntity>(context: &RunContext, id: i64) -> Result<(), Error> {
+    let (store, idle_timeout) = (&context.store, idle_timeout(&context.options));
+    // A dispatch that has left the subscription out may still be in flight.
+    store.dispatch_existing(idle_timeout).await?;
+    // The end of a copy changes the revision, which would interrupt the scan.
+    let is_same = |stored: &StoredSubscription| stored.id == id;
+    let mut set = store.finish_copies(&is_same, idle_timeout).await?;
+    while let Some(stored) = set.get(id).filter(|it| it.missed_since.is_some()).cloned() {
+        let request = CatchUpRequest {
+            patterns: stored.topic_filter().included.unwrap_or_default(),
+            written_since: None,
+            includes_outdated: false,
+            renames: Writers::of(&TableName::of::<E>()).former_keys(),
+            idle_timeout,
+        };
+        let mut scan = Scan::new(request, store, stored);
+        let Err(error) = scan.run().await else { break };
+        set = store.finish_copies(&is_same, idle_timeout).await?;
+        if set
+            .get(id)
+            .is_some_and(|it| it.revision == scan.stored.revision)
+        {
+            return Err(error);
+        }
+    }
+    Ok(())
 }

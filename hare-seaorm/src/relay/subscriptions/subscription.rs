@@ -230,6 +230,26 @@ impl<M: OutboxEvent> Subscription<M> {
         self.with(move |options| options.max_unavailable = duration)
     }
 
+    /// Disables the subscription once all its attempts have failed for `duration`, or when its
+    /// webhook responds with status 410 (Gone). By default, a subscription is never disabled.
+    ///
+    /// The same transaction writes a [`SubscriptionDisabled`](crate::SubscriptionDisabled) event,
+    /// which needs `INSERT` on the outbox. The relay then discards the subscription's pending
+    /// events and dead letters, and queues none until it is
+    /// [enabled](crate::admin::InTransaction::enable_subscription). Retention no longer keeps
+    /// events for it. Its [status](crate::admin::SubscriptionStatus) has the reason, the last
+    /// errors and the time of the last success.
+    ///
+    /// A success starts the period again. An outage counts as a failure, but a throttled event does
+    /// not. An idle period is no failure: the time between two failures counts only until the
+    /// scheduled retry, or for a tenth of `duration` if that is longer. Only a failed attempt
+    /// disables the subscription, so choose less than the sum of the retry delays, which is almost
+    /// five days by default. The maximum is a year.
+    #[doc(alias = "auto-disable", alias = "deactivate", alias = "410")]
+    pub fn disable_after(self, duration: Duration) -> Self {
+        self.with(move |options| options.disable_after = Some(duration))
+    }
+
     /// Sets whether dead letters block their ordering keys in this subscription, for all topics. It
     /// replaces the relay's [policies](crate::OutboxRelay::dead_letter_policy).
     pub fn dead_letter_policy(self, policy: DeadLetterPolicy) -> Self {

@@ -67,7 +67,7 @@ impl Store {
 
     /// Returns the outbox's custom columns that can be written. It reads the catalog, because an
     /// operator has no entity.
-    async fn custom_columns(&self) -> Result<Vec<String>, Error> {
+    pub(in crate::store) async fn custom_columns(&self) -> Result<Vec<String>, Error> {
         let (db, names) = (self.pool(), self.for_outbox().names);
         let lookup = async move {
             let mut columns = column_names(Conn::new(&db), &names).await?;
@@ -130,21 +130,46 @@ impl Store {
     }
 }
 
-fn is_rejection(error: &Error) -> bool {
+pub(in crate::store) fn is_rejection(error: &Error) -> bool {
     matches!(error, Error::Integrity { .. })
         || matches!(error, Error::Database { source, .. } if is_rejected_write(source))
 }
 
-/// Builds the insert of a failure event, which takes `columns` from the event that has failed. They
-/// are null if that event has been deleted.
 fn insert_statement(
     names: &TableNames,
     id: Uuid,
     event: &FailureEvent,
     columns: &[String],
 ) -> Statement {
+    let notice = Notice {
+        topic: &event.topic,
+        payload: serde_json::json!(event.payload),
+        cause_sequence: event.payload.sequence,
+        cause_id: event.payload.event_id,
+        depth: event.depth,
+    };
+    notice_statement(names, id, &notice, columns)
+}
+
+/// An event that the library writes because another event, its cause, has failed.
+pub(in crate::store) struct Notice<'a> {
+    pub(in crate::store) topic: &'a str,
+    pub(in crate::store) payload: serde_json::Value,
+    pub(in crate::store) cause_sequence: i64,
+    pub(in crate::store) cause_id: Option<Uuid>,
+    pub(in crate::store) depth: u32,
+}
+
+/// Builds the insert of `event`, which takes `columns` from its cause. They are null if that has
+/// been deleted.
+pub(in crate::store) fn notice_statement(
+    names: &TableNames,
+    id: Uuid,
+    event: &Notice<'_>,
+    columns: &[String],
+) -> Statement {
     let mut headers = Headers::default();
-    if let Some(cause) = event.payload.event_id {
+    if let Some(cause) = event.cause_id {
         headers.set_string(CAUSE_ID_HEADER, &cause.to_string());
     }
     headers.set_json(CAUSE_DEPTH_HEADER.to_owned(), event.depth.to_string());
@@ -155,8 +180,8 @@ fn insert_statement(
     let values = sql!(
         "{id}, {topic}, {payload}{cast}, {headers}{cast}",
         id,
-        topic = event.topic.as_str(),
-        payload = serde_json::json!(event.payload).to_string(),
+        topic = event.topic,
+        payload = event.payload.to_string(),
         headers = headers.to_json(),
         cast = Fragment::text(cast),
     );
@@ -172,8 +197,8 @@ fn insert_statement(
              \nLEFT JOIN {outbox_table} AS x ON x.sequence = {sequence} AND x.id = {event_id}",
             values,
             copies = list(", x.{name}"),
-            sequence = event.payload.sequence,
-            event_id = event.payload.event_id,
+            sequence = event.cause_sequence,
+            event_id = event.cause_id,
         ),
     };
     statement!(

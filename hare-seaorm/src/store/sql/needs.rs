@@ -73,7 +73,7 @@ impl Needs {
         .and(Table::Delivery, &Privilege::ALL)
         .and(Table::Horizon, &[Select]);
 
-    /// Writing failure events, or the events of a backfill.
+    /// Writing failure events, `hare.disabled` events, or the events of a backfill.
     pub(crate) const ENQUEUE: Self = Self(0).and(Table::Outbox, &[Insert]);
 
     pub(crate) const RATE_LIMIT: Self = Self(0).and(Table::RateLimit, &[Select, Insert, Update]);

@@ -8,7 +8,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use super::records::conflict;
 use super::registry::new_revision;
 use super::retained;
-use super::retention::is_dispatched_and_due_after;
+use super::retention::{is_dispatched_and_due_after, offered_at};
 use super::rows::{Purpose, batch_size, insert_statement, lock_first_events};
 use crate::error::Error;
 use crate::event::subscription::StoredSubscription;
@@ -31,6 +31,8 @@ pub(crate) struct PastEvent {
     pub(crate) topic: String,
     pub(crate) ordering_key: Option<String>,
     pub(crate) created_at: DateTimeUtc,
+    /// When it was dispatched, or its due time if that is later.
+    pub(crate) offered_at: DateTimeUtc,
     pub(crate) state: PastState,
     pub(crate) is_erased: bool,
 }
@@ -162,6 +164,7 @@ fn decode(row: &QueryResult, stored: &StoredSubscription) -> Result<Option<PastE
         topic: event.topic,
         ordering_key: row.try_get("", "ordering_key")?,
         created_at: row.try_get("", "created_at")?,
+        offered_at: row.try_get("", "offered_at")?,
         state: match state {
             None if row.try_get("", "is_unexpired")? => PastState::Missed,
             Some(HOLDS_KEY) => PastState::HoldsKey,
@@ -178,6 +181,7 @@ fn page_statement(names: &TableNames, id: i64, before: i64) -> Statement {
         names,
         "SELECT {columns},\
          \n  o.ordering_key, o.created_at, o.published_at IS NOT NULL AS is_published,\
+         \n  {offered_at} AS offered_at,\
          \n  ({is_unexpired} OR {is_due_later}) IS TRUE AS is_unexpired,\
          \n  (SELECT CASE WHEN d.published_at IS NOT NULL THEN 0\
          \n      WHEN d.dead_lettered_at IS NOT NULL AND d.releases_key THEN {released} ELSE {holds} END\
@@ -185,6 +189,7 @@ fn page_statement(names: &TableNames, id: i64, before: i64) -> Statement {
          \n    WHERE d.sequence = o.sequence AND d.subscription_id = {id} AND d.id = o.id) AS state\
          \nFROM {outbox_table} AS o{by_primary} WHERE o.sequence < {before} ORDER BY o.sequence DESC LIMIT {limit}",
         columns = retained::columns(names.backend),
+        offered_at = offered_at(names),
         is_unexpired = expired::unexpired_condition(),
         is_due_later = is_dispatched_and_due_after(names, &table_sql!(names, "{now}")),
         released = Fragment::text(RELEASED_KEY.to_string()),
@@ -197,7 +202,7 @@ fn page_statement(names: &TableNames, id: i64, before: i64) -> Statement {
 
 /// Builds an `UPDATE` that locks the subscription and gives it the revision `new`, if it still has
 /// `revision`.
-fn guard_statement(names: &TableNames, id: i64, revision: i64, new: i64) -> Statement {
+pub(super) fn guard_statement(names: &TableNames, id: i64, revision: i64, new: i64) -> Statement {
     statement!(
         names,
         "UPDATE {subscription_table} SET revision = {new} WHERE id = {id} AND revision = {revision}",

@@ -1,10 +1,21 @@
 //! Deletes the pending events and dead letters of a subscription from `hare_delivery`.
+//!
+//! Invariant: a discard deletes no event that the subscription has come to want again. Each batch
+//! commits only while the subscription has the revision that the discard has read. Tested in
+//! `tests/subscriptions/deselection.rs` and `tests/faults/sign_ups.rs`.
 
 use std::time::Duration;
 
 use sea_orm::Statement;
+use sea_orm::prelude::DateTimeUtc;
 
+use super::catch_up::guard_statement;
+use super::due_later::time;
+use super::records::conflict;
+use super::registry::new_revision;
+use super::retention::offered_at;
 use crate::error::Error;
+use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicFilter;
 use crate::store::queue::settle::delete_clause;
 use crate::store::run::{Store, sequence};
@@ -19,8 +30,8 @@ const DURING: &str = "discarding a subscription's events";
 /// The interval between checks of the events in flight.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// How many batches in a row may delete nothing. A relay can claim all rows of a batch first, but a
-/// trigger or a row security policy could keep them forever.
+/// How often in a row the same batch may delete nothing. A relay can claim all its rows first, but
+/// a trigger or a row security policy could keep them forever.
 const MAX_EMPTY_BATCHES: usize = 10;
 
 /// What happens to the events that a relay has leased.
@@ -33,36 +44,99 @@ pub(crate) enum InFlight {
 }
 
 impl Store {
-    /// Deletes the undelivered rows of `topics` from this store's subscription, in batches. Returns
+    /// Deletes the undelivered rows of this store's subscription, which has been removed. Returns
     /// their number. The events stay in the outbox.
-    pub(crate) async fn discard_undelivered(
-        &self,
-        topics: &TopicFilter,
-        in_flight: InFlight,
-    ) -> Result<u64, Error> {
-        self.take_undelivered(topics, in_flight, &|_| Vec::new())
-            .await
+    pub(crate) async fn discard_undelivered(&self, in_flight: InFlight) -> Result<u64, Error> {
+        let (all, mut total) = (Fragment::default(), 0);
+        self.take_undelivered(&all, in_flight, &|_| Vec::new(), &mut total)
+            .await?;
+        Ok(total)
     }
 
-    /// Like [`discard_undelivered`](Self::discard_undelivered). The statements of `prepare` run
-    /// before the `DELETE` of each batch of sequences, and [guard](Self::execute_guarded) it.
+    /// Deletes the undelivered rows that the subscription `id` no longer wants, and ends its
+    /// [pending discard](StoredSubscription::discard_before). Returns their number.
+    ///
+    /// # Cancel safety
+    /// If cancelled, another call continues.
+    pub(crate) async fn discard_unwanted(
+        &self,
+        id: i64,
+        in_flight: InFlight,
+        idle_timeout: Duration,
+    ) -> Result<u64, Error> {
+        let mut total = 0;
+        let mut set = self.subscriptions().await?;
+        while let Some(stored) = set.get(id).cloned() {
+            // A dispatch that has read the former state must not add rows afterwards.
+            self.dispatch_existing(idle_timeout).await?;
+            let queue = self.for_subscription(stored.reference());
+            let result = queue.discard_for(&stored, in_flight, &mut total).await;
+            if matches!(result, Ok(true)) {
+                break;
+            }
+            set = self.subscriptions().await?;
+            if set.get(id).is_some_and(|it| it.revision == stored.revision) {
+                result?;
+                return Err(conflict(DURING));
+            }
+        }
+        Ok(total)
+    }
+
+    /// Runs the steps of a discard in the store of `stored`. If that subscription changes
+    /// meanwhile, it returns false or an error.
+    async fn discard_for(
+        &self,
+        stored: &StoredSubscription,
+        in_flight: InFlight,
+        total: &mut u64,
+    ) -> Result<bool, Error> {
+        let (names, id, revision) = (&self.names, stored.id, stored.revision);
+        if stored.missed_since.is_some() {
+            let (store, query) = (
+                self.on_primary().without_deadline(),
+                oldest_statement(names),
+            );
+            if let Some(oldest) = store
+                .one(DURING, query, |row| row.try_get("", "oldest"))
+                .await?
+            {
+                self.execute(DURING, missed_statement(names, id, oldest))
+                    .await?;
+            }
+        }
+        let guard = |_: &[i64]| vec![guard_statement(names, id, revision, revision)];
+        let is_unwanted = and_unwanted(names, stored);
+        self.take_undelivered(&is_unwanted, in_flight, &guard, total)
+            .await?;
+        self.unpark_all_heads().await?;
+        Ok(stored.discard_before.is_none()
+            || self
+                .execute(DURING, end_statement(names, id, revision))
+                .await?
+                > 0)
+    }
+
+    /// Deletes the undelivered rows `o` that match `condition` in batches, and adds their number to
+    /// `total`. The statements of `prepare` run before the `DELETE` of each batch of sequences, and
+    /// [guard](Self::execute_guarded) it.
     pub(super) async fn take_undelivered(
         &self,
-        topics: &TopicFilter,
+        condition: &Fragment,
         in_flight: InFlight,
         prepare: &(dyn Fn(&[i64]) -> Vec<Statement> + Sync),
-    ) -> Result<u64, Error> {
+        total: &mut u64,
+    ) -> Result<(), Error> {
         assert!(self.subscription().is_some(), "not a subscription's store");
         let names = &self.names;
-        let mut total = 0;
-        let mut empty_batches = 0;
+        let (mut previous, mut empty_batches) = (Vec::new(), 0);
         while empty_batches < MAX_EMPTY_BATCHES {
-            let statement = undelivered_statement(names, topics, in_flight);
+            let statement = undelivered_statement(names, condition, in_flight);
             let mut sequences = self.all(DURING, statement, sequence).await?;
             if sequences.is_empty() {
-                let remaining = undelivered_statement(names, topics, InFlight::Discard);
+                let remaining = undelivered_statement(names, condition, InFlight::Discard);
                 if !self.exists(DURING, remaining).await? {
-                    return Ok(total);
+                    return Ok(());
                 }
                 tokio::time::sleep(POLL_INTERVAL).await;
                 continue;
@@ -71,8 +145,10 @@ impl Store {
             let mut statements = prepare(&sequences);
             statements.push(discard_statement(names, &sequences, in_flight));
             let deleted = self.execute_guarded(DURING, statements).await?;
-            total += deleted;
-            empty_batches = if deleted == 0 { empty_batches + 1 } else { 0 };
+            *total += deleted;
+            let is_stuck = deleted == 0 && sequences == previous;
+            empty_batches = if is_stuck { empty_batches + 1 } else { 0 };
+            previous = sequences;
         }
         Err(Error::Retryable {
             what: DURING,
@@ -91,17 +167,72 @@ fn is_discardable(names: &TableNames, in_flight: InFlight) -> Fragment {
     table_sql!(names, template)
 }
 
+/// Returns the further condition that `stored` no longer wants the row `o`.
+fn and_unwanted(names: &TableNames, stored: &StoredSubscription) -> Fragment {
+    if stored.disabled.is_some() {
+        return Fragment::default();
+    }
+    let others = TopicFilter {
+        excluded: stored.topic_filter().included.unwrap_or_default(),
+        ..TopicFilter::default()
+    };
+    let others = and_topics(names.backend, "o.", &others);
+    // The subscription was enabled before the rows from its disabling had been discarded.
+    let Some(before) = (stored.discard_before).filter(|&it| it > DateTimeUtc::UNIX_EPOCH) else {
+        return others;
+    };
+    table_sql!(
+        names,
+        " AND (TRUE{others}\
+         \n  OR (SELECT x.published_at FROM {outbox_table} AS x WHERE x.sequence = o.sequence) < {before})",
+        others,
+        before = time(names, before),
+    )
+}
+
+/// Builds the query for the time from which the undelivered rows count as missed.
+fn oldest_statement(names: &TableNames) -> Statement {
+    statement!(
+        names,
+        "SELECT MIN((SELECT {offered_at}\
+         \n  FROM {outbox_table} AS o WHERE o.sequence = d.sequence)) AS oldest\
+         \nFROM (SELECT o.sequence FROM {table} AS o{no_primary} WHERE {o_scope}o.published_at IS NULL) AS d",
+        offered_at = offered_at(names),
+    )
+}
+
+fn missed_statement(names: &TableNames, id: i64, since: DateTimeUtc) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET missed_since = {since} WHERE id = {id} AND missed_since > {since}",
+        since = time(names, since),
+        id,
+    )
+}
+
+fn end_statement(names: &TableNames, id: i64, revision: i64) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET discard_before = NULL, revision = {new}\
+         \nWHERE id = {id} AND revision = {revision}",
+        new = new_revision(),
+        id,
+        revision,
+    )
+}
+
+/// `condition` is empty, or starts with ` AND`.
 fn undelivered_statement(
     names: &TableNames,
-    topics: &TopicFilter,
+    condition: &Fragment,
     in_flight: InFlight,
 ) -> Statement {
     statement!(
         names,
         "SELECT o.sequence FROM {table} AS o{no_primary}\
-         \nWHERE {o_scope}{is_discardable}{topics} LIMIT {limit}",
+         \nWHERE {o_scope}{is_discardable}{condition} LIMIT {limit}",
         is_discardable = is_discardable(names, in_flight),
-        topics = and_topics(names.backend, "o.", topics),
+        condition,
         limit = number(max_list_len(names.backend)),
     )
 }
@@ -122,7 +253,10 @@ mod tests {
     use super::*;
 
     reviewed_queue_sql!(|names| vec![
-        undelivered_statement(names, &TopicFilter::default(), InFlight::Wait),
+        undelivered_statement(names, &Fragment::default(), InFlight::Wait),
+        oldest_statement(names),
+        missed_statement(names, 1, DateTimeUtc::UNIX_EPOCH),
+        end_statement(names, 1, 2),
         discard_statement(names, &[1, 3], InFlight::Wait),
     ]);
 }

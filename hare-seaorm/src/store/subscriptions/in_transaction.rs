@@ -1,7 +1,8 @@
-//! Creates, changes and removes subscriptions in the application's transaction.
+//! Creates, changes, enables and removes subscriptions in a transaction of the application or of an
+//! operator.
 //!
-//! A call writes only its subscription's rows in `hare_subscription`, and leaves the
-//! [copy of scheduled events](super::scheduled) to the relays.
+//! A call writes only its subscription's rows in `hare_subscription`. Relays or the operator's call
+//! then [discard](super::discard) and [copy](super::scheduled) events.
 //!
 //! Invariant: an open transaction delays only other changes of the same subscription. Relays skip
 //! its row. It finds a row without a lock, and then locks that by its id, because InnoDB would also
@@ -12,20 +13,23 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, Statement};
 
 use super::records::{change_statement, conflict, remove_statement};
-use super::registry::{decode, insert_statement, new_id, topics_statement, with_ids};
+use super::registry::{
+    decode, insert_statement, new_id, new_revision, select_statement, topics_statement, with_ids,
+};
 use super::retained::write_lock_statement;
 use super::scheduled::{PendingCopy, gained_topics};
 use crate::connection::Conn;
 use crate::error::{ConfigError, Error};
+use crate::event::disabling::{MissedEvents, RecentAttempts};
 use crate::event::subscription::{
     NewSubscription, STILL_COPYING, SWITCHING_BACK, Start, StoredSubscription, SubscriptionSet,
     about_subscription,
 };
+use crate::event::topics::parse_patterns;
 use crate::store::row_security::{Command, Table, require_rows};
+use crate::store::run::Store;
 use crate::store::run::caller::Caller;
-use crate::store::sql::conventions::subscription::{
-    CHANGES_SUFFIX, NAMES_SUFFIX, is_switching_back,
-};
+use crate::store::sql::conventions::subscription::{CHANGES_SUFFIX, is_switching_back};
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, sql, statement, table_sql};
 
@@ -36,7 +40,34 @@ pub(crate) enum Change {
     /// The subscriptions, and the abandoned topics.
     Create(Vec<NewSubscription>, Vec<String>),
     SetTopics(String, Vec<String>),
+    Enable(String, MissedEvents),
     Remove(String),
+}
+
+/// Who makes a [`Change`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Author {
+    Application,
+    /// An operator's call discards the events of removed topics itself, in order to count them.
+    Operator {
+        sees_all_rows: bool,
+    },
+}
+
+impl Store {
+    /// Applies an operator's change in a transaction, like [`Registry::apply`].
+    pub(crate) async fn apply_change(&self, change: Change) -> Result<bool, Error> {
+        let policies = self.policies().await?;
+        let sees_all_rows = policies.require_all_rows(Table::Outbox).is_ok();
+        let (names, author) = (self.names.clone(), Author::Operator { sees_all_rows });
+        self.in_transaction(DURING, move |db| {
+            Box::pin(async move {
+                let registry = Registry::open(Conn::new(db), &names, author).await?;
+                registry.apply(change).await
+            })
+        })
+        .await
+    }
 }
 
 /// The subscriptions of one outbox, as a transaction sees them. The caller must roll back after an
@@ -44,13 +75,18 @@ pub(crate) enum Change {
 pub(crate) struct Registry<'a> {
     caller: Caller<'a>,
     names: &'a TableNames,
+    author: Author,
     now: DateTimeUtc,
     /// Whether the outbox has a subscription.
     pub(crate) has_any: bool,
 }
 
 impl<'a> Registry<'a> {
-    pub(crate) async fn open(conn: Conn<'a>, names: &'a TableNames) -> Result<Self, DbErr> {
+    pub(crate) async fn open(
+        conn: Conn<'a>,
+        names: &'a TableNames,
+        author: Author,
+    ) -> Result<Self, DbErr> {
         let caller = Caller::new(conn);
         if names.backend == DbBackend::Sqlite {
             caller.execute(write_lock_statement(names, 0)).await?;
@@ -60,34 +96,36 @@ impl<'a> Registry<'a> {
         let needs = [Command::Select, Command::Update].map(|it| (Table::Subscription, it));
         require_rows(conn, names, &needs).await?;
         let position: Option<String> = row.try_get("", "any_position")?;
-        if is_switching_back(position.as_deref()) {
+        // An operator can remove a subscription that keeps a switch back from finishing.
+        if author == Author::Application && is_switching_back(position.as_deref()) {
             return Err(refusal(SWITCHING_BACK));
         }
         Ok(Self {
             caller,
             names,
+            author,
             now: row.try_get("", "hare_now")?,
             has_any: position.is_some(),
         })
     }
 
-    /// Applies `change`. Returns false if the first subscription to create exists, or if the one to
-    /// remove does not.
+    /// Applies `change`. Returns false if the first subscription to create exists, the one to enable
+    /// is not disabled, or the one to remove does not exist.
     pub(crate) async fn apply(&self, change: Change) -> Result<bool, DbErr> {
         match change {
             Change::Create(wanted, _) => return self.create(&wanted).await,
             Change::SetTopics(name, topics) => self.set_topics(&name, &topics).await?,
+            Change::Enable(name, missed) => return self.enable(&name, missed).await,
             Change::Remove(name) => {
                 let Some(stored) = self.lock(&name, true).await? else {
                     return Ok(false);
                 };
                 self.change(stored.id, remove_statement(self.names, stored.id))
                     .await?;
-                // Otherwise the name would refer to the subscription that had it before.
-                if let Some((id, _)) = self.find(NAMES_SUFFIX, &name).await? {
-                    self.caller
-                        .execute(remove_statement(self.names, id))
-                        .await?;
+                let records = former_names_statement(self.names, stored.id, &name);
+                for record in self.caller.rows(records).await? {
+                    let remove = remove_statement(self.names, record.try_get("", "id")?);
+                    self.caller.execute(remove).await?;
                 }
             }
         }
@@ -105,7 +143,7 @@ impl<'a> Registry<'a> {
         let copies = numbered
             .iter()
             .filter(|(_, new)| new.start != Start::Retained)
-            .map(|(id, new)| (*id, PendingCopy::new(&new.topics, self.now, false).text()));
+            .map(|(id, new)| (*id, self.copy_of(&new.topics).text()));
         let insert = insert_statement(self.names, &missing, first_id, &copies.collect());
         self.caller.execute(insert).await?;
         // Another session may have stored the same names first.
@@ -117,17 +155,52 @@ impl<'a> Registry<'a> {
     }
 
     async fn set_topics(&self, name: &str, topics: &[String]) -> Result<(), DbErr> {
-        let mut set = SubscriptionSet::default();
-        set.list.extend(self.lock(name, true).await?);
-        let stored = set.require(name).map_err(Error::from)?;
+        let stored = &self.require(name).await?;
         if stored.start == Start::Retained && !stored.is_started {
             return Err(refusal(about_subscription(name, STILL_COPYING)));
         }
         let gained = gained_topics(stored, topics);
-        let copy = PendingCopy::new(&gained, self.now, false).including(stored)?;
-        let copy = (!gained.is_empty()).then(|| copy.text());
-        let change = topics_statement(self.names, stored.id, stored.revision, topics, copy);
+        let copy = self.copy_of(&gained).including(stored)?;
+        // A running copy must start again, because it could add events of a removed topic.
+        let copy = (!gained.is_empty() || stored.pending_copy.is_some()).then(|| copy.text());
+        let kept = parse_patterns("topics", topics).unwrap_or_default();
+        let is_kept = |old| kept.iter().any(|new| new.covers(old));
+        let discards = self.author == Author::Application && !stored.topics.iter().all(is_kept);
+        let change = topics_statement(
+            self.names,
+            stored.id,
+            stored.revision,
+            topics,
+            copy,
+            discards,
+        );
         self.change(stored.id, change).await
+    }
+
+    async fn enable(&self, name: &str, missed: MissedEvents) -> Result<bool, DbErr> {
+        let stored = &self.require(name).await?;
+        if stored.disabled.is_none() {
+            return Ok(false);
+        }
+        let copy = self.copy_of(&stored.patterns()).including(stored)?;
+        let recent = stored.recent.restarted(self.now);
+        let change = enable_statement(self.names, stored.id, missed, &recent, copy.text());
+        self.change(stored.id, change).await.map(|()| true)
+    }
+
+    fn copy_of(&self, topics: &[String]) -> PendingCopy {
+        let needs_all_rows = self.author
+            == Author::Operator {
+                sees_all_rows: true,
+            };
+        PendingCopy::new(topics, self.now, needs_all_rows)
+    }
+
+    /// Locks the subscription `name`, which must exist.
+    async fn require(&self, name: &str) -> Result<StoredSubscription, DbErr> {
+        let mut set = SubscriptionSet::default();
+        set.list.extend(self.lock(name, true).await?);
+        Ok(set.require(name).map_err(Error::from)?.clone())
     }
 
     /// Runs a change of the locked subscription `id`, and [records](super::records) it.
@@ -224,15 +297,42 @@ fn find_statement(names: &TableNames, suffix: &str, name: &str) -> Statement {
 }
 
 fn lock_statement(names: &TableNames, clause: Fragment) -> Statement {
+    select_statement(names, clause, " FOR UPDATE")
+}
+
+/// Builds the query for the former names of the subscription `id`. It also finds the record by
+/// which `name` would refer again to the subscription that had it before.
+fn former_names_statement(names: &TableNames, id: i64, name: &str) -> Statement {
     statement!(
         names,
-        "SELECT s.id, s.name, s.topics, s.start_mode, s.is_started, s.start_position, s.revision, s.created_at, s.pending_copy\
-         \nFROM {subscription_table} AS s{clause}{lock}",
-        clause,
-        lock = Fragment::text(match names.backend {
-            DbBackend::Sqlite => "",
-            _ => " FOR UPDATE",
+        "SELECT s.id FROM {subscription_table} AS s\
+         \nWHERE s.outbox = {names_key} AND (s.revision = {id} OR s.name = {name})",
+        id,
+        name,
+    )
+}
+
+/// Builds the `UPDATE` that enables a subscription. A relay's [start](super::start) adds the
+/// missed events.
+fn enable_statement(
+    names: &TableNames,
+    id: i64,
+    missed: MissedEvents,
+    recent: &RecentAttempts,
+    copy: String,
+) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET disabled_at = NULL, disabled_reason = NULL, {start},\
+         \n  recent_attempts = {recent}, pending_copy = {copy}, revision = {revision} WHERE id = {id}",
+        start = Fragment::text(match missed {
+            MissedEvents::Send => "is_started = FALSE, lease_until = NULL",
+            MissedEvents::Skip => "missed_since = NULL",
         }),
+        recent = serde_json::json!(recent).to_string(),
+        copy,
+        revision = new_revision(),
+        id,
     )
 }
 
@@ -253,6 +353,14 @@ mod tests {
         state_statement(names),
         find_statement(names, "", "mail"),
         lock_statement(names, Fragment::text(" WHERE s.id = 1")),
+        former_names_statement(names, 1, "mail"),
+        enable_statement(
+            names,
+            1,
+            MissedEvents::Send,
+            &RecentAttempts::default(),
+            String::new()
+        ),
         renumber_statement(names, 1, 2),
     ]);
 }

@@ -8,8 +8,9 @@
 //! | Module | Statements |
 //! |---|---|
 //! | `registry` | Add and list subscriptions |
-//! | `records` | Change, rename and remove subscriptions, and record that an operator did so |
-//! | `in_transaction` | Add, change and remove subscriptions in the application's transaction |
+//! | `records` | Rename subscriptions, and record a change or a removal |
+//! | `in_transaction` | Add, change, enable and remove subscriptions in a transaction |
+//! | `disabling` | Record a subscription's attempts, and disable it |
 //! | `discard` | Delete a subscription's undelivered rows |
 //! | `switch_back` | Return undelivered events to the outbox |
 //! | `dispatch` | Copy events from the outbox to `hare_delivery` |
@@ -18,6 +19,7 @@
 //! | `scheduled` | Copy the events that are not due yet to a new subscription or topic |
 //! | `due_later` | Find those events, and remember them |
 //! | `catch_up` | Find and add the retained events that a subscription has missed |
+//! | `catch_up_scan` | Choose those of them that keep each key in order |
 //! | `rows` | Insert rows into `hare_delivery`, for dispatches and copies |
 //! | `resend` | Make a delivered row pending again |
 //! | `start` | Track a new subscription's retained events or backfill |
@@ -27,7 +29,9 @@
 //! | `erasure` | Check and clear the rows of events that are being erased |
 //! | `retention` | Keep the events that subscriptions need, and delete the rows of the others |
 
-pub(crate) mod catch_up;
+mod catch_up;
+mod catch_up_scan;
+mod disabling;
 mod discard;
 mod dispatch;
 mod due_later;
@@ -49,6 +53,9 @@ mod start;
 pub(crate) mod summary;
 mod switch_back;
 
+pub use catch_up_scan::CaughtUp;
+pub(crate) use catch_up_scan::{CatchUpRequest, Scan};
+pub(crate) use disabling::Recorded;
 pub(crate) use discard::InFlight;
 pub(crate) use dispatch::{DispatchOptions, Dispatched};
 pub(crate) use due_later::ScheduledEvents;

@@ -1,4 +1,4 @@
-//! Changes, renames and removes subscriptions for an operator, and keeps a *record* of that.
+//! Renames subscriptions, and keeps a *record* of each rename, change and removal.
 //!
 //! A [record](crate::store::sql::conventions::subscription) commits together with its change.
 
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use sea_orm::{ConnectionTrait, DbBackend, Statement};
 
-use super::registry::{COLUMNS, new_id, new_revision, topics_statement};
+use super::registry::{COLUMNS, new_id, new_revision};
 use crate::error::Error;
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
 use crate::store::run::{Store, with_label};
@@ -18,21 +18,6 @@ use crate::store::sql::{Fragment, statement, table_sql};
 const CHANGE_RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 impl Store {
-    /// Replaces the topics of `stored`, which belongs to `set`, and stores its pending `copy`.
-    pub(crate) async fn set_topics(
-        &self,
-        set: &SubscriptionSet,
-        stored: &StoredSubscription,
-        topics: &[String],
-        copy: Option<String>,
-    ) -> Result<(), Error> {
-        const DURING: &str = "changing a subscription";
-        let change = topics_statement(&self.names, stored.id, stored.revision, topics, copy);
-        let record = change_statement(&self.names, stored.id, next_change(set), &[]);
-        let is_changed = self.execute_guarded(DURING, vec![change, record]).await? > 0;
-        is_changed.then_some(()).ok_or_else(|| conflict(DURING))
-    }
-
     /// Gives `stored` the name `to`, and keeps its current name as a former one.
     pub(crate) async fn rename_subscription(
         &self,
@@ -46,35 +31,13 @@ impl Store {
         is_changed.then_some(()).ok_or_else(|| conflict(DURING))
     }
 
-    /// Deletes the row of `stored`, which belongs to `set`, unless it is already gone.
-    pub(crate) async fn remove_subscription(
-        &self,
-        set: &SubscriptionSet,
-        stored: &StoredSubscription,
-    ) -> Result<(), Error> {
-        let names = &self.names;
-        let change = remove_statement(names, stored.id);
-        let record = change_statement(names, stored.id, next_change(set), &[]);
-        let mut statements = vec![change, record];
-        // Delete by name, because a search on MySQL would lock the records of concurrent removals.
-        let all_names = stored
-            .former_names
-            .iter()
-            .map(String::as_str)
-            .chain([&*stored.name]);
-        statements.extend(all_names.map(|name| forget_statement(names, "{names_key}", name)));
-        self.execute_guarded("removing a subscription", statements)
-            .await
-            .map(drop)
-    }
-
     /// Deletes the expired records of removals. Without subscriptions, the last record may be that
     /// of a switch back, so all stay.
     pub(crate) async fn forget_old_removals(&self, set: &SubscriptionSet) -> Result<(), Error> {
         let expired_before = (chrono::Utc::now() - CHANGE_RETENTION).timestamp_micros();
         for (&id, change) in &set.changes {
             if change.number < expired_before && set.get(id).is_none() && !set.list.is_empty() {
-                let forget = forget_statement(&self.names, "{changes_key}", &id.to_string());
+                let forget = forget_statement(&self.names, id);
                 self.execute("deleting old records", forget).await?;
             }
         }
@@ -171,13 +134,12 @@ fn upsert_statement(names: &TableNames, values: &Fragment) -> Statement {
     )
 }
 
-/// Builds the `DELETE` of a record. `key` is the template of its `outbox`.
-fn forget_statement(names: &TableNames, key: &'static str, name: &str) -> Statement {
+/// Builds the `DELETE` of the record of a change to the subscription `id`.
+fn forget_statement(names: &TableNames, id: i64) -> Statement {
     statement!(
         names,
-        "DELETE FROM {subscription_table} WHERE outbox = {key} AND name = {name}",
-        key = table_sql!(names, key),
-        name,
+        "DELETE FROM {subscription_table} WHERE outbox = {changes_key} AND name = {name}",
+        name = id.to_string(),
     )
 }
 
@@ -207,7 +169,7 @@ mod tests {
     reviewed_sql!(|names| vec![
         change_statement(names, 1, 2, &[]),
         former_name_statement(names, 1, "mail"),
-        forget_statement(names, "{names_key}", "mail"),
+        forget_statement(names, 1),
         rename_statement(names, 1, "mail", "email"),
         remove_statement(names, 1),
     ]);

@@ -9,9 +9,12 @@
 
 use std::collections::HashMap;
 
+use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
+use super::due_later::time;
 use crate::error::Error;
+use crate::event::disabling::Disabled;
 use crate::event::failure::add_failure_aliases;
 use crate::event::subscription::{
     NewSubscription, OperatorChange, Start, StoredSubscription, SubscriptionRef, SubscriptionSet,
@@ -30,6 +33,10 @@ use crate::store::sql::{Fragment, in_sequences, sql, statement, table_sql};
 /// The columns that an `INSERT` sets.
 pub(super) const COLUMNS: &str =
     "id, outbox, name, topics, start_mode, is_started, revision, created_at";
+
+/// The columns of the subscription `s` that [`decode`] reads.
+const DECODED_COLUMNS: &str = "s.id, s.name, s.topics, s.start_mode, s.is_started, s.start_position, s.revision, s.created_at,\
+    \n  s.pending_copy, s.discard_before, s.disabled_at, s.disabled_reason, s.missed_since, s.recent_attempts";
 
 impl Store {
     /// Returns the subscriptions of this outbox.
@@ -112,7 +119,8 @@ impl Store {
         topics: &[String],
         copy: Option<String>,
     ) -> Result<(), Error> {
-        let statement = topics_statement(&self.names, stored.id, stored.revision, topics, copy);
+        let statement =
+            topics_statement(&self.names, stored.id, stored.revision, topics, copy, false);
         self.execute("changing a subscription", statement)
             .await
             .map(drop)
@@ -157,8 +165,8 @@ pub(super) fn revision_query(names: &TableNames) -> Fragment {
 
 /// Returns the columns that a claim of the subscription's queue adds for each event `x`.
 ///
-/// `hare_revision` is 0 if the subscription has been removed or renamed, is switching back or has a
-/// pending copy. The other two are the times from which `max_unavailable` counts.
+/// `hare_revision` is 0 if the subscription has been removed or renamed, or is no longer
+/// [claimable](StoredSubscription::is_claimable). The other two are the times from which `max_unavailable` counts.
 pub(in crate::store) fn claim_columns(
     names: &TableNames,
     subscription: &SubscriptionRef,
@@ -167,7 +175,7 @@ pub(in crate::store) fn claim_columns(
         names,
         "COALESCE((SELECT s.revision FROM {subscription_table} AS s\
          \n    WHERE s.id = {id} AND s.name = {name} AND {is_not_switching_back}\
-         \n      AND s.pending_copy IS NULL), 0) AS hare_revision,\
+         \n      AND s.pending_copy IS NULL AND s.discard_before IS NULL AND s.missed_since IS NULL), 0) AS hare_revision,\
          \n  (SELECT {started_at}\
          \n    FROM {subscription_table} AS s WHERE s.id = {id}) AS hare_started_at,\
          \n  CASE WHEN x.next_attempt_at BETWEEN x.published_at AND {now} THEN x.next_attempt_at\
@@ -227,6 +235,16 @@ pub(super) fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
     };
     let position: Option<String> = row.try_get("", "start_position")?;
     let start = Start::parse(&row.try_get::<String>("", "start_mode")?);
+    let text = |column| row.try_get::<Option<String>>("", column);
+    let reason = serde_json::from_value(serde_json::json!(text("disabled_reason")?));
+    let disabled = match row.try_get("", "disabled_at")? {
+        Some(at) => Some(Disabled {
+            at,
+            reason: reason.map_err(|_| invalid("disabled_reason"))?,
+        }),
+        None => None,
+    };
+    let recent = serde_json::from_str(text("recent_attempts")?.as_deref().unwrap_or("{}"));
     Ok(StoredSubscription {
         id: row.try_get("", "id")?,
         former_names: Vec::new(),
@@ -236,6 +254,10 @@ pub(super) fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
         is_started: row.try_get("", "is_started")?,
         is_switching_back: is_switching_back(position.as_deref()),
         pending_copy: row.try_get("", "pending_copy")?,
+        discard_before: row.try_get("", "discard_before")?,
+        disabled,
+        missed_since: row.try_get("", "missed_since")?,
+        recent: recent.map_err(|_| invalid("recent_attempts"))?,
         revision: row.try_get("", "revision")?,
         created_at: row.try_get("", "created_at")?,
         name: name.into(),
@@ -245,9 +267,28 @@ pub(super) fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
 pub(in crate::store) fn list_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT s.id, s.name, s.topics, s.start_mode, s.is_started, s.start_position, s.revision, s.created_at, {now} AS hare_now,\
-         \n  s.pending_copy\
+        "SELECT {columns},\
+         \n  {now} AS hare_now\
          \nFROM {subscription_table} AS s WHERE s.outbox IN ({outbox_key}, {changes_key}, {names_key}) ORDER BY s.id",
+        columns = Fragment::text(DECODED_COLUMNS),
+    )
+}
+
+/// Builds a query for [`decode`]. `clause` follows the table `s`. SQLite gets no `lock`.
+pub(super) fn select_statement(
+    names: &TableNames,
+    clause: Fragment,
+    lock: &'static str,
+) -> Statement {
+    statement!(
+        names,
+        "SELECT {columns}\nFROM {subscription_table} AS s{clause}{lock}",
+        columns = Fragment::text(DECODED_COLUMNS),
+        clause,
+        lock = Fragment::text(match names.backend {
+            DbBackend::Sqlite => "",
+            _ => lock,
+        }),
     )
 }
 
@@ -337,17 +378,30 @@ pub(super) fn insert_statement(
     )
 }
 
+/// Builds the `UPDATE` that sets the topics. If it `discards`, a relay then discards the undelivered
+/// events of other topics.
 pub(super) fn topics_statement(
     names: &TableNames,
     id: i64,
     revision: i64,
     topics: &[String],
     copy: Option<String>,
+    discards: bool,
 ) -> Statement {
+    let never = time(names, DateTimeUtc::UNIX_EPOCH);
+    let discard = sql!(
+        ", discard_before = COALESCE(discard_before, {never})",
+        never
+    );
     statement!(
         names,
-        "UPDATE {subscription_table} SET topics = {topics}, revision = {new_revision}{copy}\
+        "UPDATE {subscription_table} SET topics = {topics}, revision = {new_revision}{copy}{discard}\
          \nWHERE id = {id} AND revision = {revision}",
+        discard = if discards {
+            discard
+        } else {
+            Fragment::default()
+        },
         copy = copy.map_or_else(Fragment::default, |copy| sql!(
             ", pending_copy = {copy}",
             copy
@@ -378,7 +432,7 @@ mod tests {
             list_statement(names),
             lock_statement(names, &[1, 3]),
             any_statement(names),
-            topics_statement(names, 1, 2, &new.topics, Some(String::new())),
+            topics_statement(names, 1, 2, &new.topics, Some(String::new()), true),
             insert_statement(names, &[new], 1, &HashMap::from([(1, String::new())])),
             claim_columns(names, &reference).into_statement(names.backend),
         ]

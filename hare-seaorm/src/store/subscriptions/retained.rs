@@ -246,7 +246,7 @@ fn is_dispatched_since(names: &TableNames, since: DateTimeUtc) -> Fragment {
 }
 
 /// Builds the query for the first matching sequence. `+ 0` rules out a scan of the primary key.
-fn first_statement(names: &TableNames, condition: &Fragment) -> Statement {
+pub(super) fn first_statement(names: &TableNames, condition: &Fragment) -> Statement {
     statement!(
         names,
         "SELECT MIN(o.sequence + 0) AS sequence FROM {outbox_table} AS o WHERE {condition}",

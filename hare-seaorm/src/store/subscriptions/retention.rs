@@ -51,6 +51,15 @@ pub(super) fn is_due_after(names: &TableNames, time: &Fragment) -> Fragment {
     )
 }
 
+/// Returns an expression for when the event `o` was dispatched, or for its due time if that is
+/// later.
+pub(super) fn offered_at(names: &TableNames) -> Fragment {
+    sql!(
+        "CASE WHEN {is_scheduled} THEN o.next_attempt_at ELSE o.published_at END",
+        is_scheduled = is_due_after(names, &Fragment::text("o.published_at")),
+    )
+}
+
 /// Like [`is_due_after`], but only for a dispatched event.
 pub(super) fn is_dispatched_and_due_after(names: &TableNames, time: &Fragment) -> Fragment {
     sql!(

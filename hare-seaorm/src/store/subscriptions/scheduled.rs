@@ -21,6 +21,7 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, Statement};
 use serde::{Deserialize, Serialize};
 
+use super::discard::InFlight;
 use super::due_later::{DURING, ScheduledEvents, time, topic_and_sequence};
 use super::registry::{new_id, new_revision, with_ids};
 use super::retained::{LOCK_DELAY, Page, SavePosition, decode, events_statement};
@@ -114,7 +115,7 @@ impl<'a> Job<'a> {
 
     /// A topic can be removed while its copy is pending.
     fn has_topic(&self, topic: &str) -> bool {
-        self.topics.iter().any(|it| it.matches(topic)) && self.subscription.matches(topic)
+        self.topics.iter().any(|it| it.matches(topic)) && self.subscription.wants(topic)
     }
 }
 
@@ -196,8 +197,8 @@ impl Store {
         self.finish_copies(&is_own, idle_timeout).await.map(drop)
     }
 
-    /// Finishes the pending copies of the wanted subscriptions, and returns all subscriptions. A
-    /// copy that fails does not stop the others.
+    /// Finishes the pending discards and copies of the wanted subscriptions, and returns all
+    /// subscriptions. A copy that fails does not stop the others.
     ///
     /// # Cancel safety
     /// If cancelled, another call continues after the last stored page.
@@ -206,12 +207,23 @@ impl Store {
         is_wanted: &(dyn Fn(&StoredSubscription) -> bool + Sync),
         idle_timeout: Duration,
     ) -> Result<SubscriptionSet, Error> {
-        self.finish_copies_from(&mut None, is_wanted, true, idle_timeout)
-            .await
+        loop {
+            let set = self
+                .finish_copies_from(&mut None, is_wanted, true, idle_timeout)
+                .await?;
+            let has_discard =
+                |it: &&StoredSubscription| is_wanted(it) && it.discard_before.is_some();
+            let Some(stored) = set.list.iter().find(has_discard) else {
+                return Ok(set);
+            };
+            self.discard_unwanted(stored.id, InFlight::Wait, idle_timeout)
+                .await?;
+        }
     }
 
     /// Like [`finish_copies`](Self::finish_copies), for a caller that keeps the `scheduled` events
     /// between its calls. Unless it `waits`, it leaves the copy of a locked subscription pending.
+    /// It also leaves a copy that must follow a discard, which would delete its rows.
     pub(crate) async fn finish_copies_from(
         &self,
         scheduled: &mut Option<ScheduledEvents>,
@@ -224,7 +236,8 @@ impl Store {
         let (mut failed, mut first_error) = (HashSet::new(), None);
         loop {
             let mut jobs = Vec::new();
-            for stored in set.list.iter().filter(|stored| is_wanted(stored)) {
+            let is_ready = |it: &&StoredSubscription| is_wanted(it) && it.discard_before.is_none();
+            for stored in set.list.iter().filter(is_ready) {
                 match (Job::stored(stored), &visibility) {
                     (Some(Ok(job)), Err(hidden)) if job.copy.needs_all_rows => {
                         first_error = first_error.or(Some(hidden.clone().into()));

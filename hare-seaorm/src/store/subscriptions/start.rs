@@ -1,4 +1,5 @@
-//! Tracks the start of a subscription that begins with retained events or a backfill.
+//! Tracks the start of a subscription that begins with retained events, missed events or a
+//! backfill.
 //!
 //! One relay at a time does that work, under a lease. Each of its transactions saves the position.
 //! If the relay stops, another continues from there. Repeating a part of the work is harmless.
@@ -188,7 +189,7 @@ fn finish_statement(names: &TableNames, id: i64, token: Uuid, position: &str) ->
     statement!(
         names,
         "UPDATE {subscription_table} SET is_started = {yes}, revision = {revision},\
-         \n  start_position = NULL, lease_token = NULL, {set_started_at}\
+         \n  start_position = NULL, missed_since = NULL, lease_token = NULL, {set_started_at}\
          \nWHERE id = {id} AND lease_token = {token} AND COALESCE(start_position, '') = {position}",
         position,
         yes = true,

@@ -10,12 +10,12 @@ use std::time::Duration;
 
 use sea_orm::{DbBackend, Statement};
 
+use super::catch_up::guard_statement;
 use super::discard::InFlight;
 use super::records::{change_statement, conflict, next_change};
 use super::registry::{new_revision, revision_query};
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionSet;
-use crate::event::topics::TopicFilter;
 use crate::store::run::Store;
 use crate::store::sql::conventions::subscription::SWITCHING_BACK;
 use crate::store::sql::table::TableNames;
@@ -58,12 +58,17 @@ impl Store {
             let queue = self.for_subscription(stored.reference());
             let prepare = |sequences: &[i64]| {
                 vec![
-                    guard_statement(names, stored.id, revision),
+                    guard_statement(names, stored.id, revision, revision),
                     return_statement(&queue.names, sequences),
                 ]
             };
-            returned += queue
-                .take_undelivered(&TopicFilter::default(), InFlight::Wait, &prepare)
+            queue
+                .take_undelivered(
+                    &Fragment::default(),
+                    InFlight::Wait,
+                    &prepare,
+                    &mut returned,
+                )
                 .await?;
             finish.push(change_statement(
                 names,
@@ -98,16 +103,6 @@ fn begin_statement(names: &TableNames, sum: i64, revision: i64) -> Statement {
         revision,
         current = revision_query(names),
         sum,
-    )
-}
-
-/// Builds an `UPDATE` that matches a row unless another call has taken over.
-fn guard_statement(names: &TableNames, id: i64, revision: i64) -> Statement {
-    statement!(
-        names,
-        "UPDATE {subscription_table} SET revision = revision WHERE id = {id} AND revision = {revision}",
-        id,
-        revision,
     )
 }
 
@@ -167,7 +162,6 @@ mod tests {
 
     reviewed_queue_sql!(|names| vec![
         begin_statement(names, 1, 2),
-        guard_statement(names, 1, 2),
         return_statement(names, &[1, 3]),
         finish_statement(names, 1, 2),
         forget_names_statement(names),

@@ -1,25 +1,58 @@
 //! Decides which events a catch-up queues, and stores them a page at a time.
+//!
+//! Invariant: the events that a catch-up has queued for a key end with the key's latest event, or
+//! the catch-up reports them as outdated. This also holds after an interruption, because the newest
+//! events are queued first. Relays deliver nothing of the subscription meanwhile. Tested in
+//! `tests/subscriptions/catch_up.rs`.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
 
-use super::{CatchUp, CaughtUp};
-use crate::admin::subscription_changes::IDLE_TIMEOUT;
-use crate::check::deploys::Writers;
+use super::catch_up::{PastEvent, PastState};
+use super::due_later::time;
+use super::retained::first_statement;
+use super::retention::offered_at;
 use crate::error::Error;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicPattern;
 use crate::store::Store;
 use crate::store::check::survey::FormerKeys;
 use crate::store::history::horizon::Horizon;
-use crate::store::subscriptions::catch_up::{PastEvent, PastState};
+use crate::store::sql::sql;
+
+const DURING: &str = "catching up a subscription";
 
 /// How often a page is read while other sessions lock, erase or delete its events.
 const MAX_PAGE_ATTEMPTS: u32 = 20;
 
 const PAGE_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// The result of a [catch-up](crate::admin::OutboxAdmin::catch_up_subscription).
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CaughtUp {
+    /// The number of missed events that were queued.
+    pub queued: u64,
+    /// The number of missed events that are outdated. They are among the queued ones only with
+    /// [`include_outdated`](crate::admin::CatchUp::include_outdated).
+    pub outdated: u64,
+    /// The number of later events that were queued to follow the outdated ones.
+    pub repeated: u64,
+    /// The number of missed events that were left out because they are erased.
+    pub erased: u64,
+}
+
+/// The events that a [`Scan`] queues. If the subscription has a `missed_since`, that restricts them
+/// too.
+pub(crate) struct CatchUpRequest {
+    pub(crate) patterns: Vec<TopicPattern>,
+    pub(crate) written_since: Option<DateTimeUtc>,
+    pub(crate) includes_outdated: bool,
+    pub(crate) renames: Vec<FormerKeys>,
+    pub(crate) idle_timeout: Duration,
+}
 
 /// The later events of a row or key, as far as a [`Scan`] has read them.
 #[derive(Clone, PartialEq, Eq)]
@@ -31,16 +64,14 @@ enum Later {
 }
 
 /// Reads the outbox twice, newest first: to find the keys with missed events, and to queue those.
-pub(super) struct Scan<'a> {
-    request: &'a CatchUp<'a>,
+pub(crate) struct Scan<'a> {
+    request: CatchUpRequest,
     store: &'a Store,
-    pub(super) stored: StoredSubscription,
-    patterns: Vec<TopicPattern>,
-    renames: Vec<FormerKeys>,
+    pub(crate) stored: StoredSubscription,
     /// The sequence of the first wanted event of each [current key](Self::current_key).
     first_missed: HashMap<String, i64>,
     later: HashMap<String, Later>,
-    pub(super) counts: CaughtUp,
+    pub(crate) counts: CaughtUp,
 }
 
 /// The events to queue from one page, and the changes to the [`Scan`] once they are stored.
@@ -51,30 +82,64 @@ struct Plan {
 }
 
 impl<'a> Scan<'a> {
-    pub(super) fn new(
-        request: &'a CatchUp<'a>,
+    pub(crate) fn new(
+        request: CatchUpRequest,
         store: &'a Store,
         stored: StoredSubscription,
-        patterns: Vec<TopicPattern>,
     ) -> Self {
         Self {
             request,
             store,
             stored,
-            patterns,
-            renames: Writers::of(&request.admin.table).former_keys(),
             first_missed: HashMap::new(),
             later: HashMap::new(),
             counts: CaughtUp::default(),
         }
     }
 
-    pub(super) async fn run(&mut self) -> Result<(), Error> {
+    pub(crate) async fn run(&mut self) -> Result<(), Error> {
+        let result = self.queue_all().await;
+        if self.counts.outdated > 0 {
+            tracing::warn!(
+                name: "hare.catch_up_outdated",
+                outbox = self.store.outbox(), subscription = &*self.stored.name,
+                events = self.counts.outdated, included = self.request.includes_outdated,
+                "the subscription has missed events whose keys may have later events; if they are \
+                 included, the consumer can end on an older state, which a backfill repairs"
+            );
+        }
+        result
+    }
+
+    /// Returns a sequence below which no event is wanted.
+    async fn first_sequence(&self) -> Result<i64, Error> {
+        let Some(since) = self.stored.missed_since else {
+            return Ok(i64::MIN);
+        };
+        let (store, names) = (
+            self.store.on_primary().without_deadline(),
+            &self.store.names,
+        );
+        let is_missed = sql!(
+            "{at} >= {since}",
+            at = offered_at(names),
+            since = time(names, since)
+        );
+        let first = store.one(DURING, first_statement(names, &is_missed), |row| {
+            row.try_get::<Option<i64>>("", "sequence")
+        });
+        Ok(first.await?.unwrap_or(i64::MAX))
+    }
+
+    async fn queue_all(&mut self) -> Result<(), Error> {
         // Repeated events need new deduplication ids, even if the scan is interrupted.
         self.store.change_revision(&mut self.stored).await?;
         let mut oldest = i64::MAX;
         let mut before = i64::MAX;
-        while let Some(mut page) = self.store.past_events(&self.stored, &mut before).await? {
+        let first = self.first_sequence().await?;
+        while before > first
+            && let Some(mut page) = self.store.past_events(&self.stored, &mut before).await?
+        {
             page.retain(|event| self.is_wanted(event));
             for event in page {
                 oldest = event.sequence;
@@ -105,7 +170,7 @@ impl<'a> Scan<'a> {
             };
             let plan = self.plan(page, deleted_until);
             if store
-                .queue_past_events(stored, plan.sequences, IDLE_TIMEOUT)
+                .queue_past_events(stored, plan.sequences, self.request.idle_timeout)
                 .await?
             {
                 self.later.extend(plan.later);
@@ -115,7 +180,7 @@ impl<'a> Scan<'a> {
             tokio::time::sleep(PAGE_RETRY_DELAY).await;
         }
         Err(Error::Retryable {
-            what: "catching up a subscription",
+            what: DURING,
             reason: "other sessions keep locking or deleting its events".to_owned(),
             source: None,
         })
@@ -177,19 +242,18 @@ impl<'a> Scan<'a> {
 
     fn is_wanted(&self, event: &PastEvent) -> bool {
         event.state == PastState::Missed
-            && self
-                .request
-                .since
-                .is_none_or(|since| event.created_at >= since)
-            && self
-                .patterns
-                .iter()
-                .any(|pattern| pattern.matches(&event.topic))
+            && Some(event.created_at) >= self.request.written_since
+            && Some(event.offered_at) >= self.stored.missed_since
+            && (self.request.patterns.iter()).any(|pattern| pattern.matches(&event.topic))
     }
 
     /// Returns the ordering key that the row of `key` has under its entity's current label.
     fn current_key(&self, key: &str) -> String {
-        let renamed = self.renames.iter().find_map(|former| former.rename(key));
+        let renamed = self
+            .request
+            .renames
+            .iter()
+            .find_map(|former| former.rename(key));
         renamed.unwrap_or_else(|| key.to_owned())
     }
 }

@@ -1,23 +1,17 @@
 //! Gives a subscription the retained events of a topic that it did not have at the time.
-//!
-//! Invariant: the events that a catch-up has queued for a key end with the key's latest event, or
-//! the catch-up reports them as outdated. This also holds after an interruption, because the newest
-//! events are queued first. Relays deliver nothing of the subscription meanwhile. Tested in
-//! `tests/subscriptions/catch_up.rs`.
-
-mod scan;
 
 use futures_util::future::BoxFuture;
 use sea_orm::prelude::DateTimeUtc;
 
-use self::scan::Scan;
 use super::OutboxAdmin;
 use super::subscription_changes::{IDLE_TIMEOUT, refusal};
+use crate::check::deploys::Writers;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::{StoredSubscription, definition_problems};
 use crate::event::topics::{TopicPattern, parse_patterns, quote};
 use crate::relay::{Scope, is_inside_delivery, while_held};
 use crate::store::operate::operations::Action;
+use crate::store::subscriptions::{CatchUpRequest, CaughtUp, Scan};
 use crate::store::verify::Needs;
 
 impl OutboxAdmin {
@@ -50,8 +44,9 @@ impl OutboxAdmin {
     ///
     /// # Errors
     /// Returns [`Error::Config`] if a pattern is invalid or matches none of the subscription's
-    /// topics, if the subscription does not exist or is still starting, or if a delivery makes the
-    /// call. Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails.
+    /// topics, if the subscription does not exist, is disabled or is still starting, or if a
+    /// delivery makes the call. Returns [`Error::Database`] or [`Error::Retryable`] if a statement
+    /// fails.
     ///
     /// # Cancel safety
     /// If cancelled, only the newer events may have been queued, and the pause ends within a
@@ -83,21 +78,6 @@ pub struct CatchUp<'a> {
     includes_outdated: bool,
 }
 
-/// The result of a [catch-up](OutboxAdmin::catch_up_subscription).
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct CaughtUp {
-    /// The number of missed events that were queued.
-    pub queued: u64,
-    /// The number of missed events that are outdated. They are among the queued ones only with
-    /// [`CatchUp::include_outdated`].
-    pub outdated: u64,
-    /// The number of later events that were queued to follow the outdated ones.
-    pub repeated: u64,
-    /// The number of missed events that were left out because they are erased.
-    pub erased: u64,
-}
-
 impl CatchUp<'_> {
     /// Restricts the catch-up to events written at or after this time, by the database's clock.
     pub fn written_since(mut self, time: DateTimeUtc) -> Self {
@@ -121,6 +101,7 @@ impl CatchUp<'_> {
         let patterns = parse_patterns("topics", &self.topics).unwrap_or_default();
         let (store, set) = self.admin.stored_subscriptions().await?;
         let stored = set.require(&self.name)?;
+        stored.require_enabled()?;
         if let Some(problem) = problem(stored, &patterns) {
             return Err(refusal(&self.name, &problem));
         }
@@ -132,7 +113,14 @@ impl CatchUp<'_> {
             .outbox
             .with_scope(Scope::Subscription(stored.reference()));
         queue.set_topics(vec!["*".to_owned()]);
-        let mut scan = Scan::new(&self, &store, stored.clone(), patterns);
+        let request = CatchUpRequest {
+            patterns,
+            written_since: self.since,
+            includes_outdated: self.includes_outdated,
+            renames: Writers::of(&self.admin.table).former_keys(),
+            idle_timeout: IDLE_TIMEOUT,
+        };
+        let mut scan = Scan::new(request, &store, stored.clone());
         let work = async {
             let scanned = scan.run().await;
             // A new revision makes relays drop their floors, which would delay the events.
@@ -144,15 +132,6 @@ impl CatchUp<'_> {
         };
         let result = while_held(&queue, work).await;
         let counts = scan.counts;
-        if counts.outdated > 0 {
-            tracing::warn!(
-                name: "hare.catch_up_outdated",
-                outbox = store.outbox(), subscription = self.name, events = counts.outdated,
-                included = self.includes_outdated,
-                "the subscription has missed events whose keys may have later events; if they are \
-                 included, the consumer can end on an older state, which a backfill repairs"
-            );
-        }
         let description = format!(
             "Missed events (catch-up). Topic: {}",
             self.topics.join(", ")
@@ -170,7 +149,7 @@ fn problem(stored: &StoredSubscription, patterns: &[TopicPattern]) -> Option<Str
             "a catch-up waits for the events in flight: run it outside the delivery".to_owned(),
         );
     }
-    if !stored.has_initial_events() {
+    if !stored.is_started || !stored.is_claimable() {
         return Some("it is still getting its initial events: wait for that".to_owned());
     }
     let is_foreign = |pattern: &&TopicPattern| {

@@ -1,0 +1,162 @@
+//! Records the attempts of a subscription with `disable_after`, and disables it.
+//!
+//! Invariant: a subscription is disabled if and only if its `hare.disabled` event commits. The
+//! update follows a locking read, so relays that fail at the same time write one event. Tested in
+//! `tests/subscriptions/disabling.rs` and `tests/faults/sign_ups.rs`.
+
+use sea_orm::{ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, Statement};
+use uuid::Uuid;
+
+use super::registry::{decode, new_revision, select_statement};
+use super::retained::write_lock_statement;
+use crate::error::Error;
+use crate::event::disabling::{AttemptReport, DisableReason, RecentAttempts, SubscriptionDisabled};
+use crate::event::topics::DISABLED_TOPIC;
+use crate::store::queue::failure_events::{Notice, is_rejection, notice_statement};
+use crate::store::queue::publish::EventRef;
+use crate::store::run::idle::DEFAULT_IDLE_TIMEOUT;
+use crate::store::run::{Store, all, with_label};
+use crate::store::sql::table::TableNames;
+use crate::store::sql::{Fragment, statement, table_sql};
+
+const DURING: &str = "recording a subscription's attempts";
+
+/// The result of [`Store::record_attempts`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Recorded {
+    /// Another transaction has locked the subscription, or it has been removed.
+    Nothing,
+    Enabled,
+    /// It is still enabled, but must be [disabled](Store::disable).
+    Overdue,
+    /// This call has disabled it.
+    Disabled(DisableReason),
+    AlreadyDisabled,
+}
+
+impl Store {
+    /// Adds `report` to the recent attempts of this store's subscription.
+    pub(crate) async fn record_attempts(&self, report: &AttemptReport) -> Result<Recorded, Error> {
+        self.record_or_disable(report, None).await
+    }
+
+    /// Disables this store's subscription and writes its event, if it is still overdue after
+    /// `report`. The event takes the custom columns of `cause`, which has failed.
+    pub(crate) async fn disable(
+        &self,
+        report: &AttemptReport,
+        cause: EventRef,
+    ) -> Result<Recorded, Error> {
+        let columns = self.custom_columns().await?;
+        let disable = |columns| self.record_or_disable(report, Some((cause, columns)));
+        match disable(columns).await {
+            // A copy can violate a unique constraint, which the column's default does not.
+            Err(error) if is_rejection(&error) => disable(Vec::new()).await,
+            result => result,
+        }
+    }
+
+    async fn record_or_disable(
+        &self,
+        report: &AttemptReport,
+        cause: Option<(EventRef, Vec<String>)>,
+    ) -> Result<Recorded, Error> {
+        let (names, report) = (self.names.clone(), report.clone());
+        self.in_timed_transaction(DURING, DEFAULT_IDLE_TIMEOUT, |db| {
+            Box::pin(write(db, names, report, cause))
+        })
+        .await
+    }
+}
+
+async fn write(
+    db: &DatabaseTransaction,
+    names: TableNames,
+    report: AttemptReport,
+    cause: Option<(EventRef, Vec<String>)>,
+) -> Result<Recorded, DbErr> {
+    let execute = |statement| db.execute_raw(with_label(DURING, statement));
+    let id = names
+        .subscription
+        .as_ref()
+        .expect("a subscription's store")
+        .id;
+    if names.backend == DbBackend::Sqlite {
+        execute(write_lock_statement(&names, id)).await?;
+    }
+    let lock = with_label(DURING, lock_statement(&names, id));
+    let Some(mut stored) = all(db, lock, decode).await?.pop() else {
+        return Ok(Recorded::Nothing);
+    };
+    if stored.disabled.is_some() {
+        return Ok(Recorded::AlreadyDisabled);
+    }
+    // A start or a copy would keep adding rows.
+    let may_disable = stored.is_started && stored.is_claimable();
+    let reason = stored.recent.add(&report).filter(|_| may_disable);
+    let (Some(reason), Some((cause, columns))) = (reason, cause) else {
+        execute(update_statement(&names, id, &stored.recent, None)).await?;
+        return Ok(reason.map_or(Recorded::Enabled, |_| Recorded::Overdue));
+    };
+    execute(update_statement(&names, id, &stored.recent, Some(reason))).await?;
+    let notice = Notice {
+        topic: DISABLED_TOPIC,
+        payload: serde_json::json!(SubscriptionDisabled {
+            subscription: stored.name.to_string(),
+            reason,
+            last_error: stored.recent.errors.swap_remove(0).error,
+        }),
+        cause_sequence: cause.sequence,
+        cause_id: Some(cause.id),
+        depth: 1,
+    };
+    execute(notice_statement(&names, Uuid::now_v7(), &notice, &columns)).await?;
+    Ok(Recorded::Disabled(reason))
+}
+
+/// Builds the query that locks the subscription. A relay must not wait for the application's lock.
+fn lock_statement(names: &TableNames, id: i64) -> Statement {
+    let clause = table_sql!(names, "{by_primary} WHERE s.id = {id}", id);
+    select_statement(names, clause, " FOR UPDATE SKIP LOCKED")
+}
+
+/// Builds the `UPDATE` that stores `recent`, and disables the subscription if there is a `reason`.
+fn update_statement(
+    names: &TableNames,
+    id: i64,
+    recent: &RecentAttempts,
+    reason: Option<DisableReason>,
+) -> Statement {
+    let disable = |reason: DisableReason| {
+        table_sql!(
+            names,
+            ", revision = {revision},\
+             \n  disabled_reason = {reason}, disabled_at = {now}, missed_since = {now}, discard_before = {now}",
+            revision = new_revision(),
+            reason = reason.as_str(),
+        )
+    };
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET recent_attempts = {recent}{disable}\nWHERE id = {id}",
+        recent = serde_json::json!(recent).to_string(),
+        disable = reason.map_or_else(Fragment::default, disable),
+        id,
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    reviewed_sql!(|names| vec![
+        lock_statement(names, 1),
+        update_statement(names, 1, &RecentAttempts::default(), None),
+        update_statement(
+            names,
+            1,
+            &RecentAttempts::default(),
+            Some(DisableReason::Gone)
+        ),
+    ]);
+}
