@@ -1,5 +1,7 @@
 //! Topics that the application removes from a subscription in its own transaction.
 
+use std::sync::Arc;
+
 use hare_seaorm::outbox::Model;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{
@@ -91,8 +93,8 @@ async fn a_topic_that_is_selected_again_keeps_its_scheduled_events(t: TestDb) {
 async fn a_selected_event_does_not_overtake_a_deselected_one_in_flight(t: TestDb) {
     create(&t).await;
     let (delivery, mut sends) = manual_delivery();
-    let delivery = std::sync::Arc::new(delivery);
-    let wakeup = InProcessWakeup::new();
+    let delivery = Arc::new(delivery);
+    let wakeup = Arc::new(InProcessWakeup::new());
     let running = OutboxRelay::with_subscriptions(t.db.clone())
         .wakeup(wakeup.clone())
         .serve_subscriptions("hook", move |name| {
