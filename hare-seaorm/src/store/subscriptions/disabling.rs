@@ -76,11 +76,9 @@ async fn write(
     cause: Option<(EventRef, Vec<String>)>,
 ) -> Result<Recorded, DbErr> {
     let execute = |statement| db.execute_raw(with_label(DURING, statement));
-    let id = names
-        .subscription
-        .as_ref()
-        .expect("a subscription's store")
-        .id;
+    let Some(id) = names.subscription.as_ref().map(|it| it.id) else {
+        return Ok(Recorded::Nothing);
+    };
     if names.backend == DbBackend::Sqlite {
         execute(write_lock_statement(&names, id)).await?;
     }
