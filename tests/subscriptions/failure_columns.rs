@@ -103,6 +103,22 @@ async fn a_failure_event_has_the_custom_columns_of_its_dead_letter(t: TestDb) {
     assert_eq!(reported(&t).await, [7, 8].map(of_tenant));
 }
 
+#[on_every_backend]
+async fn the_event_of_a_disabled_subscription_has_those_of_its_last_failure(t: TestDb) {
+    let refuse = CallableDelivery::new(|_: billing::Model| async { Err::<(), _>(permanent()) });
+    let hook = Subscription::new("hook", refuse).disable_after(std::time::Duration::from_nanos(1));
+    let relay = relay(&t, columns().each_mut(), permanent).await;
+    let relay = relay.subscribe(hook.topics(["charges.*"]));
+    for tenant in [7, 8] {
+        charge(&t, tenant).await;
+        relay.flush(100).await.unwrap();
+    }
+    let mut events = billing::Entity::find().all(&t.db).await.unwrap();
+    events.retain(|event| event.topic == "hare.disabled");
+    let columns = events.into_iter().map(|it| (it.tenant_id, it.email));
+    assert_eq!(Vec::from_iter(columns), [of_tenant(8)]);
+}
+
 #[on_backends(sqlite)]
 async fn an_operators_failure_event_has_them_too(t: TestDb) {
     let relay = relay(&t, columns().each_mut(), || DeliveryError::failed("no")).await;

@@ -21,6 +21,7 @@ mod delivery;
 mod deploys;
 mod deselection;
 mod direct_relays;
+mod disabling;
 mod discarding;
 mod earlier_reminders;
 mod entity_changes;

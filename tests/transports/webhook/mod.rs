@@ -2,6 +2,7 @@
 
 mod failure_events;
 mod failures;
+mod gone;
 mod policy;
 mod receiver;
 mod relay;
