@@ -85,6 +85,7 @@ mod m20270103_000002_hare_add_pending_copy;
 mod m20270105_000001_hare_convert_to_utf8mb4;
 mod m20270106_000001_hare_restrict_inbox;
 mod m20270106_000002_hare_restrict_tables;
+mod m20270107_000001_hare_add_disabling;
 mod outbox_table;
 mod privileges;
 #[cfg(feature = "sql")]
@@ -136,6 +137,7 @@ pub fn recommended_migrations() -> Vec<Box<dyn MigrationTrait>> {
         Box::new(m20270105_000001_hare_convert_to_utf8mb4::Migration),
         Box::new(m20270106_000001_hare_restrict_inbox::Migration),
         Box::new(m20270106_000002_hare_restrict_tables::Migration),
+        Box::new(m20270107_000001_hare_add_disabling::Migration),
     ]
 }
 

@@ -24,7 +24,8 @@ fn text_columns(name: &str) -> &'static str {
         "hare_rate_limit" => "'receiver'",
         "hare_schedule" => "'outbox', 'schedule_key', 'late_events', 'earlier_causes'",
         "hare_subscription" => {
-            "'outbox', 'name', 'topics', 'start_mode', 'start_position', 'pending_copy'"
+            "'outbox', 'name', 'topics', 'start_mode', 'start_position', 'pending_copy', \
+             'disabled_reason', 'recent_attempts'"
         }
         // `hare_delivery` has a subset of an outbox's columns.
         _ => {

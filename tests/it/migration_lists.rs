@@ -14,7 +14,7 @@ const PREVIOUS: &str = "index_previous";
 const HISTORY: &str = "create_history create_history_horizon drop_history_lane";
 const INBOX: &str = "create_inbox";
 const RATE_LIMITS: &str = "create_rate_limit";
-const SUBSCRIPTIONS: &str = "create_subscription vacuum_delivery add_pending_copy";
+const SUBSCRIPTIONS: &str = "create_subscription vacuum_delivery add_pending_copy add_disabling";
 const SCHEDULE: &str = "create_schedule extend_schedule add_earlier_causes";
 
 const INDEX: &str = "hare_outbox_previous";

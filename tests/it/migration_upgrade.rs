@@ -145,7 +145,7 @@ async fn an_outbox_in_another_schema_gets_its_side_tables(t: TestDb) {
     })
     .await;
     for probe in [
-        "hare_subscription WHERE pending_copy = 'x'",
+        "hare_subscription WHERE pending_copy = 'x' AND recent_attempts = 'x'",
         "hare_schedule WHERE earlier_causes = 'x' AND late_events = 'x'",
     ] {
         assert_eq!(t.count(&format!("{SCHEMA}.{probe}")).await, 0);

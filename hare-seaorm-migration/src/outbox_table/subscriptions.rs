@@ -17,13 +17,15 @@ use crate::dialect::Dialect;
 pub(super) const SUBSCRIPTIONS: &str = "hare_subscription";
 const DELIVERIES: &str = "hare_delivery";
 const PENDING_COPY: &str = "pending_copy";
+const DISABLING_TIMES: [&str; 3] = ["disabled_at", "missed_since", "discard_before"];
+const DISABLING_TEXTS: [&str; 2] = ["disabled_reason", "recent_attempts"];
 
 impl OutboxTable {
     /// Creates `hare_subscription` and `hare_delivery` in this outbox's schema, if they are
     /// missing.
     ///
     /// All outboxes of a schema share these tables. [`upgrade`](Self::upgrade) includes this step,
-    /// and [`add_pending_copy`](Self::add_pending_copy).
+    /// and adds the later columns.
     ///
     /// # Errors
     /// Returns the database's error if a statement fails.
@@ -89,6 +91,29 @@ impl OutboxTable {
         self.sibling(manager, SUBSCRIPTIONS)
             .drop_column(PENDING_COPY)
             .await
+    }
+
+    /// Adds the nullable columns for disabling and for deselected topics to `hare_subscription`, if
+    /// they are missing.
+    pub(crate) async fn add_disabling(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        let dialect = Dialect::detect(manager).await?;
+        let ddl = self.sibling(manager, SUBSCRIPTIONS);
+        for name in DISABLING_TIMES {
+            ddl.add_column(name, dialect.timestamp_column(name)).await?;
+        }
+        for name in DISABLING_TEXTS {
+            ddl.add_column(name, dialect.text_column(name)).await?;
+        }
+        Ok(())
+    }
+
+    /// Drops the columns of [`add_disabling`](Self::add_disabling).
+    pub(crate) async fn drop_disabling(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        let ddl = self.sibling(manager, SUBSCRIPTIONS);
+        for name in DISABLING_TIMES.into_iter().chain(DISABLING_TEXTS) {
+            ddl.drop_column(name).await?;
+        }
+        Ok(())
     }
 
     /// Drops the tables of [`create_subscription_tables`](Self::create_subscription_tables), with

@@ -129,6 +129,7 @@ impl OutboxTable {
         let subscriptions = self.side_table(SUBSCRIPTIONS);
         subscriptions.create_subscription_tables(manager).await?;
         subscriptions.add_pending_copy(manager).await?;
+        subscriptions.add_disabling(manager).await?;
 
         let schedule = self.side_table(SCHEDULE);
         schedule.create_schedule_table(manager).await?;

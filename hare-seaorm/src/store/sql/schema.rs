@@ -58,7 +58,8 @@ impl Table {
             Self::Outbox => "",
             Self::Subscription => {
                 "id outbox name topics revision created_at served_at start_mode is_started \
-                 start_position lease_token lease_until pending_copy"
+                 start_position lease_token lease_until pending_copy disabled_at missed_since \
+                 discard_before disabled_reason recent_attempts"
             }
             Self::Delivery => return [&["subscription_id"][..], &DELIVERY_COLUMNS].concat(),
             Self::Schedule => {
@@ -82,6 +83,7 @@ impl Table {
             Self::Outbox | Self::Delivery => &["last_error", "leased_by"],
             Self::Operation => &["operator", "reason", "ended_by"],
             Self::Attempt => &["relay", "error"],
+            Self::Subscription => &["recent_attempts"],
             _ => &[],
         }
     }
