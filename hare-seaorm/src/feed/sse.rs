@@ -5,7 +5,6 @@
 //!
 //! [server-sent events]: https://html.spec.whatwg.org/multipage/server-sent-events.html
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::http::{HeaderMap, StatusCode};
@@ -145,7 +144,7 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
 fn respond(position: &str, messages: impl Stream<Item = Event> + Send + 'static) -> Response {
     let first = position_message(position).retry(RECONNECT_DELAY);
     let messages = stream::iter([first]).chain(messages);
-    Sse::new(messages.map(Ok::<_, Infallible>)).into_response()
+    Sse::new(messages.map(Ok::<_, !>)).into_response()
 }
 
 fn position_message(position: &str) -> Event {

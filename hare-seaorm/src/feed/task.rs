@@ -4,7 +4,6 @@
 //! and read all events committed before it. It then receives exactly the events that the cursor
 //! reads from there on. Tested in `tests/it/feed/`.
 
-use std::convert::Infallible;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -144,7 +143,7 @@ async fn run<M: OutboxEvent>(settings: Settings, joins: mpsc::UnboundedReceiver<
     }
 }
 
-async fn receive_signals(settings: &Settings, signals: &Signals) -> Infallible {
+async fn receive_signals(settings: &Settings, signals: &Signals) -> ! {
     let store = &settings.store;
     match &settings.wakeup {
         Some(wakeup) => listen(&**wakeup, store.outbox(), store.db(), signals).await,
@@ -172,11 +171,7 @@ struct Reader<'a, M: OutboxEvent> {
 }
 
 impl<M: OutboxEvent> Reader<'_, M> {
-    async fn serve(
-        &mut self,
-        mut joins: mpsc::UnboundedReceiver<Join<M>>,
-        signals: &Signals,
-    ) -> Infallible {
+    async fn serve(&mut self, mut joins: mpsc::UnboundedReceiver<Join<M>>, signals: &Signals) -> ! {
         let mut waiting = Vec::new();
         loop {
             let started_at = Instant::now();

@@ -1,7 +1,6 @@
 //! Runs a wakeup's listener, restarts it after failures, and signals the relays that listen.
 
 use std::cmp::Ordering;
-use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +35,7 @@ pub(crate) async fn listen(
     outbox: &'static str,
     db: &DatabaseConnection,
     signals: &Signals,
-) -> Infallible {
+) -> ! {
     let mut failures = 0;
     loop {
         let started = Instant::now();

@@ -1,8 +1,6 @@
 //! Runs a write and its events atomically: in a new transaction on a pool, or in a savepoint inside
 //! the caller's transaction.
 
-use std::convert::Infallible;
-
 use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
 use sea_orm::{ConnectionTrait, DbErr};
@@ -74,7 +72,7 @@ where
     W: for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<T>, DbErr>> + Send + 'static,
 {
     let result = atomic_or_undo(conn, move |conn| Box::pin(work(conn).err_into()));
-    let Ok::<T, Infallible>(value) = result.await?;
+    let Ok::<T, !>(value) = result.await?;
     Ok(value)
 }
 

@@ -1,6 +1,5 @@
 //! Wakes the relays of this process, from any thread and any runtime.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -54,7 +53,7 @@ impl Listener {
     /// After each write in a plain transaction, wakes the relay at growing intervals for up to
     /// [`MAX_POLLING_PERIOD`], so that the relay notices the commit. A new write restarts the
     /// period and the intervals, but never postpones the next poll. Never returns.
-    async fn poll_for_commits(&self) -> Infallible {
+    async fn poll_for_commits(&self) -> ! {
         loop {
             self.uncommitted_write.notified().await;
             let mut written_at = Instant::now();

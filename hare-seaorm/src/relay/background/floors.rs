@@ -14,7 +14,6 @@
 //! recently published event changes, the subscriptions change, a query fails, or a probe finds a
 //! hidden event. Tested in `tests/subscriptions/old_snapshots.rs`.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -51,13 +50,10 @@ const SLOW_PROBE: Duration = Duration::from_millis(1);
 const TIME_PER_EVENT: Duration = Duration::from_micros(50);
 
 /// Maintains the floors, and signals the scheduler whenever they may have hidden events.
-pub(in crate::relay) async fn maintain_floors(
-    context: &RunContext,
-    signals: &Signals,
-) -> Infallible {
+pub(in crate::relay) async fn maintain_floors(context: &RunContext, signals: &Signals) -> ! {
     let store = &context.store;
     if store.db().get_database_backend() == DbBackend::Sqlite {
-        return std::future::pending().await;
+        std::future::pending::<!>().await;
     }
     let clock = store.clock();
     let mut tracker = FloorTracker::new(context);

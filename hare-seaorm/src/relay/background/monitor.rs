@@ -1,6 +1,5 @@
 //! Measures the backlog in the background, for health checks and metrics.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use crate::error::Error;
@@ -23,7 +22,7 @@ const LAG_COST_FACTOR: u32 = 50;
 const MAX_LAG_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
 /// Keeps the receivers' lag and the last round trip current, even while no pipeline claims.
-pub(in crate::relay) async fn measure_lag(context: &RunContext, queue: &QueueState) -> Infallible {
+pub(in crate::relay) async fn measure_lag(context: &RunContext, queue: &QueueState) -> ! {
     let clock = context.store.clock();
     let mut next_measurement_at = clock.monotonic();
     let mut next_check_at = next_measurement_at + HEALTH_INTERVAL;
@@ -93,7 +92,7 @@ async fn update_backlogs(context: &RunContext, queue: &QueueState) -> Result<(),
 }
 
 /// Exports the health as metrics. It runs no query, so it continues while the database hangs.
-pub(in crate::relay) async fn export_health(context: &RunContext) -> Infallible {
+pub(in crate::relay) async fn export_health(context: &RunContext) -> ! {
     let clock = context.store.clock();
     let health = context.health();
     loop {
@@ -104,7 +103,7 @@ pub(in crate::relay) async fn export_health(context: &RunContext) -> Infallible 
 }
 
 /// Exports the backlog of the whole relay as metrics.
-pub(in crate::relay) async fn export_backlog(context: &RunContext) -> Infallible {
+pub(in crate::relay) async fn export_backlog(context: &RunContext) -> ! {
     let store = context.store.for_background();
     loop {
         let started_at = std::time::Instant::now();

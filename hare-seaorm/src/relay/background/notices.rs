@@ -4,7 +4,6 @@
 //! Invariant: only a relay's first poll waits for a notice. It must wait, or the relay would report
 //! its own leases as those of other relays. A notice whose query fails is skipped.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use crate::check::deploys::Writers;
@@ -87,7 +86,7 @@ fn log_leases(context: &RunContext, held: &[RelayLeases]) {
 
 /// Checks daily whether published events are accumulating, and warns once if they are. It runs only
 /// in a relay that deletes no published events.
-pub(in crate::relay) async fn warn_of_growth(context: &RunContext) -> Infallible {
+pub(in crate::relay) async fn warn_of_growth(context: &RunContext) -> ! {
     let clock = context.store.clock();
     // Add jitter, so that relays that start together do not all count at the same time.
     let mut next = clock.monotonic() + Duration::from_secs(60).mul_f64(rand::random());
@@ -107,7 +106,7 @@ pub(in crate::relay) async fn warn_of_growth(context: &RunContext) -> Infallible
                  set `.retention(Retention::new().published(Duration::from_secs(7 * 24 * 60 * 60)))`, \
                  or run `hare-outbox cleanup --published 7d`"
             );
-            return std::future::pending().await;
+            std::future::pending::<!>().await;
         }
         next = clock.monotonic() + DAY;
     }

@@ -4,7 +4,6 @@
 //! a retention of zero the pipelines delete events themselves, and a sweep deletes those that they
 //! could only mark as published.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,7 +37,7 @@ const FULL_SWEEP_INTERVAL: Duration = DAY;
 const ATTEMPTS_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
 /// Deletes the old failed attempts, whether or not the relay has a retention. Never returns.
-pub(in crate::relay) async fn prune_attempts(context: &RunContext) -> Infallible {
+pub(in crate::relay) async fn prune_attempts(context: &RunContext) -> ! {
     let store = context.store.for_background();
     let clock = store.clock();
     loop {
@@ -62,14 +61,14 @@ pub(in crate::relay) async fn prune_attempts(context: &RunContext) -> Infallible
 pub(in crate::relay) async fn apply_retentions<E: OutboxEntity>(
     context: &RunContext,
     wakeups: &[Arc<dyn OutboxWakeup>],
-) -> Infallible {
+) -> ! {
     let filters = context.options.retentions.cleanup_filters(&context.topics);
     let mut sweeps: Vec<_> = filters
         .into_iter()
         .map(|filter| (filter, Sweep::default()))
         .collect();
     if sweeps.is_empty() {
-        return std::future::pending().await;
+        std::future::pending::<!>().await;
     }
     let clock = context.store.clock();
     let outbox = context.store.outbox();

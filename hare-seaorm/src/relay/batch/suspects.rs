@@ -80,7 +80,7 @@ impl Suspects {
         let decrement = |waiting: usize| waiting.checked_sub(1);
         let waiting = self
             .waiting
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, decrement)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, decrement)
             .ok()?;
         if waiting == 1 {
             self.has_last_chance.store(false, Ordering::Relaxed);

@@ -4,7 +4,6 @@ pub(super) mod handle;
 pub(super) mod loops;
 mod scheduler;
 
-use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -93,7 +92,7 @@ impl<E: OutboxEntity> Run<E> {
         scheduler::run::<E>(context, &self.mode, signals, stop).await;
     }
 
-    async fn listen(&self, signals: &Signals) -> Infallible {
+    async fn listen(&self, signals: &Signals) -> ! {
         let store = &self.context.store;
         let mut listeners = Vec::new();
         for wakeup in &self.wakeups {
@@ -102,7 +101,7 @@ impl<E: OutboxEntity> Run<E> {
         select_all(listeners).await.0
     }
 
-    async fn run_background_tasks(&self) -> Infallible {
+    async fn run_background_tasks(&self) -> ! {
         let context = &self.context;
         let mut tasks = vec![
             self.restart_after_panics(|| {
@@ -144,10 +143,7 @@ impl<E: OutboxEntity> Run<E> {
 
     /// Runs a background task, and restarts it if it panics. sqlx panics on PostgreSQL's infinite
     /// timestamps, for example.
-    async fn restart_after_panics<'a>(
-        &self,
-        task: impl Fn() -> BoxFuture<'a, Infallible>,
-    ) -> Infallible {
+    async fn restart_after_panics<'a>(&self, task: impl Fn() -> BoxFuture<'a, !>) -> ! {
         loop {
             let Err(_) = AssertUnwindSafe(task()).catch_unwind().await;
             tracing::error!(
@@ -159,7 +155,7 @@ impl<E: OutboxEntity> Run<E> {
         }
     }
 
-    async fn signal_drained(&self, stop: &StopSignal) -> Infallible {
+    async fn signal_drained(&self, stop: &StopSignal) -> ! {
         stop.requested().await;
         self.context.sending.closed().await;
         self.context.drained.request();

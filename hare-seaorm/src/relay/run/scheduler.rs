@@ -6,7 +6,6 @@
 //! Invariant: a pipeline without events causes no query. A poll finds the queues that have work
 //! with one statement, and wakes only those. Tested in `tests/subscriptions/`.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
@@ -77,7 +76,7 @@ enum Queues<'r, E: OutboxEntity> {
 }
 
 impl<E: OutboxEntity> Scheduler<'_, E> {
-    async fn run(mut self) -> Infallible {
+    async fn run(mut self) -> ! {
         let context = self.context;
         let clock = context.store.clock();
         let interval = context.options.poll_interval;

@@ -1,6 +1,5 @@
 //! Deletes old ids from the inboxes of a relay's `once` handlers, in the background.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use super::served::Subscriptions;
@@ -18,9 +17,9 @@ const CLEANUP_INTERVAL: Duration = Duration::from_secs(10 * 60);
 pub(in crate::relay) async fn clean_inboxes<M: OutboxEvent>(
     context: &RunContext,
     subscriptions: &Subscriptions<M>,
-) -> Infallible {
+) -> ! {
     let Some(retention) = context.options.retentions.inbox() else {
-        return std::future::pending().await;
+        std::future::pending::<!>().await;
     };
     let (clock, outbox) = (context.store.clock(), context.store.outbox());
     // Add jitter, so that relays that start together do not all clean at the same time.

@@ -2,7 +2,6 @@
 //! reports those that no relay serves.
 
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,17 +15,14 @@ use crate::store::Store;
 use crate::store::subscriptions::{SERVED_INTERVAL, SubscriptionBacklog};
 
 /// Runs forever. Its statements also keep the relay's last round trip current.
-pub(in crate::relay) async fn monitor(
-    context: &RunContext,
-    states: &SubscriptionStates,
-) -> Infallible {
+pub(in crate::relay) async fn monitor(context: &RunContext, states: &SubscriptionStates) -> ! {
     tokio::select! {
         never = record_serving(&context.store, states) => never,
         never = measure(context, states) => never,
     }
 }
 
-async fn record_serving(store: &Store, states: &SubscriptionStates) -> Infallible {
+async fn record_serving(store: &Store, states: &SubscriptionStates) -> ! {
     let clock = store.clock();
     loop {
         clock.wait_until(clock.monotonic() + SERVED_INTERVAL).await;
@@ -42,7 +38,7 @@ async fn record_serving(store: &Store, states: &SubscriptionStates) -> Infallibl
     }
 }
 
-async fn measure(context: &RunContext, states: &SubscriptionStates) -> Infallible {
+async fn measure(context: &RunContext, states: &SubscriptionStates) -> ! {
     let store = &context.store;
     let clock = store.clock();
     let mut next_measurement_at = clock.monotonic() + HEALTH_INTERVAL;

@@ -14,7 +14,7 @@ use std::cmp::Ordering;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use itertools::{Itertools, Position};
+use itertools::Itertools;
 use sea_orm::DbBackend;
 
 use super::{Fragment, sql};
@@ -171,14 +171,14 @@ fn mysql_regex(glob: &Glob) -> String {
         .map(|tokens| regex(tokens, ANY, escape));
     let mut expression = String::from(r"(?-i)\A");
     for (position, part) in parts.with_position() {
-        expression.push_str(&match position {
-            Position::Only => format!(r"{part}\z"),
+        expression.push_str(&match (position.is_first, position.is_last) {
+            (true, true) => format!(r"{part}\z"),
             _ if part.is_empty() => continue,
-            Position::First => part,
+            (true, false) => part,
             // This is `(?>.*?part)` without the lazy quantifier, which MariaDB's `UNGREEDY` flag
             // would make greedy. A possessive quantifier is an atomic group that ignores the flag.
-            Position::Middle => format!("(?:(?!{part}){ANY})*+{part}"),
-            Position::Last => format!(r"{ANY}*{part}\z"),
+            (false, false) => format!("(?:(?!{part}){ANY})*+{part}"),
+            (false, true) => format!(r"{ANY}*{part}\z"),
         });
     }
     expression
