@@ -18,7 +18,7 @@
 //! throughout. One subscription gives up on most events, and another handles its
 //! [`failure_events`].
 //!
-//! A third, [`sign_ups`], kills services that add and remove subscriptions in their transactions.
+//! A third, [`sign_ups`], kills services that add, remove, disable and enable subscriptions.
 //!
 //! On Galera, Group Replication and Citus clusters, nodes die and rejoin instead, and no event may
 //! be lost.

@@ -1,6 +1,9 @@
 //! Services add and remove customers' endpoints, and are killed meanwhile. In the end, exactly the
 //! committed endpoints have subscriptions, and each has received its events in order.
 //!
+//! Half of the customers' endpoints also fail for a while, so that relays disable them. Services
+//! enable them with their missed events, and each disabling must have exactly one event.
+//!
 //! Every transaction takes the next number of its customer, which orders that customer's payments,
 //! additions and removals.
 
@@ -9,11 +12,11 @@ use std::io::Read;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use hare_seaorm::admin::OutboxAdmin;
+use hare_seaorm::admin::{MissedEvents, OutboxAdmin};
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{
-    CallableDelivery, Connection, OutboxMessage, OutboxRelay, Subscription, TenantTopics,
-    is_retryable, outbox,
+    CallableDelivery, Connection, OutboxMessage, OutboxRelay, Subscription, SubscriptionDisabled,
+    TenantTopics, Transaction, is_retryable, outbox,
 };
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, on_backends};
@@ -35,8 +38,24 @@ async fn select<T: TryGetableMany>(db: &impl ConnectionTrait, sql: &str) -> Resu
         .collect()
 }
 
+/// Returns `flaky` if the customer's endpoints can be disabled. No cleanup deletes its events.
+fn kind(customer: i32) -> &'static str {
+    ["public", "flaky"][usize::from(customer % 2 == 1)]
+}
+
 fn topics(customer: i32) -> TenantTopics {
-    TenantTopics::new("public", customer).unwrap()
+    TenantTopics::new(kind(customer), customer).unwrap()
+}
+
+/// Returns the subscription that stores each `hare.disabled` event in the table `notice`.
+fn notices(db: DatabaseConnection) -> Subscription {
+    let store = move |event: Model| {
+        let notice: SubscriptionDisabled = serde_json::from_str(event.payload.as_str()).unwrap();
+        let (db, name) = (db.clone(), notice.subscription);
+        let insert = format!("INSERT INTO notice VALUES ('{name}', '{}')", event.id);
+        async move { db.execute_unprepared(&insert).await.map(drop) }
+    };
+    Subscription::new("notices", CallableDelivery::new(store)).topics(["hare.disabled"])
 }
 
 /// Returns a relay that stores each delivery in the table `received`.
@@ -50,12 +69,23 @@ fn relay(db: &DatabaseConnection) -> OutboxRelay {
             let insert = format!(
                 "INSERT INTO received (name, customer, n) VALUES ('{endpoint}', {customer}, {number})"
             );
+            let down = format!("SELECT down FROM endpoint WHERE name = '{endpoint}'");
             let db = db.clone();
-            async move { db.execute_unprepared(&insert).await.map(drop) }
+            async move {
+                if select::<(i32,)>(&db, &down).await? == [(1,)] {
+                    return Err(DbErr::Custom("the endpoint is down".to_owned()));
+                }
+                db.execute_unprepared(&insert).await.map(drop)
+            }
         };
-        Subscription::new(name, CallableDelivery::new(receive))
+        let subscription = Subscription::new(name, CallableDelivery::new(receive));
+        match name.starts_with("endpoint-flaky") {
+            true => subscription.disable_after(Duration::from_millis(5)),
+            false => subscription,
+        }
     };
     OutboxRelay::with_subscriptions(db.clone())
+        .subscribe(notices(db.clone()))
         .serve_subscriptions("endpoint-*", define)
         .lease(crate::relays::LEASE)
         .delivery_timeout(Duration::from_secs(1))
@@ -65,7 +95,18 @@ fn relay(db: &DatabaseConnection) -> OutboxRelay {
         .max_delivery_attempts(10_000)
 }
 
-/// Runs one transaction with a payment, which may also add or remove an endpoint.
+/// Repairs the endpoint `name`. If it was disabled, this enables it, and counts that.
+async fn repair(admin: &OutboxAdmin, txn: &Transaction, name: &str) -> Result<(), DbErr> {
+    let subscriptions = admin.in_transaction(txn);
+    let enabled = subscriptions.enable_subscription(name, MissedEvents::Send);
+    let enabled = i32::from(enabled.await?);
+    let update = format!(
+        "UPDATE endpoint SET down = 0, enabled = enabled + {enabled} WHERE name = '{name}'"
+    );
+    txn.execute_unprepared(&update).await.map(drop)
+}
+
+/// Runs one transaction with a payment, which may also add, remove, break or repair an endpoint.
 async fn transact(db: &Connection) -> Result<(), DbErr> {
     let customer = rand::random_range(0..CUSTOMERS);
     let txn = db.begin().await?;
@@ -82,8 +123,9 @@ async fn transact(db: &Connection) -> Result<(), DbErr> {
     let live: Vec<(String,)> = select(&txn, &live).await?;
     let choice = rand::random_range(0..8);
     if choice < 2 && live.len() < 4 {
-        let name = format!("endpoint-{}", Uuid::now_v7());
-        let insert = format!("INSERT INTO endpoint VALUES ('{name}', {customer}, {number}, NULL)");
+        let name = format!("endpoint-{}-{}", kind(customer), Uuid::now_v7());
+        let insert =
+            format!("INSERT INTO endpoint VALUES ('{name}', {customer}, {number}, NULL, 0, 0)");
         txn.execute_unprepared(&insert).await?;
         let creation = subscriptions.create_subscription(name);
         assert!(creation.topics(topics(customer).patterns(["*"])?).await?);
@@ -92,6 +134,14 @@ async fn transact(db: &Connection) -> Result<(), DbErr> {
         let update = format!("UPDATE endpoint SET removed = {number} WHERE name = '{name}'");
         txn.execute_unprepared(&update).await?;
         assert!(subscriptions.remove_subscription(name).await?);
+    } else if choice > 2 && kind(customer) == "flaky" && !live.is_empty() {
+        let (name,) = &live[rand::random_range(0..live.len())];
+        if choice < 5 {
+            let update = format!("UPDATE endpoint SET down = 1 WHERE name = '{name}'");
+            txn.execute_unprepared(&update).await?;
+        } else {
+            repair(&admin, &txn, name).await?;
+        }
     }
     match rand::random_ratio(1, 5) {
         true => txn.rollback().await,
@@ -112,7 +162,7 @@ async fn service_process() {
     options.max_connections(5).sqlx_logging(false);
     let db = Connection::new(Database::connect(options).await.unwrap());
     let _running = relay(db.plain()).start().await.unwrap();
-    let admin = OutboxAdmin::new(db.clone());
+    let admin = OutboxAdmin::new(db.clone()).topics(["public.*"]);
     loop {
         let cleanup = admin.cleanup_published(Duration::ZERO).into_future();
         let (first, second, cleaned) = tokio::join!(transact(&db), transact(&db), cleanup);
@@ -161,8 +211,10 @@ async fn prepare(t: &TestDb) {
     };
     for table in [
         "payer (id int PRIMARY KEY, n int)",
-        "endpoint (name varchar(50) PRIMARY KEY, customer int, added int, removed int)",
-        &format!("received (id {id}, name varchar(50), customer int, n int)"),
+        "endpoint (name varchar(60) PRIMARY KEY, customer int, added int, removed int, down int, \
+         enabled int)",
+        "notice (name varchar(60), id varchar(36))",
+        &format!("received (id {id}, name varchar(60), customer int, n int)"),
     ] {
         t.execute(&format!("CREATE TABLE {table}")).await;
     }
@@ -209,10 +261,17 @@ async fn verify(t: &TestDb) {
         }
     }
     assert!(received.is_empty(), "uncommitted endpoints: {received:?}");
-    let stored = OutboxAdmin::new(t.db.clone())
+    // An endpoint can be removed while it is disabled.
+    let miscounted = "SELECT name, enabled, notices FROM (SELECT name, enabled, removed, \
+        (SELECT COUNT(DISTINCT id) FROM notice WHERE notice.name = endpoint.name) AS notices \
+        FROM endpoint) AS e WHERE notices <> enabled AND (removed IS NULL OR notices <> enabled + 1)";
+    let miscounted: Vec<(String, i32, i64)> = select(&t.db, miscounted).await.unwrap();
+    assert_eq!(miscounted, []);
+    let mut stored = OutboxAdmin::new(t.db.clone())
         .subscriptions()
         .await
         .unwrap();
+    stored.retain(|status| status.name != "notices");
     let names = BTreeSet::from_iter(stored.iter().map(|status| status.name.clone()));
     assert_eq!(names, live);
     // Each still awaits its customer's reminder, which was dispatched before it existed.
@@ -232,6 +291,7 @@ async fn exactly_the_committed_endpoints_get_their_events(t: TestDb) {
     while kills < MIN_KILLS
         || Instant::now() < end
         || t.count("endpoint WHERE removed IS NOT NULL").await < 5
+        || t.count("endpoint WHERE enabled > 0").await < 4
     {
         let target = t.count("received").await + rand::random_range(10..60);
         eventually(async || t.count("received").await >= target).await;
@@ -240,16 +300,29 @@ async fn exactly_the_committed_endpoints_get_their_events(t: TestDb) {
     }
     drop(services);
 
+    t.execute("UPDATE endpoint SET down = 0").await;
     let running = relay(&t.db).start().await.unwrap();
-    let admin = OutboxAdmin::new(t.db.clone());
+    let db = Connection::new(t.db.clone());
+    let admin = OutboxAdmin::new(db.clone());
     eventually(async || {
         let is_dispatched = t.count("hare_outbox WHERE published_at IS NULL").await == 0;
-        let stored = admin.subscriptions().await.unwrap();
-        is_dispatched && stored.iter().all(|it| it.is_started && it.pending <= 1)
+        let mut is_done = is_dispatched;
+        for status in admin.subscriptions().await.unwrap() {
+            let reminders = u64::from(status.name != "notices");
+            is_done &= status.is_started && status.pending <= reminders;
+            if status.disabled.is_some() {
+                is_done = false;
+                let txn = db.begin().await.unwrap();
+                repair(&admin, &txn, &status.name).await.unwrap();
+                txn.commit().await.unwrap();
+            }
+        }
+        is_done
     })
     .await;
     running.stop().await;
     verify(&t).await;
     let (endpoints, deliveries) = (t.count("endpoint").await, t.count("received").await);
-    println!("{kills} kills, {endpoints} endpoints, {deliveries} deliveries");
+    let disabled = t.count("notice").await;
+    println!("{kills} kills, {endpoints} endpoints, {deliveries} deliveries, {disabled} disabled");
 }

@@ -9,7 +9,7 @@
 //! 2. One selects only `invoice.paid`.
 //! 3. One verifies the events with the wrong secret, and rejects them.
 //! 4. One has an internal address, which the URL policy blocks.
-//! 5. One responds with `410 Gone`, and is removed.
+//! 5. One responds with `410 Gone`, and is disabled. With a new URL, it gets the missed events.
 //! 6. One belongs to customer 10, and gets nothing.
 //!
 //! Run it with `cargo run -p webhook-subscribers`. It uses a temporary SQLite database and needs no
@@ -26,34 +26,15 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use hare_seaorm::Connection;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::webhook::PublicUrlPolicy;
-use hare_seaorm::relay::{DeadLettered, RelayObserver};
-use sea_orm::{ConnectionTrait, Database, DbErr, IntoActiveModel, Schema, Set};
+use sea_orm::{ConnectionTrait, Database, DbErr, IntoActiveModel, Schema, Set, Unchanged};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
-use crate::webhooks::{BoxError, add_endpoint, remove_endpoint};
+use crate::webhooks::{BoxError, add_endpoint, enable_endpoint};
 
 mod endpoint;
 mod invoice;
 mod receiver;
 mod webhooks;
-
-/// Removes an endpoint when one of its events becomes a dead letter. This happens on `410 Gone`,
-/// or when retries are exhausted (by default, after almost five days). If the process crashes
-/// first, the endpoint's next dead letter repeats the call.
-struct EndpointRemover(Connection);
-
-#[async_trait::async_trait]
-impl RelayObserver for EndpointRemover {
-    async fn dead_lettered(&self, report: &DeadLettered) {
-        let name = report.subscription.as_deref().unwrap_or_default();
-        if let Some(Ok(id)) = name.strip_prefix("endpoint-").map(str::parse) {
-            match remove_endpoint(&self.0, id).await {
-                Ok(()) => println!("removed {name}: {}", report.error),
-                Err(error) => eprintln!("failed to remove {name}: {error}"),
-            }
-        }
-    }
-}
 
 /// Generates a signing secret. Each endpoint gets its own, which you show to the customer once.
 fn generate_secret() -> String {
@@ -97,7 +78,7 @@ async fn main() -> Result<(), BoxError> {
     // Customers choose their URLs, so allow only public addresses. The exception is for this
     // example's local receivers. In production, remove it and add `https_only()`.
     let policy = PublicUrlPolicy::new().except(|address| address == Ipv4Addr::LOCALHOST);
-    let relay = webhooks::relay(db.clone(), policy).observer(EndpointRemover(db.clone()));
+    let relay = webhooks::relay(db.clone(), policy);
     relay.register_subscriptions().await?;
     add_endpoints(&db).await?;
 
@@ -112,6 +93,16 @@ async fn main() -> Result<(), BoxError> {
     refund.update(&db).await?;
 
     // A service would call `start()`, so that the relay keeps retrying failed deliveries.
+    relay.flush(100).await?;
+
+    let secret = generate_secret();
+    let moved = endpoint::ActiveModel {
+        id: Unchanged(5),
+        url: Set(receiver::start(5, &secret).await?),
+        secret: Set(secret),
+        ..Default::default()
+    };
+    enable_endpoint(&db, moved).await?;
     relay.flush(100).await?;
     print_failures(&db).await
 }

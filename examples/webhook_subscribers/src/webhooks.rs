@@ -1,10 +1,12 @@
 //! Turns changes of invoices into public events, and sends those to the customers' endpoints.
 
-use hare_seaorm::admin::OutboxAdmin;
+use std::time::Duration;
+
+use hare_seaorm::admin::{MissedEvents, OutboxAdmin};
 use hare_seaorm::delivery::webhook::{PublicUrlPolicy, Target};
 use hare_seaorm::{
-    Connection, EntityChange, OutboxMessage, OutboxRelay, Subscription, TenantTopics, Transaction,
-    WebhookDelivery, outbox,
+    Connection, EntityChange, OutboxMessage, OutboxRelay, ReceivedEvent, Subscription,
+    SubscriptionDisabled, TenantTopics, Transaction, WebhookDelivery, outbox,
 };
 use sea_orm::{ActiveModelTrait, EntityTrait, TransactionTrait};
 use serde_json::json;
@@ -41,13 +43,22 @@ pub async fn add_endpoint(
     Ok(endpoint.id)
 }
 
-/// Removes an endpoint. Its subscription would otherwise collect events forever.
-pub async fn remove_endpoint(db: &Connection, id: i32) -> Result<(), BoxError> {
+/// Reports a disabled endpoint. A service would mail its customer.
+async fn notify(event: ReceivedEvent<SubscriptionDisabled>) -> Result<(), BoxError> {
+    println!("disabled {}: {}", event.subscription, event.last_error);
+    Ok(())
+}
+
+/// Saves an endpoint's new URL or secret. If it was disabled, it gets its missed events.
+pub async fn enable_endpoint(
+    db: &Connection,
+    endpoint: endpoint::ActiveModel,
+) -> Result<(), BoxError> {
     let txn = db.begin().await?;
-    endpoint::Entity::delete_by_id(id).exec(&txn).await?;
+    let endpoint = endpoint.update(&txn).await?;
     OutboxAdmin::new(db.clone())
         .in_transaction(&txn)
-        .remove_subscription(&format!("endpoint-{id}"))
+        .enable_subscription(&format!("endpoint-{}", endpoint.id), MissedEvents::Send)
         .await?;
     Ok(txn.commit().await?)
 }
@@ -70,10 +81,12 @@ pub fn relay(db: Connection, policy: PublicUrlPolicy) -> OutboxRelay {
         .when_changed([invoice::Column::Status]);
     OutboxRelay::with_subscriptions(db.clone())
         .subscribe(public_events)
+        .subscribe(Subscription::typed("notices", notify))
         .serve_subscriptions("endpoint-*", move |name| {
             let (db, key) = (db.clone(), name.to_owned());
             let target = move |_: outbox::Model| find_target(db.clone(), key.clone());
             let webhook = WebhookDelivery::with_target(target).url_policy(policy.clone());
             Subscription::new(name, webhook.forward_headers(["traceparent"]))
+                .disable_after(Duration::from_hours(72))
         })
 }

@@ -28,7 +28,9 @@ fn each_endpoint_has_its_own_outcome() {
             "endpoint-4 is failing: ",
             "its host is not on the public internet",
         ),
-        ("removed endpoint-5: ", "410 Gone"),
+        ("disabled endpoint-5: ", "410 Gone"),
+        ("endpoint-5 received invoice.paid: ", body),
+        ("endpoint-5 received invoice.refunded: ", body),
     ];
     let positions = expected.map(|(start, part)| {
         let matches = |line: &str| line.starts_with(start) && line.contains(part);
@@ -36,6 +38,7 @@ fn each_endpoint_has_its_own_outcome() {
         position.unwrap_or_else(|| panic!("{start}{part} in:\n{stdout}"))
     });
     assert!(positions[0] < positions[1], "{stdout}");
+    assert!(positions[5..].is_sorted(), "{stdout}");
     // Any other request that an endpoint accepted would add a line.
     assert_eq!(stdout.lines().count(), expected.len(), "{stdout}");
 }
