@@ -247,7 +247,7 @@ async fn a_relay_that_often_waits_for_a_connection_misses_no_retry(t: TestDb) {
         .max_delivery_attempts(100);
     let handle = relay.start().await.unwrap();
     let others = async {
-        for number in 0.. {
+        for number in (0..23).cycle() {
             let held = sea_orm::TransactionTrait::begin(&one).await.unwrap();
             tokio::time::sleep(Duration::from_millis(number * 7 % 23)).await;
             held.rollback().await.unwrap();

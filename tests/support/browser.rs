@@ -91,7 +91,6 @@ impl Browser {
     }
 
     /// Waits until the first element that matches `selector` has exactly this text.
-    #[expect(clippy::print_stdout, reason = "shows which wait has timed out")]
     pub async fn wait_for_text(&mut self, selector: &str, text: &str) {
         println!("waiting for {text:?} in {selector}");
         let script = format!("document.querySelector({}).textContent", json!(selector));

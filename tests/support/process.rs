@@ -28,7 +28,6 @@ fn is_alone() -> bool {
     names.count() <= 1 && arguments.iter().any(|argument| argument == "--exact")
 }
 
-#[expect(clippy::print_stdout, reason = "the harness captures only `println!`")]
 fn run_in_subprocess(name: &str) {
     let (output, writer) = std::io::pipe().unwrap();
     let mut process = Command::new(std::env::current_exe().unwrap())

@@ -133,7 +133,6 @@ impl Server {
 }
 
 impl Drop for Server {
-    #[expect(clippy::print_stderr, reason = "prints the path of the log")]
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.folder.0.disable_cleanup(true);
