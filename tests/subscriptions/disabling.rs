@@ -184,7 +184,8 @@ async fn an_outage_is_a_failure(t: TestDb) {
     let bench = Bench::with(&t, |hook| hook.max_unavailable(None));
     bench.fail_with(|| DeliveryError::unavailable("connection refused"));
     write(&t, "order", None).await;
-    for _ in 0..13 {
+    bench.flush_after(Duration::ZERO).await;
+    for _ in 0..12 {
         assert!(!bench.is_disabled().await);
         bench.flush_after(2 * HOUR).await;
     }

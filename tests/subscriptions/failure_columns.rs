@@ -8,7 +8,7 @@ use hare_seaorm::{
     outbox,
 };
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::subscriptions::permanent;
+use hare_seaorm_tests::subscriptions::{HOUR, permanent};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::{EntityTrait, QueryOrder, Set};
 use sea_orm_migration::prelude::{ColumnDef, SchemaManager};
@@ -105,8 +105,10 @@ async fn a_failure_event_has_the_custom_columns_of_its_dead_letter(t: TestDb) {
 
 #[on_every_backend]
 async fn the_event_of_a_disabled_subscription_has_those_of_its_last_failure(t: TestDb) {
-    let refuse = CallableDelivery::new(|_: billing::Model| async { Err::<(), _>(permanent()) });
-    let hook = Subscription::new("hook", refuse).disable_after(std::time::Duration::from_nanos(1));
+    let refuse = CallableDelivery::new(|_: billing::Model| async { Err::<(), _>("no") });
+    let hook = Subscription::new("hook", refuse)
+        .retry_delays([HOUR])
+        .disable_after(std::time::Duration::from_nanos(1));
     let relay = relay(&t, columns().each_mut(), permanent).await;
     let relay = relay.subscribe(hook.topics(["charges.*"]));
     for tenant in [7, 8] {
