@@ -11,10 +11,11 @@ use crate::within;
 /// Returns the program's path. Cargo does not provide it while it compiles a library.
 fn executable() -> String {
     std::env::var("CARGO_BIN_EXE_outbox-program").unwrap_or_else(|_| {
-        // A debugger, for example, starts the test binary in `deps` without Cargo.
+        // A debugger, for example, starts the test binary without Cargo.
         let test = std::env::current_exe().unwrap();
-        let profile = test.ancestors().nth(2).unwrap();
-        profile.join("outbox-program").display().to_string()
+        let mut programs = test.ancestors().map(|folder| folder.join("outbox-program"));
+        let program = programs.find(|program| program.exists()).unwrap();
+        program.display().to_string()
     })
 }
 

@@ -17,12 +17,13 @@ use crate::capture::data::table_name::{TableName, table_ref};
 use crate::capture::event::routing::{ROW_KEY, piece_text, topics_for_label};
 use crate::capture::schema::registry;
 use crate::error::Error;
+use crate::event::former_keys::FormerKeys;
 use crate::event::subscription::{StoredSubscription, about_subscription};
 use crate::event::topics::quote_list;
 use crate::event::topics::spelling::KnownTopics;
 use crate::logs::Chain;
 use crate::outbox;
-use crate::store::check::survey::{FormerKeys, Survey};
+use crate::store::check::survey::Survey;
 use crate::store::sql::table::TableNames;
 
 /// An entity and one of its former labels.

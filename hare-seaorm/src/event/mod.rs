@@ -8,6 +8,7 @@ mod columns;
 mod dead_letter;
 pub(crate) mod disabling;
 pub(crate) mod failure;
+pub(crate) mod former_keys;
 pub(crate) mod glob;
 mod headers;
 pub(crate) mod listed;

@@ -15,10 +15,10 @@ use super::due_later::time;
 use super::retained::first_statement;
 use super::retention::offered_at;
 use crate::error::Error;
+use crate::event::former_keys::FormerKeys;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicPattern;
 use crate::store::Store;
-use crate::store::check::survey::FormerKeys;
 use crate::store::history::horizon::Horizon;
 use crate::store::sql::sql;
 

@@ -6,7 +6,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use regex_lite::Regex;
@@ -17,7 +17,7 @@ const DEPENDENCIES: [&str; 2] = ["hare_seaorm", "sea_orm"];
 
 /// Asserts that each `.rs` file in `folder` fails to compile, with the expected messages.
 pub(crate) fn assert_compile_errors(folder: &str) {
-    let libraries = built_libraries();
+    let libraries = library_arguments();
     let entries = fs::read_dir(Path::new(PACKAGE).join(folder)).unwrap();
     let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let sources = Vec::from_iter(names.filter(|name| name.ends_with(".rs")));
@@ -37,8 +37,9 @@ pub(crate) fn assert_compile_errors(folder: &str) {
     assert!(mismatches.is_empty(), "{mismatches}");
 }
 
-/// Returns the files of [`DEPENDENCIES`]. Cargo builds nothing after `cargo test --workspace`.
-fn built_libraries() -> [PathBuf; 2] {
+/// Returns the arguments with which rustc finds [`DEPENDENCIES`], and those that they need in turn.
+/// Cargo builds nothing after `cargo test --workspace`.
+fn library_arguments() -> Vec<String> {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["test", "--workspace", "--locked", "--no-run"]);
     cargo.args(["--test=derive", "--message-format=json"]);
@@ -53,16 +54,21 @@ fn built_libraries() -> [PathBuf; 2] {
     assert!(output.status.success(), "{errors}");
     let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
     let messages = Vec::from_iter(messages.map(Result::unwrap));
-    DEPENDENCIES.map(|name| {
+    let mut arguments = Vec::from(DEPENDENCIES.map(|name| {
         let is_named = |message: &&Value| message["target"]["name"] == name;
         let mut named = messages.iter().filter(is_named);
         let file = named.find_map(|message| message["filenames"][0].as_str());
-        PathBuf::from(file.unwrap())
-    })
+        format!("--extern={name}={}", file.unwrap())
+    }));
+    // Each library has a folder of its own.
+    let files = messages.iter().filter_map(|it| it["filenames"][0].as_str());
+    let folders = files.filter_map(|file| Path::new(file).parent());
+    arguments.extend(folders.map(|folder| format!("-Ldependency={}", folder.display())));
+    arguments
 }
 
 /// Returns the compiler's messages for a file that must not compile.
-fn compile(source: &str, libraries: &[PathBuf; 2]) -> String {
+fn compile(source: &str, libraries: &[String]) -> String {
     let out = tempfile::tempdir().unwrap();
     let mut rustc = Command::new(std::env::var_os("RUSTC").unwrap_or("rustc".into()));
     rustc.arg(Path::new(PACKAGE).join(source));
@@ -71,11 +77,7 @@ fn compile(source: &str, libraries: &[PathBuf; 2]) -> String {
     // Without `--verbose`, rustc writes long type names to a file with a random name.
     rustc.args(["--verbose", "--color=never", "--diagnostic-width=140"]);
     rustc.arg("--out-dir").arg(out.path());
-    for (name, file) in DEPENDENCIES.iter().zip(libraries) {
-        let folder = file.parent().unwrap();
-        rustc.arg(format!("--extern={name}={}", file.display()));
-        rustc.arg(format!("-Ldependency={}", folder.display()));
-    }
+    rustc.args(libraries);
     rustc.env("CARGO_PKG_NAME", env!("CARGO_PKG_NAME"));
     // The library's source paths are relative to the workspace.
     let workspace = Path::new(PACKAGE).join("../..");
