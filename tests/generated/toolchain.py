@@ -47,6 +47,8 @@ def library_flags() -> list[str]:
     lines = subprocess.check_output(command, cwd=ROOT, text=True).splitlines()
     messages = [json.loads(line) for line in lines]
     flags = {f"-L{path}" for message in messages for path in message.get("linked_paths", [])}
+    files = [Path(file) for message in messages for file in message.get("filenames", [])]
+    flags |= {f"-Ldependency={file.parent}" for file in files}
     for crate in CRATES:
         # A build script may use a second copy of the crate, with fewer features.
         _, library = max(
@@ -55,7 +57,7 @@ def library_flags() -> list[str]:
             for file in message.get("filenames", [])
             if message["target"]["name"] == crate and file.endswith(".rlib")
         )
-        flags |= {f"--extern={crate}={library}", f"-Ldependency={Path(library).parent}"}
+        flags.add(f"--extern={crate}={library}")
     return sorted(flags)
 
 
