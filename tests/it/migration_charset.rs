@@ -148,8 +148,9 @@ async fn a_table_that_needs_no_conversion_is_not_altered(t: Empty) {
     outbox::enqueue(&writer, message).await.unwrap();
     within(Migrator::up(&t.db, None)).await.unwrap();
     assert_eq!(unconverted(&t, "DATABASE()").await, [""; 0]);
-    let step = sql_after(t.backend, "19").await;
-    within(t.execute(&step)).await;
+    let steps = sql_after(t.backend, "19").await;
+    let (conversion, _) = steps.split_once("-- Step 23").unwrap();
+    within(t.execute(conversion)).await;
     writer.commit().await.unwrap();
 }
 

@@ -101,7 +101,7 @@ fn normalize(messages: &str, source: &str) -> String {
         ),
         (r"/\S*/registry/src/[^/]+/([\w-]+)-\d[^/]*/", "$$CARGO/$1/"),
         (r"(\$[A-Z]+/\S+\.rs):\d+:\d+", "$1"),
-        (r"(other types implement trait .*:\n)(?: {10,}.*\n)+", "$1"),
+        (r"(implements? trait .*:\n)(?: {10,}.*\n)+", "$1"),
     ];
     let mut messages = messages.replace(&format!("{PACKAGE}/"), "");
     for (pattern, replacement) in replacements {
