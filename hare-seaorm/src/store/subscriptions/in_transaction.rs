@@ -109,8 +109,8 @@ impl<'a> Registry<'a> {
         })
     }
 
-    /// Applies `change`. Returns false if the first subscription to create exists, the one to enable
-    /// is not disabled, or the one to remove does not exist.
+    /// Applies `change`. Returns false if the first subscription to create exists, the one to
+    /// enable is not disabled, or the one to remove does not exist.
     pub(crate) async fn apply(&self, change: Change) -> Result<bool, DbErr> {
         match change {
             Change::Create(wanted, _) => return self.create(&wanted).await,

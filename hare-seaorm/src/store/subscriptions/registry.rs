@@ -166,7 +166,8 @@ pub(super) fn revision_query(names: &TableNames) -> Fragment {
 /// Returns the columns that a claim of the subscription's queue adds for each event `x`.
 ///
 /// `hare_revision` is 0 if the subscription has been removed or renamed, or is no longer
-/// [claimable](StoredSubscription::is_claimable). The other two are the times from which `max_unavailable` counts.
+/// [claimable](StoredSubscription::is_claimable). The other two are the times from which
+/// `max_unavailable` counts.
 pub(in crate::store) fn claim_columns(
     names: &TableNames,
     subscription: &SubscriptionRef,
@@ -378,8 +379,8 @@ pub(super) fn insert_statement(
     )
 }
 
-/// Builds the `UPDATE` that sets the topics. If it `discards`, a relay then discards the undelivered
-/// events of other topics.
+/// Builds the `UPDATE` that sets the topics. If it `discards`, a relay then discards the
+/// undelivered events of other topics.
 pub(super) fn topics_statement(
     names: &TableNames,
     id: i64,
