@@ -34,6 +34,7 @@ mod handlers;
 mod helpers;
 mod independence;
 mod jit;
+mod late_throttles;
 mod life_cycle;
 mod limits;
 mod locks;

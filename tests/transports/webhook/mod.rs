@@ -1,5 +1,6 @@
 //! Webhooks, against receivers on loopback.
 
+mod breaker;
 mod failure_events;
 mod failures;
 mod gone;
