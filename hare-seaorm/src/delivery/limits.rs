@@ -62,6 +62,12 @@ pub(crate) trait SendControl: std::fmt::Debug + Send + Sync {
         Box::pin(std::future::ready(None))
     }
 
+    /// Returns how far a test has advanced the relay's clock.
+    #[cfg(feature = "webhook")]
+    fn clock_offset(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// Reports a failed send while the rest of its batch is still being sent.
     fn send_failed(&self, sequence: i64, topic: &str, error: &DeliveryError);
 

@@ -374,7 +374,7 @@ async fn the_circuit_opens_only_for_the_unresponsive_endpoint() {
     for _ in 0..20 {
         let error = to_dead().await.unwrap_err();
         assert!(error.is_untried() && !error.is_unavailable(), "{error}");
-        assert!(!error.is_throttled(), "{error}");
+        assert!(error.is_throttled(), "{error}");
         assert!(
             error
                 .wait()

@@ -288,7 +288,7 @@ async fn an_open_circuit_does_not_dead_letter_an_unsent_event() {
     assert!(events[0].dead_lettered_at.is_some());
     assert_eq!(
         (events[1].attempts, events[1].dead_lettered_at),
-        (1, None),
+        (0, None),
         "{:?}",
         events[1].last_error
     );
@@ -330,7 +330,8 @@ async fn a_retry_sends_the_backlog_of_an_endpoint_whose_circuit_is_open() {
         .retry_base(HOUR)
         .retry_max(HOUR);
     for _ in ["outage", "failed probe"] {
-        assert_eq!(relay.poll_once().await.unwrap().failed, 5);
+        let outcome = relay.poll_once().await.unwrap();
+        assert_eq!((outcome.failed, outcome.released), (1, 4));
         assert_eq!(requests.swap(0, Ordering::SeqCst), 1);
         assert_eq!(admin(&t).retry_waiting().await.unwrap(), 5);
     }

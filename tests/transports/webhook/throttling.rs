@@ -236,16 +236,11 @@ async fn a_customer_that_throttles_forever_fails_after_max_unavailable() {
         clock.advance(HOUR * 2);
     }
 
-    // The test clock does not end the endpoint's pause, so the event is not sent again. An unsent
-    // event gets ten extra attempts.
-    for _ in 0..10 {
-        assert_eq!(relay.poll_once().await.unwrap().failed, 1);
-        clock.advance(HOUR * 24);
-    }
     assert_eq!(relay.poll_once().await.unwrap().dead_lettered, 1);
     let error = t.outbox().await.remove(0).last_error.unwrap();
-    assert!(error.contains("`Retry-After`"), "{error}");
-    assert_eq!(requests.load(Ordering::SeqCst), 1);
+    assert!(error.contains("429"), "{error}");
+    // The test clock ends each pause.
+    assert_eq!(requests.load(Ordering::SeqCst), 3);
 }
 
 #[tokio::test]

@@ -141,7 +141,7 @@ impl DeliveryError {
     ///
     /// The relay defers this event by `wait`, capped at one hour, and counts no attempt. It keeps
     /// sending the receiver's other events, except the later events of the same ordering key. Once
-    /// the event is older than the relay's `max_unavailable`, the error counts as a failed attempt.
+    /// it has been deferred for the relay's `max_unavailable`, the error counts as an attempt.
     /// A deferred event is listed as retrying, and its `last_error` starts with `deferred: `.
     ///
     /// If the limit applies to all events of the receiver, use [`unavailable`](Self::unavailable)

@@ -107,10 +107,12 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         let headers =
             options.build_headers(event, &names, &content, &target, Utc::now().timestamp())?;
 
+        let control = batch.and_then(BatchLimits::send_control);
         let limits = RequestLimits {
             concurrency: self.concurrency_per_endpoint(batch),
             wait_until: send_by,
             timeout,
+            clock_offset: control.map_or_default(|control| control.clock_offset()),
         };
         let admission = self.admit(event, batch, url, limits).await?;
         // The relay may have stopped or lost the lease while the event waited for its endpoint.
@@ -130,7 +132,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             // A rejected URL is no evidence about the endpoint, so the breaker is not updated.
             Err(rejection) => return Err(rejection),
         };
-        let deferral = admission.and_then(|admission| self.record(admission, result.as_ref().ok()));
+        let deferral = admission.and_then(|admission| self.record(admission, url, &result));
 
         let mut response = result?;
         response.redact(target.secrets(&options.headers, response.is_success()));
@@ -237,17 +239,33 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             .map_err(|rejection| rejection.into_error(&origin(url)))
     }
 
-    /// Records the outcome of an admitted request. `response` is `None` if it got no response.
+    /// Records the outcome of an admitted request.
     ///
     /// Returns the delay by which to defer the event if the endpoint has rate limited it.
     fn record(
         &self,
         admission: Admission<'_>,
-        response: Option<&WebhookResponse>,
+        url: &Url,
+        result: &Result<WebhookResponse, DeliveryError>,
     ) -> Option<Duration> {
-        let outcome = response.map_or(Outcome::Unreachable, WebhookResponse::outcome);
+        // The cause has no response body, because that can quote the payload of this event.
+        let (outcome, cause) = match result {
+            Ok(response) => {
+                let error = response.to_error(&origin(url));
+                (
+                    response.outcome(),
+                    error.map_or_default(|error| error.text()),
+                )
+            }
+            Err(error) => (Outcome::Unreachable, error.text()),
+        };
         let options = &self.options;
-        admission.record(outcome, options.breaker_threshold, options.breaker_pause)
+        admission.record(
+            outcome,
+            &cause,
+            options.breaker_threshold,
+            options.breaker_pause,
+        )
     }
 
     /// Checks `url` against the URL policy and returns the addresses that the request may use.

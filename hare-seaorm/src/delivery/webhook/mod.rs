@@ -94,7 +94,7 @@ const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
 /// - **[Concurrency limit](Self::endpoint_concurrency).** An endpoint that hangs can occupy only
 ///   part of the relay's concurrency. Its other events are throttled.
 /// - **[Circuit breaker](Self::circuit_breaker).** While the circuit is open, the endpoint's events
-///   fail immediately. An event that fails this way gets ten extra attempts; see
+///   are throttled. After eight pauses they fail instead, and get ten extra attempts; see
 ///   [`DeliveryError::untried`].
 ///
 /// The throttled events of an endpoint become due again in a burst of 100, and then at 100 per
@@ -375,6 +375,9 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// The circuit opens for `pause` after `count` consecutive requests get no response or status
     /// 502, 503 or 504. After the pause, one request probes the endpoint. Each failed probe doubles
     /// the pause, up to one minute. A `pause` longer than one minute stays constant.
+    ///
+    /// Unsent events use no attempts during the first eight pauses, which is about five minutes by
+    /// default. Their `last_error` has the error of the last request.
     ///
     /// `count` must be at least 1, and defaults to 5. `pause` must be greater than zero and at most
     /// one hour, and defaults to 5 seconds. Keep it shorter than the relay's `retry_max`.

@@ -53,7 +53,7 @@ impl RetryCache {
 pub(in crate::relay) struct BatchRetries {
     store: Store,
     claimed_at: DateTimeUtc,
-    /// About the same moment as `claimed_at`, by the process's clock.
+    /// About the same moment as `claimed_at`, by the relay's monotonic clock.
     started_at: Instant,
     requests: OnceCell<RetryRequests>,
 }
@@ -62,9 +62,9 @@ pub(in crate::relay) struct BatchRetries {
 impl BatchRetries {
     pub(in crate::relay) fn new(store: Store, claimed_at: DateTimeUtc) -> Self {
         Self {
+            started_at: store.clock().monotonic(),
             store,
             claimed_at,
-            started_at: Instant::now(),
             requests: OnceCell::new(),
         }
     }

@@ -419,7 +419,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// The time is measured from when the event was written or last became due. After that, an
     /// attempt that finds the receiver unavailable counts as a failure. The same applies to an
     /// event that keeps being [throttled](crate::delivery::DeliveryError::throttled), measured from
-    /// when it was written.
+    /// its first deferral. Each failed attempt restarts the period.
     ///
     /// The default is 24 hours. The duration must be greater than zero. With `None`, events wait
     /// indefinitely.

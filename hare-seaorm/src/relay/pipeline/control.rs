@@ -180,6 +180,11 @@ impl SendControl for BatchControl {
         Box::pin(self.retries.retried_at(topic))
     }
 
+    #[cfg(feature = "webhook")]
+    fn clock_offset(&self) -> Duration {
+        self.clock.offset().unwrap_or_default()
+    }
+
     fn call_aborted(&self, sequence: i64) {
         let early_outages = &mut self.sends.lock().early_outages;
         // Retract none of the round's outages, because they may share this event's circuit.

@@ -24,7 +24,7 @@ use crate::relay::batch::suspects::SendLock;
 use crate::store::queue::publish::EventRef;
 use crate::store::queue::settle::Deferral;
 use crate::store::sql::conventions::last_error::{
-    deferral_text, is_deferral, is_outage_without_deferral, outage_text,
+    deferral_text, is_deferral, outage_text, since_suffix, split_since,
 };
 use crate::store::write::not_before;
 
@@ -132,7 +132,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
     /// Defers the head of an unsent lane, and releases its other events.
     pub(super) fn defer_lane(&mut self, mut lane: Lane<E::Model>, reason: &str, delay: Duration) {
         if let Some(head) = lane.pop_front() {
-            self.defer(head.sequence(), reason, delay);
+            self.defer(&head, self.throttled_since(&head), reason, delay);
         }
         self.outcomes.release(lane);
     }
@@ -180,16 +180,18 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         }
 
         // The outage of a batch handler counts attempts only in its probes, which have one event.
-        let may_count = || !error.is_shared() && self.is_overdue(sequence, due_since(&event));
+        let may_count = || !error.is_shared() && self.is_overdue(self.due_since(&event));
         if is_blocked || (error.is_unavailable() && !may_count()) {
             if !is_blocked {
                 let text = outage_text(event.last_error(), &error.text_with_answer());
-                self.outcomes.errors.push((sequence, storable_text(&text)));
+                let text = self.last_error(&event, self.due_since(&event), &text);
+                self.outcomes.errors.push((sequence, text));
                 self.outcomes.outage = Some((EventRef::of(&event), loggable_text(&error)));
             }
             self.release_unsent(&event);
         } else if error.is_throttled() && !self.is_overdue_if_throttled(&event) {
-            self.defer(sequence, &error.text_with_answer(), error.throttle_delay());
+            let (since, delay) = (self.throttled_since(&event), error.throttle_delay());
+            self.defer(&event, since, &error.text_with_answer(), delay);
         } else {
             self.outcomes.failed.push((event, error));
         }
@@ -200,60 +202,81 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         let sequence = event.sequence();
         match self.control.exclude(sequence, event.topic()) {
             None => self.outcomes.released.push(sequence),
-            Some(delay) => self.defer(sequence, "the destination is unavailable", delay),
+            Some(delay) => {
+                let since = self.due_since(event);
+                self.defer(event, since, "the destination is unavailable", delay);
+            }
         }
     }
 
-    fn defer(&mut self, sequence: i64, reason: &str, delay: Duration) {
+    /// Defers an event whose wait began at `since`.
+    fn defer(&mut self, event: &E::Model, since: DateTimeUtc, reason: &str, delay: Duration) {
+        let reason = self.last_error(event, since, &deferral_text(reason));
         self.outcomes.deferred.push(Deferral {
-            sequence,
-            reason: storable_text(&deferral_text(reason)),
+            sequence: event.sequence(),
+            reason,
             delay,
         });
     }
 
+    /// Returns `text` as the `last_error` of an event whose wait began at `since`.
+    ///
+    /// A deferral keeps that time, unless [`first_due_at`](Self::first_due_at) is within 1% of
+    /// `max_unavailable` of it. New events that wait for the same reason thus have the same text.
+    fn last_error(&self, event: &E::Model, since: DateTimeUtc, text: &str) -> String {
+        let mut text = storable_text(text);
+        let lateness = (since - self.first_due_at(event))
+            .to_std()
+            .unwrap_or_default();
+        let max_unavailable = self.pipeline.queue.options.max_unavailable;
+        if is_deferral(Some(&text)) && max_unavailable.is_some_and(|limit| lateness > limit / 100) {
+            text.push_str(&since_suffix(since));
+        }
+        text
+    }
+
     /// Returns whether a `throttled` error counts as an attempt of `event`.
     pub(super) fn is_overdue_if_throttled(&self, event: &E::Model) -> bool {
-        self.is_overdue(event.sequence(), throttled_since(event))
+        self.is_overdue(self.throttled_since(event))
     }
 
     /// Returns whether an event that has waited since `time` has exceeded `max_unavailable`.
-    fn is_overdue(&self, sequence: i64, time: DateTimeUtc) -> bool {
-        let time = self
-            .queued_at
-            .get(&sequence)
-            .map_or(time, |&queued_at| time.max(queued_at));
+    fn is_overdue(&self, time: DateTimeUtc) -> bool {
         let waited = (self.claimed_at - time).to_std().unwrap_or_default();
         let max_unavailable = self.pipeline.queue.options.max_unavailable;
         max_unavailable.is_some_and(|limit| waited > limit)
     }
-}
 
-/// Returns when the event was written or, if that is later, the time for which it was scheduled.
-fn first_due_at(event: &impl OutboxEvent) -> DateTimeUtc {
-    let created_at = event.created_at();
-    not_before::read(event.headers()).map_or(created_at, |time| time.max(created_at))
-}
-
-/// Returns when the event last became due.
-///
-/// Ignores a due time that a deferral has set. Otherwise an event that is always deferred would
-/// never become overdue.
-fn due_since(event: &impl OutboxEvent) -> DateTimeUtc {
-    match event.next_attempt_at() {
-        Some(time) if !is_deferral(event.last_error()) => time.max(event.created_at()),
-        _ => first_due_at(event),
+    /// Returns the latest of the times at which the event was written, for which it was scheduled,
+    /// and at which the subscription got it.
+    fn first_due_at(&self, event: &E::Model) -> DateTimeUtc {
+        let queued_at = self.queued_at.get(&event.sequence()).copied();
+        let later = not_before::read(event.headers()).max(queued_at);
+        event.created_at().max(later.unwrap_or_default())
     }
-}
 
-/// Like [`due_since`], but also ignores a due time that a failure has set. An event that is overdue
-/// then stays overdue.
-fn throttled_since(event: &impl OutboxEvent) -> DateTimeUtc {
-    // An outage alone leaves the due time unchanged.
-    let has_set_due_time = |error: &str| event.attempts() > 0 || !is_outage_without_deferral(error);
-    if event.last_error().is_some_and(has_set_due_time) {
-        first_due_at(event)
-    } else {
-        due_since(event)
+    /// Returns when the event last became due.
+    ///
+    /// Ignores a due time that a deferral has set. Otherwise an event that is always deferred would
+    /// never become overdue.
+    fn due_since(&self, event: &E::Model) -> DateTimeUtc {
+        let time = if is_deferral(event.last_error()) {
+            let kept = event.last_error().and_then(split_since);
+            // A receiver's response can end like the suffix.
+            kept.map(|(_, time)| time)
+                .filter(|&time| time <= self.claimed_at)
+        } else {
+            event.next_attempt_at()
+        };
+        self.first_due_at(event).max(time.unwrap_or_default())
+    }
+
+    /// Returns when the event's consecutive deferrals began, which is now for the first one.
+    fn throttled_since(&self, event: &E::Model) -> DateTimeUtc {
+        if is_deferral(event.last_error()) {
+            self.due_since(event)
+        } else {
+            self.claimed_at
+        }
     }
 }

@@ -183,7 +183,7 @@ pub(crate) fn time_value(backend: DbBackend, time: Option<DateTimeUtc>) -> Value
 ///
 /// | Give it to | With | It then affects |
 /// |---|---|---|
-/// | A relay | [`OutboxRelay::clock`](crate::OutboxRelay::clock) | Due times, leases, waits, retention |
+/// | A relay | [`OutboxRelay::clock`](crate::OutboxRelay::clock) | Due times, leases, waits, circuit breakers, retention |
 /// | Writers | [`scope`](Self::scope) | The `delay`, `debounce` and `created_at` of custom events |
 /// | An admin | [`OutboxAdmin::clock`](crate::admin::OutboxAdmin::clock) | Cleanups, pauses, retries, ages |
 ///

@@ -10,14 +10,18 @@
 //! that was sent before the pause is not a probe, so its outcome does not change the pause.
 //!
 //! An operator's retry *lifts* the pause. Requests then pass until one fails, which starts the next
-//! pause. With a single probe, the other retried events would fail while it is in flight.
+//! pause. With a single probe, the other retried events would be deferred again.
 //!
 //! # Dead letters
 //!
-//! While a circuit is open, its events fail without a request. This alone must not turn them into
-//! dead letters, because the endpoint may have recovered and they were never sent. Their errors are
-//! therefore marked as [`untried`](crate::delivery::DeliveryError::untried), and request a retry at
-//! the end of the pause. The relay counts these attempts, but allows ten more than usual.
+//! While a circuit is open, its events are not sent. During the first [`FREE_PAUSES`] pauses, and
+//! while a probe is in flight, they are throttled, so a short outage costs them no attempt.
+//!
+//! In later pauses they fail, so that the backlog of a dead endpoint follows the retry schedule.
+//! This alone must not turn them into dead letters, because the endpoint may have recovered and
+//! they were never sent. Their errors are therefore marked as
+//! [`untried`](crate::delivery::DeliveryError::untried), and request a retry at the end of the
+//! pause. The relay counts these attempts, but allows ten more than usual.
 //!
 //! Each such retry waits at least until the pause ends. A new pause starts only after a real
 //! request was unsuccessful. So an event normally becomes a dead letter only if its last attempt
@@ -40,14 +44,20 @@ use crate::backoff::Backoff;
 /// The length at which pauses stop doubling. A longer initial pause stays constant.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
+/// The number of consecutive pauses that cost an unsent event no attempt. By default, they last
+/// about five minutes.
+const FREE_PAUSES: u32 = 8;
+
 /// The circuits of the endpoints that have recently failed. An evicted endpoint starts again with a
 /// closed circuit.
 pub(super) struct CircuitBreaker(Mutex<LruCache<EndpointId, Circuit>>);
 
 /// The state of one endpoint.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Default)]
 struct Circuit {
     consecutive_failures: u32,
+    /// The error of the last failure.
+    cause: String,
     /// The most recent pause, which may be over. `None` while the circuit is closed.
     pause: Option<Pause>,
 }
@@ -61,6 +71,33 @@ struct Pause {
     /// Requests are rejected until this time. It is extended while a probe is in flight.
     open_until: Instant,
     is_lifted: bool,
+    is_probing: bool,
+}
+
+/// The state of a circuit that has rejected a request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::delivery::webhook) struct OpenCircuit {
+    /// How long the circuit stays open at most.
+    pub(super) wait: Duration,
+    /// The error of the last failure.
+    pub(super) cause: String,
+    pub(super) is_probing: bool,
+    /// Whether the [`FREE_PAUSES`] are over.
+    pub(super) is_long_outage: bool,
+}
+
+impl Circuit {
+    fn check(&self, now: Instant) -> Result<(), OpenCircuit> {
+        match self.pause {
+            Some(pause) if now < pause.open_until && !pause.is_lifted => Err(OpenCircuit {
+                wait: pause.open_until - now,
+                cause: self.cause.clone(),
+                is_probing: pause.is_probing,
+                is_long_outage: pause.number > FREE_PAUSES,
+            }),
+            _ => Ok(()),
+        }
+    }
 }
 
 impl Default for CircuitBreaker {
@@ -74,15 +111,12 @@ impl CircuitBreaker {
     ///
     /// # Errors
     ///
-    /// If the circuit is open, returns how long it will stay open.
-    pub(super) fn check(&self, endpoint: EndpointId, now: Instant) -> Result<(), Duration> {
+    /// Fails if the circuit is open.
+    pub(super) fn check(&self, endpoint: EndpointId, now: Instant) -> Result<(), OpenCircuit> {
         let mut circuits = self.0.lock();
-        match circuits.get(&endpoint).and_then(|circuit| circuit.pause) {
-            Some(pause) if now < pause.open_until && !pause.is_lifted => {
-                Err(pause.open_until - now)
-            }
-            _ => Ok(()),
-        }
+        circuits
+            .get(&endpoint)
+            .map_or(Ok(()), |circuit| circuit.check(now))
     }
 
     /// Checks whether a request may be sent to `endpoint`.
@@ -92,26 +126,24 @@ impl CircuitBreaker {
     ///
     /// # Errors
     ///
-    /// If the circuit is open, returns how long it will stay open.
+    /// Fails if the circuit is open.
     pub(super) fn admit(
         &self,
         endpoint: EndpointId,
         now: Instant,
         request_timeout: Duration,
-    ) -> Result<(), Duration> {
+    ) -> Result<(), OpenCircuit> {
         let mut circuits = self.0.lock();
-        if let Some(pause) = circuits
-            .get_mut(&endpoint)
-            .and_then(|circuit| circuit.pause.as_mut())
-            .filter(|pause| !pause.is_lifted)
-        {
-            if now < pause.open_until {
-                return Err(pause.open_until - now);
-            }
+        let Some(circuit) = circuits.get_mut(&endpoint) else {
+            return Ok(());
+        };
+        circuit.check(now)?;
+        if let Some(pause) = circuit.pause.as_mut().filter(|pause| !pause.is_lifted) {
             // This request is the probe. Keep the circuit open for other requests while the probe
             // is in flight. If the probe is cancelled and records no outcome, another request takes
             // over after the timeout.
             pause.open_until = now + request_timeout;
+            pause.is_probing = true;
         }
         Ok(())
     }
@@ -145,13 +177,15 @@ impl CircuitBreaker {
     pub(super) fn record_failure(
         &self,
         endpoint: EndpointId,
+        cause: &str,
         sent_at: Instant,
         now: Instant,
         threshold: u32,
         initial_pause: Duration,
     ) {
         let mut circuits = self.0.lock();
-        let mut circuit = circuits.get(&endpoint).copied().unwrap_or_default();
+        let mut circuit = circuits.remove(&endpoint).unwrap_or_default();
+        cause.clone_into(&mut circuit.cause);
         circuit.consecutive_failures = circuit.consecutive_failures.saturating_add(1);
         let next_pause = match circuit.pause {
             None if circuit.consecutive_failures >= threshold => Some(1),
@@ -169,6 +203,7 @@ impl CircuitBreaker {
                 started_at: now,
                 open_until: now + length,
                 is_lifted: false,
+                is_probing: false,
             });
         }
         circuits.insert(endpoint, circuit);
@@ -184,7 +219,11 @@ mod tests {
 
     /// Records an immediate failure, with a threshold of three.
     fn fail(breaker: &CircuitBreaker, endpoint: EndpointId, sent_at: Instant) {
-        breaker.record_failure(endpoint, sent_at, sent_at, 3, INITIAL_PAUSE);
+        breaker.record_failure(endpoint, "down", sent_at, sent_at, 3, INITIAL_PAUSE);
+    }
+
+    fn wait(result: Result<(), OpenCircuit>) -> Duration {
+        result.unwrap_err().wait
     }
 
     #[test]
@@ -200,7 +239,7 @@ mod tests {
         for _ in 0..3 {
             fail(&breaker, 1, now);
         }
-        assert_eq!(breaker.admit(1, now, TIMEOUT), Err(INITIAL_PAUSE));
+        assert_eq!(wait(breaker.admit(1, now, TIMEOUT)), INITIAL_PAUSE);
         assert_eq!(
             breaker.admit(2, now, TIMEOUT),
             Ok(()),
@@ -218,15 +257,15 @@ mod tests {
             fail(&breaker, 1, now);
         }
         // A request that was sent before the pause does not extend it.
-        breaker.record_failure(1, now - TIMEOUT, now, 3, INITIAL_PAUSE);
+        breaker.record_failure(1, "down", now - TIMEOUT, now, 3, INITIAL_PAUSE);
         for length in [5, 10, 20, 40, 60, 60] {
             let length = Duration::from_secs(length);
-            assert_eq!(breaker.admit(1, now, TIMEOUT), Err(length));
+            assert_eq!(wait(breaker.admit(1, now, TIMEOUT)), length);
             now += length;
             assert_eq!(breaker.admit(1, now, TIMEOUT), Ok(()), "one request probes");
             assert_eq!(
-                breaker.admit(1, now, TIMEOUT),
-                Err(TIMEOUT),
+                wait(breaker.admit(1, now, TIMEOUT)),
+                TIMEOUT,
                 "other requests wait for the probe"
             );
             fail(&breaker, 1, now);
@@ -250,12 +289,12 @@ mod tests {
             fail(&breaker, 1, now);
         }
         breaker.record_response(1, sent_at);
-        assert_eq!(breaker.check(1, now), Err(INITIAL_PAUSE));
+        assert_eq!(wait(breaker.check(1, now)), INITIAL_PAUSE);
 
         let now = now + INITIAL_PAUSE;
         assert_eq!(breaker.check(1, now), Ok(()), "a check starts no probe");
         assert_eq!(breaker.admit(1, now, TIMEOUT), Ok(()));
-        assert_eq!(breaker.check(1, now), Err(TIMEOUT));
+        assert_eq!(wait(breaker.check(1, now)), TIMEOUT);
         breaker.record_response(1, now);
         assert_eq!(breaker.check(1, now), Ok(()));
     }
@@ -276,7 +315,7 @@ mod tests {
         }
         fail(&breaker, 1, now);
         breaker.lift(1, retried_at);
-        assert_eq!(breaker.admit(1, now, TIMEOUT), Err(2 * INITIAL_PAUSE));
+        assert_eq!(wait(breaker.admit(1, now, TIMEOUT)), 2 * INITIAL_PAUSE);
     }
 
     #[test]

@@ -22,7 +22,7 @@ use reqwest::Url;
 use tokio::time::Instant;
 
 use crate::delivery::DeliveryError;
-use breaker::CircuitBreaker;
+use breaker::{CircuitBreaker, OpenCircuit};
 use slots::{Slot, Slots};
 use throttle::Throttle;
 
@@ -54,24 +54,33 @@ pub(super) struct RequestLimits {
     pub(super) wait_until: Instant,
     /// The longest time that the request can take.
     pub(super) timeout: Duration,
+    /// How far a test has advanced the relay's clock, which pauses follow.
+    pub(super) clock_offset: Duration,
+}
+
+impl RequestLimits {
+    fn now(&self) -> Instant {
+        Instant::now() + self.clock_offset
+    }
 }
 
 /// The permission to send one request. Dropping it frees the request's slot.
 pub(super) struct Admission<'a> {
     endpoints: &'a Endpoints,
     endpoint: EndpointId,
+    limits: RequestLimits,
     sent_at: Instant,
     _slot: Option<Slot<'a>>,
 }
 
 /// The reason why an event is not sent, with the delay until it should be tried again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Rejection {
     /// The endpoint requested a pause with `Retry-After`.
     Paused(Duration),
     /// The endpoint has no free slot.
     Full(Duration),
-    CircuitOpen(Duration),
+    CircuitOpen(OpenCircuit),
 }
 
 /// The result of a request, as far as it affects the endpoint's other events.
@@ -103,18 +112,19 @@ impl Endpoints {
         limits: RequestLimits,
     ) -> Result<Admission<'_>, Rejection> {
         let endpoint = self.id_of(url);
-        self.check_pauses(endpoint, Instant::now())?;
+        self.check_pauses(endpoint, limits.now())?;
         let slot = match limits.concurrency {
-            Some(limit) => Some(self.take_slot(endpoint, limit, limits.wait_until).await?),
+            Some(limit) => Some(self.take_slot(endpoint, limit, limits).await?),
             None => None,
         };
-        let sent_at = Instant::now();
+        let sent_at = limits.now();
         self.breaker
             .admit(endpoint, sent_at, limits.timeout)
-            .map_err(Rejection::CircuitOpen)?;
+            .map_err(|open| self.reject(endpoint, sent_at, open))?;
         Ok(Admission {
             endpoints: self,
             endpoint,
+            limits,
             sent_at,
             _slot: slot,
         })
@@ -141,7 +151,15 @@ impl Endpoints {
         }
         self.breaker
             .check(endpoint, now)
-            .map_err(Rejection::CircuitOpen)
+            .map_err(|open| self.reject(endpoint, now, open))
+    }
+
+    /// A probe usually ends long before its timeout, so an event waits for it as for a slot.
+    fn reject(&self, endpoint: EndpointId, now: Instant, mut open: OpenCircuit) -> Rejection {
+        if open.is_probing {
+            open.wait = self.throttle.defer(endpoint, now, FULL_ENDPOINT_DELAY);
+        }
+        Rejection::CircuitOpen(open)
     }
 
     /// Waits for a slot of `endpoint`. Fails if there is none, or if a pause started meanwhile.
@@ -149,17 +167,17 @@ impl Endpoints {
         &self,
         endpoint: EndpointId,
         limit: usize,
-        wait_until: Instant,
+        limits: RequestLimits,
     ) -> Result<Slot<'_>, Rejection> {
-        let slot = self.slots.acquire(endpoint, limit, wait_until).await;
-        let now = Instant::now();
+        let slot = self.slots.acquire(endpoint, limit, limits.wait_until).await;
+        let now = limits.now();
         self.check_pauses(endpoint, now)?;
         slot.ok_or_else(|| Rejection::Full(self.throttle.defer(endpoint, now, FULL_ENDPOINT_DELAY)))
     }
 }
 
 impl Admission<'_> {
-    /// Records the outcome of the request, and then frees its slot.
+    /// Records the outcome of the request, and then frees its slot. `cause` is its error, if any.
     ///
     /// The circuit opens for `breaker_pause` after `breaker_threshold` consecutive
     /// [unreachable](Outcome::Unreachable) outcomes. Returns the delay by which to defer the event
@@ -167,19 +185,21 @@ impl Admission<'_> {
     pub(super) fn record(
         self,
         outcome: Outcome,
+        cause: &str,
         breaker_threshold: u32,
         breaker_pause: Duration,
     ) -> Option<Duration> {
         let throttle = &self.endpoints.throttle;
         let breaker = &self.endpoints.breaker;
         let endpoint = self.endpoint;
-        let now = Instant::now();
+        let now = self.limits.now();
         if let Outcome::RateLimited(delay) | Outcome::Unavailable(delay) = outcome {
             throttle.pause(endpoint, now, delay);
         }
         if outcome == Outcome::Unreachable {
             breaker.record_failure(
                 endpoint,
+                cause,
                 self.sent_at,
                 now,
                 breaker_threshold,
@@ -208,10 +228,16 @@ impl Rejection {
                 ),
                 wait,
             ),
-            Self::CircuitOpen(wait) => DeliveryError::failed(format!(
-                "the event was not sent: the circuit breaker for {origin} is open"
-            ))
-            .retry_after(wait),
+            Self::CircuitOpen(open) => {
+                let cause = open.cause;
+                let message =
+                    format!("the event was not sent: the circuit breaker is open: {cause}");
+                if open.is_long_outage && !open.is_probing {
+                    DeliveryError::failed(message).retry_after(open.wait)
+                } else {
+                    DeliveryError::throttled(message, open.wait)
+                }
+            }
         };
         error.untried()
     }
@@ -234,13 +260,14 @@ mod tests {
             concurrency: Some(concurrency),
             wait_until: Instant::now() + MINUTE,
             timeout: MINUTE,
+            clock_offset: Duration::ZERO,
         };
         endpoints.admit(&url, limits).await
     }
 
     /// Records `outcome` with a breaker that opens after one failure.
     fn record(admission: Admission<'_>, outcome: Outcome) -> Option<Duration> {
-        admission.record(outcome, 1, BREAKER_PAUSE)
+        admission.record(outcome, "down", 1, BREAKER_PAUSE)
     }
 
     #[tokio::test(start_paused = true)]
@@ -287,7 +314,12 @@ mod tests {
             ),
             (
                 Outcome::Unreachable,
-                Some(Rejection::CircuitOpen(BREAKER_PAUSE)),
+                Some(Rejection::CircuitOpen(OpenCircuit {
+                    wait: BREAKER_PAUSE,
+                    cause: "down".to_owned(),
+                    is_probing: false,
+                    is_long_outage: false,
+                })),
             ),
         ] {
             let endpoints = Endpoints::default();

@@ -5,6 +5,11 @@
 //! that an operator has retried looks the same, so a deferral marks `last_error` with a prefix.
 //!
 //! An outage has a prefix too. It changes only `last_error`, so that other processes can report it.
+//!
+//! A deferral overwrites the due time. If an event's wait began well after it was first due, a
+//! suffix therefore keeps the time from which `max_unavailable` counts.
+
+use sea_orm::prelude::DateTimeUtc;
 
 use crate::store::sql::{Fragment, sql};
 
@@ -14,6 +19,20 @@ const DEFERRAL_PREFIX: &str = "deferred: ";
 /// Precedes the error of a send that found the receiver unavailable and counted no attempt. It can
 /// follow [`DEFERRAL_PREFIX`], and contains no `LIKE` wildcard and no quote.
 const OUTAGE_PREFIX: &str = "receiver unavailable: ";
+
+/// Precedes the time at the end of the `last_error` of a deferred event.
+const SINCE_SEPARATOR: &str = "; waiting since ";
+
+/// Returns the suffix for the `last_error` of a deferred event whose wait began at `time`.
+pub(crate) fn since_suffix(time: DateTimeUtc) -> String {
+    format!("{SINCE_SEPARATOR}{}", time.format("%FT%T%.3fZ"))
+}
+
+/// Splits `last_error` into its text and the time of its [`since_suffix`], if it has one.
+pub(crate) fn split_since(last_error: &str) -> Option<(&str, DateTimeUtc)> {
+    let (text, time) = last_error.rsplit_once(SINCE_SEPARATOR)?;
+    Some((text, time.parse().ok()?))
+}
 
 /// Returns the `last_error` of an event that is deferred for `reason`.
 pub(crate) fn deferral_text(reason: &str) -> String {
@@ -33,6 +52,7 @@ pub(crate) fn outage_text(previous: Option<&str>, error: &str) -> String {
 
 /// Returns the delivery's error if `last_error` is an [`outage_text`].
 pub(crate) fn outage_error(last_error: &str) -> Option<&str> {
+    let last_error = split_since(last_error).map_or(last_error, |(text, _)| text);
     let text = last_error.strip_prefix(DEFERRAL_PREFIX);
     text.unwrap_or(last_error).strip_prefix(OUTAGE_PREFIX)
 }
@@ -41,11 +61,6 @@ pub(crate) fn outage_error(last_error: &str) -> Option<&str> {
 #[cfg(feature = "dashboard")]
 pub fn is_outage(last_error: Option<&str>) -> bool {
     last_error.and_then(outage_error).is_some()
-}
-
-/// Returns whether `last_error` records an outage of an event that was not deferred.
-pub(crate) fn is_outage_without_deferral(last_error: &str) -> bool {
-    last_error.starts_with(OUTAGE_PREFIX)
 }
 
 /// Returns whether `last_error` was written by a deferral.

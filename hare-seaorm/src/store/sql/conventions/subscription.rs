@@ -57,10 +57,8 @@ pub(crate) fn started_at_assignment(time: &Fragment) -> Fragment {
     sql!("lease_until = {time}", time)
 }
 
-/// Returns an expression for the time since which the started subscription `s` can deliver: when
-/// its retained events had been copied, or otherwise when it was created.
+/// Returns an expression for the time at which the last start of the subscription `s` ended, such
+/// as the copy of its retained or missed events. Without one, it is the time of its creation.
 pub(crate) fn started_at() -> Fragment {
-    Fragment::text(
-        "COALESCE(CASE WHEN s.start_mode = 'retained' THEN s.lease_until END, s.created_at)",
-    )
+    Fragment::text("COALESCE(CASE WHEN s.is_started THEN s.lease_until END, s.created_at)")
 }

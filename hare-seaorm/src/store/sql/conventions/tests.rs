@@ -61,10 +61,12 @@ fn the_prefixes_of_last_error_are_frozen() {
         texts.map(Some).map(last_error::is_deferral),
         [false, true, false, true]
     );
-    assert_eq!(
-        texts.map(last_error::is_outage_without_deferral),
-        [false, false, true, false]
-    );
+    let time = sea_orm::prelude::DateTimeUtc::UNIX_EPOCH;
+    let suffix = last_error::since_suffix(time);
+    assert_eq!(suffix, "; waiting since 1970-01-01T00:00:00.000Z");
+    let late = format!("{both}{suffix}");
+    assert_eq!(last_error::split_since(&late), Some((&*both, time)));
+    assert_eq!(last_error::outage_error(&late), Some("down"));
     #[cfg(feature = "dashboard")]
     assert_eq!(
         texts.map(Some).map(last_error::is_outage),
