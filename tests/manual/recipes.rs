@@ -234,6 +234,7 @@ async fn both_errors_delay_an_event_but_only_retry_after_uses_an_attempt() {
 async fn throttled_and_unavailable_use_attempts_after_a_day() {
     for error in [throttled, unavailable] {
         let failing = Failing::new(error, MINUTE).await;
+        assert_eq!(failing.flush_after(Duration::ZERO).await, (1, 0));
         assert_eq!(failing.flush_after(23 * HOUR).await, (1, 0));
         assert_eq!(failing.flush_after(2 * HOUR).await, (1, 1));
     }
