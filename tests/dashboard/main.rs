@@ -5,6 +5,7 @@ mod audit_log;
 mod browser;
 mod causes;
 mod changes;
+mod disabling;
 mod failures;
 mod incident;
 mod mounting;

@@ -298,6 +298,7 @@ async fn the_json_names_are_stable() {
         "starting",
         "unserved",
         "start_failed",
+        "disabled",
     ];
     assert_eq!(json!(ReceiverState::ALL), json!(names));
     let states = ReceiverState::ALL.iter();

@@ -6,7 +6,7 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription};
 use hare_seaorm_tests::bench::{MINUTE, at, write};
 use hare_seaorm_tests::cli::{objects, redis_url, run, run_at_a_terminal};
-use hare_seaorm_tests::subscriptions::{flush, relay_for, write_scheduled};
+use hare_seaorm_tests::subscriptions::{disable_hook, flush, relay_for, write_scheduled};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name};
 use serde_json::{Value as Json, json};
 
@@ -566,4 +566,81 @@ async fn status_lists_only_the_subscriptions_that_can_get_the_topic(t: TestDb) {
         let listed = status[0]["subscriptions"].as_array().unwrap();
         assert_eq!(project(listed, &["name"]), expected);
     }
+}
+
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn a_disabled_subscription_is_listed_with_its_errors(t: TestDb) {
+    let _ = disable_hook(&t, "refused\u{1b}by amqp://me:s3cret@host").await;
+    let served_at = at(&t, -120.0);
+    t.execute(&format!(
+        "UPDATE hare_subscription SET served_at = {served_at}"
+    ))
+    .await;
+    write(&t, "order", None).await;
+
+    let listed = objects(&t.url, &["subscriptions", "list"]).await.remove(0);
+    let status = objects(&t.url, &["status"]).await.remove(0);
+    assert_eq!(listed["state"], "disabled");
+    assert_eq!(listed["disabled"]["reason"], "failing");
+    for field in ["state", "disabled", "last_success_at", "last_errors"] {
+        assert_eq!(status["subscriptions"][0][field], listed[field]);
+    }
+    assert_eq!(status["unsubscribed_topics"].get("order"), None);
+    assert!(!listed.to_string().contains("s3cret"));
+    let text = |pointer| listed.pointer(pointer).unwrap().as_str().unwrap();
+    let expected = format!(
+        "Disabled: hook since {} (failing), last success: {}\n  {}  refused by amqp://",
+        text("/disabled/at"),
+        text("/last_success_at"),
+        text("/last_errors/0/failed_at")
+    );
+    for command in [&["status"][..], &["subscriptions", "list"]] {
+        let (code, output, errors) = run(&t.url, command).await;
+        assert_eq!((code, &*errors), (0, ""));
+        assert!(
+            output.contains(&expected) && !output.contains("s3cret"),
+            "{output}"
+        );
+    }
+    let selected = ["status", "--subscription", "hook"];
+    assert_eq!(fields(&t, &selected, &["pending"]).await, json!([[0]]));
+    assert_prints(&t, &["check"], 0, &[]).await;
+}
+
+#[on_backends(sqlite)]
+async fn enable_needs_exactly_one_choice_and_sends_the_missed_events(t: TestDb) {
+    let (relay, _) = disable_hook(&t, "refused").await;
+    let enable = [
+        "subscriptions",
+        "enable",
+        "hook",
+        "--send-missed",
+        "--skip-missed",
+    ];
+    assert_prints(&t, &enable[..3], 2, &["--send-missed|--skip-missed"]).await;
+    assert_prints(&t, &enable, 2, &["cannot be used with"]).await;
+    assert_prints(
+        &t,
+        &["subscriptions", "enable", "typo", "--send-missed"],
+        2,
+        &["typo"],
+    )
+    .await;
+    for enabled in [true, false] {
+        let printed = objects(&t.url, &enable[..4]).await;
+        assert_eq!(printed, [json!({"name": "hook", "enabled": enabled})]);
+    }
+    assert_eq!(flush(&relay).await.delivered, 1);
+    let listed = fields(&t, &["subscriptions", "list"], &["state", "disabled"]).await;
+    assert_eq!(listed, json!([["served", null]]));
+}
+
+#[on_backends(sqlite)]
+async fn enable_can_skip_the_missed_events(t: TestDb) {
+    let (relay, _) = disable_hook(&t, "refused").await;
+    let enable = ["subscriptions", "enable", "hook", "--skip-missed"];
+    assert_prints(&t, &enable, 0, &["is enabled, without its missed events"]).await;
+    assert_eq!(flush(&relay).await.delivered, 0);
+    write(&t, "order", None).await;
+    assert_eq!(flush(&relay).await.delivered, 1);
 }

@@ -2,14 +2,18 @@
 
 use std::sync::{Arc, Mutex};
 
-use hare_seaorm::admin::WaitsFor;
+use hare_seaorm::admin::{MissedEvents, WaitsFor};
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Status;
 use hare_seaorm::relay::{DeadLettered, Delivered, Failed, PollFailed, ReceiverState, Released};
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{InProcessWakeup, RelayObserver, Start};
-use hare_seaorm_tests::bench::{MINUTE, SECOND, at, message, row, set, write_and_wake, write_keys};
-use hare_seaorm_tests::subscriptions::{admin, flush, health_of, relay_for, status_of, taken};
+use hare_seaorm::{InProcessWakeup, MemoryDelivery, RelayObserver, Start, Subscription};
+use hare_seaorm_tests::bench::{
+    MINUTE, SECOND, at, message, row, set, write, write_and_wake, write_keys,
+};
+use hare_seaorm_tests::subscriptions::{
+    admin, disable_hook, empty_relay, flush, health_of, relay_for, status_of, taken,
+};
 use hare_seaorm_tests::telemetry::{measured, with_recorder};
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, unique_name, within};
@@ -312,4 +316,68 @@ fn metrics_name_the_subscription() {
             assert_eq!(gauges.get(&series), Some(&value), "{series}: {gauges:#?}");
         }
     });
+}
+
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn an_outage_is_not_reported_once_its_subscription_is_disabled(t: TestDb) {
+    let (clock, delivery) = (TestClock::new(), MemoryDelivery::new());
+    delivery.fail_when(|_| Some(DeliveryError::unavailable("connection refused")));
+    let hook = Subscription::new("hook", delivery)
+        .topics(["order"])
+        .disable_after(10 * MINUTE);
+    let relay = empty_relay(&t.db).clock(clock.clone()).subscribe(hook);
+    write(&t, "order", None).await;
+    let handle = relay.poll_interval(MINUTE).start().await.unwrap();
+    within(clock.until_idle()).await;
+    let health = health_of(handle.health(), "hook").unwrap();
+    assert_eq!(health.state, ReceiverState::Unavailable);
+
+    let reaches = async |state| {
+        clock.advance(MINUTE);
+        clock.until_idle().await;
+        let health = handle.health();
+        health.is_healthy
+            && health_of(health, "hook")
+                .is_some_and(|it| (it.state, it.pending) == (state, Some(0)))
+    };
+    eventually(async || reaches(ReceiverState::Disabled).await).await;
+    let admin = admin(&t).clock(clock.clone());
+    assert!(
+        admin
+            .enable_subscription("hook", MissedEvents::Skip)
+            .await
+            .unwrap()
+    );
+    // No event would close the circuit.
+    eventually(async || reaches(ReceiverState::Idle).await).await;
+    within(handle.stop()).await;
+}
+
+#[on_backends(sqlite)]
+async fn a_disabled_subscription_needs_no_relay_and_keeps_its_topics(t: TestDb) {
+    logs::listen();
+    let _ = disable_hook(&t, "refused").await;
+    let served_at = at(&t, -120.0);
+    t.execute(&format!(
+        "UPDATE hare_subscription SET served_at = {served_at}"
+    ))
+    .await;
+    write(&t, "order", None).await;
+    let clock = TestClock::new();
+    let mail = Subscription::new("mail", MemoryDelivery::new()).topics(["hare.disabled"]);
+    let relay = empty_relay(&t.db).clock(clock.clone()).subscribe(mail);
+    logs::take_own("hare.topic_unsubscribed");
+    let handle = relay.start().await.unwrap();
+    within(clock.until_idle()).await;
+    clock.advance(6 * SECOND);
+    eventually(async || {
+        health_of(handle.health(), "mail")
+            .unwrap()
+            .pending
+            .is_some()
+    })
+    .await;
+    assert_eq!(health_of(handle.health(), "hook"), None);
+    assert!(logs::take_own("hare.topic_unsubscribed").is_empty());
+    within(handle.stop()).await;
 }

@@ -12,7 +12,7 @@ use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, PollOutcome, Subscription};
 use sea_orm::DatabaseConnection;
 
-use crate::bench::{MINUTE, SECOND, message, sequences, write_messages};
+use crate::bench::{MINUTE, SECOND, message, sequences, write, write_messages};
 use crate::{Backend, TestDb, numbers, within};
 
 pub const HOUR: Duration = Duration::from_secs(60 * 60);
@@ -117,6 +117,29 @@ pub async fn status_of(t: &TestDb, name: &str) -> SubscriptionStatus {
     all.into_iter()
         .find(|status| status.name == name)
         .expect("the subscription exists")
+}
+
+/// Lets the subscription `hook` receive one event, and disables it after another has kept failing
+/// with `error`. Returns its relay and its delivery, which works again.
+pub async fn disable_hook(t: &TestDb, error: &'static str) -> (OutboxRelay, MemoryDelivery) {
+    let (clock, delivery) = (TestClock::new(), MemoryDelivery::new());
+    let hook = Subscription::new("hook", delivery.clone())
+        .topics(["order"])
+        .retry_delays([HOUR; 3])
+        .disable_after(HOUR);
+    let relay = empty_relay(&t.db).clock(clock.clone()).subscribe(hook);
+    write(t, "order", None).await;
+    flush(&relay).await;
+    assert_eq!(taken(&delivery).len(), 1);
+    delivery.fail_when(move |_| Some(DeliveryError::failed(error)));
+    write(t, "order", None).await;
+    for _ in 0..2 {
+        clock.advance(HOUR + MINUTE);
+        flush(&relay).await;
+    }
+    assert!(status_of(t, "hook").await.disabled.is_some());
+    delivery.recover();
+    (relay, delivery)
 }
 
 pub fn health_of(health: RelayHealth, name: &str) -> Option<ReceiverHealth> {

@@ -93,9 +93,7 @@ impl AllSubscriptions {
         if let Some(name) = self.admin.subscription_name() {
             let selected = store.require_subscription(name).await?;
             subscriptions.retain(|subscription| *subscription.name == *selected.name);
-            undispatched
-                .topics
-                .retain(|topic, _| selected.matches(topic));
+            undispatched.topics.retain(|topic, _| selected.wants(topic));
             status.add_topics(undispatched.topics);
         } else {
             status.total = undispatched.total;

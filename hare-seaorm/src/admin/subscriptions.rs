@@ -35,7 +35,7 @@ pub struct SubscriptionStatus {
     /// When a relay last recorded that it serves the subscription. A running relay does so every
     /// 20 s.
     pub served_at: Option<DateTimeUtc>,
-    /// Whether no relay has served the subscription for a minute.
+    /// Whether the subscription is enabled, and no relay has served it for a minute.
     pub is_unserved: bool,
     /// The number of dispatched events that it has still to receive, excluding dead letters.
     pub pending: u64,

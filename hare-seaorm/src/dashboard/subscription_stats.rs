@@ -33,13 +33,15 @@ pub(super) enum Condition {
     Retrying,
     /// It has a pause of its own, for some or all of its topics.
     Paused,
-    /// It is still to get its retained events or its backfill.
+    /// It is still to get its retained events, its missed events or its backfill.
     Starting,
+    /// A relay has disabled it, so it gets no events.
+    Disabled,
 }
 
 impl Condition {
     /// All conditions, most urgent first.
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Unserved,
         Self::StartFailed,
         Self::Unavailable,
@@ -48,6 +50,7 @@ impl Condition {
         Self::Retrying,
         Self::Paused,
         Self::Starting,
+        Self::Disabled,
     ];
 }
 
@@ -76,6 +79,8 @@ impl SubscriptionState {
             Condition::Lagging => self.backlog.lag.is_some_and(|lag| lag >= OVERDUE_AFTER),
             Condition::Retrying => self.failures.is_retrying,
             Condition::Paused => self.is_paused,
+            Condition::Disabled => self.stored.disabled.is_some(),
+            Condition::Starting if self.stored.disabled.is_some() => false,
             Condition::Starting => {
                 !self.stored.has_initial_events() && !self.failures.has_start_failed
             }
@@ -114,8 +119,7 @@ impl SubscriptionStats {
             // A subscription that was removed between the queries has no backlog.
             let summary = summaries.get(&stored.id)?;
             let mut backlog = summary.backlog;
-            // As in health checks, a subscription lags at least as much as dispatching does.
-            backlog.lag = backlog.lag.max(undispatched.oldest_pending_age);
+            backlog.include_dispatch_lag(undispatched.oldest_pending_age);
             Some(SubscriptionState {
                 backlog,
                 failures: summary.failures,

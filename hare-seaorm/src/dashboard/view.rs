@@ -402,6 +402,8 @@ impl View<'_> {
             "pause" => "Topic paused. Relays stop claiming its events within a second".to_owned(),
             "resume" if count == 0 => "The topic was not paused".to_owned(),
             "resume" => "Topic resumed".to_owned(),
+            "enable" if count == 0 => "The subscription was not disabled".to_owned(),
+            "enable" => "Subscription enabled".to_owned(),
             _ => return None,
         };
         Some(html!("<p class=\"done\" role=\"status\">{}.</p>", text))

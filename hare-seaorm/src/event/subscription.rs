@@ -338,6 +338,11 @@ impl SubscriptionSet {
         Ok(missing)
     }
 
+    /// Returns whether any subscription has `topic`, even a disabled one.
+    pub(crate) fn has_topic(&self, topic: &str) -> bool {
+        self.list.iter().any(|stored| stored.matches(topic))
+    }
+
     /// Returns the ids of the enabled subscriptions to `topic`.
     pub(crate) fn matching(&self, topic: &str) -> impl Iterator<Item = i64> {
         let matching = self.list.iter().filter(move |stored| stored.wants(topic));

@@ -39,6 +39,7 @@ const SUBSCRIPTION_EXAMPLES: &str = "\
 Examples:
   hare-outbox subscriptions create customer-7 --topic 'order.*' --start-at retained
   hare-outbox subscriptions set-topics customer-7 --topic order.paid --topic order.sent
+  hare-outbox subscriptions enable customer-7 --send-missed
   hare-outbox subscriptions remove customer-7";
 
 const GLOBAL_HEADING: &str = "Global options";
@@ -204,7 +205,7 @@ pub(crate) enum Command {
     /// Manage dead letters (events that failed their last attempt)
     #[command(subcommand)]
     Dead(DeadLetterCommand),
-    /// List, create, change or remove subscriptions
+    /// List, create, change, enable or remove subscriptions
     #[command(subcommand, after_help = SUBSCRIPTION_EXAMPLES)]
     Subscriptions(SubscriptionCommand),
     /// Permanently delete old delivered events or dead letters
@@ -290,6 +291,9 @@ pub(crate) enum SubscriptionCommand {
     /// List subscriptions with their state, backlog and topics
     ///
     /// The backlog includes only dispatched events.
+    ///
+    /// In JSON, `disabled` is null or has the fields `at` and `reason`. Relays record
+    /// `last_success_at` and `last_errors` only for a subscription with `disable_after`.
     List,
     /// Create a subscription
     ///
@@ -340,6 +344,18 @@ pub(crate) enum SubscriptionCommand {
     /// The subscription is paused meanwhile. An event is outdated, and left out, if a later event
     /// of its ordering key has been delivered, or might not follow it.
     CatchUp(CatchUpOptions),
+    /// Enable a subscription that a relay has disabled
+    #[command(group = clap::ArgGroup::new("missed").required(true))]
+    Enable {
+        /// Subscription name
+        name: String,
+        /// First send the retained events that it has missed, in order per key
+        #[arg(long, group = "missed")]
+        send_missed: bool,
+        /// Send only new events, and the scheduled ones that are not due yet
+        #[arg(long, group = "missed")]
+        skip_missed: bool,
+    },
     /// Permanently remove a subscription, discarding its undelivered events
     ///
     /// A relay that still declares the subscription creates it again when it restarts.

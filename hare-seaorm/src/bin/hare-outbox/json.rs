@@ -12,6 +12,7 @@ use hare_seaorm::admin::{
 use hare_seaorm::json::JsonText;
 use hare_seaorm::outbox::{self, DeadLetter};
 use serde::Serialize;
+use serde_json::{Value, json};
 use uuid::Uuid;
 
 use crate::event_report::{EventReport, Stage};
@@ -145,6 +146,7 @@ impl<'a> BreakdownFields<'a> {
                     name: &subscription.name,
                     state: subscription_state(subscription),
                     counts: CountFields::new(counts),
+                    attempts: attempt_fields(subscription),
                 })
                 .collect(),
             unsubscribed_topics: &breakdown.unsubscribed_topics,
@@ -158,6 +160,20 @@ struct SubscriptionCounts<'a> {
     state: &'static str,
     #[serde(flatten)]
     counts: CountFields,
+    #[serde(flatten)]
+    attempts: Value,
+}
+
+/// Returns the fields that show whether and why a subscription is disabled.
+fn attempt_fields(subscription: &SubscriptionStatus) -> Value {
+    let errors = (subscription.last_errors.iter())
+        .map(|it| json!({"failed_at": format_time(it.failed_at), "error": redact(&it.error)}));
+    json!({
+        "disabled": (subscription.disabled)
+            .map(|it| json!({"at": format_time(it.at), "reason": it.reason})),
+        "last_success_at": subscription.last_success_at.map(format_time),
+        "last_errors": Vec::from_iter(errors),
+    })
 }
 
 /// A line of `subscriptions list`.
@@ -175,6 +191,8 @@ pub(crate) struct SubscriptionLine<'a> {
     lag_seconds: Option<f64>,
     dead_lettered: u64,
     outages: Vec<OutageFields<'a>>,
+    #[serde(flatten)]
+    attempts: Value,
 }
 
 impl<'a> SubscriptionLine<'a> {
@@ -192,6 +210,7 @@ impl<'a> SubscriptionLine<'a> {
             lag_seconds: subscription.lag.map(|lag| lag.as_secs_f64()),
             dead_lettered: subscription.dead_lettered,
             outages: Vec::from_iter(outages.map(OutageFields::new)),
+            attempts: attempt_fields(subscription),
         }
     }
 }

@@ -21,8 +21,8 @@ use crate::json::{
 use crate::outages::{describe_outage, of_subscription};
 use crate::terminal::write_stderr;
 use crate::text::{
-    format_duration, format_time, pluralize, sanitize, sanitize_error, sanitize_or_dash,
-    subscription_state, truncate,
+    describe_disabled, format_duration, format_time, pluralize, sanitize, sanitize_error,
+    sanitize_or_dash, subscription_state, truncate,
 };
 use crate::waits::explain_wait;
 
@@ -164,7 +164,16 @@ impl Output {
         }
         self.print_line("")?;
         self.print_rows(&table)?;
+        self.print_disabled(breakdown.subscriptions.iter().map(|(status, _)| status))?;
         self.print_unsubscribed(&breakdown.unsubscribed_topics)
+    }
+
+    fn print_disabled<'a>(
+        &self,
+        all: impl Iterator<Item = &'a SubscriptionStatus>,
+    ) -> io::Result<()> {
+        all.filter_map(describe_disabled)
+            .try_for_each(|text| self.print_line(&format!("\n{text}")))
     }
 
     fn print_unsubscribed(&self, topics: &BTreeMap<String, u64>) -> io::Result<()> {
@@ -217,6 +226,7 @@ impl Output {
                 ]
             };
             self.print_table(header, subscriptions.iter().map(to_cells))?;
+            self.print_disabled(subscriptions.iter())?;
             self.print_outages(outages)?;
         }
         warn_about_unserved(subscriptions.iter());

@@ -1,9 +1,9 @@
-//! The `subscriptions` command, which lists, creates, changes and removes subscriptions.
+//! The `subscriptions` command, which lists, creates, changes, enables and removes subscriptions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use hare_seaorm::__private::require_table;
-use hare_seaorm::admin::{CaughtUp, OutboxAdmin, OutboxStatus};
+use hare_seaorm::admin::{CaughtUp, MissedEvents, OutboxAdmin, OutboxStatus};
 use hare_seaorm::{Error, Start};
 use serde::Serialize;
 
@@ -41,6 +41,10 @@ enum ChangeLine<'a> {
         repeated: u64,
         erased: u64,
     },
+    Enabled {
+        name: &'a str,
+        enabled: bool,
+    },
     SwitchedBack {
         returned: u64,
     },
@@ -67,6 +71,9 @@ pub(crate) async fn run(
             set_topics(admin, output, name, topics, *yes).await
         }
         SubscriptionCommand::CatchUp(options) => catch_up(admin, output, options).await,
+        SubscriptionCommand::Enable {
+            name, send_missed, ..
+        } => enable(admin, output, name, *send_missed).await,
         SubscriptionCommand::Remove { name, yes } => remove(admin, output, name, *yes).await,
     }
 }
@@ -271,6 +278,28 @@ async fn catch_up(
              hint: a backfill sends the current state of each row\n"
         )),
     }
+    Ok(Outcome::Success)
+}
+
+async fn enable(
+    admin: &OutboxAdmin,
+    output: &Output,
+    name: &str,
+    send_missed: bool,
+) -> Result<Outcome, BoxError> {
+    let missed = if send_missed {
+        MissedEvents::Send
+    } else {
+        MissedEvents::Skip
+    };
+    let enabled = admin.enable_subscription(name, missed).await?;
+    let result = match (enabled, send_missed) {
+        (false, _) => "is not disabled, and was not changed",
+        (true, true) => "is enabled, and a relay will send its missed events first",
+        (true, false) => "is enabled, without its missed events",
+    };
+    let message = format!("The subscription `{}` {result}", sanitize(name));
+    output.print_either(&ChangeLine::Enabled { name, enabled }, &message)?;
     Ok(Outcome::Success)
 }
 

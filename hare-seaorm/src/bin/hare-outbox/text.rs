@@ -84,9 +84,29 @@ pub(crate) fn describe_pause(pause: &TopicPause) -> String {
     text
 }
 
+/// Describes a disabled subscription, with a further line for each of its last errors.
+pub(crate) fn describe_disabled(subscription: &SubscriptionStatus) -> Option<String> {
+    let disabled = subscription.disabled?;
+    let success = subscription.last_success_at.map(format_time);
+    let mut text = format!(
+        "Disabled: {} since {} ({}), last success: {}",
+        sanitize(&subscription.name),
+        format_time(disabled.at),
+        disabled.reason.as_str(),
+        success.as_deref().unwrap_or("none recorded")
+    );
+    for recent in &subscription.last_errors {
+        let error = sanitize_error(&recent.error);
+        text += &format!("\n  {}  {error}", format_time(recent.failed_at));
+    }
+    Some(text)
+}
+
 /// Returns whether relays serve a subscription, as one word. The `--json` output has it too.
 pub(crate) fn subscription_state(subscription: &SubscriptionStatus) -> &'static str {
-    if subscription.is_unserved {
+    if subscription.disabled.is_some() {
+        "disabled"
+    } else if subscription.is_unserved {
         "unserved"
     } else if subscription.served_at.is_none() {
         "new"

@@ -1,8 +1,8 @@
 //! Routes a request to its page or action.
 //!
 //! An *action* is a change that an operator makes: retry, dead-letter, delete, cancel, resend,
-//! pause, resume or probe. The `act` parameter names it. A GET shows its confirmation page, and
-//! only a POST performs it.
+//! pause, resume, probe or enable. The `act` parameter names it. A GET shows its confirmation page,
+//! and only a POST performs it.
 
 mod audit_log;
 mod delivery_status;
@@ -20,6 +20,7 @@ mod outages;
 mod overview;
 mod pagination;
 mod subscription_alerts;
+mod subscription_enabling;
 mod subscriptions;
 mod topic_actions;
 mod topics;
@@ -76,6 +77,7 @@ async fn confirm_action(view: &View<'_>, action: &str) -> Result<Reply, Error> {
         "probe" => Ok(outages::confirm_probe(view)),
         "cancel" => event_cancellation::confirm(view).await,
         "resend" => event_resend::confirm(view).await,
+        "enable" => Ok(subscription_enabling::confirm(view)),
         _ => event_actions::confirm(view).await,
     }
 }
@@ -106,6 +108,7 @@ async fn perform_action(view: &View<'_>) -> Result<Reply, Error> {
         Some("probe") => outages::probe(view).await,
         Some("cancel") => event_cancellation::perform(view).await,
         Some("resend") => event_resend::perform(view).await,
+        Some("enable") => subscription_enabling::perform(view).await,
         Some(action @ ("retry" | "delete" | "dead_letter")) => {
             event_actions::perform(view, action).await
         }

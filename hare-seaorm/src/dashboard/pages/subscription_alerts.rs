@@ -3,12 +3,13 @@
 use sea_orm::prelude::DateTimeUtc;
 
 use super::outages;
-use crate::dashboard::format::{format_duration, format_number, pluralize};
+use crate::dashboard::format::{format_duration, format_number, pluralize, relative_time};
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::stats::OVERDUE_AFTER;
 use crate::dashboard::subscription_stats::{Condition, SubscriptionStats};
 use crate::dashboard::view::View;
 use crate::dashboard::widgets::link_button;
+use crate::event::disabling::DisableReason;
 use crate::event::subscription::Start;
 
 const MAX_NAMES_PER_ALERT: usize = 3;
@@ -89,6 +90,12 @@ pub(super) fn wording(condition: Condition) -> Wording {
             class: "warn",
             alert: ["subscription is starting", "subscriptions are starting"],
         },
+        Condition::Disabled => Wording {
+            value: "disabled",
+            label: "Disabled",
+            class: "warn",
+            alert: ["subscription is disabled", "subscriptions are disabled"],
+        },
     }
 }
 
@@ -115,6 +122,20 @@ pub(super) fn overview_alerts(
         return alerts;
     };
     // The page derives the alerts for the other conditions from the subscription's events.
+    if let Some(disabled) = state.stored.disabled {
+        let reason = match disabled.reason {
+            DisableReason::Gone => "its endpoint responded with status 410 (Gone)",
+            DisableReason::Failing => "all its attempts had failed for too long",
+        };
+        alerts.push(html!(
+            "<li><p><b>This subscription was disabled</b> {}, because {}. It gets no events.</p>\
+             {}</li>",
+            relative_time(disabled.at, now),
+            reason,
+            view.action_button("Enable\u{2026}", &[("act", "enable")])
+        ));
+    }
+    let gets_missed = state.stored.missed_since.is_some();
     if state.has(Condition::Unserved) {
         alerts.push(html!(
             "<li class=\"bad\"><p><b>No relay serves this subscription.</b> Its events accumulate and \
@@ -124,6 +145,7 @@ pub(super) fn overview_alerts(
     }
     if state.has(Condition::StartFailed) {
         let work = match state.stored.start {
+            _ if gets_missed => "the copy of the missed events",
             Start::Retained => "the copy of the retained events",
             Start::Now | Start::Backfill => "its backfill",
         };
@@ -135,6 +157,7 @@ pub(super) fn overview_alerts(
     }
     if state.has(Condition::Starting) {
         let reason = match state.stored.start {
+            _ if gets_missed => "Delivery resumes once a relay has queued the missed events",
             Start::Retained => "Delivery begins once a relay has copied the retained events",
             Start::Now | Start::Backfill => "Its backfill has not finished",
         };

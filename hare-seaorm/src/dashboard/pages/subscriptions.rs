@@ -6,7 +6,7 @@ use super::pagination::paginate;
 use super::subscription_alerts::{dispatch_alerts, wording};
 use super::topics::pause_alerts;
 use crate::dashboard::format::{
-    format_duration, format_number, pluralize, preview, relative_time, truncated,
+    error_preview, format_duration, format_number, pluralize, preview, relative_time, truncated,
 };
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::subscription_stats::{Condition, SubscriptionState, SubscriptionStats};
@@ -97,13 +97,23 @@ pub(super) fn details_section(view: &View<'_>, state: &SubscriptionState) -> Htm
         "Pause all topics\u{2026}",
         &[("act", "pause"), ("topic", "*")],
     );
+    let recent = &state.stored.recent;
+    let success = (recent.last_success_at)
+        .map(|time| html!("<dt>Last success</dt><dd>{}</dd>", relative_time(time, now)));
+    let errors = recent.errors.iter().map(|it| {
+        let (time, error) = (relative_time(it.failed_at, now), error_preview(&it.error));
+        html!("<dt>Failed {}</dt><dd class=\"error\">{}</dd>", time, error)
+    });
     html!(
         "<section><h2>Subscription</h2><dl><dt>Topics</dt><dd><code>{}</code></dd>\
-         <dt>Start</dt><dd>{}</dd><dt>Created</dt><dd>{}</dd><dt>Last served</dt><dd>{}</dd></dl>{}</section>",
+         <dt>Start</dt><dd>{}</dd><dt>Created</dt><dd>{}</dd><dt>Last served</dt><dd>{}</dd>{}{}</dl>\
+         {}</section>",
         topic_list(state, truncated),
         state.stored.start.as_str(),
         relative_time(state.stored.created_at, now),
         served_at.map_or_else(|| html!("never"), |time| relative_time(time, now)),
+        success,
+        errors.collect::<Html>(),
         pause.map(|button| html!("<div class=\"acts\">{}</div>", button))
     )
 }

@@ -30,7 +30,8 @@ pub struct RelayHealth {
     /// pipeline is in the state [`PollFailed`](ReceiverState::PollFailed), and dispatching to
     /// subscriptions is not failing.
     ///
-    /// An unavailable receiver or a high lag does not make the relay unhealthy.
+    /// An unavailable receiver, a disabled subscription or a high lag does not make the relay
+    /// unhealthy.
     pub is_healthy: bool,
     /// When a statement of the relay last succeeded, by this host's clock.
     pub last_round_trip_at: Option<DateTimeUtc>,
@@ -82,14 +83,16 @@ pub enum ReceiverState {
     /// The last claim, or the last attempt to record outcomes, failed less than 30 s ago. An older
     /// failure of a claim still counts while the next claim is running.
     PollFailed,
-    /// The subscription is idle or delivering, and has not yet got all its retained events or its
-    /// whole backfill.
+    /// The subscription is idle or delivering, and has not yet got all its retained or missed
+    /// events, or its whole backfill.
     Starting,
     /// No relay has served the subscription for a minute. Its events accumulate.
     Unserved,
     /// The subscription would be [`Starting`](Self::Starting), but this relay failed less than 30 s
     /// ago to copy its retained events or to run its backfill. The relay retries at each poll.
     StartFailed,
+    /// The subscription is [disabled](crate::Subscription::disable_after), and gets no events.
+    Disabled,
 }
 
 impl ReceiverState {
@@ -103,6 +106,7 @@ impl ReceiverState {
         Self::Starting,
         Self::Unserved,
         Self::StartFailed,
+        Self::Disabled,
     ];
 
     /// Returns the state's name as it is serialised, such as `rate_limited`.
@@ -116,6 +120,7 @@ impl ReceiverState {
             Self::Starting => "starting",
             Self::Unserved => "unserved",
             Self::StartFailed => "start_failed",
+            Self::Disabled => "disabled",
         }
     }
 }
@@ -226,6 +231,7 @@ fn subscription_health(subscriptions: &SubscriptionStates, now: Instant) -> Vec<
             (pipeline.state, pipeline.in_flight)
         });
         let state = match state {
+            _ if stored.disabled.is_some() => ReceiverState::Disabled,
             _ if !entry.is_served_here() => ReceiverState::Unserved,
             ReceiverState::Idle | ReceiverState::Delivering if !stored.has_initial_events() => {
                 if entry.start_failed_at.is_some_and(|at| is_recent(at, now)) {

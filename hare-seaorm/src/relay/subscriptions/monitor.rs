@@ -54,14 +54,14 @@ async fn measure(context: &RunContext, states: &SubscriptionStates) -> ! {
     }
 }
 
-/// Measures the subscriptions. Each lags at least as much as dispatching does.
+/// Measures the subscriptions.
 async fn backlogs(context: &RunContext) -> Result<HashMap<i64, SubscriptionBacklog>, Error> {
     context.require_rows().await?;
     let store = context.store.for_background();
     let undispatched = store.backlog(&TopicFilter::default()).await?;
     let mut backlogs = store.subscription_backlogs().await?;
     for backlog in backlogs.values_mut() {
-        backlog.lag = backlog.lag.max(undispatched.oldest_pending_age);
+        backlog.include_dispatch_lag(undispatched.oldest_pending_age);
     }
     Ok(backlogs)
 }

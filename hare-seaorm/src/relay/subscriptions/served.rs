@@ -223,6 +223,10 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
                     ..SubscriptionState::default()
                 });
             }
+            // Its pipeline stops, so no probe would close the circuit after it has been enabled.
+            if stored.missed_since.is_some() {
+                entries.entry(stored.id).or_default().queue = None;
+            }
             if known
                 .get(stored.id)
                 .is_none_or(|old| old.topics != stored.topics)

@@ -74,7 +74,7 @@ impl<'a> Survey<'a> {
             return Ok(BTreeMap::new());
         }
         let mut topics = self.recent_topics().await?;
-        topics.retain(|topic, _| set.matching(topic).next().is_none());
+        topics.retain(|topic, _| !set.has_topic(topic));
         Ok(topics)
     }
 

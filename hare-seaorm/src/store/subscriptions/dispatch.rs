@@ -390,7 +390,7 @@ fn fan_out(events: &[FrontEvent], set: &SubscriptionSet) -> FanOut {
     }
     // On PostgreSQL, this keeps the rows of one claim on a few pages.
     rows.sort_unstable();
-    by_topic.retain(|_, matching| matching.is_empty());
+    by_topic.retain(|topic, matching| matching.is_empty() && !set.has_topic(topic));
     FanOut {
         length,
         rows,

@@ -33,8 +33,17 @@ pub(crate) struct SubscriptionBacklog {
     pub(crate) lag: Option<Duration>,
     pub(crate) dead_lettered: u64,
     pub(crate) served_at: Option<DateTimeUtc>,
-    /// Whether it is older than [`UNSERVED_AFTER`], and no relay has served it for that long.
+    /// Whether it is enabled and older than [`UNSERVED_AFTER`], and no relay has served it for that
+    /// long.
     pub(crate) is_unserved: bool,
+    is_enabled: bool,
+}
+
+impl SubscriptionBacklog {
+    /// An enabled subscription lags at least as much as dispatching does.
+    pub(crate) fn include_dispatch_lag(&mut self, lag: Option<Duration>) {
+        self.lag = self.lag.max(lag.filter(|_| self.is_enabled));
+    }
 }
 
 impl Store {
@@ -102,12 +111,14 @@ pub(super) fn decode_backlog(row: &QueryResult) -> Result<(i64, SubscriptionBack
     let served_at: Option<DateTimeUtc> = row.try_get("", "served_at")?;
     let since = served_at.unwrap_or(row.try_get("", "created_at")?);
     let now: DateTimeUtc = row.try_get("", "hare_now")?;
+    let disabled_at: Option<DateTimeUtc> = row.try_get("", "disabled_at")?;
     let backlog = SubscriptionBacklog {
         pending: count(row, "pending")?,
         lag: oldest_pending_age(row)?,
         dead_lettered: count(row, "dead_lettered")?,
         served_at,
-        is_unserved: since + UNSERVED_AFTER < now,
+        is_unserved: disabled_at.is_none() && since + UNSERVED_AFTER < now,
+        is_enabled: disabled_at.is_none(),
     };
     Ok((row.try_get("", "id")?, backlog))
 }
@@ -199,7 +210,7 @@ pub(super) fn backlogs_statement(names: &TableNames, filter: &Fragment) -> State
     let since = due_since_in_subscription(names, "o");
     statement!(
         names,
-        "SELECT s.id, s.created_at, s.served_at, {now} AS hare_now,\
+        "SELECT s.id, s.created_at, s.served_at, s.disabled_at, {now} AS hare_now,\
          \n  (SELECT COUNT(*) {pending}) AS pending,\
          \n  COALESCE(\
          \n    (SELECT {undelayed} {pending} AND {is_due} ORDER BY o.sequence + 0 LIMIT 1),\

@@ -118,7 +118,7 @@ fn summary_statement(names: &TableNames) -> Statement {
     );
     statement!(
         names,
-        "SELECT s.id, s.created_at, s.served_at, s.lease_token, {now} AS hare_now, b.pending,\
+        "SELECT s.id, s.created_at, s.served_at, s.disabled_at, s.lease_token, {now} AS hare_now, b.pending,\
          \n  (SELECT CASE WHEN {is_due} AND {since} = o.created_at THEN o.created_at END\
          \n    FROM {delivery_table} AS o{by_primary} WHERE o.sequence = b.first_sequence AND o.subscription_id = s.id) AS oldest,\
          \n  (SELECT COUNT(*) {dead}) AS dead_lettered,\
