@@ -271,6 +271,49 @@ async fn a_dead_letter_that_a_later_event_has_overtaken_is_not_sent(t: TestDb) {
     assert_eq!(taken_by_key(&bench.hook)[..2], [last, failing]);
 }
 
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn a_short_retention_of_one_topic_withholds_no_event_of_another(t: TestDb) {
+    let bench = Bench::new(&t);
+    let missed = write(&t, "order", Some("a")).await;
+    bench.disable().await;
+    write(&t, "bulk", Some("b")).await;
+    bench.flush_after(HOUR).await;
+    bench.clock.advance(HOUR);
+    let bulk = admin(&t).clock(bench.clock.clone()).topics(["bulk"]);
+    assert_eq!(bulk.cleanup_published(MINUTE).await.unwrap(), 1);
+
+    bench.enable(MissedEvents::Send).await;
+    flush(&bench.relay).await;
+    let received = taken_by_key(&bench.hook);
+    assert_eq!((received[0], received.len()), (missed, 2));
+}
+
+/// A trigger undoes the page once, as a failover does that keeps the relay's lease.
+#[on_backends(postgres)]
+async fn a_page_of_missed_events_that_is_lost_is_repeated(t: TestDb) {
+    let bench = Bench::new(&t);
+    let missed = write(&t, "order", Some("b")).await;
+    bench.disable().await;
+    t.execute(&format!(
+        "CREATE SEQUENCE losses; \
+         CREATE FUNCTION lose_page() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
+           IF NOT EXISTS (SELECT FROM hare_delivery WHERE sequence = {missed}) THEN RETURN NULL; \
+           END IF; \
+           IF nextval('losses') > 1 THEN RETURN NULL; END IF; \
+           DELETE FROM hare_delivery WHERE sequence = {missed}; \
+           UPDATE hare_subscription SET revision = OLD.revision WHERE id = OLD.id; \
+           RETURN NULL; \
+         END $$; \
+         CREATE CONSTRAINT TRIGGER lose_page AFTER UPDATE OF revision ON hare_subscription \
+           INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION lose_page()"
+    ))
+    .await;
+    bench.enable(MissedEvents::Send).await;
+    flush(&bench.relay).await;
+    assert_eq!(t.count("losses WHERE is_called").await, 1);
+    assert!(taken(&bench.hook).contains(&missed));
+}
+
 #[on_every_backend]
 async fn a_running_relay_discards_and_sends_several_pages(t: TestDb) {
     const EVENTS: usize = 2_100;

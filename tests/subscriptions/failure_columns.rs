@@ -111,14 +111,30 @@ async fn the_event_of_a_disabled_subscription_has_those_of_its_last_failure(t: T
         .disable_after(std::time::Duration::from_nanos(1));
     let relay = relay(&t, columns().each_mut(), permanent).await;
     let relay = relay.subscribe(hook.topics(["charges.*"]));
-    for tenant in [7, 8] {
-        charge(&t, tenant).await;
+    t.create_table(payer::Entity).await;
+    for id in [7, 8] {
+        let (id, tenant_id, email) = (Set(id), Set(id), Set(format!("{id}@example.com")));
+        let payer = payer::ActiveModel {
+            id,
+            tenant_id,
+            email,
+        };
+        payer.insert(&t.db).await.unwrap();
         relay.flush(100).await.unwrap();
     }
-    let mut events = billing::Entity::find().all(&t.db).await.unwrap();
-    events.retain(|event| event.topic == "hare.disabled");
-    let columns = events.into_iter().map(|it| (it.tenant_id, it.email));
-    assert_eq!(Vec::from_iter(columns), [of_tenant(8)]);
+    let columns = async || {
+        let mut events = billing::Entity::find().all(&t.db).await.unwrap();
+        events.retain(|event| event.topic == "hare.disabled");
+        Vec::from_iter(events.into_iter().map(|it| (it.tenant_id, it.email)))
+    };
+    assert_eq!(columns().await, [of_tenant(8)]);
+
+    let (payments, all) = (payments(&t).await, DeadLetterFilter::all());
+    payments.dead_letters().remove(&all).await.unwrap();
+    let changes = history::with_key::<payer::Entity>(8, &t.db).await.unwrap();
+    let options = EraseOptions::new().column::<billing::Entity>(billing::Column::Email, "");
+    history::erase_with(&changes, options, &t.db).await.unwrap();
+    assert_eq!(columns().await, [(8, Some(String::new()))]);
 }
 
 #[on_backends(sqlite)]

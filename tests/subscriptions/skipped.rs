@@ -123,6 +123,24 @@ async fn a_skipped_event_stays_behind_a_failed_event_of_its_key(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
+async fn a_skipped_event_is_no_success_that_prevents_disabling(t: TestDb) {
+    let (sent, clock) = (MemoryDelivery::new(), TestClock::new());
+    sent.fail_next(3);
+    let mail = Subscription::new("mail", selective(&sent, true))
+        .retry_delays([HOUR; 5])
+        .disable_after(HOUR + HOUR / 2);
+    let relay = empty_relay(&t.db).clock(clock.clone()).subscribe(mail);
+    write(&t, "mail", None).await;
+    for _ in 0..3 {
+        write(&t, "bulk", None).await;
+        flush(&relay).await;
+        clock.advance(HOUR + 10 * MINUTE);
+    }
+    let status = hare_seaorm_tests::subscriptions::status_of(&t, "mail").await;
+    assert!(status.disabled.is_some() && status.last_success_at.is_none());
+}
+
+#[on_backends(sqlite)]
 async fn a_replay_takes_no_token_for_a_skipped_event(t: TestDb) {
     write_bulk(&t, 150, 3).await;
     let last = write(&t, "mail", None).await;

@@ -4,9 +4,13 @@ use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 const MAX_ERRORS: usize = 5;
 const MAX_ERROR_CHARS: usize = 500;
+
+/// The longest interval at which a relay stores the successes of a subscription without failures.
+pub(crate) const MAX_SUCCESS_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The event that a relay writes when it [disables](crate::Subscription::disable_after) a
 /// subscription.
@@ -23,6 +27,8 @@ pub struct SubscriptionDisabled {
     pub reason: DisableReason,
     /// The error of its last attempt, without the body of the response.
     pub last_error: String,
+    /// The id of the event of that attempt.
+    pub event_id: Uuid,
 }
 
 /// Why a subscription was [disabled](crate::Subscription::disable_after).
@@ -114,6 +120,11 @@ impl RecentAttempts {
             enabled_at: now,
             ..Self::default()
         }
+    }
+
+    /// Returns the latest time at which a relay may have delivered an event.
+    pub(crate) fn may_have_succeeded_until(&self) -> Option<DateTimeUtc> {
+        self.last_success_at.map(|at| at + MAX_SUCCESS_INTERVAL)
     }
 
     /// Adds `report`, and returns why the subscription must be disabled. Adding a report again has

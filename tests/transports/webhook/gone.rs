@@ -3,12 +3,14 @@
 use std::sync::{Arc, Mutex};
 
 use hare_seaorm::admin::DisableReason;
+use hare_seaorm::testing::TestClock;
 use hare_seaorm::{
     OutboxRelay, ReceivedEvent, Subscription, SubscriptionDisabled, WebhookDelivery,
 };
 use hare_seaorm_tests::bench::write;
-use hare_seaorm_tests::subscriptions::{HOUR, flush, status_of};
+use hare_seaorm_tests::subscriptions::{HOUR, admin, flush, status_of};
 use hare_seaorm_tests::{TestDb, on_backends};
+use sea_orm::TransactionTrait;
 
 use super::failures::with_target;
 use super::receiver::Receiver;
@@ -64,4 +66,28 @@ async fn it_disables_at_once_and_no_other_webhook_learns_of_that(t: TestDb) {
         );
     }
     assert_eq!(status_of(&t, "without").await.disabled, None);
+}
+
+#[on_backends(postgres)]
+async fn a_retry_disables_if_the_subscription_was_locked(t: TestDb) {
+    let (receiver, clock) = (Receiver::responding(|_| 410).await, TestClock::new());
+    let hook = Subscription::new("hook", with_target(receiver.url("/gone"))).disable_after(HOUR);
+    let relay = OutboxRelay::with_subscriptions(t.db.clone())
+        .clock(clock.clone())
+        .subscribe(hook);
+    flush(&relay).await;
+    let (txn, admin) = (t.db.begin().await.unwrap(), admin(&t));
+    let changes = admin.in_transaction(&txn);
+    changes
+        .set_subscription_topics("hook", ["*"])
+        .await
+        .unwrap();
+    write(&t, "order", Some("a")).await;
+    assert_eq!(flush(&relay).await.dead_lettered, 0);
+    txn.rollback().await.unwrap();
+
+    clock.advance(HOUR / 2);
+    flush(&relay).await;
+    let disabled = status_of(&t, "hook").await.disabled;
+    assert_eq!(disabled.unwrap().reason, DisableReason::Gone);
 }

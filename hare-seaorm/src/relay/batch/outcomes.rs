@@ -27,6 +27,8 @@ pub(in crate::relay) struct Outcomes<M> {
     /// The sequence and new `last_error` of each event whose send failed without counting an
     /// attempt, as in an outage.
     pub(in crate::relay) errors: Vec<(i64, String)>,
+    /// Whether the receiver has accepted an event. It is set only with `disable_after`.
+    pub(in crate::relay) has_success: bool,
     /// An event that has met an outage, and the [loggable](loggable_text) error.
     pub(in crate::relay) outage: Option<(EventRef, String)>,
     /// The values for the delivery's report column.
@@ -67,6 +69,7 @@ impl<M: OutboxEvent> Outcomes<M> {
         self.released.extend(other.released);
         self.interrupted += other.interrupted;
         self.errors.extend(other.errors);
+        self.has_success |= other.has_success;
         self.outage = other.outage.or(self.outage.take());
         self.reports.extend(other.reports);
     }

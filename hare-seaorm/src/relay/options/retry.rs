@@ -33,7 +33,9 @@ impl RelayOptions {
         max_attempts: Option<i32>,
         error: &DeliveryError,
     ) -> Option<Duration> {
-        if error.is_permanent() {
+        // If a lock has kept the relay from disabling the subscription, the retry does that.
+        let disables = error.is_gone() && self.disable_after.is_some();
+        if error.is_permanent() && !disables {
             return None;
         }
         let jitter_sample = rand::random::<f64>() * 2.0 - 1.0;

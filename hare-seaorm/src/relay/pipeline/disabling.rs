@@ -1,20 +1,14 @@
 //! Reports the attempts of a subscription with `disable_after`, and disables it.
 
-use std::time::Duration;
-
 use sea_orm::prelude::DateTimeUtc;
 
 use crate::error::Error;
-use crate::event::disabling::AttemptReport;
-use crate::event::failure::is_requested;
+use crate::event::disabling::{AttemptReport, MAX_SUCCESS_INTERVAL};
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::batch::outcomes::{Outcomes, loggable_text};
 use crate::relay::shared::queue::Queue;
 use crate::store::queue::publish::EventRef;
 use crate::store::subscriptions::Recorded;
-
-/// The longest interval at which a relay stores the successes of a subscription without failures.
-const MAX_SUCCESS_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Stores what `outcomes` show of the subscription. Returns true if that is disabled afterwards.
 pub(super) async fn report_attempts<E: OutboxEntity>(
@@ -27,9 +21,7 @@ pub(super) async fn report_attempts<E: OutboxEntity>(
     let Some(disable_after) = options.disable_after else {
         return Ok(false);
     };
-    // A webhook skips the library's own events, which shows nothing about its endpoint.
-    let requested = options.topics.failure_patterns();
-    let has_success = (outcomes.delivered.iter()).any(|it| is_requested(&requested, it.topic()));
+    let has_success = outcomes.has_success;
     let failed = || outcomes.failed.iter();
     let worst = failed().max_by_key(|(_, error)| (error.is_gone(), !error.is_untried()));
     let (cause, error) = worst

@@ -16,6 +16,7 @@ use crate::delivery::{
     BatchLimits, DeliveryError, OutboxDelivery, Receipt, SendControl, Sender, StopSignal,
     deliver_traced_batch,
 };
+use crate::event::failure::is_requested;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::batch::key_locks::{ContendedLane, LockedLane};
 use crate::relay::batch::lane::Lane;
@@ -160,6 +161,12 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
 
         let Err(mut error) = result else {
             self.control.record_response(sequence);
+            let options = &self.pipeline.queue.options;
+            // A skipped event shows nothing about the receiver. Webhooks skip the library's own.
+            if options.disable_after.is_some() && !self.outcomes.has_success {
+                self.outcomes.has_success = !self.control.skipped.contains(sequence)
+                    && is_requested(&options.topics.failure_patterns(), event.topic());
+            }
             return self.outcomes.delivered.push(event);
         };
         if error.is_not_started() {

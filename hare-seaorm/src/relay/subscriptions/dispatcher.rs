@@ -29,7 +29,7 @@ use crate::relay::shared::demand::Reasons;
 use crate::relay::shared::queue::Queue;
 use crate::wakeup::Signals;
 
-/// The most subscriptions that a relay starts at once.
+/// The most subscriptions that a relay starts at once, and the most whose events it discards.
 const MAX_STARTS: usize = 4;
 
 /// The wait after a round that has skipped locked events. No signal reports the end of a lock.
@@ -54,9 +54,11 @@ pub(in crate::relay) struct Dispatcher<'r, E: OutboxEntity> {
     tasks: Tasks<'r>,
     /// The running queues, by the id of their subscription.
     queues: HashMap<i64, (Arc<Queue<'r, E>>, StopOnDrop)>,
-    /// The starts, by the id of their subscription. A start that ends requests its own stop.
-    starts: HashMap<i64, StopOnDrop>,
+    /// The starts, by the id of their subscription and whether they only discard. A start that ends
+    /// requests its own stop.
+    starts: HashMap<(i64, bool), StopOnDrop>,
     start_permits: Arc<Semaphore>,
+    discard_permits: Arc<Semaphore>,
     copying: Option<Copying>,
     /// Whether a round must look for subscriptions that have work, or that need to be started.
     needs_search: bool,
@@ -80,6 +82,7 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
             queues: HashMap::new(),
             starts: HashMap::new(),
             start_permits: Arc::new(Semaphore::new(MAX_STARTS)),
+            discard_permits: Arc::new(Semaphore::new(MAX_STARTS)),
             copying: None,
             needs_search: true,
             failures: 0,
@@ -135,7 +138,7 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
                 known.get(id).is_some_and(|before| set.still_has(before))
                     && set.get(id).is_some_and(StoredSubscription::is_claimable)
             });
-            self.starts.retain(|&id, _| set.get(id).is_some());
+            self.starts.retain(|&(id, _), _| set.get(id).is_some());
             self.needs_search = true;
         }
         let mut woken = BTreeSet::new();
@@ -239,21 +242,28 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
     }
 
     /// Begins the start of a subscription, unless this relay is already working on it.
-    fn start(&mut self, stored: StoredSubscription) {
+    fn start(&mut self, mut stored: StoredSubscription) {
+        // Deliveries wait for a discard, so it runs on its own, and waits for no backfill.
+        let is_discard = stored.discard_before.is_some();
+        stored.is_started |= is_discard;
+        let key = (stored.id, is_discard);
         if self
             .starts
-            .get(&stored.id)
+            .get(&key)
             .is_some_and(|guard| !guard.0.is_requested())
         {
             return;
         }
         let guard = StopOnDrop::default();
         let stop = StopOnDrop(guard.0.clone());
-        self.starts.insert(stored.id, guard);
+        self.starts.insert(key, guard);
         let served = self.served;
         let context = served.context;
         let signals = self.signals;
-        let permits = Arc::clone(&self.start_permits);
+        let permits = Arc::clone(match is_discard {
+            true => &self.discard_permits,
+            false => &self.start_permits,
+        });
         let active = context.activity.begin();
         self.tasks.spawn(async move {
             let _permit = permits.acquire().await;

@@ -122,8 +122,7 @@ async fn work<E: OutboxEntity>(
         .get(stored.id)
         .is_some_and(|it| it.missed_since.is_some())
     {
-        queue_missed::<E>(context, stored.id).boxed().await?;
-        return Ok(String::new());
+        return queue_missed::<E>(context, stored.id, token).boxed().await;
     }
     match stored.start {
         Start::Now => Ok(String::new()),
@@ -153,14 +152,20 @@ async fn work<E: OutboxEntity>(
     }
 }
 
-/// Queues the events that the subscription `id` has missed while it was disabled.
-async fn queue_missed<E: OutboxEntity>(context: &RunContext, id: i64) -> Result<(), Error> {
+/// Queues the events that the subscription `id` has missed while it was disabled. Returns the
+/// position that it has saved afterwards.
+async fn queue_missed<E: OutboxEntity>(
+    context: &RunContext,
+    id: i64,
+    token: Uuid,
+) -> Result<String, Error> {
     let (store, idle_timeout) = (&context.store, idle_timeout(&context.options));
     // A dispatch that has left the subscription out may still be in flight.
     store.dispatch_existing(idle_timeout).await?;
     // The end of a copy changes the revision, which would interrupt the scan.
     let is_same = |stored: &StoredSubscription| stored.id == id;
     let mut set = store.finish_copies(&is_same, idle_timeout).await?;
+    let end = token.to_string();
     while let Some(stored) = set.get(id).filter(|it| it.missed_since.is_some()).cloned() {
         let request = CatchUpRequest {
             patterns: stored.topic_filter().included.unwrap_or_default(),
@@ -170,7 +175,14 @@ async fn queue_missed<E: OutboxEntity>(context: &RunContext, id: i64) -> Result<
             idle_timeout,
         };
         let mut scan = Scan::new(request, store, stored);
-        let Err(error) = scan.run().await else { break };
+        let queue = async {
+            scan.run().await?;
+            // A failover that loses a page also loses this position, or fails the next step.
+            let from = store.start_position(id).await?.unwrap_or_default();
+            store.save_start(id, token, &from, &end).await?;
+            store.change_revision(&mut scan.stored).await
+        };
+        let Err(error) = queue.await else { break };
         set = store.finish_copies(&is_same, idle_timeout).await?;
         if set
             .get(id)
@@ -179,5 +191,5 @@ async fn queue_missed<E: OutboxEntity>(context: &RunContext, id: i64) -> Result<
             return Err(error);
         }
     }
-    Ok(())
+    Ok(end)
 }

@@ -240,11 +240,15 @@ impl<M: OutboxEvent> Subscription<M> {
     /// events for it. Its [status](crate::admin::SubscriptionStatus) has the reason, the last
     /// errors and the time of the last success.
     ///
-    /// A success starts the period again. An outage counts as a failure, but a throttled event does
-    /// not. An idle period is no failure: the time between two failures counts only until the
-    /// scheduled retry, or for a tenth of `duration` if that is longer. Only a failed attempt
-    /// disables the subscription, so choose less than the sum of the retry delays, which is almost
-    /// five days by default. The maximum is a year.
+    /// A success starts the period again. An outage counts as a failure. A throttled event does so
+    /// only after [`max_unavailable`](Self::max_unavailable). An idle period is no failure: the
+    /// time between two failures counts only until the scheduled retry, or for a tenth of
+    /// `duration` if that is longer. Only a failed attempt disables the subscription, so choose
+    /// less than the sum of the retry delays, which is almost five days by default. The maximum is
+    /// a year.
+    ///
+    /// Do not use it if one subscription serves several endpoints, because one response of 410
+    /// would disable them all.
     #[doc(alias = "auto-disable", alias = "deactivate", alias = "410")]
     pub fn disable_after(self, duration: Duration) -> Self {
         self.with(move |options| options.disable_after = Some(duration))

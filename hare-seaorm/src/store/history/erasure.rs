@@ -6,7 +6,8 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 use uuid::Uuid;
 
 use crate::connection::Conn;
-use crate::event::failure::{FAILURE_TOPIC_PREFIX, FailurePayload};
+use crate::event::failure::FAILURE_TOPIC_PREFIX;
+use crate::event::topics::DISABLED_TOPIC;
 use crate::json::JsonText;
 use crate::store::queue::publish::{EventRef, RowFilter};
 use crate::store::run::{all, model};
@@ -186,13 +187,16 @@ fn erase_statement(names: &TableNames, events: &[ErasedEvent], clears_keys: bool
     )
 }
 
-/// A failure event, which has copies of the custom columns of the event `event_id`.
+/// A failure or `hare.disabled` event, which has copies of the custom columns of the event
+/// `event_id`.
+#[derive(serde::Deserialize)]
 pub(crate) struct FailureOf {
+    #[serde(skip)]
     pub(crate) id: Uuid,
     pub(crate) event_id: Uuid,
 }
 
-/// Returns all failure events of an outbox.
+/// Returns all such events of an outbox.
 pub(crate) async fn failure_events(
     conn: Conn<'_>,
     names: &TableNames,
@@ -201,7 +205,7 @@ pub(crate) async fn failure_events(
     let read = |failure: &StoredPayload| {
         Some(FailureOf {
             id: failure.id,
-            event_id: failure.payload.parse::<FailurePayload>().ok()?.event_id?,
+            ..failure.payload.parse().ok()?
         })
     };
     Ok(found.iter().filter_map(read).collect())
@@ -210,9 +214,10 @@ pub(crate) async fn failure_events(
 fn failures_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT {columns} FROM {table} AS o WHERE o.topic LIKE {topics}",
+        "SELECT {columns} FROM {table} AS o WHERE o.topic LIKE {topics} OR o.topic = {disabled}",
         columns = Fragment::text(PAYLOAD_COLUMNS),
         topics = format!("{FAILURE_TOPIC_PREFIX}%"),
+        disabled = DISABLED_TOPIC,
     )
 }
 

@@ -92,11 +92,14 @@ impl Store {
     /// Makes the events of one page pending in the subscription, in one transaction. Returns false
     /// and adds none if one of them is locked, or has been erased or deleted since it was read.
     ///
+    /// It also [changes the revision](Self::change_revision), so the next step fails if a failover
+    /// has lost this one.
+    ///
     /// # Errors
     /// Returns [`Error::Retryable`] if the subscription has changed since `stored` was read.
     pub(crate) async fn queue_past_events(
         &self,
-        stored: &StoredSubscription,
+        stored: &mut StoredSubscription,
         mut sequences: Vec<i64>,
         idle_timeout: Duration,
     ) -> Result<bool, Error> {
@@ -105,11 +108,14 @@ impl Store {
         }
         sequences.sort_unstable();
         let names = self.for_subscription(stored.reference()).names;
-        let stored = stored.clone();
+        let (id, revision) = (stored.id, new_revision());
+        let guard = guard_statement(&names, id, stored.revision, revision);
         let is_queued = self.in_timed_transaction(DURING, idle_timeout, move |db| {
-            Box::pin(write(db, names, stored, sequences, idle_timeout))
+            Box::pin(write(db, names, id, guard, sequences, idle_timeout))
         });
-        is_queued.await?.ok_or_else(|| conflict(DURING))
+        let is_queued = is_queued.await?.ok_or_else(|| conflict(DURING))?;
+        stored.revision = revision;
+        Ok(is_queued)
     }
 }
 
@@ -117,7 +123,8 @@ impl Store {
 async fn write(
     db: &impl ConnectionTrait,
     names: TableNames,
-    stored: StoredSubscription,
+    id: i64,
+    guard: Statement,
     mut sequences: Vec<i64>,
     idle_timeout: Duration,
 ) -> Result<Option<bool>, DbErr> {
@@ -127,16 +134,7 @@ async fn write(
     if names.backend != DbBackend::Sqlite {
         lock_first_events(db, &names, &mut sequences, idle_timeout).await?;
     }
-    if execute(guard_statement(
-        &names,
-        stored.id,
-        stored.revision,
-        stored.revision,
-    ))
-    .await?
-    .rows_affected()
-        == 0
-    {
+    if execute(guard).await?.rows_affected() == 0 {
         return Ok(None);
     }
     let query = retained::events_statement(&names, &sequences, &Fragment::text("TRUE"));
@@ -144,7 +142,7 @@ async fn write(
     if events.len() < wanted || events.iter().any(|&(_, is_erased)| is_erased) {
         return Ok(Some(false));
     }
-    let rows = Vec::from_iter(sequences.iter().map(|&sequence| (stored.id, sequence)));
+    let rows = Vec::from_iter(sequences.iter().map(|&sequence| (id, sequence)));
     execute(delivered_statement(&names, &sequences)).await?;
     execute(insert_statement(&names, &rows, Purpose::Retained)).await?;
     Ok(Some(true))

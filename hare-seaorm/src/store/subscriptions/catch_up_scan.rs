@@ -152,25 +152,30 @@ impl<'a> Scan<'a> {
         while before > oldest {
             before = self.queue_page(before).await?;
         }
-        Ok(())
+        // This fails if a failover has lost the last page.
+        self.store.change_revision(&mut self.stored).await
     }
 
     /// Queues the events of the page below `before`, and returns its lowest sequence.
     async fn queue_page(&mut self, before: i64) -> Result<i64, Error> {
-        let (store, stored) = (self.store, &self.stored);
+        let store = self.store;
         for _ in 0..MAX_PAGE_ATTEMPTS {
-            let mut end = before;
+            let (stored, mut end) = (&self.stored, before);
             let Some(page) = store.past_events(stored, &mut end).await? else {
                 return Ok(i64::MIN);
             };
             // The horizon is read after the page, so that it covers all events that the page lacks.
             let deleted_until = match store.horizon_of_topics(&stored.topic_filter()).await? {
                 Horizon::None => None,
+                // A deleted event makes another outdated only if the subscription has received it.
+                Horizon::At(time) if stored.missed_since.is_some() => {
+                    Some(time).min(stored.recent.may_have_succeeded_until())
+                }
                 Horizon::At(time) => Some(time),
             };
             let plan = self.plan(page, deleted_until);
             if store
-                .queue_past_events(stored, plan.sequences, self.request.idle_timeout)
+                .queue_past_events(&mut self.stored, plan.sequences, self.request.idle_timeout)
                 .await?
             {
                 self.later.extend(plan.later);

@@ -103,6 +103,7 @@ async fn write(
             subscription: stored.name.to_string(),
             reason,
             last_error: stored.recent.errors.swap_remove(0).error,
+            event_id: cause.id,
         }),
         cause_sequence: cause.sequence,
         cause_id: Some(cause.id),

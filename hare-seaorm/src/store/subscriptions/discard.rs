@@ -92,20 +92,17 @@ impl Store {
         total: &mut u64,
     ) -> Result<bool, Error> {
         let (names, id, revision) = (&self.names, stored.id, stored.revision);
+        let mut guard = guard_statement(names, id, revision, revision);
         if stored.missed_since.is_some() {
-            let (store, query) = (
-                self.on_primary().without_deadline(),
-                oldest_statement(names),
-            );
-            if let Some(oldest) = store
-                .one(DURING, query, |row| row.try_get("", "oldest"))
-                .await?
-            {
-                self.execute(DURING, missed_statement(names, id, oldest))
-                    .await?;
+            let store = self.on_primary().without_deadline();
+            let oldest = store.one(DURING, oldest_statement(names), |row| {
+                row.try_get("", "oldest")
+            });
+            if let Some(oldest) = oldest.await? {
+                guard = missed_statement(names, id, revision, oldest);
             }
         }
-        let guard = |_: &[i64]| vec![guard_statement(names, id, revision, revision)];
+        let guard = |_: &[i64]| vec![guard.clone()];
         let is_unwanted = and_unwanted(names, stored);
         self.take_undelivered(&is_unwanted, in_flight, &guard, total)
             .await?;
@@ -201,12 +198,17 @@ fn oldest_statement(names: &TableNames) -> Statement {
     )
 }
 
-fn missed_statement(names: &TableNames, id: i64, since: DateTimeUtc) -> Statement {
+/// Builds a [guard](guard_statement) that also lowers `missed_since`. Each batch runs it, because a
+/// failover could lose a transaction of its own.
+fn missed_statement(names: &TableNames, id: i64, revision: i64, since: DateTimeUtc) -> Statement {
     statement!(
         names,
-        "UPDATE {subscription_table} SET missed_since = {since} WHERE id = {id} AND missed_since > {since}",
+        "UPDATE {subscription_table}\
+         \nSET missed_since = CASE WHEN missed_since > {since} THEN {since} ELSE missed_since END\
+         \nWHERE id = {id} AND revision = {revision}",
         since = time(names, since),
         id,
+        revision,
     )
 }
 
@@ -255,7 +257,7 @@ mod tests {
     reviewed_queue_sql!(|names| vec![
         undelivered_statement(names, &Fragment::default(), InFlight::Wait),
         oldest_statement(names),
-        missed_statement(names, 1, DateTimeUtc::UNIX_EPOCH),
+        missed_statement(names, 1, 2, DateTimeUtc::UNIX_EPOCH),
         end_statement(names, 1, 2),
         discard_statement(names, &[1, 3], InFlight::Wait),
     ]);
