@@ -122,7 +122,7 @@ async fn wildcards_respect_case_spaces_line_breaks_and_unicode(t: TestDb) {
         "a?b",
         "a??b",
         "?.b",
-        "* ",
+        "*[ ]",
         "*\n*b",
         "*\u{1f407}*",
         "*(+|$^\\{#*",

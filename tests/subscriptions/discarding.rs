@@ -1,6 +1,7 @@
 //! A failure handler that discards the dead letters that it has handled.
 
 use std::convert::Infallible;
+use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -12,11 +13,13 @@ use hare_seaorm::{
     Subscription, Transaction,
 };
 use hare_seaorm_tests::bench::{MINUTE, write};
+use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::subscriptions::{
-    HOUR, admin, assert_error, dead_letters_of, empty_relay, flush, permanent,
+    HOUR, admin, assert_error, clean_up, dead_letters_of, empty_relay, flush, permanent, relay_of,
 };
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, on_every_backend};
+use sea_orm::{ConnectionTrait, TransactionTrait};
 
 use super::backfill::{Notebook, new_note, note};
 use super::failures::{Calls, record, refusing, watcher_of};
@@ -28,6 +31,23 @@ fn discarding(name: &str) -> (Subscription, Calls) {
 
 fn count(calls: &Calls) -> usize {
     calls.lock().unwrap().len()
+}
+
+async fn park(t: &TestDb, next: i64) {
+    let offset = if t.backend.is_mysql_family() {
+        ""
+    } else {
+        "+00:00"
+    };
+    let parked = format!("next_attempt_at = '9999-01-01 00:00:00.000001{offset}'");
+    t.execute(&format!(
+        "UPDATE hare_delivery SET {parked} WHERE sequence = {next}"
+    ))
+    .await;
+}
+
+fn alarms() -> usize {
+    logs::take_own("hare.failure_not_handled").len()
 }
 
 #[on_every_backend]
@@ -51,16 +71,7 @@ async fn a_handled_dead_letter_is_deleted_and_its_key_continues(t: TestDb) {
     write(&t, "pay.declined", Some("card")).await;
     let next = write(&t, "pay.accepted", Some("card")).await;
     assert_eq!(flush(&paying).await.dead_lettered, 1);
-    let offset = if t.backend.is_mysql_family() {
-        ""
-    } else {
-        "+00:00"
-    };
-    let parked = format!("next_attempt_at = '9999-01-01 00:00:00.000001{offset}'");
-    t.execute(&format!(
-        "UPDATE hare_delivery SET {parked} WHERE sequence = {next}"
-    ))
-    .await;
+    park(&t, next).await;
 
     // It has no wakeup and does not poll, so only the handler can wake the blocked subscription.
     let relay = paying.subscribe(unpaid);
@@ -224,4 +235,201 @@ async fn the_option_needs_a_handler_of_failed_events(t: TestDb) {
             &["`discard_dead_letters` applies only", "`FailedEvent`"],
         );
     }
+}
+
+/// Flushes `relay`, and ends its connection while it changes the rows of the event `sequence`.
+/// SQLite has no connection to lose, so a trigger fails with an error that is not a refusal.
+async fn flush_and_disconnect(t: &TestDb, relay: &OutboxRelay, command: &str, sequence: i64) {
+    if t.backend == Backend::Sqlite {
+        t.execute(&format!(
+            "CREATE TRIGGER fault BEFORE {command} ON hare_delivery WHEN OLD.sequence = {sequence} \
+             BEGIN SELECT json('malformed'); END"
+        ))
+        .await;
+        flush(relay).await;
+        return t.execute("DROP TRIGGER fault").await;
+    }
+    let pool = t.another_pool(1).await;
+    let holder = pool.begin().await.unwrap();
+    let id = "SELECT id FROM hare_subscription WHERE name = 'payments'";
+    let id: i64 = t.rows(id).await[0].try_get_by_index(0).unwrap();
+    let lock = format!(
+        "SELECT 1 FROM hare_delivery WHERE sequence = {sequence} AND subscription_id = {id} \
+         FOR UPDATE"
+    );
+    holder.execute_unprepared(&lock).await.unwrap();
+    let disconnect = async {
+        until_someone_waits_for_a_lock(t).await;
+        if t.backend == Backend::Postgres {
+            t.execute(
+                "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
+                 WHERE datname = current_database() AND wait_event_type = 'Lock'",
+            )
+            .await;
+        } else {
+            let waiting = format!(
+                "SELECT CAST(ID AS SIGNED) FROM {} WHERE DB = DATABASE() \
+                 AND ID <> CONNECTION_ID() AND INFO LIKE '%{command} %hare_delivery%'",
+                t.backend.processlist()
+            );
+            let id: i64 = t.rows(&waiting).await[0].try_get_by_index(0).unwrap();
+            t.execute(&format!("KILL {id}")).await;
+        }
+    };
+    tokio::join!(flush(relay), disconnect);
+    holder.rollback().await.unwrap();
+}
+
+#[on_every_backend]
+async fn a_lost_connection_only_delays_the_discard(t: TestDb) {
+    logs::listen();
+    let clock = TestClock::new();
+    let unpaid = discarding("unpaid").0.max_delivery_attempts(1);
+    let relay = empty_relay(&t.db).subscribe(unpaid).clock(clock.clone());
+    let paying = empty_relay(&t.db).subscribe(refusing("payments"));
+    let (accepting, accepted) = relay_of(&t, "payments", &["charge"]);
+    flush(&relay).await;
+    // The `UPDATE` unparks the next event, after the dead letter has been deleted.
+    for command in ["DELETE", "UPDATE"] {
+        let dead = write(&t, "charge", Some("card")).await;
+        let next = write(&t, "charge", Some("card")).await;
+        assert_eq!(flush(&paying).await.dead_lettered, 1);
+        park(&t, next).await;
+        let locked = if command == "DELETE" { dead } else { next };
+        flush_and_disconnect(&t, &relay, command, locked).await;
+
+        clock.advance(2 * MINUTE);
+        assert_eq!(flush(&relay).await.delivered, 1, "{command}");
+        let blocked = "hare_delivery WHERE next_attempt_at > '9000-01-01'";
+        assert_eq!((t.count(blocked).await, alarms()), (0, 0), "{command}");
+        flush(&accepting).await;
+        assert_eq!(accepted.take().len(), 1, "{command}");
+    }
+}
+
+#[on_backends(sqlite)]
+async fn a_database_error_while_loading_the_dead_letter_uses_no_attempt(t: TestDb) {
+    let (subscription, calls) = watcher_of("alerts", "payments");
+    let clock = TestClock::new();
+    let relay = empty_relay(&t.db).subscribe(subscription.max_delivery_attempts(1));
+    let relay = relay.clock(clock.clone());
+    flush(&relay).await;
+    let dead = write(&t, "charge", None).await;
+    flush(&empty_relay(&t.db).subscribe(refusing("payments"))).await;
+    for (attempts, expected) in [("'unreadable'", 0), ("1", 1)] {
+        let set = format!("UPDATE hare_delivery SET attempts = {attempts} WHERE sequence = {dead}");
+        t.execute(&set).await;
+        flush(&relay).await;
+        assert_eq!(count(&calls), expected);
+        clock.advance(2 * MINUTE);
+    }
+}
+
+#[on_every_backend]
+async fn a_crash_after_the_discard_raises_no_alarm(t: TestDb) {
+    logs::listen();
+    let is_called = Arc::new(AtomicUsize::new(0));
+    let hang = async |is_called: Arc<AtomicUsize>, _: FailedEvent| {
+        is_called.store(1, Ordering::SeqCst);
+        pending::<Result<(), Infallible>>().await
+    };
+    let hanging = Subscription::with_state("unpaid", Arc::clone(&is_called), hang);
+    let crashing = empty_relay(&t.db).subscribe(hanging.failures_of(["payments"]));
+    flush(&crashing).await;
+    write(&t, "charge", None).await;
+    flush(&empty_relay(&t.db).subscribe(refusing("payments"))).await;
+    tokio::select! {
+        _ = flush(&crashing) => unreachable!(),
+        () = eventually(async || is_called.load(Ordering::SeqCst) == 1) => {}
+    }
+    t.execute("DELETE FROM hare_delivery WHERE dead_lettered_at IS NOT NULL")
+        .await;
+
+    let clock = TestClock::new();
+    clock.advance(HOUR);
+    let relay = empty_relay(&t.db).subscribe(discarding("unpaid").0);
+    assert_eq!(flush(&relay.clock(clock)).await.delivered, 1);
+    assert_eq!(alarms(), 0);
+}
+
+#[on_backends(sqlite)]
+async fn two_failures_of_one_event_raise_no_alarm(t: TestDb) {
+    logs::listen();
+    let (unpaid, calls) = discarding("unpaid");
+    let relay = empty_relay(&t.db).subscribe(unpaid.concurrency(1));
+    flush(&relay).await;
+    let clock = TestClock::new();
+    let paying = empty_relay(&t.db).subscribe(refusing("payments"));
+    let paying = paying.clock(clock.clone());
+    write(&t, "charge", None).await;
+    flush(&paying).await;
+    let payments = admin(&t).subscription("payments").await.unwrap();
+    let all = DeadLetterFilter::all();
+    payments.dead_letters().retry(&all).await.unwrap();
+    clock.advance(MINUTE);
+    flush(&paying).await;
+
+    assert_eq!(flush(&relay).await.delivered, 2);
+    assert_eq!((count(&calls), alarms()), (1, 0));
+    assert_eq!(dead_letters_of(&t, "payments").await.len(), 0);
+}
+
+#[on_every_backend]
+async fn a_cleanup_keeps_a_dead_letter_for_its_paused_handler(t: TestDb) {
+    logs::listen();
+    let (alerts, calls) = watcher_of("alerts", "payments");
+    let alerting = empty_relay(&t.db).subscribe(alerts);
+    flush(&alerting).await;
+    let alerts = admin(&t).subscription("alerts").await.unwrap();
+    alerts.pause("*").await.unwrap();
+    write(&t, "charge", None).await;
+    let failing = empty_relay(&t.db).subscribe(refusing("payments"));
+    flush(&failing.subscribe(refusing("mail"))).await;
+    let clock = TestClock::new();
+    clock.advance(HOUR);
+    let cleaner = admin(&t).clock(clock);
+    let clean = async || {
+        let cleanup = cleaner.cleanup_dead_lettered(MINUTE);
+        (cleanup.count().await.unwrap(), cleanup.await.unwrap())
+    };
+    // No handler takes the failures of `mail`.
+    assert_eq!(clean().await, (1, 1));
+    assert_eq!(dead_letters_of(&t, "payments").await.len(), 1);
+
+    // An operator's dead letter has a failure event that is not dispatched yet.
+    let (retrying, delivery) = relay_of(&t, "payments", &["charge"]);
+    delivery.fail_next(1);
+    write(&t, "charge", None).await;
+    flush(&retrying).await;
+    let payments = admin(&t).subscription("payments").await.unwrap();
+    let all = DeadLetterFilter::all();
+    assert_eq!(payments.retrying().dead_letter(&all).await.unwrap(), 1);
+    assert_eq!(clean().await, (0, 0));
+
+    alerts.resume("*").await.unwrap();
+    let (alerts, resumed_calls) = watcher_of("alerts", "payments");
+    flush(&empty_relay(&t.db).subscribe(alerts)).await;
+    assert_eq!((count(&calls), count(&resumed_calls), alarms()), (0, 2, 0));
+    assert_eq!(clean().await, (2, 2));
+}
+
+#[on_every_backend]
+async fn a_cleanup_after_a_successful_retry_raises_no_alarm(t: TestDb) {
+    logs::listen();
+    let (alerts, calls) = watcher_of("alerts", "payments");
+    let alerting = empty_relay(&t.db).subscribe(alerts);
+    flush(&alerting).await;
+    write(&t, "charge", None).await;
+    flush(&empty_relay(&t.db).subscribe(refusing("payments"))).await;
+    let payments = admin(&t).subscription("payments").await.unwrap();
+    let all = DeadLetterFilter::all();
+    payments.dead_letters().retry(&all).await.unwrap();
+    flush(&relay_of(&t, "payments", &["charge"]).0).await;
+
+    let clock = TestClock::new();
+    clock.advance(HOUR);
+    assert_eq!(clean_up(&t, &clock).await, 0);
+    assert_eq!(flush(&alerting).await.delivered, 1);
+    assert_eq!((count(&calls), alarms()), (0, 0));
+    assert_eq!(clean_up(&t, &clock).await, 2);
 }

@@ -207,7 +207,7 @@ async fn a_retried_dead_letter_is_skipped_and_a_deleted_one_is_logged(t: TestDb)
     assert_eq!(flush(&watching).await.delivered, 1);
     assert_eq!(logs::about(&"deleted before").len(), 1);
 
-    // A debounce replaces the first value, and a cleanup deletes the second.
+    // A debounce replaces the first value, and a cleanup keeps the second.
     for _ in 0..2 {
         let value = message("charge").debounce("k", Duration::ZERO, MINUTE);
         outbox::enqueue(&t.db, value).await.unwrap();
@@ -215,7 +215,7 @@ async fn a_retried_dead_letter_is_skipped_and_a_deleted_one_is_logged(t: TestDb)
     }
     t.execute("UPDATE hare_delivery SET dead_lettered_at = '2020-01-01' WHERE attempts > 0")
         .await;
-    assert_eq!(payments.cleanup_dead_lettered(MINUTE).await.unwrap(), 1);
+    assert_eq!(payments.cleanup_dead_lettered(MINUTE).await.unwrap(), 0);
 
     write(&t, "charge", None).await;
     flush(&paying).await;

@@ -1,16 +1,19 @@
 //! Misspelled topics, and topics that reach no subscription.
 
-use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription, capture};
+use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription, TenantTopics, TopicRouter, capture};
 use hare_seaorm_tests::bench::{relay, write};
 use hare_seaorm_tests::cli::{objects, run};
 use hare_seaorm_tests::role::Role;
-use hare_seaorm_tests::subscriptions::{admin, flush, relay_of, taken};
+use hare_seaorm_tests::subscriptions::{
+    admin, assert_error, empty_relay, flush, relay_of, status_of, taken,
+};
 use hare_seaorm_tests::{TestDb, logs, on_backends};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 use serde_json::json;
 use tracing::Level;
 
 use super::backfill::Notebook;
+use super::failures::watcher_of;
 
 const SUGGESTION: &str = "`notebook.note.created`; did you mean `notebook.note.inserted`?";
 
@@ -219,4 +222,61 @@ async fn the_check_needs_no_access_to_subscriptions(t: Notebook) {
     transaction.execute_unprepared("SELECT 1").await.unwrap();
     transaction.commit().await.unwrap();
     role.drop().await;
+}
+
+#[on_backends(sqlite)]
+async fn a_padded_pattern_and_a_list_in_one_pattern_are_rejected(t: TestDb) {
+    let admin = admin(&t);
+    admin.create_subscription("mail").await.unwrap();
+    let customer = TenantTopics::new("public", 7).unwrap();
+    for (text, cause, fix) in [
+        (" refund.*", "whitespace", "trim"),
+        ("refund.* ", "whitespace", "trim"),
+        ("invoice.paid\n", "whitespace", "trim"),
+        ("invoice.paid,refund.*", "comma", "separately"),
+        ("invoice.*,refund.*", "comma", "separately"),
+    ] {
+        let value = format!("`{}`", text.escape_debug());
+        let parts = [value.as_str(), cause, fix];
+        assert_error(customer.patterns([text]), &parts);
+        assert_error(admin.create_subscription("a").topics([text]).await, &parts);
+        assert_error(admin.set_subscription_topics("mail", [text]).await, &parts);
+        assert_error(admin.pause(text).await, &parts);
+        assert_error(relay_of(&t, "a", &[text]).0.flush(1).await, &parts);
+        let router = TopicRouter::new().route(text, MemoryDelivery::new());
+        let routed = empty_relay(&t.db).subscribe(Subscription::new("a", router));
+        assert_error(routed.flush(1).await, &parts);
+    }
+    // Only patterns are restricted, so a writer loses no event.
+    assert_eq!(customer.topic("a, b").unwrap(), "public.7.a, b");
+
+    flush(&empty_relay(&t.db).subscribe(watcher_of("alerts", " mail").0)).await;
+    assert_eq!(status_of(&t, "alerts").await.topics, ["hare.failed.mail"]);
+}
+
+#[on_backends(sqlite)]
+async fn stored_patterns_with_whitespace_or_commas_keep_their_meaning(t: TestDb) {
+    let admin = admin(&t);
+    admin.create_subscription("mail").await.unwrap();
+    admin.pause("paused").await.unwrap();
+    t.execute(r#"UPDATE hare_subscription SET topics = '[" a.*","b,c","d,e","hare.failed.f,g"]'"#)
+        .await;
+    t.execute("UPDATE hare_operation SET topic = 'd,e' WHERE topic = 'paused'")
+        .await;
+    let mut sequences = Vec::new();
+    for topic in [" a.x", "b,c", "a.x", "b", "d,e"] {
+        sequences.push(write(&t, topic, None).await);
+    }
+    let delivery = MemoryDelivery::new();
+    let relay = empty_relay(&t.db).subscribe(Subscription::new("mail", delivery.clone()));
+    let served = delivery.clone();
+    let serving = empty_relay(&t.db)
+        .serve_subscriptions("mail", move |name| Subscription::new(name, served.clone()));
+    flush(&serving).await;
+    assert_eq!(taken(&delivery), sequences[..2]);
+    assert!(admin.pauses().await.unwrap()[0].includes("d,e"));
+    // A declaration adds its topics to the stored ones.
+    flush(&relay).await;
+    assert_eq!(status_of(&t, "mail").await.topics.len(), 5);
+    assert!(admin.resume("d,e").await.unwrap());
 }
