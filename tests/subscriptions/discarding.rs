@@ -288,9 +288,12 @@ async fn a_lost_connection_only_delays_the_discard(t: TestDb) {
     let relay = empty_relay(&t.db).subscribe(unpaid).clock(clock.clone());
     let paying = empty_relay(&t.db).subscribe(refusing("payments"));
     let (accepting, accepted) = relay_of(&t, "payments", &["charge"]);
+    let accepting = accepting.clock(clock.clone());
     flush(&relay).await;
-    // The `UPDATE` unparks the next event, after the dead letter has been deleted.
-    for command in ["DELETE", "UPDATE"] {
+    // The `UPDATE` unparks the next event, after the dead letter has been deleted. It skips
+    // locked rows, so only SQLite's trigger can interrupt it.
+    let rounds = if t.backend == Backend::Sqlite { 2 } else { 1 };
+    for command in ["DELETE", "UPDATE"].into_iter().take(rounds) {
         let dead = write(&t, "charge", Some("card")).await;
         let next = write(&t, "charge", Some("card")).await;
         assert_eq!(flush(&paying).await.dead_lettered, 1);

@@ -319,7 +319,7 @@ impl OutboxAdmin {
     ///
     /// It works like [`cleanup_published`](Self::cleanup_published), but also accepts a handle for
     /// one subscription. It unblocks the later events of the affected ordering keys, and wakes
-    /// relays to deliver them.
+    /// relays to deliver them. It keeps a dead letter until its failure handlers have run.
     pub fn cleanup_dead_lettered(&self, older_than: Duration) -> Cleanup<'_, outbox::Entity> {
         self.outbox.cleanup(FinalState::DeadLettered, older_than)
     }

@@ -40,7 +40,7 @@ pub struct TopicPause {
 impl TopicPause {
     /// Returns `true` if the pause applies to `topic`.
     pub fn includes(&self, topic: &str) -> bool {
-        TopicPattern::parse(&self.topic).is_ok_and(|pattern| pattern.matches(topic))
+        TopicPattern::parse_stored(&self.topic).is_ok_and(|pattern| pattern.matches(topic))
     }
 }
 

@@ -22,9 +22,9 @@ use super::{
     BatchLimits, DeliveryError, OutboxDelivery, Receipt, failure_events, panic_text, receivers_of,
 };
 use crate::error::ConfigError;
-use crate::event::glob::Glob;
+use crate::event::glob::{Glob, Token};
 use crate::event::routes::RouteFilter;
-use crate::event::topics::{names_failures, shadowed_rule};
+use crate::event::topics::{names_failures, quote, shadowed_rule, typing_mistake};
 use crate::outbox::{self, OutboxEvent};
 
 /// The name of the receiver whose pipeline fails the events that have no route.
@@ -59,6 +59,8 @@ const UNROUTED_NAME: &str = "unrouted";
 /// | `?` | One character |
 /// | `[abc]`, `[a-c]` | One character in the set |
 /// | `[!abc]` | One character that is not in the set |
+///
+/// A comma, and whitespace at either end, are invalid outside a set: write `[,]` or `[ ]`.
 ///
 /// An exact route always takes precedence. Otherwise the router uses the first matching pattern, in
 /// the order in which the routes were added, and then the default route. An event without a route
@@ -149,7 +151,11 @@ impl<M: OutboxEvent> TopicRouter<M> {
     pub fn route(mut self, pattern: impl Into<String>, delivery: impl OutboxDelivery<M>) -> Self {
         let pattern = pattern.into();
         let delivery_index = self.register_delivery(&pattern, delivery);
-        match Glob::parse(&pattern) {
+        let parsed = Glob::parse(&pattern).and_then(|glob| {
+            let has_comma = glob.tokens().contains(&Token::Literal(','));
+            typing_mistake(&pattern, has_comma).map_or(Ok(glob), |mistake| Err(mistake.to_owned()))
+        });
+        match parsed {
             Ok(_) if self.has_route(&pattern) => self.problems.push(format!(
                 "the route `{pattern}` is defined twice: remove one of the definitions"
             )),
@@ -175,7 +181,8 @@ impl<M: OutboxEvent> TopicRouter<M> {
                 });
             }
             Err(problem) => self.problems.push(format!(
-                "the route `{pattern}` is not a valid pattern: {problem}"
+                "the route {} is not a valid pattern: {problem}",
+                quote(&pattern)
             )),
         }
         self

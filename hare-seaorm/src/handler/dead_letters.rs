@@ -20,6 +20,7 @@ use crate::outbox::OutboxEvent;
 use crate::outbox::topics::quote_list;
 use crate::store::Store;
 use crate::store::operate::dead_letters::FailedEvent;
+use crate::store::queue::failure_events::is_rejection;
 use crate::store::row_security::Command;
 
 /// The bounds of the wait for other handlers, which grows with the age of the failure event.
@@ -28,6 +29,15 @@ const MAX_WAIT: Duration = Duration::from_secs(60);
 
 /// The age of a failure event after which a discarding handler stops waiting for the others.
 const MAX_AGE: Duration = Duration::from_secs(60 * 60);
+
+/// The wait after a database error.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// A dead letter that is this much newer than a failure event may have been retried since.
+const MIN_REFAILURE_GAP: Duration = Duration::from_secs(1);
+
+/// The start of the error with which a failure event is deferred if the database fails.
+const DATABASE_FAILED: &str = "could not load or discard the dead letter";
 
 /// The failure event that a call of a handler is for.
 pub(crate) struct Failure {
@@ -54,10 +64,12 @@ impl DeadLetterAccess {
         self.store.get_or_init(|| store.for_any_run().on_primary());
     }
 
-    /// Returns the dead letter of `failure`, or `None` if it has been retried or deleted.
+    /// Returns the dead letter of `failure`, or `None` if it has been retried or deleted. A handler
+    /// that `discards` also gets `None` if a later failure event has the same dead letter.
     pub(super) async fn load<M: OutboxEvent>(
         &self,
         failure: &M,
+        discards: bool,
     ) -> Result<Option<(M, Failure)>, DeliveryError> {
         let payload = failure.payload().parse::<FailurePayload>().ok();
         let payload = payload.filter(|_| failure.topic().starts_with(FAILURE_TOPIC_PREFIX));
@@ -75,9 +87,12 @@ impl DeadLetterAccess {
             Some(id) => queue.find_event::<M>(id).await,
             None => Ok(None),
         };
-        let Some((event, now)) = found.map_err(DeliveryError::failed)? else {
-            // A replay sends failure events that have been handled.
-            if failure.published_at().is_none() {
+        let Some((event, now)) = found.map_err(defer)? else {
+            if discards && may_have_discarded(failure) {
+                // Only the deleted row had the ordering key.
+                queue.unpark_all_heads().await.map_err(defer)?;
+            } else if failure.published_at().is_none() {
+                // A published failure event comes from a replay, and has been handled.
                 tracing::warn!(
                     name: "hare.failure_not_handled",
                     outbox = store.outbox(), subscription = payload.subscription,
@@ -89,6 +104,13 @@ impl DeadLetterAccess {
             }
             return Ok(None);
         };
+        // The times only save the query for a first failure. They can come from different clocks.
+        if discards && event.dead_lettered_at() > Some(failure.created_at() + MIN_REFAILURE_GAP) {
+            let pending = store.pending_failures().await.map_err(defer)?;
+            if (pending.iter()).any(|(at, other)| *at > failure.sequence() && *other == payload) {
+                return Ok(None);
+            }
+        }
         let failure = Failure {
             id: failure.id(),
             subscription: payload.subscription,
@@ -105,7 +127,7 @@ impl DeadLetterAccess {
         event: &impl OutboxEvent,
         failure: &Failure,
     ) -> Result<Vec<String>, DeliveryError> {
-        let awaited = self.awaited(failure).await.map_err(DeliveryError::failed)?;
+        let awaited = self.awaited(failure).await.map_err(defer)?;
         // After an outage of all relays, even an old event waits once.
         if awaited.is_empty() || (failure.age > MAX_AGE && event.last_error().is_some()) {
             return Ok(awaited);
@@ -139,8 +161,8 @@ impl Failure {
     ) -> Result<(), DeliveryError> {
         let reason = match awaited {
             [] => match delete(&self.queue, dead_letter).await {
-                Err(error) if !error.is_retryable() => Chain(&error).to_string(),
-                result => return result.map_err(DeliveryError::failed),
+                Err(error) if is_refusal(&error) => Chain(&error).to_string(),
+                result => return result.map_err(defer),
             },
             _ => waiting_for(awaited),
         };
@@ -152,6 +174,23 @@ impl Failure {
         );
         Ok(())
     }
+}
+
+/// Returns whether the database or its policies would refuse a repeated statement too.
+fn is_refusal(error: &Error) -> bool {
+    is_rejection(error) || matches!(error, Error::Config(_))
+}
+
+/// Defers a failure event after a database error, which must not use up the handler's attempts.
+fn defer(error: Error) -> DeliveryError {
+    DeliveryError::throttled(format!("{DATABASE_FAILED}: {}", Chain(&error)), RETRY_DELAY)
+}
+
+/// Returns whether an earlier delivery of `failure` may have deleted the dead letter, and then
+/// crashed, lost its connection or timed out.
+fn may_have_discarded(failure: &impl OutboxEvent) -> bool {
+    let error = failure.last_error().unwrap_or_default();
+    failure.claims() > 1 || error.contains(DATABASE_FAILED) || error.contains("`delivery_timeout`")
 }
 
 fn waiting_for(names: &[String]) -> String {

@@ -130,7 +130,8 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
         dead_letters: &DeadLetterAccess,
         event: &M,
     ) -> Result<Receipt, DeliveryError> {
-        let (dead_letter, failure) = match dead_letters.load(event).await? {
+        let loaded = dead_letters.load(event, self.discards_dead_letters).await?;
+        let (dead_letter, failure) = match loaded {
             Some(found) if self.accepts(&found.0)? => found,
             _ => return Ok(Receipt::default()),
         };

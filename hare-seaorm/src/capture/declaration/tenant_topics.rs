@@ -67,7 +67,8 @@ impl TenantTopics {
     /// a type, or a prefix followed by `*`. It can safely come from the customer.
     ///
     /// # Errors
-    /// Returns [`Error::Validation`] if the list is empty, or if an entry is invalid.
+    /// Returns [`Error::Validation`] if the list is empty, or if an entry is invalid, for example
+    /// because it has a comma or surrounding whitespace.
     pub fn patterns<T: AsRef<str>>(
         &self,
         event_types: impl IntoIterator<Item = T>,
@@ -94,7 +95,7 @@ impl TenantTopics {
 }
 
 fn require_name(what: &str, text: &str) -> Result<(), Error> {
-    match TopicPattern::parse(text) {
+    match TopicPattern::parse_stored(text) {
         Ok(TopicPattern::Name(_)) => Ok(()),
         _ => Err(Error::validation(
             format!("the {what} {}", quote(text)),

@@ -39,13 +39,23 @@ pub(crate) enum TopicPattern {
 }
 
 impl TopicPattern {
-    /// Parses a pattern.
+    /// Parses a pattern that a user has given.
     ///
     /// # Errors
-    /// Fails if the pattern is empty, contains `?`, or has a `*` anywhere but at the end. The
-    /// message starts with a verb, as in "contains an empty pattern", so that the caller can put an
-    /// option's name in front of it.
+    /// Fails if the pattern is empty, contains `?`, has a `*` anywhere but at the end, or is
+    /// [mistyped](typing_mistake). The message starts with a verb, as in "contains an empty
+    /// pattern", so that the caller can put an option's name in front of it.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        let Some(mistake) = typing_mistake(text, text.contains(',')) else {
+            return Self::parse_stored(text);
+        };
+        let text = quote(text);
+        Err(format!("contains the invalid pattern {text}: {mistake}"))
+    }
+
+    /// Like [`parse`](Self::parse), but takes commas and whitespace literally. Version 0.1.11 has
+    /// stored such patterns, and topics can contain both.
+    pub(crate) fn parse_stored(text: &str) -> Result<Self, String> {
         let prefix = text.strip_suffix('*');
         if text.is_empty() {
             Err(
@@ -153,6 +163,20 @@ impl TopicFilter {
     pub(crate) fn matches_nothing(&self) -> bool {
         self.included.as_ref().is_some_and(Vec::is_empty)
     }
+}
+
+/// Returns the cause and the fix if `pattern` is a list or is padded, and would never match.
+pub(crate) fn typing_mistake(pattern: &str, has_comma: bool) -> Option<&'static str> {
+    if has_comma {
+        return Some("it has a comma; pass each pattern separately");
+    }
+    (pattern.trim() != pattern).then_some("it starts or ends with whitespace; trim it")
+}
+
+/// Parses patterns that are stored or have been validated. Returns none if one is invalid.
+pub(crate) fn stored_patterns(texts: &[String]) -> Vec<TopicPattern> {
+    let patterns = texts.iter().map(|text| TopicPattern::parse_stored(text));
+    patterns.collect::<Result<_, _>>().unwrap_or_default()
 }
 
 /// Parses the patterns of the configuration option named `option`.

@@ -57,7 +57,9 @@ impl PauseCache {
         }
         let outbox = self.outbox.get_or_try_init(|| store.name_in_operations());
         let holds = store.active_holds(outbox.await?).await?;
-        let patterns = holds.iter().map(|hold| TopicPattern::parse(&hold.topic));
+        let patterns = holds
+            .iter()
+            .map(|hold| TopicPattern::parse_stored(&hold.topic));
         let topics = Vec::from_iter(patterns.flatten());
         let mut cached = self.last.lock();
         if topics != cached.topics {

@@ -57,7 +57,7 @@ impl Retention {
     /// Sets how long a dead letter is kept. The period must be greater than zero.
     ///
     /// Deleting a dead letter permanently discards an undelivered event, and unblocks the later
-    /// events of its ordering key.
+    /// events of its ordering key. A dead letter stays until its failure handlers have run.
     pub fn dead_lettered(mut self, keep: Duration) -> Self {
         self.dead_lettered = Some(keep);
         self

@@ -104,7 +104,7 @@ impl<M: OutboxEvent> Declarations<M> {
         let patterns = invalid.map(|pattern| {
             format!(
                 "`serve_subscriptions` has the invalid pattern {}: use a name, or a prefix \
-                 followed by one `*`",
+                 followed by one `*`, without commas or whitespace",
                 quote(pattern)
             )
         });

@@ -48,7 +48,7 @@ impl<M: OutboxEvent> Subscription<M> {
             return self.misplaced("failures_of", "`FailedEvent` or `outbox::Model`");
         }
         let names = subscriptions.into_iter();
-        self.topics(names.map(|name| format!("{FAILURE_TOPIC_PREFIX}{}", name.into())))
+        self.topics(names.map(|name| format!("{FAILURE_TOPIC_PREFIX}{}", name.into().trim())))
     }
 
     /// Deletes each dead letter once the handler of its [`FailedEvent`](crate::FailedEvent) has
@@ -65,7 +65,8 @@ impl<M: OutboxEvent> Subscription<M> {
     /// relay that declares two does not start.
     ///
     /// After an hour, the handler runs without waiting any longer. The relay then keeps the dead
-    /// letter and logs `hare.dead_letter_kept`, as it does if the deletion is refused.
+    /// letter and logs `hare.dead_letter_kept`, as it does if the deletion is refused. After any
+    /// other database error, such as a lost connection, it defers the event and repeats the call.
     #[doc(alias = "resolve", alias = "acknowledge")]
     pub fn discard_dead_letters(self) -> Self {
         let Some(mut handler) = self.handler.clone().filter(|it| it.dead_letters.is_some()) else {

@@ -14,7 +14,7 @@ use super::declarations::Declarations;
 use crate::error::Error;
 use crate::event::subscription::{NewSubscription, StoredSubscription, SubscriptionSet};
 use crate::outbox::OutboxEvent;
-use crate::outbox::topics::{TopicPattern, parse_patterns, quote_list};
+use crate::outbox::topics::{TopicPattern, quote_list, stored_patterns};
 use crate::relay::shared::state::Registration;
 use crate::store::Store;
 use crate::store::check::direct_topics::Deleted;
@@ -185,7 +185,7 @@ impl<M: OutboxEvent> Registrar<'_, M> {
             let stored = self.declarations.stored_for(set, &lost.name);
             let id = stored.map(|stored| stored.id).or(lost.id);
             if let Some((id, since)) = id.zip(self.state.confirmed_at) {
-                let topics = parse_patterns("topics", &lost.topics).unwrap_or_default();
+                let topics = stored_patterns(&lost.topics);
                 self.store
                     .copy_dispatched(id, &topics, since, self.idle_timeout)
                     .await?;
@@ -216,12 +216,12 @@ fn lost_part(
 }
 
 fn covers(stored: &StoredSubscription, pattern: &str) -> bool {
-    TopicPattern::parse(pattern).is_ok_and(|pattern| stored.covers(&pattern))
+    TopicPattern::parse_stored(pattern).is_ok_and(|pattern| stored.covers(&pattern))
 }
 
 /// Warns if recent events of the `added` topics were published before `stored` had them.
 async fn warn_of_missed_events(store: &Store, stored: &StoredSubscription, added: &[String]) {
-    let added = parse_patterns("topics", added).unwrap_or_default();
+    let added = stored_patterns(added);
     let published = Survey::Store(store).published_topics().await;
     let mut topics = store.ok_or_log(published).unwrap_or_default();
     topics.retain(|topic| !stored.matches(topic) && added.iter().any(|new| new.matches(topic)));

@@ -12,6 +12,7 @@ use crate::event::failure::{FAILURE_TOPIC_PREFIX, selected_groups};
 use crate::event::subscription::{
     NewSubscription, Start, StoredSubscription, about_subscription, definition_problems,
 };
+use crate::event::topics::TopicPattern;
 use crate::event::undo::UNDO_HEADER;
 use crate::handler::batch_delivery::{BatchDelivery, BatchHandler};
 use crate::handler::change_filter::ChangeFilter;
@@ -456,6 +457,8 @@ impl<M: OutboxEvent> Definition<M> {
         let mut options = self.options(relay);
         if self.topics.is_none() && stored.failure_patterns().next().is_some() {
             let named = stored.failure_patterns().map(ToString::to_string);
+            // Version 0.1.11 has stored invalid patterns, which match no failure event.
+            let named = named.filter(|text| TopicPattern::parse(text).is_ok());
             options.topics.included = Some(named.chain(["*".to_owned()]).collect());
         }
         let groups = selected_groups(&options.topics.failure_patterns(), &stored.failure_aliases);

@@ -2,7 +2,8 @@
 //!
 //! Invariant: a row is deleted only if, *at the time of the `DELETE`*, it has been published or
 //! dead-lettered for longer than the requested age. A dead letter that is retried during a cleanup
-//! is kept. So is an event that a subscription still needs.
+//! is kept. So is an event that a subscription still needs, or that a pending failure event refers
+//! to.
 //!
 //! Each batch selects its rows without waiting for locks, raises the
 //! [horizon](crate::store::history::horizon) of their topics, and then deletes the rows by primary
@@ -13,6 +14,7 @@
 //! rescan the rows that remain in the index: rows of topics with a longer retention, and deleted
 //! rows that have not been vacuumed.
 
+use std::collections::BTreeSet;
 use std::iter::zip;
 use std::time::Duration;
 
@@ -32,7 +34,9 @@ use crate::store::sql::clock::time_value;
 use crate::store::sql::conventions::expired;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::topics::{and_all_filters, and_topics};
-use crate::store::sql::{Fragment, in_sequences, number, sql, statement, unindexed};
+use crate::store::sql::{
+    Fragment, MAX_CHUNK_ROWS, in_sequences, number, sql, statement, unindexed,
+};
 use crate::store::subscriptions::{is_unneeded, nobody_is_copying};
 
 /// The most events that one dispatch publishes.
@@ -155,8 +159,10 @@ impl Store {
             self.require_no_hidden_subscriber(&policies, &sequences)
                 .await?;
         }
+        // A failure event commits with its dead letter, so this read must follow that of the batch.
+        let awaited = self.awaited_sequences(protection).await?;
         let (rows, deletable): (Vec<_>, Vec<_>) = zip(rows, events)
-            .filter(|(_, event)| !event.may_be_needed)
+            .filter(|(_, event)| !event.may_be_needed && !awaited.contains(&event.sequence))
             .unzip();
         let mut times = TopicTimes::new();
         add_events(&mut times, &rows);
@@ -186,6 +192,18 @@ impl Store {
             next: (is_full && !is_stuck).then_some(next),
             is_blocked: progress.is_blocked,
         })
+    }
+
+    /// Returns the events that failure handlers have yet to load. That includes an event which has
+    /// been retried and delivered, because a handler would take it for a deleted dead letter.
+    async fn awaited_sequences(&self, protection: Protection) -> Result<BTreeSet<i64>, Error> {
+        let own = self.subscription().map(|subscription| subscription.id);
+        if own.is_none() && protection == Protection::None {
+            return Ok(BTreeSet::new());
+        }
+        let mut pending = self.pending_failures().await?;
+        pending.retain(|(_, failure)| own.is_none_or(|id| id == failure.subscription_id));
+        Ok(pending.iter().map(|(_, it)| it.sequence).collect())
     }
 
     /// Returns the stores of this outbox's subscriptions in which `filter` may match dead letters.
@@ -230,9 +248,18 @@ impl Store {
     pub(crate) async fn count_old(&self, filter: &CleanupFilter) -> Result<u64, Error> {
         let protection = self.protection(filter);
         self.require_rows(&self.cleanup_needs(protection)).await?;
-        let statement = count_statement(&self.names, filter, protection);
-        self.one("counting old events", statement, |row| count(row, "old"))
-            .await
+        let count_where = |condition: Fragment| {
+            let statement = count_statement(&self.names, filter, protection, &condition);
+            self.one("counting old events", statement, |row| count(row, "old"))
+        };
+        let mut old = count_where(Fragment::default()).await?;
+        let awaited = Vec::from_iter(self.awaited_sequences(protection).await?);
+        for chunk in awaited.chunks(MAX_CHUNK_ROWS) {
+            let is_listed = in_sequences(self.backend(), "o.sequence", chunk);
+            let kept = count_where(sql!(" AND {is_listed}", is_listed));
+            old = old.saturating_sub(kept.await?);
+        }
+        Ok(old)
     }
 
     /// Returns whether the table holds at least `min_events` published events of these topics.
@@ -251,10 +278,12 @@ fn count_statement(
     names: &TableNames,
     filter: &CleanupFilter,
     protection: Protection,
+    range: &Fragment,
 ) -> Statement {
     statement!(
         names,
-        "SELECT COUNT(*) AS old FROM {table} AS o\nWHERE {o_scope}{condition}",
+        "SELECT COUNT(*) AS old FROM {table} AS o\nWHERE {o_scope}{condition}{range}",
+        range,
         condition = matches_filter(names, filter, protection),
     )
 }
@@ -436,7 +465,8 @@ mod tests {
                 &[1, 3],
                 Some(time),
             ));
-            statements.push(count_statement(names, &filter, Protection::None));
+            let all = Fragment::default();
+            statements.push(count_statement(names, &filter, Protection::None, &all));
             if state == FinalState::Published && names.subscription.is_none() {
                 statements.extend([
                     select_batch_statement(names, &filter, Protection::Subscriptions, starts[0], 9),

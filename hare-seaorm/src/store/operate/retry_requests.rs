@@ -124,7 +124,7 @@ fn read_request(row: &QueryResult) -> Result<RetryRequest, DbErr> {
     Ok(RetryRequest {
         outbox: name.to_owned(),
         subscription,
-        topic: topic.and_then(|topic| TopicPattern::parse(&topic).ok()),
+        topic: topic.and_then(|topic| TopicPattern::parse_stored(&topic).ok()),
         requested_at: row.try_get("", "requested_at")?,
     })
 }

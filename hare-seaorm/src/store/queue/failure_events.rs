@@ -4,18 +4,23 @@
 //! rejects it. Each update matches only a row that is not a dead letter yet, so repeating it adds
 //! no event. Tested in `tests/subscriptions/{failures,failure_columns}.rs` and `tests/faults/`.
 
-use sea_orm::{ConnectionTrait, DbBackend, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, QueryResult, Statement};
 use uuid::Uuid;
 
+use super::backlog::is_pending;
 use crate::connection::Conn;
 use crate::error::{Error, is_rejected_write};
 use crate::event::Headers;
 use crate::event::cause::{CAUSE_DEPTH_HEADER, CAUSE_ID_HEADER};
-use crate::event::failure::FailureEvent;
+use crate::event::failure::{FAILURE_TOPIC_PREFIX, FailureEvent, FailurePayload};
+use crate::event::subscription::StoredSubscription;
+use crate::event::topics::{TopicFilter, TopicPattern};
+use crate::json::JsonText;
 use crate::logs::Chain;
 use crate::store::catalog::{column_names, generated_columns};
-use crate::store::run::{Store, with_label};
+use crate::store::run::{Store, sequence, with_label};
 use crate::store::sql::table::{TableNames, is_library_column};
+use crate::store::sql::topics::and_topics;
 use crate::store::sql::{Fragment, sql, statement, table_sql};
 
 /// The maximum number of dead letters in one transaction. Each takes two round trips.
@@ -63,6 +68,27 @@ impl Store {
             }
         }
         Ok(recorded)
+    }
+
+    /// Returns the sequence and payload of each failure event that a subscription to failures has
+    /// yet to handle, unless that is disabled. Takes no locks.
+    pub(crate) async fn pending_failures(&self) -> Result<Vec<(i64, FailurePayload)>, Error> {
+        let mut handlers = self.subscriptions().await?.list;
+        handlers.retain(|it| it.disabled.is_none() && it.failure_patterns().next().is_some());
+        // The outbox comes first, or an event that is dispatched meanwhile would be missed.
+        let outbox = (!handlers.is_empty()).then(|| self.for_outbox());
+        let handlers = handlers.iter().map(StoredSubscription::reference);
+        let queues = Vec::from_iter(handlers.map(|it| self.for_subscription(it)));
+        let read = |row: &QueryResult| {
+            let payload = row.try_get::<JsonText>("", "payload").ok();
+            Ok(Some(sequence(row)?).zip(payload.and_then(|it| it.parse::<FailurePayload>().ok())))
+        };
+        let mut pending = Vec::new();
+        for queue in outbox.into_iter().chain(queues) {
+            let statement = pending_statement(&queue.names);
+            pending.extend(queue.all("reading failure events", statement, read).await?);
+        }
+        Ok(pending.into_iter().flatten().collect())
     }
 
     /// Returns the outbox's custom columns that can be written. It reads the catalog, because an
@@ -130,9 +156,22 @@ impl Store {
     }
 }
 
-pub(in crate::store) fn is_rejection(error: &Error) -> bool {
+pub(crate) fn is_rejection(error: &Error) -> bool {
     matches!(error, Error::Integrity { .. })
         || matches!(error, Error::Database { source, .. } if is_rejected_write(source))
+}
+
+fn pending_statement(names: &TableNames) -> Statement {
+    let failures = TopicFilter {
+        included: Some(vec![TopicPattern::Prefix(FAILURE_TOPIC_PREFIX.to_owned())]),
+        ..TopicFilter::default()
+    };
+    statement!(
+        names,
+        "SELECT o.sequence, payload FROM {table} AS o{event_join}\nWHERE {o_scope}{is_pending}{topics}",
+        is_pending = is_pending("o."),
+        topics = and_topics(names.backend, "o.", &failures),
+    )
 }
 
 fn insert_statement(
@@ -212,7 +251,6 @@ pub(in crate::store) fn notice_statement(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::failure::FailurePayload;
 
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         let event = FailureEvent {
@@ -231,4 +269,10 @@ mod tests {
     }
 
     reviewed_sql!(every_statement);
+
+    mod pending {
+        use super::*;
+
+        reviewed_queue_sql!(|names| vec![pending_statement(names)]);
+    }
 }

@@ -20,7 +20,7 @@ use crate::event::subscription::{
     NewSubscription, OperatorChange, Start, StoredSubscription, SubscriptionRef, SubscriptionSet,
     about_subscription,
 };
-use crate::event::topics::{TopicPattern, parse_patterns};
+use crate::event::topics::{TopicPattern, stored_patterns};
 use crate::store::row_security::{Command, Table, subscriptions_are_protected};
 use crate::store::run::idle::DEFAULT_IDLE_TIMEOUT;
 use crate::store::run::{Store, all, with_label};
@@ -223,7 +223,7 @@ pub(in crate::store) fn decode_set(rows: &[QueryResult]) -> Result<SubscriptionS
 /// Returns `None` if the list is empty or invalid.
 fn decode_topics(row: &QueryResult) -> Result<Option<Vec<TopicPattern>>, DbErr> {
     let topics = serde_json::from_str::<Vec<String>>(&row.try_get::<String>("", "topics")?).ok();
-    Ok(topics.and_then(|topics| parse_patterns("topics", &topics).ok()))
+    Ok(Some(stored_patterns(&topics.unwrap_or_default())).filter(|list| !list.is_empty()))
 }
 
 /// Decodes a subscription. A row that cannot be decoded is an error, because events must not be

@@ -32,7 +32,7 @@ use crate::error::Error;
 use crate::event::subscription::{
     NewSubscription, Start, StoredSubscription, SubscriptionSet, about_subscription,
 };
-use crate::event::topics::{TopicPattern, parse_patterns};
+use crate::event::topics::{TopicPattern, stored_patterns};
 use crate::store::row_security::Table;
 use crate::store::run::Store;
 use crate::store::sql::table::TableNames;
@@ -106,7 +106,7 @@ impl<'a> Job<'a> {
             Error::database(DURING, DbErr::Type(problem))
         });
         Some(copy.map(|copy| Self {
-            topics: parse_patterns("topics", &copy.topics).unwrap_or_default(),
+            topics: stored_patterns(&copy.topics),
             subscription,
             copy,
             saved,
@@ -124,7 +124,7 @@ pub(super) fn gained_topics(before: &StoredSubscription, topics: &[String]) -> V
     if before.has_patterns(topics) {
         return Vec::new();
     }
-    let topics = parse_patterns("topics", topics).unwrap_or_default();
+    let topics = stored_patterns(topics);
     let gained = topics.iter().filter(|pattern| !before.covers(pattern));
     gained.map(ToString::to_string).collect()
 }
