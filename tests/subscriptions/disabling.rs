@@ -180,6 +180,18 @@ async fn an_idle_period_and_a_throttle_are_no_failure(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
+async fn a_throttle_that_outlasts_max_unavailable_is_a_failure(t: TestDb) {
+    let bench = Bench::with(&t, |hook| hook.max_unavailable(Some(11 * HOUR)));
+    bench.fail_with(|| DeliveryError::throttled("slow down", HOUR));
+    write(&t, "order", None).await;
+    for hour in 0..42 {
+        bench.flush_after(HOUR).await;
+        assert!(hour > 30 || !bench.is_disabled().await);
+    }
+    assert!(bench.is_disabled().await);
+}
+
+#[on_backends(sqlite)]
 async fn an_outage_is_a_failure(t: TestDb) {
     let bench = Bench::with(&t, |hook| hook.max_unavailable(None));
     bench.fail_with(|| DeliveryError::unavailable("connection refused"));

@@ -162,7 +162,10 @@ impl Failure {
         let reason = match awaited {
             [] => match delete(&self.queue, dead_letter).await {
                 Err(error) if is_refusal(&error) => Chain(&error).to_string(),
-                result => return result.map_err(defer),
+                result => {
+                    let wait = self.age.clamp(RETRY_DELAY, MAX_WAIT);
+                    return result.map_err(|error| defer_by(&error, wait));
+                }
             },
             _ => waiting_for(awaited),
         };
@@ -181,9 +184,16 @@ fn is_refusal(error: &Error) -> bool {
     is_rejection(error) || matches!(error, Error::Config(_))
 }
 
-/// Defers a failure event after a database error, which must not use up the handler's attempts.
+/// Defers a failure event after a database error, so that an outage uses up no attempts.
 fn defer(error: Error) -> DeliveryError {
-    DeliveryError::throttled(format!("{DATABASE_FAILED}: {}", Chain(&error)), RETRY_DELAY)
+    match is_refusal(&error) {
+        true => DeliveryError::failed(error),
+        false => defer_by(&error, RETRY_DELAY),
+    }
+}
+
+fn defer_by(error: &Error, wait: Duration) -> DeliveryError {
+    DeliveryError::throttled(format!("{DATABASE_FAILED}: {}", Chain(error)), wait)
 }
 
 /// Returns whether an earlier delivery of `failure` may have deleted the dead letter, and then

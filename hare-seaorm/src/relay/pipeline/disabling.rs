@@ -40,11 +40,11 @@ pub(super) async fn report_attempts<E: OutboxEntity>(
         seen.last_at
     };
     let waits = failed().filter_map(|(event, error)| {
-        options.retry_after(
-            event.attempts().saturating_add(1),
-            event.max_attempts(),
-            error,
-        )
+        let attempt = event.attempts().saturating_add(1);
+        let wait = options.retry_after(attempt, event.max_attempts(), error)?;
+        // A throttled retry is deferred for this long before it fails.
+        let deferral = options.max_unavailable.filter(|_| error.is_throttled());
+        Some(wait + deferral.unwrap_or_default())
     });
     let report = AttemptReport {
         claimed_at,

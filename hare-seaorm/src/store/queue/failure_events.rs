@@ -73,8 +73,7 @@ impl Store {
     /// Returns the sequence and payload of each failure event that a subscription to failures has
     /// yet to handle, unless that is disabled. Takes no locks.
     pub(crate) async fn pending_failures(&self) -> Result<Vec<(i64, FailurePayload)>, Error> {
-        let mut handlers = self.subscriptions().await?.list;
-        handlers.retain(|it| it.disabled.is_none() && it.failure_patterns().next().is_some());
+        let handlers = self.failure_handlers().await?;
         // The outbox comes first, or an event that is dispatched meanwhile would be missed.
         let outbox = (!handlers.is_empty()).then(|| self.for_outbox());
         let handlers = handlers.iter().map(StoredSubscription::reference);

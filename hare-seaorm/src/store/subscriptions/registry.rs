@@ -41,8 +41,17 @@ const DECODED_COLUMNS: &str = "s.id, s.name, s.topics, s.start_mode, s.is_starte
 impl Store {
     /// Returns the subscriptions of this outbox.
     pub(crate) async fn subscriptions(&self) -> Result<SubscriptionSet, Error> {
+        self.read_set(list_statement(&self.names)).await
+    }
+
+    /// Returns the enabled subscriptions to failure events, without reading thousands of others.
+    pub(crate) async fn failure_handlers(&self) -> Result<Vec<StoredSubscription>, Error> {
+        Ok(self.read_set(handlers_statement(&self.names)).await?.list)
+    }
+
+    async fn read_set(&self, query: Statement) -> Result<SubscriptionSet, Error> {
         const DURING: &str = "reading subscriptions";
-        let rows = self.rows(DURING, list_statement(&self.names)).await?;
+        let rows = self.rows(DURING, query).await?;
         self.require_rows(&[(Table::Subscription, Command::Select)])
             .await?;
         decode_set(&rows).map_err(|error| Error::database(DURING, error))
@@ -275,6 +284,17 @@ pub(in crate::store) fn list_statement(names: &TableNames) -> Statement {
     )
 }
 
+fn handlers_statement(names: &TableNames) -> Statement {
+    statement!(
+        names,
+        "SELECT {columns},\
+         \n  {now} AS hare_now\
+         \nFROM {subscription_table} AS s\
+         \nWHERE s.outbox = {outbox_key} AND s.disabled_at IS NULL AND s.topics LIKE '%\"hare.failed%'",
+        columns = Fragment::text(DECODED_COLUMNS),
+    )
+}
+
 /// Builds a query for [`decode`]. `clause` follows the table `s`. SQLite gets no `lock`.
 pub(super) fn select_statement(
     names: &TableNames,
@@ -431,6 +451,7 @@ mod tests {
         };
         vec![
             list_statement(names),
+            handlers_statement(names),
             lock_statement(names, &[1, 3]),
             any_statement(names),
             topics_statement(names, 1, 2, &new.topics, Some(String::new()), true),

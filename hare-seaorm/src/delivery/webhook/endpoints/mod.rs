@@ -158,6 +158,8 @@ impl Endpoints {
     fn reject(&self, endpoint: EndpointId, now: Instant, mut open: OpenCircuit) -> Rejection {
         if open.is_probing {
             open.wait = self.throttle.defer(endpoint, now, FULL_ENDPOINT_DELAY);
+        } else if !open.is_long_outage {
+            open.wait = self.throttle.defer(endpoint, now, open.wait);
         }
         Rejection::CircuitOpen(open)
     }
