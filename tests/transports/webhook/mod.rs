@@ -5,6 +5,7 @@ mod failure_events;
 mod failures;
 mod gone;
 mod policy;
+mod real_endpoints;
 mod receiver;
 mod relay;
 mod throttling;
