@@ -310,7 +310,7 @@ async fn the_dashboard_is_served_on_loopback_and_rejects_other_host_names(t: Tes
 #[on_backends(sqlite)]
 async fn the_served_dashboard_asks_for_its_password(t: TestDb) {
     let mut server = program(&t.url, &["serve", "--listen", "127.0.0.1:0"])
-        .env("HARE_DASHBOARD_PASSWORD", "open:sesame")
+        .env("HARE_DASHBOARD_PASSWORD", "open:sesame\n")
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
@@ -326,6 +326,16 @@ async fn the_served_dashboard_asks_for_its_password(t: TestDb) {
         assert_eq!(within(request.send()).await.unwrap().status(), status);
     }
     server.kill().await.unwrap();
+}
+
+#[on_backends(sqlite)]
+async fn whitespace_around_a_url_is_ignored(t: TestDb) {
+    let (database, receiver) = (format!(" {}\n", t.url), format!(" {}\n", redis_url()));
+    let (code, _, errors) = run(&database, &["status"]).await;
+    assert_eq!(code, 0, "{errors}");
+    let (_, _, expected) = run(&t.url, &["replay", "--to", receiver.trim()]).await;
+    let (_, _, errors) = run(&t.url, &["replay", "--to", &receiver]).await;
+    assert_eq!(errors, expected);
 }
 
 #[on_every_backend]

@@ -594,6 +594,23 @@ mod signed {
     }
 
     #[test]
+    fn a_github_webhook_is_verified_whether_or_not_its_secret_was_trimmed() {
+        let verifier = WebhookVerifier::plain(["hush "]).unwrap();
+        let verifier = verifier.signature_header("X-Hub-Signature-256");
+        let verifier = verifier.id_header("X-GitHub-Delivery");
+        for key in ["hush", "hush "] {
+            let signature = hmac(key.as_bytes(), BODY).into_iter();
+            let signature: String = signature.map(|byte| format!("{byte:02x}")).collect();
+            let headers = [
+                ("x-github-delivery", EVENT.to_owned()),
+                ("x-hub-signature-256", format!("sha256={signature}")),
+            ];
+            assert_eq!(verifier.verify(headers, BODY), Ok(EVENT.to_owned()));
+        }
+        WebhookVerifier::plain(["\n"]).unwrap_err();
+    }
+
+    #[test]
     fn a_plain_webhook_needs_a_valid_signature() {
         let signature: String = hmac(b"hush", BODY)
             .iter()

@@ -9,6 +9,7 @@
 //!   It covers the message id, the timestamp and the body. The key is the base64-decoded secret.
 
 use base64::Engine;
+use base64::engine::general_purpose::STANDARD_PAD_INDIFFERENT;
 use base64::prelude::BASE64_STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
@@ -19,10 +20,12 @@ const SECRET_PREFIX: &str = "whsec_";
 
 /// Decodes a standard secret, with or without the prefix `whsec_`, into its HMAC key.
 ///
-/// Returns `None` if the secret is empty or not valid base64.
+/// Padding is optional. Returns `None` if the secret is empty or not valid base64.
 pub(crate) fn decode_standard_secret(secret: &str) -> Option<Vec<u8>> {
-    let encoded = secret.strip_prefix(SECRET_PREFIX).unwrap_or(secret);
-    BASE64_STANDARD
+    // `openssl rand -base64 64` wraps its output.
+    let secret: String = secret.trim().lines().collect();
+    let encoded = secret.strip_prefix(SECRET_PREFIX).unwrap_or(&secret);
+    STANDARD_PAD_INDIFFERENT
         .decode(encoded)
         .ok()
         .filter(|key| !key.is_empty())

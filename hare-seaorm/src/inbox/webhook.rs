@@ -43,6 +43,8 @@ pub struct WebhookVerifier {
     names: HeaderNames,
     /// Overrides the name of the signature header. If `None`, the name comes from `names`.
     signature_header: Option<String>,
+    /// Overrides the name of the event id's header in the same way.
+    id_header: Option<String>,
     tolerance: Duration,
 }
 
@@ -105,7 +107,14 @@ impl WebhookVerifier {
     /// Creates a verifier for the plain signature format, which GitHub's webhooks also use.
     ///
     /// The header `hare-outbox-signature` contains `sha256=` followed by the hexadecimal
-    /// HMAC-SHA256 of the body.
+    /// HMAC-SHA256 of the body. A secret is accepted with and without its surrounding whitespace.
+    ///
+    /// ```
+    /// # use hare_seaorm::inbox::WebhookVerifier;
+    /// let github = WebhookVerifier::plain(["a secret"]).expect("the secret is not empty")
+    ///     .signature_header("X-Hub-Signature-256")
+    ///     .id_header("X-GitHub-Delivery");
+    /// ```
     ///
     /// This format signs only the body, so it does not protect against replay attacks. A recorded
     /// request stays valid indefinitely, and an attacker can change its event id to pass it off as
@@ -115,22 +124,23 @@ impl WebhookVerifier {
     ///
     /// Returns an error if `secrets` is empty or contains an empty secret.
     pub fn plain(secrets: impl IntoIterator<Item: AsRef<str>>) -> Result<Self, ConfigError> {
-        let keys = secrets.into_iter().map(|secret| {
-            let key = secret.as_ref().as_bytes();
-            (!key.is_empty()).then(|| key.to_vec())
-        });
-        Self::new(
-            SignatureFormat::Plain,
-            HeaderNames::default(),
-            keys,
-            "is empty",
-        )
+        let secrets = Vec::from_iter(secrets);
+        let secrets = secrets.iter().map(|secret| secret.as_ref());
+        let trimmed = secrets.clone().map(str::trim);
+        let keys = trimmed.map(|key| (!key.is_empty()).then(|| key.into()));
+        let names = HeaderNames::default();
+        let mut verifier = Self::new(SignatureFormat::Plain, names, keys, "is empty")?;
+        // `WebhookDelivery` trims its secret, but other senders may sign with the whitespace.
+        let untrimmed = secrets.filter(|secret| secret.trim() != *secret);
+        verifier.keys.extend(untrimmed.map(Vec::from));
+        Ok(verifier)
     }
 
     /// Creates a verifier for the [Standard Webhooks](https://www.standardwebhooks.com) format.
     ///
     /// The header `webhook-signature` signs the body together with the headers `webhook-id` and
-    /// `webhook-timestamp`. Each secret is base64, with an optional `whsec_` prefix.
+    /// `webhook-timestamp`. Each secret is base64, with an optional `whsec_` prefix. Padding is
+    /// optional, and line breaks and surrounding whitespace are ignored.
     ///
     /// # Errors
     ///
@@ -173,6 +183,7 @@ impl WebhookVerifier {
             keys,
             names,
             signature_header: None,
+            id_header: None,
             tolerance: Duration::from_secs(5 * 60),
         })
     }
@@ -203,6 +214,16 @@ impl WebhookVerifier {
     #[must_use]
     pub fn signature_header(mut self, name: impl Into<String>) -> Self {
         self.signature_header = Some(name.into());
+        self
+    }
+
+    /// Sets the full name of the header for the event id, such as `X-GitHub-Delivery`.
+    ///
+    /// The default is the [prefix](Self::header_prefix) followed by `event-id` for the plain
+    /// format, and by `id` for the standard format.
+    #[must_use]
+    pub fn id_header(mut self, name: impl Into<String>) -> Self {
+        self.id_header = Some(name.into());
         self
     }
 
@@ -242,15 +263,16 @@ impl WebhookVerifier {
             .signature_header
             .clone()
             .unwrap_or_else(|| name("signature"));
+        let id_name = |default| self.id_header.clone().unwrap_or(default);
         match self.format {
             SignatureFormat::Plain => {
-                let [id, signature] =
-                    required_headers([self.names.event_id(), signature_name], headers)?;
+                let names = [id_name(self.names.event_id()), signature_name];
+                let [id, signature] = required_headers(names, headers)?;
                 self.check_signature(|key| verify_plain(&signature, key, body))?;
                 Ok(id)
             }
             SignatureFormat::Standard => {
-                let names = [name("id"), signature_name, name("timestamp")];
+                let names = [id_name(name("id")), signature_name, name("timestamp")];
                 let [id, signature, timestamp] = required_headers(names, headers)?;
                 self.check_signature(|key| {
                     verify_standard(&signature, key, &id, &timestamp, body)

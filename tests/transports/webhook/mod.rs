@@ -127,7 +127,7 @@ async fn send(delivery: &WebhookDelivery, event: &outbox::Model) {
 }
 
 #[tokio::test]
-async fn event_headers_override_target_headers_which_override_delivery_headers() {
+async fn target_headers_override_delivery_headers_which_override_event_headers() {
     let receiver = Receiver::new().await;
     let url = receiver.url("/hook?shop=1");
     let delivery = WebhookDelivery::with_target(move |_: outbox::Model| {
@@ -148,8 +148,7 @@ async fn event_headers_override_target_headers_which_override_delivery_headers()
     .header("X-Three", "delivery")
     .header("X-Two", "delivery")
     .header("X-One", "delivery")
-    .header("Hare-Outbox-Event-Id", "forged")
-    .header("Content-Type", "text/plain");
+    .header("Hare-Outbox-Event-Id", "forged");
     let event = with_headers(json!({
         "x-three": "event", "CONTENT-TYPE": "text/html", "Hare-Outbox-Event-Id": "forged",
         "Content-Length": "3", "Host": "elsewhere", "Transfer-Encoding": "chunked",
@@ -160,7 +159,7 @@ async fn event_headers_override_target_headers_which_override_delivery_headers()
     assert_eq!(request.event.body, r#"{"id":7}"#);
     // `header` panics if a name arrived twice.
     for (name, value) in [
-        ("x-three", "event"),
+        ("x-three", "target"),
         ("x-two", "target"),
         ("x-one", "delivery"),
         ("hare-outbox-event-id", &event.id.to_string()),
@@ -459,7 +458,7 @@ async fn all_invalid_options_are_reported_together_without_secrets() {
         .secret("")
         .standard_secret("hidden!");
     let delivery = WebhookDelivery::<outbox::Model>::new(target)
-        .header("x-a", "hidden\n")
+        .header("x-a", "hidden\nx")
         .signature_header("no name")
         .time_limit(Duration::ZERO)
         .endpoint_concurrency(0)

@@ -139,6 +139,7 @@ async fn a_secret_works_with_whitespace_and_without_padding() {
     let typed = [
         ("whsec_bmV3IHNlY3JldA==\n", "plain\n"),
         (" whsec_bmV3IHNlY3JldA\r\n", " plain\r\n"),
+        ("whsec_bmV3IHNl\nY3JldA==\n", "plain "),
     ];
     let clean = (STANDARD, "plain");
     for (sender, verifier) in typed.into_iter().flat_map(|it| [(it, clean), (clean, it)]) {

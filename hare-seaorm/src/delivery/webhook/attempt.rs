@@ -22,6 +22,9 @@ use crate::delivery::{BatchLimits, DeliveryError, HeaderNames, Receipt};
 use crate::logs::Chain;
 use crate::outbox::OutboxEvent;
 
+/// The deferral of an event for which the HTTP client cannot be built.
+const BROKEN_CLIENT_DELAY: Duration = Duration::from_secs(5);
+
 /// The outcome of a request to which the receiver responded.
 struct CompletedRequest {
     response: WebhookResponse,
@@ -132,6 +135,8 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             // A rejected URL is no evidence about the endpoint, so the breaker is not updated.
             Err(rejection) => return Err(rejection),
         };
+        // Neither is a client that cannot be built.
+        let admission = admission.filter(|_| !result.as_ref().is_err_and(|it| it.is_throttled()));
         let deferral = admission.and_then(|admission| self.record(admission, url, &result));
 
         let mut response = result?;
@@ -302,13 +307,14 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
 
     /// Sends the POST request to one of the `allowed` addresses and reads the response.
     ///
-    /// The request must finish by `deadline`. `timeout` is the total time for the attempt. If this
-    /// call builds the HTTP client, half of `timeout` becomes the client's connect timeout.
+    /// The request must finish by `deadline`. `timeout` is the total time for the attempt, and half
+    /// of it is the connect timeout.
     ///
     /// # Errors
     ///
     /// Returns [`DeliveryError::unavailable`] if connecting fails, and [`DeliveryError::failed`] if
-    /// there is no response for any other reason.
+    /// there is no response for any other reason. Returns [`DeliveryError::throttled`] if the HTTP
+    /// client cannot be built, which is the fault of neither the event nor the endpoint.
     async fn send(
         &self,
         url: &Url,
@@ -326,9 +332,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         };
         let client = clients
             .get_or_build(resolution, timeout, self.options.client_customizer.as_ref())
-            .map_err(|error| {
-                DeliveryError::failed(format!("cannot build the HTTP client: {}", Chain(&error)))
-            })?;
+            .map_err(|message| DeliveryError::throttled(message, BROKEN_CLIENT_DELAY).untried())?;
         let host = url.host_str().unwrap_or_default();
         // Until this guard is dropped, the client resolves `host` only to the allowed addresses.
         let _pin_guard = allowed

@@ -1,5 +1,5 @@
-//! The HTTP clients of a webhook delivery. Each is built on first use, and dropped when the
-//! delivery is closed.
+//! The HTTP clients of a webhook delivery. Each is built when the delivery is checked or first
+//! needs it, and dropped when the delivery is closed.
 //!
 //! One client resolves host names through DNS. The other is for requests that a URL policy has
 //! restricted to specific addresses. Such a request *pins* its addresses while it is in flight, and
@@ -10,6 +10,7 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,48 +18,64 @@ use parking_lot::Mutex;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Client, ClientBuilder, redirect};
 
+use crate::error::panic_message;
+use crate::logs::Chain;
+
 /// The user's function that customises an HTTP client before it is built.
 pub(super) type ClientCustomizer = Arc<dyn Fn(ClientBuilder) -> ClientBuilder + Send + Sync>;
 
 /// How a client resolves host names.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Resolution {
     Dns,
     /// Only to the addresses that were passed to [`Clients::pin`].
     Pinned,
 }
 
-/// The lazily built HTTP clients, one per [`Resolution`].
+/// The lazily built HTTP clients, one per [`Resolution`] and request timeout.
 #[derive(Default)]
 pub(super) struct Clients {
-    cache: Mutex<ClientCache>,
+    cache: Mutex<HashMap<(Resolution, Duration), Client>>,
     pinned_resolver: Arc<PinnedResolver>,
-}
-
-#[derive(Default)]
-struct ClientCache {
-    dns: Option<Client>,
-    pinned: Option<Client>,
 }
 
 impl Clients {
     /// Returns the client for `resolution`, and builds it if necessary.
     ///
-    /// `request_timeout` and `customizer` are used only when the client is built.
+    /// # Errors
+    ///
+    /// Returns a message if the client cannot be built, or if `customizer` panics.
     pub(super) fn get_or_build(
         &self,
         resolution: Resolution,
         request_timeout: Duration,
         customizer: Option<&ClientCustomizer>,
-    ) -> Result<Client, reqwest::Error> {
+    ) -> Result<Client, String> {
         let mut cache = self.cache.lock();
-        let slot = match resolution {
-            Resolution::Dns => &mut cache.dns,
-            Resolution::Pinned => &mut cache.pinned,
-        };
-        if let Some(client) = slot {
+        let key = (resolution, request_timeout);
+        if let Some(client) = cache.get(&key) {
             return Ok(client.clone());
         }
+        let build = || self.build(resolution, request_timeout, customizer);
+        let client = catch_unwind(AssertUnwindSafe(build))
+            .map_err(|panic| format!("cannot build the HTTP client: {}", panic_message(&*panic)))?
+            .map_err(|error| {
+                format!(
+                    "cannot build the HTTP client ({}): check that the system has CA \
+                     certificates (the package `ca-certificates`), and the settings in `client`",
+                    Chain(&error)
+                )
+            })?;
+        cache.insert(key, client.clone());
+        Ok(client)
+    }
+
+    fn build(
+        &self,
+        resolution: Resolution,
+        request_timeout: Duration,
+        customizer: Option<&ClientCustomizer>,
+    ) -> Result<Client, reqwest::Error> {
         // Disable proxies and decompression explicitly, because other crates in the application can
         // enable these features of reqwest. A proxy from the environment would resolve hosts
         // itself, ignoring the pinned addresses. A compressed response could expand to any size.
@@ -78,11 +95,16 @@ impl Clients {
         // Set the redirect policy and the resolver after the customizer has run, so that it cannot
         // replace them. A proxy or a per-host DNS override from the customizer still bypasses the
         // pinned resolver.
-        builder = builder.redirect(redirect::Policy::none());
+        builder = builder
+            .redirect(redirect::Policy::none())
+            // An endpoint that responds with a malformed header has still processed the event.
+            .http1_allow_obsolete_multiline_headers_in_responses(true)
+            .http1_allow_spaces_after_header_name_in_responses(true)
+            .http1_ignore_invalid_headers_in_responses(true);
         if resolution == Resolution::Pinned {
             builder = builder.dns_resolver(Arc::clone(&self.pinned_resolver));
         }
-        Ok(slot.insert(builder.build()?).clone())
+        builder.build()
     }
 
     /// Makes the [pinned](Resolution::Pinned) client resolve `host` to `addresses`, until the
@@ -101,9 +123,9 @@ impl Clients {
         guard
     }
 
-    /// Drops both clients. Their connections close when no request uses them any more.
+    /// Drops all clients. Their connections close when no request uses them any more.
     pub(super) fn close(&self) {
-        *self.cache.lock() = ClientCache::default();
+        self.cache.lock().clear();
     }
 }
 

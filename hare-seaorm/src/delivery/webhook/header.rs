@@ -39,7 +39,9 @@ pub(super) fn header_problems(headers: &[(String, String)]) -> Vec<String> {
     headers.iter().filter_map(problem).collect()
 }
 
-/// Parses the name and the value of a header. The value may contain UTF-8.
+/// Parses the name and the value of a header. The value may contain UTF-8. It is trimmed, because
+/// [HTTP/2 forbids](https://www.rfc-editor.org/rfc/rfc9113.html#name-field-validity) whitespace
+/// around it.
 ///
 /// # Errors
 ///
@@ -52,7 +54,7 @@ pub(super) fn parse_header(name: &str, value: &str) -> Result<(HeaderName, Heade
             name.escape_debug()
         )
     })?;
-    let parsed_value = HeaderValue::from_bytes(value.as_bytes()).map_err(|_| {
+    let parsed_value = HeaderValue::from_bytes(value.as_bytes().trim_ascii()).map_err(|_| {
         format!(
             "the value of the header `{name}` contains a line break or another control character"
         )

@@ -30,7 +30,7 @@ use super::one_by_one::deliver_one_by_one;
 use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use crate::error::ConfigError;
 use crate::outbox::{self, OutboxEvent};
-use client::{ClientCustomizer, Clients};
+use client::{ClientCustomizer, Clients, Resolution};
 use endpoints::Endpoints;
 use header::{header_problems, parse_header};
 pub use policy::{Allowed, PublicUrlPolicy, UrlPolicy};
@@ -71,7 +71,7 @@ const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
 /// | Status 200 to 299 | Delivered | Delivered |
 /// | No connection | [Unavailable](DeliveryError::unavailable) | Failed |
 /// | Status 429 with `Retry-After` | Unavailable | [Throttled](DeliveryError::throttled) |
-/// | Status 429 without `Retry-After` | Unavailable | Failed |
+/// | Status 429 without `Retry-After` | Unavailable | Failed, with a pause of 5 seconds |
 /// | Status 502, 503 or 504 | [Busy](DeliveryError::busy) | Failed |
 /// | Status 410 (Gone) | [Failed](DeliveryError::failed) | Dead letter immediately |
 /// | Any other status | Failed | Failed |
@@ -85,12 +85,12 @@ const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
 /// With a target per event, an outage counts as a failure, so that one customer's dead endpoint
 /// cannot block events indefinitely. Its events are retried and eventually become dead letters.
 ///
-/// An endpoint is a URL without its query string. Three mechanisms keep one endpoint from slowing
-/// down the others:
+/// An endpoint is a URL, including its query and credentials, so put values that differ per event
+/// into headers. Three mechanisms keep one endpoint from slowing down the others:
 ///
-/// - **`Retry-After`.** A 429 or 503 response with this header pauses the endpoint. The events that
-///   are not sent during the pause are [throttled](DeliveryError::throttled), so they use up no
-///   attempts.
+/// - **Pauses.** A 429 response, or a 503 response with `Retry-After`, pauses the endpoint. The
+///   events that are not sent during the pause are [throttled](DeliveryError::throttled), so they
+///   use up no attempts.
 /// - **[Concurrency limit](Self::endpoint_concurrency).** An endpoint that hangs can occupy only
 ///   part of the relay's concurrency. Its other events are throttled.
 /// - **[Circuit breaker](Self::circuit_breaker).** While the circuit is open, the endpoint's events
@@ -108,14 +108,15 @@ const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
 /// target per event, the event's own headers and its ordering key are sent only if
 /// [`forward_headers`](Self::forward_headers) lists them.
 ///
-/// If several headers have the same name, ignoring case, only one is sent. The event's header takes
-/// precedence over the target's, and the target's over the delivery's. None of them can override
-/// the event id, the topic, the signatures or the content type. An event's transport headers, such
-/// as `host` and `content-length`, are omitted.
+/// If several headers have the same name, ignoring case, only one is sent. The target's header
+/// takes precedence over the delivery's, and both over the event's and the default content type.
+/// None of them can override the event id, the topic or the signatures. An event cannot set the
+/// content type or a transport header such as `host`, or replace the credentials in the URL.
+/// `accept-encoding` is omitted, because responses are not decompressed.
 ///
 /// Invalid characters in the name of an event's header are percent-encoded, so `user name` is sent
 /// as `user%20name`. A value that contains a line break or another control character is sent as a
-/// quoted JSON string. Values are sent in UTF-8.
+/// quoted JSON string. Values are sent in UTF-8, without surrounding whitespace.
 #[doc(alias = "HTTP", alias = "POST")]
 #[derive_where(Clone)]
 pub struct WebhookDelivery<M = outbox::Model> {
@@ -234,7 +235,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
 
     /// Adds a header to every request.
     ///
-    /// A header of the same name on the event or the target takes precedence.
+    /// It overrides a header of the same name on the event. One on the target takes precedence.
     #[must_use]
     pub fn header(self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.update_options(|options| options.request.headers.push((name.into(), value.into())))
@@ -399,7 +400,8 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// checks of a [`PublicUrlPolicy`]. That policy also prevents the lookup of the proxy's own
     /// name, so [replace it](Self::url_policy) and let the proxy check the addresses.
     ///
-    /// The client is built when the first event is sent. If it cannot be built, that event fails.
+    /// The environment's proxy settings, such as `HTTPS_PROXY`, are ignored. If the client cannot
+    /// be built, for example because the system has no CA certificates, the relay fails to start.
     ///
     /// Each call replaces the previous one, so make all changes in one function.
     #[doc(alias = "proxy", alias = "TLS", alias = "mTLS")]
@@ -480,6 +482,15 @@ impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
             problems.push("`endpoint_concurrency` is 0: it must be at least 1".to_owned());
         }
         problems.extend(options.request.header_names.filter.problems());
+        // Build the client that requests are most likely to use, because loading the system's
+        // certificates is too slow to do twice for each run-time subscription.
+        let resolution = match options.policy {
+            Some(_) => Resolution::Pinned,
+            None => Resolution::Dns,
+        };
+        let customizer = options.client_customizer.as_ref();
+        let client = (self.clients).get_or_build(resolution, options.time_limit, customizer);
+        problems.extend(client.err());
         ConfigError::check(problems)
     }
 

@@ -1,6 +1,6 @@
 //! Builds the headers of a webhook request, including its signatures.
 
-use reqwest::header::{CONTENT_TYPE, HeaderMap};
+use reqwest::header::{ACCEPT_ENCODING, AUTHORIZATION, CONTENT_TYPE, HeaderMap};
 
 use super::header::{is_transport_header, parse_header};
 use super::target::Target;
@@ -43,12 +43,13 @@ impl RequestOptions {
     /// Headers are added in this order. Each replaces an earlier one of the same name, ignoring
     /// case.
     ///
-    /// 1. The delivery's headers
-    /// 2. The target's headers
-    /// 3. The event's headers, followed by its id, topic, idempotency key and ordering key
-    /// 4. The CloudEvent attributes
-    /// 5. The signatures
-    /// 6. The content type
+    /// 1. The event's own headers
+    /// 2. The content type
+    /// 3. The delivery's headers
+    /// 4. The target's headers
+    /// 5. The event's id, topic, idempotency key and ordering key
+    /// 6. The CloudEvent attributes
+    /// 7. The signatures
     ///
     /// # Errors
     ///
@@ -65,9 +66,11 @@ impl RequestOptions {
     ) -> Result<HeaderMap, DeliveryError> {
         let signature_header = self.signature_header();
         // An event must not set a transport header, such as `host`, or a signature header. The
-        // signature headers are reserved even if the request is not signed.
+        // signature headers are reserved even if the request is not signed. The HTTP client would
+        // prefer an `authorization` header to the credentials in the URL.
         let is_reserved = |name: &str| {
             is_transport_header(name)
+                || (target.has_credentials() && AUTHORIZATION == name)
                 || signature_header.eq_ignore_ascii_case(name)
                 || STANDARD_WEBHOOK_HEADERS
                     .iter()
@@ -80,11 +83,15 @@ impl RequestOptions {
         // omits.
         let ordering_key =
             ordering_key.filter(|(name, _)| names.filter.and_enclosing().lists(name));
-        let event_headers = event_headers
+        let library_names = [names.event_id(), names.topic(), names.idempotency_key()];
+        let (library_headers, own_headers): (Vec<_>, Vec<_>) = event_headers
             .into_iter()
-            .chain(ordering_key)
-            .map(|(name, value)| (encoded_name(&name), encoded_value(value)))
-            .filter(|(name, _)| !is_reserved(name));
+            .partition(|(name, _)| library_names.contains(name));
+        let encode = |(name, value): (String, String)| {
+            let name = encoded_name(&name);
+            (!is_reserved(&name)).then(|| (name, encoded_value(value)))
+        };
+        let library_headers = library_headers.into_iter().chain(ordering_key);
 
         let attributes = content
             .attributes
@@ -105,8 +112,10 @@ impl RequestOptions {
 
         let configured = self.headers.iter().chain(&target.headers).cloned();
         let mut headers = HeaderMap::new();
-        for (name, value) in configured
-            .chain(event_headers)
+        for (name, value) in (own_headers.into_iter().filter_map(encode))
+            .chain([(CONTENT_TYPE.to_string(), content.content_type.to_string())])
+            .chain(configured)
+            .chain(library_headers.filter_map(encode))
             .chain(attributes)
             .chain(signatures)
         {
@@ -119,9 +128,8 @@ impl RequestOptions {
                 )));
             }
         }
-        let (_, content_type) = parse_header(CONTENT_TYPE.as_str(), &content.content_type)
-            .map_err(DeliveryError::failed)?;
-        headers.insert(CONTENT_TYPE, content_type);
+        // The client does not decompress responses, and errors and reports quote their body.
+        headers.remove(ACCEPT_ENCODING);
         Ok(headers)
     }
 }

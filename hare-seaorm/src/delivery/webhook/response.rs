@@ -36,6 +36,9 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// so a delay of zero or a date in the past would otherwise cause a busy loop.
 const MIN_RATE_LIMIT_PAUSE: Duration = Duration::from_secs(1);
 
+/// The pause of a per-customer endpoint after a 429 response without a valid `Retry-After`.
+const DEFAULT_RATE_LIMIT_PAUSE: Duration = Duration::from_secs(5);
+
 /// The parts of an HTTP response that the delivery needs.
 #[derive(Debug)]
 pub(super) struct WebhookResponse {
@@ -93,20 +96,23 @@ impl WebhookResponse {
     /// unless the status is 429 or 503.
     fn requested_delay(&self) -> Option<Duration> {
         match self.status {
-            StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => self.retry_after,
+            StatusCode::TOO_MANY_REQUESTS => Some(self.retry_after?.max(MIN_RATE_LIMIT_PAUSE)),
+            StatusCode::SERVICE_UNAVAILABLE => self.retry_after,
             _ => None,
         }
     }
 
     /// Classifies the response by its effect on a per-customer endpoint.
     pub(super) fn outcome(&self) -> Outcome {
+        let is_rate_limit = self.status == StatusCode::TOO_MANY_REQUESTS;
         match self.requested_delay() {
-            Some(delay) if self.status == StatusCode::TOO_MANY_REQUESTS => {
-                Outcome::RateLimited(delay.max(MIN_RATE_LIMIT_PAUSE))
-            }
-            // A 503 with a delay of zero counts as a gateway error. Otherwise it would reset the
-            // breaker's failure count without pausing anything.
-            Some(delay) if !delay.is_zero() => Outcome::Unavailable(delay),
+            Some(delay) if is_rate_limit => Outcome::RateLimited(delay),
+            // The event fails, because some endpoints respond like this permanently, for example
+            // when their plan has expired.
+            None if is_rate_limit => Outcome::Unavailable(DEFAULT_RATE_LIMIT_PAUSE),
+            // A 503 with a delay below one second counts as a gateway error. Otherwise it would
+            // reset the breaker's failure count while hardly pausing anything.
+            Some(delay) if delay.as_secs() > 0 => Outcome::Unavailable(delay),
             _ if self.is_gateway_error() => Outcome::Unreachable,
             _ => Outcome::Responded,
         }
@@ -204,17 +210,14 @@ fn report_text(text: &str) -> String {
 
 /// Returns the delay in the `Retry-After` header, or `None` if the header is missing or invalid.
 ///
-/// The value is a number of seconds, or a date in one of the
+/// The value is a decimal number of seconds, or a date in one of the
 /// [three HTTP formats](https://www.rfc-editor.org/rfc/rfc9110.html#name-date-time-formats).
-/// A date before `now` yields a delay of zero.
+/// A negative number or a date before `now` yields a delay of zero.
 fn parse_retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
     let value = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
-    if value.is_empty() {
-        return None;
-    }
-    if value.bytes().all(|byte| byte.is_ascii_digit()) {
-        // Parsing can fail only on overflow, so treat a failure as the longest possible delay.
-        return Some(Duration::from_secs(value.parse().unwrap_or(u64::MAX)));
+    if let Some(seconds) = value.parse::<f64>().ok().filter(|it| !it.is_nan()) {
+        // The conversion can fail only on overflow.
+        return Some(Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(Duration::MAX));
     }
     let date = httpdate::parse_http_date(value).ok()?;
     Some(date.duration_since(now).unwrap_or_default())
@@ -241,8 +244,8 @@ mod tests {
             ("Sun Nov  6 08:49:37 1994", Some(30)),
             ("Sun, 06 Nov 1994 08:49:00 GMT", Some(0)),
             ("", None),
-            ("-1", None),
-            ("1.5", None),
+            ("-1", Some(0)),
+            ("1.5", Some(1)),
             ("soon", None),
         ] {
             assert_eq!(wait(value), seconds, "{value}");
@@ -256,7 +259,7 @@ mod tests {
         for (status, seconds, outcome) in [
             (204, Some(60), Outcome::Responded),
             (500, Some(60), Outcome::Responded),
-            (429, None, Outcome::Responded),
+            (429, None, Outcome::Unavailable(DEFAULT_RATE_LIMIT_PAUSE)),
             (429, Some(0), Outcome::RateLimited(MIN_RATE_LIMIT_PAUSE)),
             (429, Some(60), Outcome::RateLimited(minute)),
             (503, Some(60), Outcome::Unavailable(minute)),

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use base64::prelude::{BASE64_STANDARD, Engine};
+use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD, Engine};
 use percent_encoding::percent_decode_str;
 use reqwest::Url;
 
@@ -11,6 +11,8 @@ use crate::capture::TenantTopics;
 use crate::delivery::{DeliveryError, signature};
 use crate::error::ConfigError;
 use crate::logs::redaction::possible_tokens;
+
+const PASSWORD_HINT: &str = "in a password, write `#` as %23, `/` as %2F and `?` as %3F";
 
 /// The URL of a webhook, with the headers and signing secrets for that receiver.
 ///
@@ -54,16 +56,21 @@ impl Target {
     /// Creates a target for an `http` or `https` URL.
     ///
     /// Credentials in the URL (`https://name:password@host/`) are sent in the `authorization`
-    /// header.
+    /// header. Percent-encode their special characters, such as `#` as `%23`.
     pub fn new(url: impl AsRef<str>) -> Self {
         let url = match Url::parse(url.as_ref()) {
+            // In `https://name:1#2@host/`, the host is `name`, which must not get the request.
+            Ok(url) if url.fragment().is_some_and(|it| it.contains('@')) => Err(format!(
+                "the webhook URL has an `@` after a `#`: {PASSWORD_HINT}"
+            )),
             Ok(url) if ["http", "https"].contains(&url.scheme()) => Ok(url),
             Ok(url) => Err(format!(
                 "the webhook URL has the unsupported scheme `{}:`; use `https:` or `http:`",
                 url.scheme()
             )),
             Err(error) => Err(format!(
-                "the webhook URL is not valid ({error}): use the form `https://host/path`"
+                "the webhook URL is not valid ({error}): use the form `https://host/path`; \
+                 {PASSWORD_HINT}"
             )),
         };
         Self {
@@ -77,8 +84,8 @@ impl Target {
 
     /// Adds a header to each request to this target.
     ///
-    /// It overrides a header of the same name on the delivery. A header of the same name on the
-    /// event takes precedence over both.
+    /// It overrides a header of the same name on the delivery or the event. See
+    /// [Headers](super::WebhookDelivery#headers).
     #[must_use]
     pub fn header(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.headers.push((name.into(), value.into()));
@@ -94,11 +101,12 @@ impl Target {
     /// This signature never expires, so anyone who captures a request can replay it. Prefer
     /// [`standard_secret`](Self::standard_secret).
     ///
-    /// Each call replaces the secret. Only `standard_secret` supports rotation.
+    /// Whitespace around `secret` is ignored. Each call replaces the secret. Only `standard_secret`
+    /// supports rotation.
     #[doc(alias = "HMAC", alias = "signature")]
     #[must_use]
     pub fn secret(mut self, secret: impl Into<String>) -> Self {
-        self.secret = Some(secret.into());
+        self.secret = Some(secret.into().trim().to_owned());
         self
     }
 
@@ -109,7 +117,7 @@ impl Target {
     ///
     /// `secret` should be 24 to 64 random bytes in base64, with or without the prefix `whsec_`. To
     /// rotate secrets, call this method once for each secret. Each request then has one signature
-    /// per secret.
+    /// per secret. Padding is optional, and line breaks and surrounding whitespace are ignored.
     #[doc(alias = "signature", alias = "secret rotation")]
     #[must_use]
     pub fn standard_secret(mut self, secret: impl AsRef<str>) -> Self {
@@ -127,6 +135,11 @@ impl Target {
     pub fn tenant(mut self, topics: TenantTopics) -> Self {
         self.tenant = Some(topics);
         self
+    }
+
+    /// Returns `true` if the URL has a user name or a password.
+    pub(super) fn has_credentials(&self) -> bool {
+        (self.url.as_ref()).is_ok_and(|url| url.authority().contains('@'))
     }
 
     /// Returns `topic` as the receiver sees it.
@@ -166,8 +179,7 @@ impl Target {
         if self.standard_keys.contains(&None) {
             problems.push(
                 "the webhook's `standard_secret` is empty or not valid base64: \
-                 use base64 with an optional `whsec_` prefix, \
-                 or use `secret` for a plain signature"
+                 use 24 to 64 random bytes in base64, with an optional `whsec_` prefix"
                     .to_owned(),
             );
         }
@@ -188,7 +200,7 @@ impl Target {
         let mut secrets: Vec<String> = headers.map(|(_, value)| value.clone()).collect();
         secrets.extend(self.secret.clone());
         let keys = self.standard_keys.iter().flatten();
-        secrets.extend(keys.map(|key| BASE64_STANDARD.encode(key)));
+        secrets.extend(keys.map(|key| BASE64_STANDARD_NO_PAD.encode(key)));
         if let Ok(url) = &self.url {
             let decode = |part: &str| percent_decode_str(part).decode_utf8_lossy().into_owned();
             let (user, password) = (url.username(), url.password().unwrap_or_default());

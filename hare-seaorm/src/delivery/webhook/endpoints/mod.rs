@@ -3,7 +3,8 @@
 //! All endpoints of a delivery share one pipeline. Three mechanisms keep one endpoint from delaying
 //! the others:
 //!
-//! - `throttle` pauses an endpoint that responded with `Retry-After`, and spaces its deferrals.
+//! - `throttle` pauses an endpoint that responded with `Retry-After` or status 429, and spaces its
+//!   deferrals.
 //! - `slots` limits an endpoint's requests in flight.
 //! - `breaker` stops requests to an endpoint that keeps failing.
 //!
@@ -32,7 +33,8 @@ const MAX_ENDPOINTS: usize = 10_000;
 /// The minimum deferral of an event that found no free slot.
 const FULL_ENDPOINT_DELAY: Duration = Duration::from_secs(1);
 
-/// A hash that identifies an endpoint, which is a URL without its query string.
+/// A hash that identifies an endpoint, which is a whole URL. Customers of one service often differ
+/// only in the query or the credentials.
 type EndpointId = u64;
 
 /// The state of all endpoints of a delivery.
@@ -76,7 +78,7 @@ pub(super) struct Admission<'a> {
 /// The reason why an event is not sent, with the delay until it should be tried again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Rejection {
-    /// The endpoint requested a pause with `Retry-After`.
+    /// The endpoint requested a pause with `Retry-After` or status 429.
     Paused(Duration),
     /// The endpoint has no free slot.
     Full(Duration),
@@ -90,7 +92,7 @@ pub(super) enum Outcome {
     Responded,
     /// The endpoint requested a pause because of a rate limit. The event is deferred.
     RateLimited(Duration),
-    /// The endpoint requested a pause because it is unavailable. The event has failed.
+    /// The endpoint is unavailable, or has a rate limit of unknown length. The event has failed.
     Unavailable(Duration),
     /// There was no response, or a gateway error.
     Unreachable,
@@ -139,8 +141,7 @@ impl Endpoints {
     }
 
     fn id_of(&self, url: &Url) -> EndpointId {
-        let identity = (url.scheme(), url.host_str(), url.port(), url.path());
-        self.hasher.hash_one(identity)
+        self.hasher.hash_one(url)
     }
 
     /// Fails if `endpoint` has requested a pause or its circuit is open.
@@ -220,7 +221,10 @@ impl Rejection {
     pub(super) fn into_error(self, origin: &str) -> DeliveryError {
         let error = match self {
             Self::Paused(wait) => DeliveryError::throttled(
-                format!("the event was not sent: {origin} requested a pause with `Retry-After`"),
+                format!(
+                    "the event was not sent: {origin} requested a pause with `Retry-After` \
+                     or status 429"
+                ),
                 wait,
             ),
             Self::Full(wait) => DeliveryError::throttled(
