@@ -16,7 +16,7 @@ pub(crate) fn redact_passwords(text: &str) -> String {
     for input in std::env::args_os().chain(variables.into_iter().flatten()) {
         let input = input.to_string_lossy();
         // Only a URL with `@` or `=` can have a password.
-        if let Some((_, after_scheme)) = input.split_once("://")
+        if let Some((_, after_scheme)) = input.trim().split_once("://")
             && after_scheme.contains(['@', '='])
         {
             text = text.replace(&format!("://{after_scheme}"), "://\u{2026}");

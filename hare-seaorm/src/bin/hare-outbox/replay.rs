@@ -16,7 +16,7 @@ pub(crate) async fn replay(
     admin: &OutboxAdmin,
     options: &ReplayOptions,
 ) -> Result<ReplayCounts, BoxError> {
-    let url = options.to.as_str();
+    let url = options.to.trim();
     let delivery = receiver(url, options.destination.as_deref())?;
     // Without the flag, the list is empty. Events can be published after the scan below.
     let allowed = options.forward_headers.iter().flatten();

@@ -55,9 +55,9 @@ pub(crate) async fn serve(
     Ok(())
 }
 
-/// Returns the password unless it is empty. Fails without one if other machines can reach `listen`.
+/// Returns the password unless it is blank. Fails without one if other machines can reach `listen`.
 fn password_for(listen: SocketAddr, value: Option<OsString>) -> Result<Option<OsString>, String> {
-    match value.filter(|password| !password.is_empty()) {
+    match value.filter(|password| !password.as_encoded_bytes().trim_ascii().is_empty()) {
         None if !listen.ip().is_loopback() => Err(format!(
             "cannot serve the dashboard on {listen} without a password, because it shows payloads\n\
              hint: set {PASSWORD}, or listen on 127.0.0.1"
@@ -67,14 +67,15 @@ fn password_for(listen: SocketAddr, value: Option<OsString>) -> Result<Option<Os
 }
 
 /// Requires [Basic authentication](https://www.rfc-editor.org/rfc/rfc7617) with any user name.
+/// Whitespace around the password is ignored, such as the final newline of a secret file.
 async fn require_password(
     State(password): State<OsString>,
     request: Request,
     next: Next,
 ) -> Response {
     // Comparing digests keeps the response time from revealing a prefix of the password.
-    if password_of(&request).map(Sha256::digest)
-        == Some(Sha256::digest(password.as_encoded_bytes()))
+    if password_of(&request).map(|given| Sha256::digest(given.trim_ascii()))
+        == Some(Sha256::digest(password.as_encoded_bytes().trim_ascii()))
     {
         return next.run(request).await;
     }

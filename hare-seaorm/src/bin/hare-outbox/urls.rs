@@ -9,8 +9,9 @@ const HINT: &str = "hint: percent-encode special characters in the password, dat
 
 /// Returns a database URL with the scheme that SeaORM has for its driver.
 pub(crate) fn driver_url(url: &str) -> Result<String, &'static str> {
+    let url = url.trim();
     let (scheme, rest) = url.split_once(':').unwrap_or_default();
-    match scheme.trim_start().to_ascii_lowercase().as_str() {
+    match scheme.to_ascii_lowercase().as_str() {
         "postgres" | "postgresql" | "mysql" | "sqlite" => Ok(url.to_owned()),
         "mariadb" => Ok(format!("mysql:{rest}")),
         "sqlite3" => Ok(format!("sqlite:{rest}")),

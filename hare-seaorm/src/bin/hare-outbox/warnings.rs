@@ -19,7 +19,7 @@ use crate::urls::explain_failure;
 /// Starts printing warnings. Call it once, before `command` runs.
 pub(crate) fn install(command: &Command) -> Result<(), SetGlobalDefaultError> {
     let broker_url = match command {
-        Command::Replay(options) => options.to.clone(),
+        Command::Replay(options) => options.to.trim().to_owned(),
         _ => String::new(),
     };
     set_global_default(WarningPrinter {
