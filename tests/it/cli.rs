@@ -328,7 +328,7 @@ async fn the_served_dashboard_asks_for_its_password(t: TestDb) {
     server.kill().await.unwrap();
 }
 
-#[on_backends(sqlite)]
+#[on_backends(sqlite_with_services)]
 async fn whitespace_around_a_url_is_ignored(t: TestDb) {
     let (database, receiver) = (format!(" {}\n", t.url), format!(" {}\n", redis_url()));
     let (code, _, errors) = run(&database, &["status"]).await;

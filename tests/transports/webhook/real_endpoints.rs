@@ -240,7 +240,7 @@ async fn a_client_that_cannot_be_built_uses_up_no_attempts() {
 async fn a_relay_does_not_start_without_ca_certificates() {
     use hare_seaorm::{OutboxMessage, OutboxRelay, Subscription, TopicRouter, testing};
     use hare_seaorm_tests::subscriptions::admin;
-    use hare_seaorm_tests::{Backend, TestDb};
+    use hare_seaorm_tests::{Backend, TestDb, logs};
 
     const IS_CHILD: &str = "HARE_TEST_WITHOUT_CERTIFICATES";
     if std::env::var_os(IS_CHILD).is_none() {
@@ -275,13 +275,18 @@ async fn a_relay_does_not_start_without_ca_certificates() {
     own_roots.check().unwrap();
 
     // A run-time subscription is defined only when it has events.
+    logs::listen();
     let define = move |name: &str| Subscription::new(name, with_target(&url));
     let relay = subscribed().serve_subscriptions("shop-*", define);
     admin(&t).create_subscription("shop-1").await.unwrap();
     let message = OutboxMessage::new("a", &1).unwrap();
     outbox::enqueue(&t.db, message).await.unwrap();
-    let error = relay.poll_once().await.unwrap_err().to_string();
-    assert!(error.contains("No CA certificates"), "{error}");
+    assert_eq!(relay.poll_once().await.unwrap().claimed, 0);
+    let line = logs::named("hare.subscription_invalid", &"shop-1").await;
+    assert!(
+        line.fields["error"].contains("No CA certificates"),
+        "{line:?}"
+    );
     let pending = testing::subscription(&t.db, "shop-1").await.pending;
     assert_eq!(pending.assert_one("a", ()).attempts, 0);
 }

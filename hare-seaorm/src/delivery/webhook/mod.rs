@@ -402,6 +402,8 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     ///
     /// The environment's proxy settings, such as `HTTPS_PROXY`, are ignored. If the client cannot
     /// be built, for example because the system has no CA certificates, the relay fails to start.
+    /// For a run-time subscription, it logs `hare.subscription_invalid` and leaves the events
+    /// pending.
     ///
     /// Each call replaces the previous one, so make all changes in one function.
     #[doc(alias = "proxy", alias = "TLS", alias = "mTLS")]
