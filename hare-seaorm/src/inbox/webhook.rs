@@ -130,7 +130,7 @@ impl WebhookVerifier {
         let keys = trimmed.map(|key| (!key.is_empty()).then(|| key.into()));
         let names = HeaderNames::default();
         let mut verifier = Self::new(SignatureFormat::Plain, names, keys, "is empty")?;
-        // `WebhookDelivery` trims its secret, but other senders may sign with the whitespace.
+        // The sender may have read the same file, and sign with its final newline.
         let untrimmed = secrets.filter(|secret| secret.trim() != *secret);
         verifier.keys.extend(untrimmed.map(Vec::from));
         Ok(verifier)

@@ -101,12 +101,12 @@ impl Target {
     /// This signature never expires, so anyone who captures a request can replay it. Prefer
     /// [`standard_secret`](Self::standard_secret).
     ///
-    /// Whitespace around `secret` is ignored. Each call replaces the secret. Only `standard_secret`
-    /// supports rotation.
+    /// Every byte of `secret` is part of the key, even a final newline. Each call replaces the
+    /// secret. Only `standard_secret` supports rotation.
     #[doc(alias = "HMAC", alias = "signature")]
     #[must_use]
     pub fn secret(mut self, secret: impl Into<String>) -> Self {
-        self.secret = Some(secret.into().trim().to_owned());
+        self.secret = Some(secret.into());
         self
     }
 
