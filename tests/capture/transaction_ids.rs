@@ -19,7 +19,7 @@ use sea_orm::{
     Value,
 };
 
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 widget!(
     announcing,

@@ -84,7 +84,7 @@ async fn only_the_confirmed_events_are_dead_lettered(t: TestDb) {
 async fn an_event_is_dead_lettered_in_the_selected_subscription_only(t: TestDb) {
     let id = write(&t, "bank", "a", "busy").await.id;
     let relay = OutboxRelay::with_subscriptions(t.db.clone())
-        .retry_base(Duration::from_secs(3600))
+        .retry_base(Duration::from_hours(1))
         .subscribe(Subscription::new("mail", picky_receiver()))
         .subscribe(Subscription::new("sms", picky_receiver()));
     relay.flush(10).await.unwrap();

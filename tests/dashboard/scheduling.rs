@@ -14,7 +14,7 @@ use crate::site::{Site, assert_contains, user_from_header};
 
 async fn schedule(t: &TestDb) -> Uuid {
     let message = OutboxMessage::new("mail.reminder", "body").unwrap();
-    let due = chrono::Utc::now() + Duration::from_secs(3_600);
+    let due = chrono::Utc::now() + Duration::from_hours(1);
     let message = message.not_before(due).schedule_key("<b>key");
     outbox::enqueue(&t.db, message).await.unwrap().event.id
 }

@@ -21,7 +21,7 @@ async fn fail_twice(t: &TestDb, payload: &str) -> Site {
         write(t, topic, "", payload).await;
     }
     let relay = OutboxRelay::with_subscriptions(t.db.clone())
-        .retry_base(Duration::from_secs(3600))
+        .retry_base(Duration::from_hours(1))
         .subscribe(Subscription::new("<mail>", picky_receiver()))
         .subscribe(Subscription::new("sms", picky_receiver()));
     relay.flush(10).await.unwrap();

@@ -119,7 +119,7 @@ pub(crate) fn picky_receiver() -> impl OutboxDelivery {
 /// Delivers the due events to a [`picky_receiver`].
 pub(crate) async fn deliver(t: &TestDb) {
     let relay = OutboxRelay::new(t.db.clone(), picky_receiver())
-        .retry_base(std::time::Duration::from_secs(3600));
+        .retry_base(std::time::Duration::from_hours(1));
     relay.flush(1000).await.unwrap();
 }
 

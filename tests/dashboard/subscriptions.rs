@@ -29,7 +29,7 @@ async fn deliver_to_subscriptions(t: &TestDb) {
         .subscribe(Subscription::new("mail", picky_receiver()))
         .subscribe(Subscription::new("partner", picky_receiver()).topics(["order.*"]))
         .subscribe(Subscription::new("search", MemoryDelivery::new()))
-        .retry_base(Duration::from_secs(3600));
+        .retry_base(Duration::from_hours(1));
     relay.flush(1000).await.unwrap();
 }
 

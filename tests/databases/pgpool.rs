@@ -18,7 +18,7 @@ use hare_seaorm_tests::{Backend, Replica, Server, TestDb, free_port, logs, own_p
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr, TransactionTrait};
 use tempfile::TempDir;
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Makes Pgpool-II balance a query although it starts with a comment.

@@ -19,7 +19,7 @@ use sea_orm::{
 
 use crate::pgbouncer::{PgBouncer, Pooling};
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 const IGNORE_FLOAT_DIGITS: &str = "ignore_startup_parameters = extra_float_digits";
 

@@ -122,7 +122,7 @@ async fn exercise(db: &DatabaseConnection) -> Result<(), Box<dyn std::error::Err
     admin.cleanup_published(Duration::ZERO).await?;
 
     enqueue_three().await?;
-    let hour = Duration::from_secs(60 * 60);
+    let hour = Duration::from_hours(1);
     let receiver = Receiver::new("mail", MemoryDelivery::new()).rate_limit(2, hour);
     let limited = OutboxRelay::new(db.clone(), receiver);
     assert_eq!(limited.flush(100).await?.delivered, 2);

@@ -13,7 +13,7 @@ use uuid::Uuid;
 use crate::consumers::Consumers;
 
 const KEY: &str = "order-1";
-const HOUR: Duration = Duration::from_secs(3_600);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// These keep asynchronous commits in memory for as long as possible.
 const SETTINGS: [&str; 3] = [

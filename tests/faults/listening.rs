@@ -21,7 +21,7 @@ async fn wakeups_resume_after_a_server_restart() {
     let receiver = MemoryDelivery::new();
     let relay = OutboxRelay::new(db.clone(), receiver.clone())
         .wakeup(wakeup.clone())
-        .poll_interval(Duration::from_secs(24 * 60 * 60));
+        .poll_interval(Duration::from_hours(24));
     let handle = relay.start().await.unwrap();
     for round in 1..=3 {
         let message = || {

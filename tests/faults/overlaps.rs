@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use crate::receiver::Delivery;
 
-const HOUR: Duration = Duration::from_secs(3_600);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// How long a relay may take to log that a failover has lost its lease, including a freeze.
 const REPORT_TIME: Duration = Duration::from_secs(8);

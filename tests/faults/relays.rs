@@ -33,7 +33,7 @@ use crate::subscribers::Subscriber;
 const PROCESSES: usize = 4;
 pub(crate) const LEASE: Duration = Duration::from_millis(1500);
 const DELIVERY_TIMEOUT: Duration = Duration::from_millis(500);
-const MAX_FREEZE: Duration = Duration::from_secs(3_600);
+const MAX_FREEZE: Duration = Duration::from_hours(1);
 
 const URL: &str = "HARE_TEST_RELAY_URL";
 const RECEIVER: &str = "HARE_TEST_RELAY_RECEIVER";

@@ -222,7 +222,7 @@ async fn prepare(t: &TestDb) {
         t.execute(&format!("INSERT INTO payer VALUES ({customer}, 0)"))
             .await;
         let reminder = OutboxMessage::new(topics(customer).topic("reminder").unwrap(), &1).unwrap();
-        let reminder = reminder.delay(Duration::from_secs(24 * 60 * 60));
+        let reminder = reminder.delay(Duration::from_hours(24));
         outbox::enqueue(&t.db, reminder).await.unwrap();
     }
     relay(&t.db).flush(10).await.unwrap();

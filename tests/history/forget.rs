@@ -122,7 +122,7 @@ async fn an_event_is_delivered_before_it_is_erased(t: Library) {
 
 #[on_every_backend]
 async fn cleanup_deletes_events_older_than_the_retention(t: Library) {
-    const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+    const DAY: Duration = Duration::from_hours(24);
     let shelf = add_shelf(&t.db, "cellar").await;
     let days_ago = |days: u32| match t.backend {
         Backend::Postgres => format!("now() - interval '{days} days'"),

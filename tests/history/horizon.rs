@@ -15,7 +15,7 @@ use sea_orm::{DatabaseConnection, Set};
 
 use crate::library::{Library, loan};
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 const LONG_AGO: &str = "'2020-01-01 00:00:00.000000'";
 
 #[derive(Debug, Clone, Copy)]

@@ -91,7 +91,7 @@ async fn clean_up(t: &TestDb, condition: &str) {
     .await;
     let admin = admin(t);
     admin
-        .cleanup_published(Duration::from_secs(3600))
+        .cleanup_published(Duration::from_hours(1))
         .await
         .unwrap();
 }

@@ -102,7 +102,7 @@ async fn loading_a_partly_deleted_transaction_fails(t: Library) {
     t.execute("UPDATE hare_outbox SET published_at = '2020-01-01 00:00:00.000000'")
         .await;
     let admin = admin(&t);
-    let retention = Duration::from_secs(3600);
+    let retention = Duration::from_hours(1);
     admin.cleanup_published(retention).await.unwrap();
     let error = history::with_transaction_id(id, &t.db).await.unwrap_err();
     assert_unsupported(&error, "with_header");

@@ -21,7 +21,7 @@ use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, start_all, within};
 use sea_orm::sqlx::postgres::PgListener;
 use sea_orm::{DatabaseConnection, DbErr, Set, TransactionTrait};
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 fn wakeup(db: &DatabaseConnection) -> Arc<dyn OutboxWakeup> {
     Arc::new(ListenNotifyWakeup::new(db))

@@ -25,7 +25,7 @@ use hare_seaorm::{
 };
 use sea_orm::{ActiveModelTrait, ConnectionTrait, DbErr, EntityTrait, Schema, Set, Unchanged};
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 #[derive(serde::Serialize, serde::Deserialize)]
 struct Charge {

@@ -14,7 +14,7 @@ use self::order::Status;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 mod order {
     use hare_seaorm::ChangeCapture;

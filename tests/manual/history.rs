@@ -175,7 +175,7 @@ async fn a_rows_history_can_be_read_undone_and_erased() -> Result<(), Box<dyn st
     history::undo(&changes, &db).await.unwrap_err();
     history::undo_accepting_loss(&changes, &["loan.notes"], &db).await?;
 
-    let events = history::cleanup(Duration::from_secs(10 * 365 * 24 * 60 * 60), &db).await?;
+    let events = history::cleanup(Duration::from_hours(10 * 365 * 24), &db).await?;
     assert_eq!(events, 0);
     OutboxRelay::new(db.clone(), MemoryDelivery::new())
         .flush(100)

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// The effects of a handler.
 #[derive(Clone, Default)]

@@ -7,7 +7,7 @@ use hare_seaorm::{
 };
 use serde_json::json;
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 #[tokio::test]
 async fn a_relay_with_options_runs_until_it_is_stopped() -> Result<(), Box<dyn std::error::Error>> {

@@ -12,7 +12,7 @@ use serde_json::json;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+const WEEK: Duration = Duration::from_hours(7 * 24);
 
 #[rustfmt::skip]
 async fn set_due_date(txn: &Transaction, loan: i32, due: Option<DateTimeUtc>) -> Result<(), Error> {

@@ -15,7 +15,7 @@ use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn show_lists_the_failed_attempts_of_an_event(t: TestDb) {

@@ -17,7 +17,7 @@ use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection};
 use super::lease::until_renewed;
 
 /// Longer than any test waits.
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// Locks the outbox table until the returned session is closed.
 async fn lock_outbox(t: &TestDb) -> DatabaseConnection {

@@ -11,7 +11,7 @@ use hare_seaorm_tests::bench::{
 };
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 fn admin(t: &TestDb) -> OutboxAdmin {
     OutboxAdmin::new(t.db.clone()).operator("ada")

@@ -14,10 +14,10 @@ use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::DatabaseConnection;
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// Slightly more than the time in which a limit of three per hour gains one token.
-const ONE_TOKEN: Duration = Duration::from_secs(21 * 60);
+const ONE_TOKEN: Duration = Duration::from_mins(21);
 
 /// Returns a relay whose only receiver, `mail`, accepts `events` events per hour.
 fn hourly_relay(

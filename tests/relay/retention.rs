@@ -20,7 +20,7 @@ use hare_seaorm_tests::{
 };
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// Advances `clock` a minute at a time, slowly enough not to overshoot, until only the `expected`
 /// events remain.

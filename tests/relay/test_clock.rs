@@ -8,7 +8,7 @@ use hare_seaorm::{CallableDelivery, DeliveryError, MemoryDelivery, OutboxMessage
 use hare_seaorm_tests::bench::{MINUTE, message, relay_with_clock};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 async fn enqueue(t: &TestDb, message: OutboxMessage) -> Model {
     outbox::enqueue(&t.db, message).await.unwrap().event

@@ -19,7 +19,7 @@ use hare_seaorm_tests::subscriptions::{
 use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, on_every_backend, within};
 use sea_orm::TransactionTrait;
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 /// A relay with the subscription `hook`, which is disabled after a day, and one that watches that.
 struct Bench<'a> {

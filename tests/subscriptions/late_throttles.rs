@@ -10,7 +10,7 @@ use hare_seaorm_tests::bench::{MINUTE, SECOND, relay_with_clock, row, write};
 use hare_seaorm_tests::subscriptions::{HOUR, admin, empty_relay, flush, permanent, status_of};
 use hare_seaorm_tests::{TestDb, on_backends};
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 fn throttled() -> DeliveryError {
     DeliveryError::throttled("slow down", MINUTE)

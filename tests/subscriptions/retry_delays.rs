@@ -9,7 +9,7 @@ use hare_seaorm_tests::bench::{MINUTE, message, write_messages};
 use hare_seaorm_tests::subscriptions::{HOUR, assert_error, empty_relay, flush};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 fn failing(name: &str, error: fn() -> DeliveryError) -> Subscription {
     let fail = move |_: Model| async move { Err::<(), _>(error()) };

@@ -15,7 +15,7 @@ use sea_orm::DatabaseConnection;
 use crate::bench::{MINUTE, SECOND, message, sequences, write, write_messages};
 use crate::{Backend, TestDb, numbers, within};
 
-pub const HOUR: Duration = Duration::from_secs(60 * 60);
+pub const HOUR: Duration = Duration::from_hours(1);
 
 /// Returns a relay that has no subscription yet. It has no wakeup, polls once a day and retries
 /// after exactly a minute.

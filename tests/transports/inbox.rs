@@ -288,7 +288,7 @@ async fn concurrent_duplicates_wait_and_only_one_is_processed(t: Receiver) {
 
 #[on_every_backend]
 async fn cleanup_deletes_a_consumers_entries_after_the_retention(t: Receiver) {
-    const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+    const DAY: Duration = Duration::from_hours(24);
     let days_ago = |days: u32| match t.backend {
         Backend::Postgres => format!("now() - interval '{days} days'"),
         Backend::MariaDb | Backend::MySql => format!("UTC_TIMESTAMP(6) - INTERVAL {days} DAY"),

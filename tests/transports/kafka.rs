@@ -974,7 +974,7 @@ async fn relays_of_two_processes_are_woken_through_any_partition() {
     let start = async |topics: &str, receiver: &MemoryDelivery| {
         OutboxRelay::new(t.db.clone(), receiver.clone())
             .topics([topics])
-            .poll_interval(Duration::from_secs(3600))
+            .poll_interval(Duration::from_hours(1))
             .wakeup(wakeup())
             .start()
             .await
@@ -1044,7 +1044,7 @@ async fn relays_are_woken_again_after_a_restart_of_the_broker() {
     broker.start(&topic).await;
     let wakeup = Arc::new(KafkaWakeup::new(broker.address()).topic(&topic));
     let relay = OutboxRelay::new(t.db.clone(), receiver.clone())
-        .poll_interval(Duration::from_secs(3600))
+        .poll_interval(Duration::from_hours(1))
         .wakeup(wakeup.clone())
         .start()
         .await

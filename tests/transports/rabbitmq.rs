@@ -44,7 +44,7 @@ use crate::ordering::{
     assert_abandoned_send_is_reported, assert_no_warning, assert_one_warning, events_of,
 };
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 pub(crate) fn url() -> String {
     std::env::var("HARE_TEST_RABBITMQ_URL")

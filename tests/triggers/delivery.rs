@@ -56,7 +56,7 @@ async fn a_notification_wakes_a_relay_that_filters_topics(t: TestDb) {
     let relay = OutboxRelay::for_outbox::<gift_outbox::Entity>(t.db.clone(), delivery.clone())
         .topics(topics.clone())
         .wakeup(wakeup)
-        .poll_interval(Duration::from_secs(3600));
+        .poll_interval(Duration::from_hours(1));
     let running = relay.start().await.unwrap();
     // The relay's first polls could find a few events without a notification.
     let writes = [

@@ -11,7 +11,7 @@ use crate::baseline::EveryDump;
 async fn a_new_limit_applies_to_the_stored_events(dumps: EveryDump) {
     for t in dumps {
         // Each dump has six events that are due.
-        let hour = Duration::from_secs(60 * 60);
+        let hour = Duration::from_hours(1);
         let receiver = Receiver::new("mail", MemoryDelivery::new()).rate_limit(2, hour);
         let limited = OutboxRelay::new(t.db.clone(), receiver);
         assert_eq!(limited.flush(1_000).await.unwrap().delivered, 2);

@@ -19,7 +19,7 @@ use crate::tables::{REMINDER_DUE_AT, recalls_outbox};
 type Event = recalls_outbox::Model;
 type Calls<T> = Arc<Mutex<Vec<T>>>;
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 /// Returns the due time of reminder 3.
 fn due_at() -> DateTime<Utc> {

@@ -60,7 +60,7 @@ async fn a_recreated_subscription_gets_retained_but_not_expired_events(dumps: Du
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_scheduled_event_survives_a_cleanup_and_arrives_when_due(dumps: DumpsSinceE72e732) {
-    const HOUR: Duration = Duration::from_secs(60 * 60);
+    const HOUR: Duration = Duration::from_hours(1);
     let due_at: DateTime<Utc> = REMINDER_DUE_AT.parse().unwrap();
     for t in dumps {
         admin(&t).cleanup_published(Duration::ZERO).await.unwrap();

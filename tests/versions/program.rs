@@ -128,7 +128,7 @@ pub(crate) async fn run(cases: &[Case]) {
     tracing::subscriber::set_global_default(subscriber).unwrap();
     let arguments = Vec::from_iter(std::env::args().skip(1));
     let db = Database::connect(&arguments[0]).await.unwrap();
-    let hour = Duration::from_secs(60 * 60);
+    let hour = Duration::from_hours(1);
     let mut relay = OutboxRelay::with_subscriptions(db.clone())
         .retry_base(hour)
         .retry_max(hour);

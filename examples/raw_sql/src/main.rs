@@ -68,7 +68,7 @@ async fn serve(db: Connection) -> Result<(), Box<dyn Error>> {
     let relay = OutboxRelay::with_subscriptions(db.clone())
         .subscribe(Subscription::typed("console", print_change))
         // This shows that delivery does not wait for a poll. Keep the default in production.
-        .poll_interval(Duration::from_secs(3600));
+        .poll_interval(Duration::from_hours(1));
     let relay = relay.start().await?;
 
     let new_loan = loan::ActiveModel {

@@ -19,7 +19,7 @@ mod reminders;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+const WEEK: Duration = Duration::from_hours(7 * 24);
 
 struct Migrator;
 

@@ -63,7 +63,7 @@ async fn publish(event: outbox::Model) -> Result<(), &'static str> {
 fn build_relay(db: &Connection) -> OutboxRelay {
     OutboxRelay::new(db.clone(), CallableDelivery::new(publish))
         .retry_base(Duration::from_secs(2))
-        .retry_max(Duration::from_secs(3600))
+        .retry_max(Duration::from_hours(1))
         .retry_jitter(0.0)
         .max_delivery_attempts(8)
 }

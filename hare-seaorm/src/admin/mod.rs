@@ -296,7 +296,7 @@ impl OutboxAdmin {
     /// # use std::time::Duration;
     /// # use hare_seaorm::admin::OutboxAdmin;
     /// # async fn clean(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
-    /// const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+    /// const WEEK: Duration = Duration::from_hours(7 * 24);
     /// let admin = OutboxAdmin::new(db);
     /// let deleted = admin.cleanup_published(WEEK).await?;
     /// let deleted_in_small_batches = admin.cleanup_published(WEEK).batch_size(100).await?;

@@ -74,7 +74,7 @@ impl OutboxAdmin {
     /// # use std::time::Duration;
     /// # async fn example(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
     /// let outbox = hare_seaorm::admin::OutboxAdmin::new(db).operator("ada");
-    /// outbox.pause("mail.*").reason("the provider is down").lasting(Duration::from_secs(3600)).await?;
+    /// outbox.pause("mail.*").reason("the provider is down").lasting(Duration::from_hours(1)).await?;
     /// for pause in outbox.pauses().await? {
     ///     println!("{} since {}", pause.topic, pause.since);
     /// }

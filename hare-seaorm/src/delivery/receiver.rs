@@ -25,11 +25,11 @@ const MAX_CONCURRENCY: usize = 1_000;
 /// The maximum number of events per period, and the maximum burst size.
 const MAX_RATE_EVENTS: u32 = 1_000_000;
 const MIN_RATE_PERIOD: Duration = Duration::from_millis(1);
-const MAX_RATE_PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_RATE_PERIOD: Duration = Duration::from_hours(24);
 /// The shortest time between two events, which is the resolution of the database's clock.
 const MIN_RATE_INTERVAL: Duration = Duration::from_micros(1);
 /// The longest time that a rate limit may take to allow a full burst again.
-const MAX_REFILL_TIME: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+const MAX_REFILL_TIME: Duration = Duration::from_hours(365 * 24);
 
 /// Names a delivery's receiver, and sets its concurrency, in-flight limit and rate limit.
 ///

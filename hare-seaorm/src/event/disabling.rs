@@ -164,7 +164,7 @@ impl RecentAttempts {
 mod tests {
     use super::*;
 
-    const HOUR: Duration = Duration::from_secs(3600);
+    const HOUR: Duration = Duration::from_hours(1);
 
     fn at(hour: u32) -> DateTimeUtc {
         DateTimeUtc::UNIX_EPOCH + hour * HOUR

@@ -20,7 +20,7 @@ use crate::store::feed::{Columns, Scan, Visibility};
 const MAX_GAPS: usize = 5000;
 
 /// How long the gaps are kept after the last one has expired.
-const MAX_AGE: Duration = Duration::from_secs(60 * 60);
+const MAX_AGE: Duration = Duration::from_hours(1);
 
 /// The maximum number of gaps, and of rows, in one query.
 const BATCH_SIZE: usize = 1000;

@@ -26,7 +26,7 @@ use crate::store::sql::clock::Clock;
 use crate::store::verify::Needs;
 use crate::wakeup::OutboxWakeup;
 
-const MAX_DURATION: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_DURATION: Duration = Duration::from_hours(24);
 const MAX_BUFFER: usize = 1_000_000;
 
 /// Streams the committed events of one outbox to any number of listeners.

@@ -28,7 +28,7 @@ const MIN_WAIT: Duration = Duration::from_millis(100);
 const MAX_WAIT: Duration = Duration::from_secs(60);
 
 /// The age of a failure event after which a discarding handler stops waiting for the others.
-const MAX_AGE: Duration = Duration::from_secs(60 * 60);
+const MAX_AGE: Duration = Duration::from_hours(1);
 
 /// The wait after a database error.
 const RETRY_DELAY: Duration = Duration::from_secs(1);

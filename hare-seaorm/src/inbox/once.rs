@@ -346,7 +346,7 @@ impl Inbox {
     /// # async fn clean(db: &sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
     /// # use std::time::Duration;
     /// # use hare_seaorm::inbox::Inbox;
-    /// const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+    /// const DAY: Duration = Duration::from_hours(24);
     /// Inbox::new("billing").cleanup(db, 30 * DAY).await?;
     /// # Ok(())
     /// # }

@@ -184,7 +184,7 @@ impl WebhookVerifier {
             names,
             signature_header: None,
             id_header: None,
-            tolerance: Duration::from_secs(5 * 60),
+            tolerance: Duration::from_mins(5),
         })
     }
 

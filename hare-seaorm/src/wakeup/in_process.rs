@@ -159,7 +159,7 @@ mod tests {
         let write = async |wakeup: &InProcessWakeup| {
             assert!(wakeup.in_transaction(DbBackend::Sqlite, &[]).is_none());
         };
-        let times = signal_times(Duration::from_secs(3_600), write).await;
+        let times = signal_times(Duration::from_hours(1), write).await;
         assert_eq!(times[..6], [25, 50, 75, 113, 169, 254]);
         assert!(times.len() == 19 && times[18] < 60_000, "{times:?}");
     }

@@ -530,7 +530,7 @@ impl Call {
     }
 }
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 fn reminder() -> OutboxMessage {
     let message = OutboxMessage::new("due", &1).unwrap();

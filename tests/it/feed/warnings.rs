@@ -155,7 +155,7 @@ async fn previous_events_need_a_retention_that_keeps_some_events(t: TestDb) {
         .retention(Retention::new().published(Duration::ZERO));
     let error = relay.poll_once().await.unwrap_err().to_string();
     assert!(error.contains("`previous_events`"), "{error}");
-    let kept = Retention::new().published(Duration::from_secs(3600));
+    let kept = Retention::new().published(Duration::from_hours(1));
     let relay = relay.topic_retention("order.*", kept);
     relay.poll_once().await.unwrap();
 }

@@ -20,7 +20,7 @@ fn relay(t: &TestDb) -> (OutboxRelay, MemoryDelivery, TestClock) {
     (relay, delivery, clock)
 }
 
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_event_is_not_delivered_before_its_time_and_holds_its_key(t: TestDb) {

@@ -17,7 +17,7 @@ use sea_orm::{
 };
 use sea_orm_migration::SchemaManager;
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 macro_rules! insert_widget {
     ($t:expr, $module:ident) => {

@@ -26,7 +26,7 @@ use crate::backup::Backup;
 const STEPS: usize = 22;
 const TOPICS: [&str; 3] = ["a", "b", "c"];
 const SCHEDULE_KEYS: [&str; 2] = ["p", "q"];
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 /// A process that declares one subscription.
 struct Service {

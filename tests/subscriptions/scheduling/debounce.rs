@@ -66,7 +66,7 @@ async fn a_delay_counts_from_the_write(t: TestDb) {
 
 #[on_backends(sqlite)]
 async fn a_weekly_reminder_runs_once_per_week_of_a_test_clock(t: TestDb) {
-    const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+    const WEEK: Duration = Duration::from_hours(7 * 24);
     let weekly = || message("weekly").delay(WEEK).schedule_key("a");
     let handler = move |db: DatabaseConnection, _: Model| async move {
         outbox::enqueue(&db, weekly()).await.map(drop)

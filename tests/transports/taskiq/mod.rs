@@ -26,7 +26,7 @@ use crate::redis::url as redis_url;
 use crate::redis_server::connect;
 use worker::{Broker, Kind, Worker};
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 fn relay(t: &TestDb, broker: &Broker) -> OutboxRelay {
     OutboxRelay::new(t.db.clone(), broker.delivery())

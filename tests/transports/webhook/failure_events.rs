@@ -62,7 +62,7 @@ async fn a_subscription_to_all_topics_withholds_them(t: TestDb) {
         .route("hare.failed.*", webhook("route"))
         .default_route(MemoryDelivery::new());
     let broker = MemoryDelivery::new();
-    let day = Duration::from_secs(24 * 60 * 60);
+    let day = Duration::from_hours(24);
     let relay = OutboxRelay::with_subscriptions(t.db.clone())
         .subscribe(Subscription::new("customer-acme", CallableDelivery::new(refuse)).topics(["a"]))
         .subscribe(subscription("partner"))

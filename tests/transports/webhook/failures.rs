@@ -240,7 +240,7 @@ async fn errors_show_no_more_of_a_url_than_its_host() {
 
 #[tokio::test]
 async fn retry_after_is_honoured_on_429_and_503() {
-    let date = chrono::Utc::now() + Duration::from_secs(3600);
+    let date = chrono::Utc::now() + Duration::from_hours(1);
     let date = date.format("%a, %d %b %Y %H:%M:%S GMT").to_string();
     let receiver = Receiver::responding(move |request| {
         let (status, wait) = request.path[1..].split_once('/').unwrap();
@@ -414,7 +414,7 @@ async fn gateway_errors_open_the_circuit_and_other_statuses_do_not() {
         (504, true),
     ] {
         let receiver = Receiver::responding(move |_| status).await;
-        let delivery = with_target(receiver.url("/")).circuit_breaker(2, Duration::from_secs(3600));
+        let delivery = with_target(receiver.url("/")).circuit_breaker(2, Duration::from_hours(1));
         for _ in 0..2 {
             assert!(!error_of(&delivery).await.is_untried());
         }

@@ -307,7 +307,7 @@ async fn an_open_circuit_does_not_dead_letter_an_unsent_event() {
 
 #[tokio::test]
 async fn a_retry_sends_the_backlog_of_an_endpoint_whose_circuit_is_open() {
-    const HOUR: Duration = Duration::from_secs(3600);
+    const HOUR: Duration = Duration::from_hours(1);
     let t = TestDb::new(Backend::Sqlite).await;
     enqueue(&t, 10, 5).await;
     let is_back = Arc::new(AtomicBool::new(false));

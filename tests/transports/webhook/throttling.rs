@@ -30,7 +30,7 @@ const CONCURRENCY: usize = 10;
 /// The default `endpoint_concurrency` for [`CONCURRENCY`].
 const ENDPOINT_CONCURRENCY: usize = 5;
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 const NO_CONTENT: &str = "HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n";
 

@@ -15,7 +15,7 @@ use crate::error::panic_message;
 use crate::logs::redaction::redact;
 
 /// The upper bound for a delay that a receiver requests with [`DeliveryError::retry_after`].
-pub(crate) const MAX_RETRY_AFTER: Duration = Duration::from_secs(60 * 60);
+pub(crate) const MAX_RETRY_AFTER: Duration = Duration::from_hours(1);
 
 /// The shortest wait for a throttled event. A wait of zero would make the sender spin.
 const MIN_THROTTLE_DELAY: Duration = Duration::from_millis(10);

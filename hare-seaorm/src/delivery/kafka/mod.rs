@@ -30,7 +30,7 @@ use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
 
 /// The upper bound for a batch's timeout. It equals the relay's maximum `delivery_timeout`.
-const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_TIMEOUT: Duration = Duration::from_hours(24);
 
 /// Sends events to Kafka or a Kafka-compatible broker.
 ///

@@ -38,7 +38,7 @@ use request::RequestOptions;
 pub use target::Target;
 
 /// The upper bound for `time_limit` and for the pause of the circuit breaker.
-const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
+const MAX_CONFIGURED_DURATION: Duration = Duration::from_hours(1);
 
 /// Sends each event as an HTTP POST request, with the unmodified payload as the body.
 ///

@@ -19,7 +19,7 @@ const BACKLOG_INTERVAL: Duration = Duration::from_secs(30);
 /// one took. A measurement reads the whole backlog.
 const LAG_COST_FACTOR: u32 = 50;
 
-const MAX_LAG_INTERVAL: Duration = Duration::from_secs(5 * 60);
+const MAX_LAG_INTERVAL: Duration = Duration::from_mins(5);
 
 /// Keeps the receivers' lag and the last round trip current, even while no pipeline claims.
 pub(in crate::relay) async fn measure_lag(context: &RunContext, queue: &QueueState) -> ! {

@@ -103,7 +103,7 @@ pub(in crate::relay) async fn warn_of_growth(context: &RunContext) -> ! {
                 name: "hare.outbox_grows",
                 outbox,
                 "the outbox contains at least a million delivered events and this relay deletes none; \
-                 set `.retention(Retention::new().published(Duration::from_secs(7 * 24 * 60 * 60)))`, \
+                 set `.retention(Retention::new().published(Duration::from_hours(7 * 24)))`, \
                  or run `hare-outbox cleanup --published 7d`"
             );
             std::future::pending::<!>().await;

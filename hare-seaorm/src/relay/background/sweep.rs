@@ -28,13 +28,13 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 const MIN_BATCH_PAUSE: Duration = Duration::from_millis(50);
 
 /// How far a sweep overlaps the previous one, to catch rows that were locked or committed late.
-const SWEEP_OVERLAP: Duration = Duration::from_secs(10 * 60);
+const SWEEP_OVERLAP: Duration = Duration::from_mins(10);
 
 /// The interval between full sweeps, which start at the oldest row.
 const FULL_SWEEP_INTERVAL: Duration = DAY;
 
 /// The interval between deletions of old failed attempts.
-const ATTEMPTS_INTERVAL: Duration = Duration::from_secs(10 * 60);
+const ATTEMPTS_INTERVAL: Duration = Duration::from_mins(10);
 
 /// Deletes the old failed attempts, whether or not the relay has a retention. Never returns.
 pub(in crate::relay) async fn prune_attempts(context: &RunContext) -> ! {

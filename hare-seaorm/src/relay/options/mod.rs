@@ -22,7 +22,7 @@ use policy::{DeadLetterPolicy, Policies};
 use retention::{Retention, Retentions};
 use topics::Topics;
 
-pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+pub(super) const DAY: Duration = Duration::from_hours(24);
 
 /// The options of a relay, as the user set them. They are validated when a run starts.
 #[derive(Debug, Clone)]
@@ -516,7 +516,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// # use hare_seaorm::{MemoryDelivery, OutboxRelay};
     /// use hare_seaorm::relay::Retention;
     ///
-    /// const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+    /// const DAY: Duration = Duration::from_hours(24);
     ///
     /// # async fn start(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
     /// # let delivery = MemoryDelivery::new();
@@ -660,10 +660,7 @@ mod tests {
         assert_eq!(options.delivery_timeout, Duration::from_secs(30));
         assert_eq!(options.statement_timeout, Duration::from_secs(30));
         assert_eq!((options.max_attempts(), options.retry_jitter), (25, 0.1));
-        assert_eq!(
-            options.max_unavailable,
-            Some(Duration::from_secs(24 * 60 * 60))
-        );
+        assert_eq!(options.max_unavailable, Some(Duration::from_hours(24)));
         let delays = (1..options.max_attempts()).map(|attempt| options.backoff(attempt, None, 0.0));
         assert_eq!(
             delays.sum::<Duration>().as_secs() / 3600,

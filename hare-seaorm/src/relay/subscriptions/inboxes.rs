@@ -11,7 +11,7 @@ use crate::relay::shared::context::RunContext;
 const MAX_FIRST_DELAY: Duration = Duration::from_secs(60);
 
 /// The interval between cleanups. Each runs a statement per inbox, even if nothing has expired.
-const CLEANUP_INTERVAL: Duration = Duration::from_secs(10 * 60);
+const CLEANUP_INTERVAL: Duration = Duration::from_mins(10);
 
 /// Runs forever, and runs no statement unless the relay has a `Retention::inbox`.
 pub(in crate::relay) async fn clean_inboxes<M: OutboxEvent>(

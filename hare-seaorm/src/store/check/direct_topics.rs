@@ -29,7 +29,7 @@ const PAGE_SIZE: usize = 50_000;
 const FIRST_PAGE_SIZE: usize = 100;
 
 /// A topic whose last event has been deleted counts as in use for this long after that event.
-const MAX_TOPIC_IDLE_TIME: Duration = Duration::from_secs(400 * 24 * 60 * 60);
+const MAX_TOPIC_IDLE_TIME: Duration = Duration::from_hours(400 * 24);
 
 /// Whether deleted events are evidence of a direct relay, if nothing else is.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -30,7 +30,7 @@ pub(crate) const MAX_COUNTED_EVENTS: usize = 200_000;
 
 const DURING_LAST_HOUR: &str = "counting events of the last hour";
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 impl Store {
     /// Counts the pending events. The count stops at [`MAX_COUNTED_EVENTS`] plus one.

@@ -22,7 +22,7 @@ use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, number, padded, sql, statement
 const DELETING: &str = "deleting failed attempts";
 
 /// How long failed attempts are kept.
-const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+const RETENTION: Duration = Duration::from_hours(30 * 24);
 
 /// The maximum number of expired attempts that one statement deletes. It exceeds the number of rows
 /// that one `INSERT` adds, so that pruning keeps up.

@@ -316,7 +316,7 @@ mod tests {
     use crate::store::sql::clock::Clock;
 
     const SECOND: Duration = Duration::from_secs(1);
-    const HOUR: Duration = Duration::from_secs(60 * 60);
+    const HOUR: Duration = Duration::from_hours(1);
 
     fn limit(events: u32, period: Duration, burst: u32) -> RateLimit {
         RateLimit {

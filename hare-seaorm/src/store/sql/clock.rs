@@ -27,7 +27,7 @@ impl Clock {
     /// Returns an expression for the time `duration` ago. The duration is capped at 1,000 years, so
     /// that the result stays within the date range of every database.
     pub(crate) fn before(&self, backend: DbBackend, duration: Duration) -> Fragment {
-        const MAX_AGE: Duration = Duration::from_secs(1_000 * 365 * 24 * 60 * 60);
+        const MAX_AGE: Duration = Duration::from_hours(1_000 * 365 * 24);
         let interval = signed_interval(backend, Direction::Past, duration.min(MAX_AGE));
         self.now_plus(backend, Some(Fragment::value(interval)))
     }
@@ -236,7 +236,7 @@ impl TestClock {
     /// # use std::time::Duration;
     /// # use hare_seaorm::{OutboxMessage, outbox, testing::TestClock};
     /// # async fn test(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
-    /// const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+    /// const DAY: Duration = Duration::from_hours(24);
     ///
     /// let clock = TestClock::new();
     /// clock.advance(10 * DAY);

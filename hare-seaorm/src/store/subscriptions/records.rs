@@ -15,7 +15,7 @@ use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, statement, table_sql};
 
 /// How long the record of a change is kept. A relay needs it only at its next poll.
-const CHANGE_RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+const CHANGE_RETENTION: Duration = Duration::from_hours(30 * 24);
 
 impl Store {
     /// Gives `stored` the name `to`, and keeps its current name as a former one.

@@ -38,7 +38,7 @@ const BLOCKED_GRACE: Duration = Duration::from_secs(1);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The upper bound for a batch's timeout, so that computing the deadline cannot overflow.
-const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_TIMEOUT: Duration = Duration::from_hours(24);
 
 /// The advice for messages that have been written to a blocked or unresponsive connection.
 const ABANDONED_ADVICE: &str = "RabbitMQ consumers must deduplicate by event id";
