@@ -289,15 +289,12 @@ async fn keys_differ_by_case_and_trailing_space(t: TestDb) {
     let relay = relay(&t.db, receiver.clone()).concurrency(1);
     relay.poll_once().await.unwrap();
     assert_eq!(sequences(&receiver.take()), [lower, padded]);
-    assert_eq!(
-        relay
-            .topics(["Shop.order", "shop.order "])
-            .poll_once()
-            .await
-            .unwrap()
-            .claimed,
-        0
-    );
+    for topic in ["Shop.order", "shop.order "] {
+        let sequence = write_keys(&t, [""]).await[0];
+        set(&t, sequence, &format!("topic = '{topic}'")).await;
+    }
+    let relay = relay.topics(["shop.order"]);
+    assert_eq!(relay.poll_once().await.unwrap().claimed, 0);
 }
 
 // PostgreSQL's `json` type rejects invalid JSON.

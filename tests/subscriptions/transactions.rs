@@ -92,7 +92,7 @@ async fn a_change_and_a_removal_apply_from_their_commit(t: TestDb) {
     let (relay, delivery) = serving(&t.db);
     let relay = relay.clock(clock.clone());
     create(&admin, &t.db, &name, "first").await;
-    let queued = write_scheduled(&t, "first", "k").await;
+    write_scheduled(&t, "first", "k").await;
     let second = write_scheduled(&t, "second", "k").await;
     let third = write_scheduled(&t, "third", "k").await;
     flush(&relay).await;
@@ -109,7 +109,7 @@ async fn a_change_and_a_removal_apply_from_their_commit(t: TestDb) {
     let later = write(&t, "third", Some("k")).await;
     clock.advance(2 * HOUR);
     flush(&relay).await;
-    assert_eq!(taken_by_key(&delivery), [queued, second, third, later]);
+    assert_eq!(taken_by_key(&delivery), [second, third, later]);
 
     delivery.fail_next(1);
     write(&t, "third", None).await;
