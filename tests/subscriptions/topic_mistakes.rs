@@ -241,7 +241,6 @@ async fn a_padded_pattern_and_a_list_in_one_pattern_are_rejected(t: TestDb) {
         assert_error(customer.patterns([text]), &parts);
         assert_error(admin.create_subscription("a").topics([text]).await, &parts);
         assert_error(admin.set_subscription_topics("mail", [text]).await, &parts);
-        assert_error(admin.pause(text).await, &parts);
         assert_error(relay_of(&t, "a", &[text]).0.flush(1).await, &parts);
         let router = TopicRouter::new().route(text, MemoryDelivery::new());
         let routed = empty_relay(&t.db).subscribe(Subscription::new("a", router));
@@ -258,10 +257,8 @@ async fn a_padded_pattern_and_a_list_in_one_pattern_are_rejected(t: TestDb) {
 async fn stored_patterns_with_whitespace_or_commas_keep_their_meaning(t: TestDb) {
     let admin = admin(&t);
     admin.create_subscription("mail").await.unwrap();
-    admin.pause("paused").await.unwrap();
+    admin.pause("d,e").await.unwrap();
     t.execute(r#"UPDATE hare_subscription SET topics = '[" a.*","b,c","d,e","hare.failed.f,g"]'"#)
-        .await;
-    t.execute("UPDATE hare_operation SET topic = 'd,e' WHERE topic = 'paused'")
         .await;
     let mut sequences = Vec::new();
     for topic in [" a.x", "b,c", "a.x", "b", "d,e"] {

@@ -11,7 +11,7 @@ use sea_orm::prelude::DateTimeUtc;
 
 use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
-use crate::outbox::topics::{MAX_TOPIC_CHARS, TopicPattern, parse_patterns};
+use crate::outbox::topics::{MAX_TOPIC_CHARS, TopicPattern};
 use crate::relay::require_outbox_name;
 use crate::store::operate::operations::{Action, Hold, NewHold};
 use crate::store::row_security::{Command, Table};
@@ -194,9 +194,9 @@ impl Pause<'_> {
 
     /// Validates the topic and the duration, and stores the pause.
     async fn start(self) -> Result<(), Error> {
-        let mut problems = parse_patterns("topic", std::slice::from_ref(&self.topic))
-            .err()
-            .unwrap_or_default();
+        // An operator must be able to pause any topic, even one with a comma or whitespace.
+        let invalid = TopicPattern::parse_stored(&self.topic).err();
+        let mut problems = Vec::from_iter(invalid.map(|problem| format!("`topic` {problem}")));
         if self.topic.chars().count() > MAX_TOPIC_CHARS {
             problems.push(format!(
                 "`topic` is too long: a topic has at most {MAX_TOPIC_CHARS} characters"
