@@ -56,3 +56,6 @@ pub use service::Service;
 pub use shop::Shop;
 pub use starting::{config_problems, start_all};
 pub use waiting::within;
+
+// Only the test binaries use it. As a dev-dependency, it fails to build with `full`.
+use redis as _;
