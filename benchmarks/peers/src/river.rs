@@ -58,7 +58,7 @@ pub async fn measure(pool: &PgPool, load: Load) -> Result<Sample, BoxError> {
         .workers(workers)
         .queue("default", QueueConfig::new(MAX_WORKERS))
         .build()?;
-    let mut running = client.start().await?;
+    let mut running = client.start()?;
     let pool = pool.clone();
     let insert = move |id| insert(pool.clone(), client.clone(), id);
     let sample = load.measure(insert, &[consumer]).await;
