@@ -36,7 +36,8 @@ use crate::outbox::OutboxEvent;
 /// If a call times out, each of its events gets a call of its own, and later calls are smaller. To
 /// keep an event that hangs from delaying other keys, these calls run in addition to the others, up
 /// to the relay's [`concurrency`](crate::OutboxRelay::concurrency). The subscription's own
-/// `concurrency` limits all calls together, so set it to 1 if they must never overlap.
+/// `concurrency` limits all calls of one relay together. The calls of different relays can overlap
+/// even if it is 1, so lock any row that the events of several ordering keys update.
 ///
 /// An [`unavailable`](crate::DeliveryError::unavailable) or
 /// [`throttled`](crate::DeliveryError::throttled) error applies to all events of the call. After

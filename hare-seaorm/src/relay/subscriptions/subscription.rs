@@ -141,7 +141,7 @@ impl<M: OutboxEvent> Subscription<M> {
         self
     }
 
-    /// Sets the maximum number of sends in flight, like [`Receiver::concurrency`].
+    /// Sets the maximum number of sends in flight per relay, like [`Receiver::concurrency`].
     ///
     /// For a [`once`](Self::once) handler, it applies to the whole process, and replaces the
     /// default limit of half the pool. For a [batch handler](Self::batch_size), it counts calls,
