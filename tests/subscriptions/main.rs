@@ -60,3 +60,4 @@ mod switching_back;
 mod topic_lists;
 mod topic_mistakes;
 mod transactions;
+mod waiting;

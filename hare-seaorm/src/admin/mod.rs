@@ -62,6 +62,7 @@ mod subscription_changes;
 mod subscription_creation;
 mod subscriptions;
 mod tail;
+mod wait;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -103,6 +104,7 @@ pub use shown::{ShownEvent, WaitsFor};
 pub use subscription_creation::CreateSubscription;
 pub use subscriptions::SubscriptionStatus;
 pub use tail::Tail;
+pub use wait::WaitOutcome;
 
 /// A handle for inspecting and managing one outbox.
 ///

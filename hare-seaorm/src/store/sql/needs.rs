@@ -45,7 +45,7 @@ impl Needs {
         .and(Table::Subscription, &[Select])
         .and(Table::Delivery, &[Select]);
 
-    /// Listing pauses.
+    /// Listing pauses, and waiting for a subscription.
     pub(crate) const PAUSES: Self = Self::STATUS.and(Table::Operation, &[Select]);
 
     /// Showing why an event is undelivered.

@@ -24,11 +24,13 @@
 //! | `resend` | Make a delivered row pending again |
 //! | `start` | Track a new subscription's retained events or backfill |
 //! | `overview` | Read the state of all subscriptions at once |
+//! | `awaited` | Find the events that a subscription has yet to handle |
 //! | `summary` | Summarise backlogs, outages, retries and failed starts, for the dashboard |
 //! | `listing` | Summarise and bound the rows of listed events, for the dashboard |
 //! | `erasure` | Check and clear the rows of events that are being erased |
 //! | `retention` | Keep the events that subscriptions need, and delete the rows of the others |
 
+mod awaited;
 mod catch_up;
 mod catch_up_scan;
 mod disabling;
@@ -53,6 +55,7 @@ mod start;
 pub(crate) mod summary;
 mod switch_back;
 
+pub(crate) use awaited::Awaited;
 pub use catch_up_scan::CaughtUp;
 pub(crate) use catch_up_scan::{CatchUpRequest, Scan};
 pub(crate) use disabling::Recorded;
