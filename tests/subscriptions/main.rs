@@ -8,6 +8,7 @@
 
 mod all_subscriptions;
 mod backfill;
+mod backfill_again;
 mod backup;
 mod catch_up;
 mod causes;

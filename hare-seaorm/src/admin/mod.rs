@@ -45,6 +45,7 @@
 
 mod all_subscriptions;
 mod audit_log;
+mod backfill;
 #[cfg(feature = "dashboard")]
 pub(crate) mod bulk_actions;
 mod catch_up;

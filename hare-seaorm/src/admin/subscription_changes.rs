@@ -87,20 +87,29 @@ impl OutboxAdmin {
         name: &str,
         missed: MissedEvents,
     ) -> Result<bool, Error> {
-        let (store, set) = self.stored_subscriptions().await?;
-        set.require(name)?;
-        if !store
-            .apply_change(Change::Enable(name.to_owned(), missed))
-            .await?
-        {
-            return Ok(false);
-        }
-        self.outbox.wake_relays().await;
         let with = match missed {
             MissedEvents::Send => "with",
             MissedEvents::Skip => "without",
         };
         let description = format!("Enabled the subscription {name}, {with} its missed events");
+        let change = Change::Enable(name.to_owned(), missed);
+        self.change_start(name, change, description).await
+    }
+
+    /// Applies a change that begins or ends a relay's work on the subscription `name`, and records
+    /// it. Returns false if it has no effect.
+    pub(super) async fn change_start(
+        &self,
+        name: &str,
+        change: Change,
+        description: String,
+    ) -> Result<bool, Error> {
+        let (store, set) = self.stored_subscriptions().await?;
+        set.require(name)?;
+        if !store.apply_change(change).await? {
+            return Ok(false);
+        }
+        self.outbox.wake_relays().await;
         self.record_change(description).await.map(|()| true)
     }
 

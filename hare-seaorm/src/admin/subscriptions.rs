@@ -26,7 +26,7 @@ pub struct SubscriptionStatus {
     pub former_names: Vec<String>,
     /// The patterns of its topics.
     pub topics: Vec<String>,
-    /// How it was started.
+    /// How it was started. It is [`Start::Backfill`] once a backfill has been requested.
     pub start: Start,
     /// Whether it has got all its retained, missed and scheduled events, and its whole backfill.
     pub is_started: bool,

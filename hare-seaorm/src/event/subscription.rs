@@ -29,7 +29,8 @@ pub(crate) const STILL_COPYING: &str =
 /// Selects the first events of a new [subscription](crate::Subscription).
 ///
 /// It applies once, when the subscription is stored in the database. Changing it later has no
-/// effect.
+/// effect. To run a backfill later, call
+/// [`backfill_subscription`](crate::admin::OutboxAdmin::backfill_subscription).
 #[doc(alias = "offset reset", alias = "initial position")]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -200,6 +201,11 @@ impl StoredSubscription {
     /// Returns whether it has its retained events or its backfill, and its scheduled events.
     pub(crate) fn has_initial_events(&self) -> bool {
         self.is_started && self.pending_copy.is_none()
+    }
+
+    /// Returns whether a relay is still to run or finish its backfill.
+    pub(crate) fn is_backfilling(&self) -> bool {
+        !self.is_started && self.start == Start::Backfill && self.missed_since.is_none()
     }
 
     /// Returns whether relays may claim its events. They must not while older events of the same

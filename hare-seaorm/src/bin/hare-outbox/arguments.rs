@@ -344,6 +344,17 @@ pub(crate) enum SubscriptionCommand {
     /// The subscription is paused meanwhile. An event is outdated, and left out, if a later event
     /// of its ordering key has been delivered, or might not follow it.
     CatchUp(CatchUpOptions),
+    /// Send a snapshot of each existing row to one subscription, to rebuild its copy of the data
+    ///
+    /// A relay that serves the subscription runs the backfill, and a running backfill starts over.
+    /// `subscriptions list` shows `starting` until all snapshots are written.
+    Backfill {
+        /// Subscription name
+        name: String,
+        /// End an unfinished backfill instead; its written snapshots are still delivered
+        #[arg(long)]
+        cancel: bool,
+    },
     /// Enable a subscription that a relay has disabled
     #[command(group = clap::ArgGroup::new("missed").required(true))]
     Enable {

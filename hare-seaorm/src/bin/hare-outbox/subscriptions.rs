@@ -45,6 +45,10 @@ enum ChangeLine<'a> {
         name: &'a str,
         enabled: bool,
     },
+    Backfill {
+        name: &'a str,
+        backfill: &'a str,
+    },
     SwitchedBack {
         returned: u64,
     },
@@ -71,6 +75,9 @@ pub(crate) async fn run(
             set_topics(admin, output, name, topics, *yes).await
         }
         SubscriptionCommand::CatchUp(options) => catch_up(admin, output, options).await,
+        SubscriptionCommand::Backfill { name, cancel } => {
+            backfill(admin, output, name, *cancel).await
+        }
         SubscriptionCommand::Enable {
             name, send_missed, ..
         } => enable(admin, output, name, *send_missed).await,
@@ -278,6 +285,25 @@ async fn catch_up(
              hint: a backfill sends the current state of each row\n"
         )),
     }
+    Ok(Outcome::Success)
+}
+
+async fn backfill(
+    admin: &OutboxAdmin,
+    output: &Output,
+    name: &str,
+    cancel: bool,
+) -> Result<Outcome, BoxError> {
+    let (backfill, result) = if !cancel {
+        admin.backfill_subscription(name).await?;
+        ("requested", "is `starting` until a relay has backfilled it")
+    } else if admin.cancel_backfill(name).await? {
+        ("cancelled", "will not get the rest of its backfill")
+    } else {
+        ("none", "has no unfinished backfill, and was not changed")
+    };
+    let message = format!("The subscription `{}` {result}", sanitize(name));
+    output.print_either(&ChangeLine::Backfill { name, backfill }, &message)?;
     Ok(Outcome::Success)
 }
 

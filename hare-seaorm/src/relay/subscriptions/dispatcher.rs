@@ -270,13 +270,15 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
             let result = catch_failure(start(served, &stored, &stop.0)).await;
             // The next round must be able to begin the work that has appeared meanwhile.
             drop(stop);
+            let is_changed = |it: &StoredSubscription| it.revision != stored.revision;
             match result {
-                Ok(true) => {
+                Ok(false) if !served.set().get(stored.id).is_some_and(is_changed) => {}
+                // A round may have left a restarted backfill to this task.
+                Ok(_) => {
                     signals.merge(&[]);
                     // The relay stays active until the scheduler has seen the signal.
                     tokio::task::yield_now().await;
                 }
-                Ok(false) => {}
                 Err(error) => tracing::error!(
                     name: "hare.subscription_start_failed",
                     outbox = context.store.outbox(), subscription = &*stored.name, error,

@@ -11,9 +11,10 @@ use itertools::Itertools;
 
 use super::declarations::Declarations;
 use super::registration::Registrar;
+use super::subscription::Definition;
 use crate::capture::TableName;
 use crate::check::deploys::{Writers, missing_tenant};
-use crate::error::Error;
+use crate::error::{ConfigError, Error};
 use crate::event::failure::unknown_names;
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
 use crate::logs::Chain;
@@ -314,6 +315,16 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
         finishing.boxed().await.map(drop)
     }
 
+    /// Returns the definition that serves `stored`. It can call the application.
+    pub(super) fn definition(
+        &self,
+        stored: &StoredSubscription,
+    ) -> Result<Arc<Definition<E::Model>>, ConfigError> {
+        let declared = self.declarations.declared(stored);
+        let name = declared.map_or(&*stored.name, |definition| &definition.name);
+        self.declarations.define(name, &self.context.options)
+    }
+
     /// Creates the queue of a subscription. Returns `None` if this relay must not claim its events.
     pub(super) fn queue(&self, id: i64) -> Option<Queue<'r, E>> {
         let set = self.set();
@@ -322,12 +333,10 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
             .filter(|stored| stored.is_claimable() && self.is_local(id))?;
         let context = self.context;
         // This can call the application, so no lock is held.
-        let (class, definition) = match self.declarations.declared(stored) {
-            Some(definition) => (QueueClass::Declared, Ok(Arc::clone(definition))),
-            None => {
-                let definition = self.declarations.define(&stored.name, &context.options);
-                (QueueClass::RunTime, definition)
-            }
+        let definition = self.definition(stored);
+        let class = match self.declarations.declared(stored) {
+            Some(_) => QueueClass::Declared,
+            None => QueueClass::RunTime,
         };
         let mut entries = self.states.entries.lock();
         let entry = entries.get_mut(&id)?;

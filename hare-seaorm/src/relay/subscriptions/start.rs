@@ -12,15 +12,18 @@ use futures_util::FutureExt;
 use uuid::Uuid;
 
 use super::served::{Served, idle_timeout};
+use super::subscription::MATCHES_NO_SNAPSHOT;
 use crate::capture::{TableName, subscription_backfill};
 use crate::check::deploys::Writers;
 use crate::delivery::StopSignal;
-use crate::error::Error;
-use crate::event::subscription::{Start, StoredSubscription};
+use crate::error::{ConfigError, Error};
+use crate::event::subscription::{Start, StoredSubscription, about_subscription};
 use crate::outbox::OutboxEntity;
 use crate::relay::shared::context::RunContext;
 use crate::relay::shared::telemetry;
 use crate::store::subscriptions::{CatchUpRequest, Scan};
+
+const CANCEL: &str = "to cancel the backfill, run `hare-outbox subscriptions backfill --cancel`";
 
 /// Does the work of the subscription's start, unless another relay is doing it. Returns whether
 /// this call has completed it.
@@ -34,7 +37,7 @@ pub(super) async fn start<E: OutboxEntity>(
 ) -> Result<bool, Error> {
     let context = served.context;
     let token = Uuid::now_v7();
-    let result = AssertUnwindSafe(attempt::<E>(context, stored, token, stop))
+    let result = AssertUnwindSafe(attempt(served, stored, token, stop))
         .catch_unwind()
         .await;
     if !matches!(result, Ok(Ok(_))) {
@@ -57,11 +60,12 @@ fn report_failure<E: OutboxEntity>(served: Served<'_, E>, stored: &StoredSubscri
 
 /// Takes the lease as `token` and does the work. After an error, the caller releases the lease.
 async fn attempt<E: OutboxEntity>(
-    context: &RunContext,
+    served: Served<'_, E>,
     stored: &StoredSubscription,
     token: Uuid,
     stop: &StopSignal,
 ) -> Result<bool, Error> {
+    let context = served.context;
     let store = &context.store;
     let lease = idle_timeout(&context.options);
     if stored.discard_before.is_some() {
@@ -77,23 +81,26 @@ async fn attempt<E: OutboxEntity>(
     if stop.is_requested() || !store.lease_start(stored.id, token, lease).await? {
         return Ok(false);
     }
+    // If a renewal fails, another relay may repeat a part of the work, which is harmless.
+    let renew_once = || store.renew_start(stored.id, token, Some(lease));
     let renew = async {
         loop {
             tokio::time::sleep(lease / 3).await;
-            // If a renewal fails, another relay may repeat a part of the work, which is harmless.
-            let renewed = store.renew_start(stored.id, token, Some(lease)).await;
-            if store.ok_or_log(renewed) == Some(false) {
+            if store.ok_or_log(renew_once().await) == Some(false) {
                 return;
             }
         }
     };
     let completed = tokio::select! {
-        result = work::<E>(context, stored, token) => Some(result?),
+        result = work(served, stored, token) => Some(result),
         () = renew => None,
         () = stop.requested() => None,
     };
     let is_finished = match completed {
-        Some(end) => store.finish_start(stored.id, token, &end).await?,
+        Some(Ok(end)) => store.finish_start(stored.id, token, &end).await?,
+        // An operator has restarted or cancelled the work, or another relay has taken it over.
+        Some(Err(_)) if matches!(renew_once().await, Ok(false)) => false,
+        Some(Err(error)) => return Err(error),
         None => false,
     };
     if is_finished {
@@ -111,17 +118,16 @@ async fn attempt<E: OutboxEntity>(
 
 /// Does the work of the start. Returns the last position that it has saved.
 async fn work<E: OutboxEntity>(
-    context: &RunContext,
+    served: Served<'_, E>,
     stored: &StoredSubscription,
     token: Uuid,
 ) -> Result<String, Error> {
+    let context = served.context;
     let timeout = idle_timeout(&context.options);
-    // It may have been disabled and enabled since `stored` was read.
+    // Since `stored` was read, it may have been disabled and enabled, or a backfill requested.
     let current = context.store.on_primary().subscriptions().await?;
-    if current
-        .get(stored.id)
-        .is_some_and(|it| it.missed_since.is_some())
-    {
+    let stored = current.get(stored.id).unwrap_or(stored);
+    if stored.missed_since.is_some() {
         return queue_missed::<E>(context, stored.id, token).boxed().await;
     }
     match stored.start {
@@ -136,6 +142,13 @@ async fn work<E: OutboxEntity>(
         Start::Backfill => {
             let outbox = TableName::of::<E>();
             let topics = stored.topic_filter();
+            let problem = match served.definition(stored) {
+                Ok(definition) if definition.has_conditions => Some(MATCHES_NO_SNAPSHOT.to_owned()),
+                _ => subscription_backfill::problem(&outbox, &topics),
+            };
+            let explain =
+                |problem| about_subscription(&stored.name, &format!("{problem}; {CANCEL}"));
+            ConfigError::check(problem.map(explain))?;
             // Events are dispatched in order, so a backfill that ran ahead would delay the events
             // of all other subscriptions. The relay's own rounds report a failure to dispatch.
             let dispatch = || context.store.dispatch_existing(timeout).map(drop).boxed();

@@ -25,6 +25,10 @@ use crate::relay::options::policy::DeadLetterPolicy;
 use crate::relay::shared::queue::Consumer;
 use crate::store::Store;
 
+pub(super) const MATCHES_NO_SNAPSHOT: &str = "a snapshot matches no condition, so the handler \
+    would get nothing from `Start::Backfill`: remove it, or remove the conditions and test \
+    `is_snapshot`";
+
 /// Replaces one of the relay's options for a subscription.
 type Override = Box<dyn Fn(&mut RelayOptions) + Send + Sync>;
 
@@ -378,7 +382,7 @@ pub(super) struct Definition<M> {
     dead_letters: Option<Arc<DeadLetterAccess>>,
     /// Whether the handler's argument selects no topics, and the application has listed none.
     pub(super) lacks_topics: bool,
-    has_conditions: bool,
+    pub(super) has_conditions: bool,
     overrides: Vec<Override>,
     misplaced_option: Option<String>,
 }
@@ -496,11 +500,7 @@ impl<M: OutboxEvent> Definition<M> {
             );
         }
         if self.has_conditions && self.start == Some(Start::Backfill) {
-            own.push(
-                "a snapshot matches no condition, so the handler would get nothing from \
-                 `Start::Backfill`: remove it, or remove the conditions and test `is_snapshot`"
-                    .to_owned(),
-            );
+            own.push(MATCHES_NO_SNAPSHOT.to_owned());
         }
         let is_failure_topic = |topic: &String| topic.starts_with(FAILURE_TOPIC_PREFIX);
         if self.dead_letters.is_some() && !self.topics.iter().flatten().all(is_failure_topic) {

@@ -18,6 +18,7 @@ use super::registry::{
 };
 use super::retained::write_lock_statement;
 use super::scheduled::{PendingCopy, gained_topics};
+use super::start::{backfill_statement, cancel_statement};
 use crate::connection::Conn;
 use crate::error::{ConfigError, Error};
 use crate::event::disabling::{MissedEvents, RecentAttempts};
@@ -41,6 +42,8 @@ pub(crate) enum Change {
     Create(Vec<NewSubscription>, Vec<String>),
     SetTopics(String, Vec<String>),
     Enable(String, MissedEvents),
+    Backfill(String),
+    CancelBackfill(String),
     Remove(String),
 }
 
@@ -110,12 +113,14 @@ impl<'a> Registry<'a> {
     }
 
     /// Applies `change`. Returns false if the first subscription to create exists, the one to
-    /// enable is not disabled, or the one to remove does not exist.
+    /// enable is not disabled, there is no backfill to cancel, or the one to remove does not exist.
     pub(crate) async fn apply(&self, change: Change) -> Result<bool, DbErr> {
         match change {
             Change::Create(wanted, _) => return self.create(&wanted).await,
             Change::SetTopics(name, topics) => self.set_topics(&name, &topics).await?,
             Change::Enable(name, missed) => return self.enable(&name, missed).await,
+            Change::Backfill(name) => self.backfill(&name).await?,
+            Change::CancelBackfill(name) => return self.cancel_backfill(&name).await,
             Change::Remove(name) => {
                 let Some(stored) = self.lock(&name, true).await? else {
                     return Ok(false);
@@ -186,6 +191,30 @@ impl<'a> Registry<'a> {
         let recent = stored.recent.restarted(self.now);
         let change = enable_statement(self.names, stored.id, missed, &recent, copy.text());
         self.change(stored.id, change).await.map(|()| true)
+    }
+
+    async fn backfill(&self, name: &str) -> Result<(), DbErr> {
+        let stored = &self.require(name).await?;
+        stored.require_enabled().map_err(Error::from)?;
+        if stored.is_switching_back {
+            return Err(refusal(SWITCHING_BACK));
+        }
+        // A subscription has one start at a time, and replacing a copy would lose its events.
+        if !stored.is_started && !stored.is_backfilling() {
+            let problem = "it is still getting its retained or missed events: wait for that";
+            return Err(refusal(about_subscription(name, problem)));
+        }
+        let change = backfill_statement(self.names, stored.id);
+        self.change(stored.id, change).await
+    }
+
+    async fn cancel_backfill(&self, name: &str) -> Result<bool, DbErr> {
+        let stored = &self.require(name).await?;
+        if stored.is_backfilling() {
+            let change = cancel_statement(self.names, stored.id);
+            self.change(stored.id, change).await?;
+        }
+        Ok(stored.is_backfilling())
     }
 
     fn copy_of(&self, topics: &[String]) -> PendingCopy {

@@ -12,10 +12,11 @@ use uuid::Uuid;
 
 use super::registry::new_revision;
 use crate::error::Error;
+use crate::event::subscription::Start;
 use crate::store::run::{Store, with_label};
 use crate::store::sql::conventions::subscription::{FAILED_TOKEN, started_at_assignment};
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{statement, table_sql};
+use crate::store::sql::{Fragment, sql, statement, table_sql};
 
 const DURING: &str = "starting a subscription";
 
@@ -184,19 +185,41 @@ fn fail_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
     )
 }
 
-/// Builds the `UPDATE` that ends the start.
+/// Builds the `UPDATE` that requests a backfill from the first row. It revokes the lease, so a
+/// running backfill can neither save its position nor finish.
+pub(super) fn backfill_statement(names: &TableNames, id: i64) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET start_mode = {start}, is_started = FALSE, revision = {revision},\
+         \n  start_position = NULL, lease_token = NULL, lease_until = NULL WHERE id = {id}",
+        start = Start::Backfill.as_str(),
+        revision = new_revision(),
+        id,
+    )
+}
+
+/// Builds the `UPDATE` that ends the start, whichever relay holds its lease.
+pub(super) fn cancel_statement(names: &TableNames, id: i64) -> Statement {
+    end_statement(names, id, Fragment::default())
+}
+
 fn finish_statement(names: &TableNames, id: i64, token: Uuid, position: &str) -> Statement {
+    let guard = " AND lease_token = {token} AND COALESCE(start_position, '') = {position}";
+    end_statement(names, id, sql!(guard, token, position))
+}
+
+/// Builds the `UPDATE` that ends the start. `guard` continues its condition.
+fn end_statement(names: &TableNames, id: i64, guard: Fragment) -> Statement {
     statement!(
         names,
         "UPDATE {subscription_table} SET is_started = {yes}, revision = {revision},\
          \n  start_position = NULL, missed_since = NULL, lease_token = NULL, {set_started_at}\
-         \nWHERE id = {id} AND lease_token = {token} AND COALESCE(start_position, '') = {position}",
-        position,
+         \nWHERE id = {id}{guard}",
+        guard,
         yes = true,
         revision = new_revision(),
         set_started_at = started_at_assignment(&table_sql!(names, "{now}")),
         id,
-        token,
     )
 }
 
@@ -211,5 +234,7 @@ mod tests {
         renew_statement(names, 1, Uuid::nil(), None),
         finish_statement(names, 1, Uuid::nil(), "7"),
         fail_statement(names, 1, Uuid::nil()),
+        backfill_statement(names, 1),
+        cancel_statement(names, 1),
     ]);
 }

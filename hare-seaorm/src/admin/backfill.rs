@@ -1,0 +1,69 @@
+//! Requests and cancels the backfill of an existing subscription.
+//!
+//! Invariant: every row is read after the last request, because a request resets the position and
+//! revokes the lease in one statement. Tested in `tests/subscriptions/backfill_again.rs`.
+
+use super::OutboxAdmin;
+use crate::error::Error;
+use crate::store::subscriptions::in_transaction::Change;
+
+impl OutboxAdmin {
+    /// Requests a snapshot of each existing row for one subscription, as [`Start::Backfill`] does
+    /// for a new one. Use it to rebuild or repair a copy of the data.
+    ///
+    /// ```no_run
+    /// # async fn example(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
+    /// hare_seaorm::admin::OutboxAdmin::new(db).backfill_subscription("search").await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// The call stores the request, records it in the audit log and returns. A relay that serves
+    /// the subscription then runs the backfill, and another continues after a crash. The
+    /// subscription is reported as starting until all snapshots are written. A backfill that is
+    /// already running starts over, so every row is read after the call.
+    ///
+    /// No other subscription or listener gets the snapshots. They have new ids, so a
+    /// [`once`](crate::Subscription::once) handler processes them. Delivery continues meanwhile,
+    /// and each snapshot is in order with the changes of its row. A pause or a dead letter blocks
+    /// snapshots like other events. A deleted row has no snapshot, so the consumer must remove its
+    /// leftover rows itself.
+    ///
+    /// The subscription need not have started with a backfill. The backfill fails if the relay has
+    /// no entity whose snapshot topic matches, if the handler has conditions, or if the relay lacks
+    /// a backfill's privileges. The subscription is then reported as `start_failed`, and the relay
+    /// logs the cause as `hare.subscription_start_failed`. It retries at each poll, until you fix
+    /// the cause or [cancel the backfill](Self::cancel_backfill).
+    ///
+    /// [`Start::Backfill`]: crate::Start::Backfill
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if the subscription does not exist, is disabled or is still
+    /// getting its retained or missed events, and during a [switch back](Self::switch_back).
+    /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails.
+    ///
+    /// # Cancel safety
+    /// If cancelled, the backfill may be requested without an audit log entry.
+    #[doc(alias = "rebuild", alias = "resync", alias = "reindex")]
+    pub async fn backfill_subscription(&self, name: &str) -> Result<(), Error> {
+        let description = format!("Requested a backfill of the subscription {name}");
+        let change = Change::Backfill(name.to_owned());
+        self.change_start(name, change, description).await.map(drop)
+    }
+
+    /// Ends the unfinished backfill of a subscription. Returns `false` if it has none.
+    ///
+    /// The snapshots that are already written are still delivered.
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if the subscription does not exist, and [`Error::Database`] or
+    /// [`Error::Retryable`] if a statement fails.
+    ///
+    /// # Cancel safety
+    /// If cancelled, the backfill may have ended without an audit log entry.
+    pub async fn cancel_backfill(&self, name: &str) -> Result<bool, Error> {
+        let description = format!("Cancelled the backfill of the subscription {name}");
+        let change = Change::CancelBackfill(name.to_owned());
+        self.change_start(name, change, description).await
+    }
+}
