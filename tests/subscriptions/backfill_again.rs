@@ -23,21 +23,26 @@ fn copy(t: &TestDb) -> Subscription {
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn a_running_relay_backfills_only_the_requested_subscription(t: Notebook) {
+async fn running_relays_backfill_only_the_requested_subscription(t: Notebook) {
     insert_uncaptured(&t, 3).await;
-    let mail = MemoryDelivery::new();
-    let relay = OutboxRelay::with_subscriptions(t.db.clone())
-        .poll_interval(HOUR)
-        .subscribe(copy(&t))
-        .subscribe(Subscription::new("mail", mail.clone()));
-    let running = relay.start().await.unwrap();
+    let (admin, mail) = (admin(&t), MemoryDelivery::new());
+    let relay = || {
+        OutboxRelay::with_subscriptions(t.db.clone())
+            .poll_interval(HOUR)
+            .subscribe(copy(&t))
+            .subscribe(Subscription::new("mail", mail.clone()))
+    };
+    let first = relay().start().await.unwrap();
+    let second = relay().start().await.unwrap();
     for calls in [3, 6] {
-        admin(&t).backfill_subscription("copy").await.unwrap();
-        eventually(async || t.count("hare_inbox").await == calls).await;
-        eventually(async || status_of(&t, "copy").await.is_started).await;
+        admin.backfill_subscription("copy").await.unwrap();
+        let outcome = within(admin.wait_until_handled("copy", HOUR)).await;
+        assert!(outcome.unwrap().is_handled());
+        assert_eq!(t.count("hare_inbox").await, calls);
     }
-    within(running.stop()).await;
-    flush(&relay).await;
+    within(first.stop()).await;
+    within(second.stop()).await;
+    flush(&relay()).await;
     assert_eq!((t.count("hare_delivery").await, mail.take().len()), (6, 0));
 }
 
@@ -118,4 +123,26 @@ async fn a_request_survives_a_pause_and_keeps_the_order_of_a_row(t: Notebook) {
     flush(&relay).await;
     let topics = ["notebook.note.inserted", "notebook.note.snapshot"];
     assert_eq!(search.topics(), topics);
+}
+
+#[on_backends(sqlite, matrix(postgres, mariadb, mysql))]
+async fn a_replay_does_not_count_the_events_that_a_once_handler_skips(t: Notebook) {
+    logs::listen();
+    let relay = empty_relay(&t.db).subscribe(copy(&t));
+    for id in 1..=10 {
+        new_note(id, "new").insert(&t.db).await.unwrap();
+    }
+    flush(&relay).await;
+    let copy = relay.subscription("copy").await.unwrap();
+    let replay = || copy.replay().to_another_receiver();
+    assert_error(replay().await, &["`copy`", "10", "backfill_subscription"]);
+    assert_eq!(logs::take_own("hare.duplicate_skipped").len(), 1);
+
+    let id = t.outbox().await[0].id;
+    t.execute(&format!("DELETE FROM hare_inbox WHERE event_id = '{id}'"))
+        .await;
+    let mut duplicates = 0;
+    let partial = replay().on_progress(|progress| duplicates = progress.duplicates());
+    assert_eq!(partial.await.unwrap(), 1);
+    assert_eq!(duplicates, 9);
 }

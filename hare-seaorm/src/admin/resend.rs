@@ -29,7 +29,7 @@ impl OutboxAdmin {
     ///
     /// The event keeps its id and its headers. A receiver that has processed it may therefore skip
     /// it as a duplicate, as do a [`once`](crate::Subscription::once) handler and a broker that
-    /// deduplicates.
+    /// deduplicates. A [backfill](Self::backfill_subscription) has new ids.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if no subscription is selected or it is disabled, and

@@ -6,6 +6,8 @@
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Receipt {
     pub(super) report: Option<serde_json::Value>,
+    /// Whether a `once` handler skipped the event, because its inbox has the id.
+    pub(crate) is_duplicate: bool,
 }
 
 impl Receipt {

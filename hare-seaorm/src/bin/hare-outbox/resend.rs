@@ -22,7 +22,10 @@ pub(crate) async fn resend(
     }
     let problem = match admin.resend(id).await? {
         result @ (Resend::Queued | Resend::QueuedOutOfOrder) => {
-            let message = format!("Queued event {id}; a relay sends it again");
+            let message = format!(
+                "Queued event {id}; a relay sends it again. A `once` handler skips it if it has \
+                 processed it, and needs `hare-outbox subscriptions backfill` instead"
+            );
             output.print_result("resent", id.to_string(), &message)?;
             if result == Resend::QueuedOutOfOrder {
                 write_stderr(

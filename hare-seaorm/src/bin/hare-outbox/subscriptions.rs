@@ -282,7 +282,7 @@ async fn catch_up(
         (_, true) => write_stderr(&format!(
             "warning: included {events}, so the consumer keeps an older state if it skips \
              duplicates, or if a later event is erased or deleted\n\
-             hint: a backfill sends the current state of each row\n"
+             hint: `hare-outbox subscriptions backfill` sends the current state of each row\n"
         )),
     }
     Ok(Outcome::Success)

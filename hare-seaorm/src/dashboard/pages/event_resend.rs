@@ -38,7 +38,9 @@ pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
     let id = event.id.to_string();
     let body = html!(
         "<section class=\"message\"><h1>Resend this event?</h1><div><b>{}</b><br>{}</div>\
-         <p>A relay sends it again, with the same id. <b>{}</b></p>{}<form method=\"post\">{}\
+         <p>A relay sends it again, with the same id. A <code>once</code> handler skips it if it \
+         has processed it, and needs <code>hare-outbox subscriptions backfill</code> instead. \
+         <b>{}</b></p>{}<form method=\"post\">{}\
          <button>Resend</button><a class=\"button\" href=\"{}\">Cancel</a></form></section>",
         event.topic,
         payload_summary(Some(event.payload.as_str())),

@@ -58,7 +58,10 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         let has_report_column = self.options.report_column.is_some();
         let report = has_report_column.then(|| build_report(response.as_ref(), error.as_ref()));
         let Some(error) = error else {
-            return Ok(Receipt { report });
+            return Ok(Receipt {
+                report,
+                is_duplicate: false,
+            });
         };
         let mut error = self.reclassify(error);
         error.report = report;

@@ -28,7 +28,7 @@ use crate::capture::Operation;
 use crate::delivery::REPLAY_ID_HEADER;
 use crate::error::{ConfigError, Error};
 use crate::inbox::ReceivedChange;
-use crate::outbox::topics::TopicFilter;
+use crate::outbox::topics::{TopicFilter, quote};
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::store::Store;
 use crate::store::inspect::events::DeliveredFilter;
@@ -81,6 +81,11 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// [`Inbox`](crate::inbox::Inbox) skips the events that it has already processed. To process
     /// them again, give it a new consumer name.
     ///
+    /// A [`once`](crate::Subscription::once) handler skips such events too. Its replay returns the
+    /// number of events that the handler processed, and [`Progress::duplicates`] counts those that
+    /// were in its inbox. To rebuild its data, call
+    /// [`backfill_subscription`](crate::admin::OutboxAdmin::backfill_subscription).
+    ///
     /// Every replay gives its events new [deduplication ids](crate::delivery::deduplication_id), so
     /// JetStream and FIFO queues store them even within their deduplication window.
     ///
@@ -107,7 +112,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///   hold needs write access to `hare_operation`, and covers at most one subscription.
     /// - [`Error::Retryable`] if the database was unreachable for so long (a minute) that the hold
     ///   may have expired.
-    /// - [`Error::Unsupported`] if a cleanup overtakes the replay.
+    /// - [`Error::Unsupported`] if a cleanup overtakes the replay, or if a `once` handler skipped
+    ///   duplicates and processed no event.
     /// - [`Error::Database`] if a query fails.
     ///
     /// # Cancel safety
@@ -141,6 +147,7 @@ pub struct Progress {
     skipped: u64,
     /// The number of updates and deletes among the skipped events.
     skipped_changes: u64,
+    duplicates: u64,
     last: i64,
 }
 
@@ -153,6 +160,12 @@ impl Progress {
     /// Returns the number of [erased](crate::history::erase) events skipped so far.
     pub fn skipped(&self) -> u64 {
         self.skipped
+    }
+
+    /// Returns the number of events that a [`once`](crate::Subscription::once) handler has skipped
+    /// so far, because it had already processed them.
+    pub fn duplicates(&self) -> u64 {
+        self.duplicates
     }
 
     /// Returns the highest sequence delivered or skipped so far.
@@ -234,6 +247,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
             events: 0,
             skipped: 0,
             skipped_changes: 0,
+            duplicates: 0,
             last: self.filter.after,
         };
         let outbox = &self.relay.outbox;
@@ -255,7 +269,19 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
                  version of those rows keeps it; repeat the erasure in the consumer"
             );
         }
-        result.map(|()| progress.events)
+        result?;
+        if progress.events == 0 && progress.duplicates > 0 {
+            let store = outbox.store();
+            let name = quote(store.subscription_name().unwrap_or_default());
+            let reason = format!(
+                "its `once` handler was not called, because it has already processed the events \
+                 ({} skipped); to rebuild its data, call `backfill_subscription` or run \
+                 `hare-outbox subscriptions backfill`",
+                progress.duplicates
+            );
+            return Err(Error::cannot(format!("replay {name}"), reason));
+        }
+        Ok(progress.events)
     }
 
     async fn deliver_batches(
@@ -323,11 +349,15 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
                 events.push(event);
             }
             let delivered = events.len() as u64;
-            Resender::new(outbox, consumer, &mut splitter, &masking)
+            let sent = Resender::new(outbox, consumer, &mut splitter, &masking)
                 .send(events)
                 .await?;
             self.filter.after = last;
-            progress.events += delivered;
+            progress.events += match consumer.inbox {
+                Some(_) => sent.processed,
+                None => delivered,
+            };
+            progress.duplicates += sent.duplicates;
             progress.skipped += skipped;
             progress.last = last;
             (self.on_progress)(progress);

@@ -29,6 +29,14 @@ use crate::store::queue::rate_limit::Grant;
 /// The cap on a replay's backoff. It is lower than a relay's, because a caller is waiting.
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
+/// The events of a batch that reached the delivery and succeeded.
+#[derive(Default)]
+pub(in crate::relay) struct Sent {
+    pub(super) processed: u64,
+    /// The events that a `once` handler had already processed.
+    pub(super) duplicates: u64,
+}
+
 pub(in crate::relay) struct Resender<'r, E: OutboxEntity> {
     consumer: &'r Consumer<E::Model>,
     options: &'r RelayOptions,
@@ -40,6 +48,7 @@ pub(in crate::relay) struct Resender<'r, E: OutboxEntity> {
     attempts: HashMap<i64, i32>,
     /// The failure that ends the replay, once the events before it are delivered.
     error: Option<Error>,
+    sent: Sent,
     /// Shared by all batches of the replay.
     splitter: &'r mut Splitter,
     /// Shared by all batches of the replay.
@@ -61,6 +70,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             remaining: Vec::new(),
             attempts: HashMap::new(),
             error: None,
+            sent: Sent::default(),
             splitter,
             masking,
         }
@@ -71,7 +81,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
     /// # Errors
     /// Returns [`Error::Undelivered`] for the first event that cannot be delivered. All earlier
     /// events have then been delivered.
-    pub(in crate::relay) async fn send(mut self, events: Vec<E::Model>) -> Result<(), Error> {
+    pub(in crate::relay) async fn send(mut self, events: Vec<E::Model>) -> Result<Sent, Error> {
         self.remaining = events;
         let delivery = &*self.consumer.delivery;
         self.remaining.retain(|event| !is_skipped(delivery, event));
@@ -98,7 +108,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
                 tokio::time::sleep(delay).await;
             }
         }
-        self.error.map_or(Ok(()), Err)
+        self.error.map_or(Ok(self.sent), Err)
     }
 
     /// Removes the events for one call of the delivery from `remaining`.
@@ -212,6 +222,10 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
         let mut failures = Vec::new();
         let mut blocked_keys = HashSet::new();
         for (event, result) in zip(round, results) {
+            if let Ok(receipt) = &result {
+                self.sent.processed += u64::from(!receipt.is_duplicate);
+                self.sent.duplicates += u64::from(receipt.is_duplicate);
+            }
             let Err(error) = result else { continue };
             let is_blocked = event
                 .ordering_key()

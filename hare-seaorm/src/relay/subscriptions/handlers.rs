@@ -117,8 +117,12 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// The event's id and the function's writes commit together, as in
     /// [`Inbox::process_once`](crate::inbox::Inbox::process_once). If the function fails, both are
-    /// rolled back. A duplicate or replayed event counts as delivered, without a call. Effects
-    /// outside the transaction, such as an email, can still be repeated.
+    /// rolled back. Effects outside the transaction, such as an email, can still be repeated.
+    ///
+    /// A duplicate or resent event counts as delivered without a call, and the relay logs
+    /// `hare.duplicate_skipped`. A [replay](crate::OutboxRelay::replay) that finds only duplicates
+    /// fails. To rebuild the function's data, call
+    /// [`backfill_subscription`](crate::admin::OutboxAdmin::backfill_subscription).
     ///
     /// The inbox has the name of the subscription, and keeps its ids after a
     /// [rename](crate::admin::OutboxAdmin::rename_subscription). They are kept forever, unless the
