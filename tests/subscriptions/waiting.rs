@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use hare_seaorm::admin::WaitOutcome::{DeadLetter, Handled, Paused, TimedOut};
 use hare_seaorm::admin::{MissedEvents, OutboxAdmin, WaitOutcome};
+use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{Start, Subscription, outbox};
+use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Start, Subscription, outbox};
 use hare_seaorm_tests::bench::{MINUTE, Seen, at, manual_delivery, message, row, write};
 use hare_seaorm_tests::role::Role;
+use hare_seaorm_tests::shop::outbox::billing;
 use hare_seaorm_tests::silence::Silence;
 use hare_seaorm_tests::subscriptions::{
     HOUR, admin, assert_error, disable_hook, empty_relay, flush, permanent, relay_for, relay_of,
@@ -108,9 +110,8 @@ async fn events_that_are_written_or_due_after_the_call_are_not_awaited(t: TestDb
         seen.wait_for(POLL).await;
     }
     write(&t, "order", None).await;
-    mailer.fail_when(move |event| {
-        (event.sequence != awaited).then(|| hare_seaorm::delivery::DeliveryError::failed("down"))
-    });
+    mailer
+        .fail_when(move |event| (event.sequence != awaited).then(|| DeliveryError::failed("down")));
     flush(&relay).await;
     write(&t, "order", None).await;
     assert_eq!(outcome(wait).await, Handled);
@@ -153,18 +154,48 @@ async fn the_snapshots_of_an_outstanding_backfill_are_awaited(t: Notebook) {
         .start_at(Start::Backfill);
     let relay = empty_relay(&t.db).subscribe(search);
     relay.register_subscriptions().await.unwrap();
-    let (wait, mut seen) = start_wait(&t, "search", &TestClock::new()).await;
-    let answer = async {
-        let snapshot = sends.next().await;
-        seen.drain();
-        for _ in 0..3 {
-            seen.wait_for(POLL).await;
+    for is_repeated in [false, true] {
+        if is_repeated {
+            admin(&t).backfill_subscription("search").await.unwrap();
         }
-        assert!(!wait.is_finished());
-        snapshot.accept();
-    };
-    tokio::join!(flush(&relay), answer);
-    assert_eq!(outcome(wait).await, Handled);
+        let (wait, mut seen) = start_wait(&t, "search", &TestClock::new()).await;
+        let answer = async {
+            let snapshot = sends.next().await;
+            seen.drain();
+            for _ in 0..3 {
+                seen.wait_for(POLL).await;
+            }
+            assert!(!wait.is_finished());
+            snapshot.accept();
+        };
+        tokio::join!(flush(&relay), answer);
+        assert_eq!(outcome(wait).await, Handled);
+    }
+}
+
+#[on_backends(sqlite, matrix(postgres, mariadb, mysql))]
+async fn retained_events_and_catch_ups_are_awaited_in_a_custom_outbox(t: TestDb) {
+    t.create_outboxes().await;
+    let bill = OutboxMessage::for_outbox::<billing::Entity>("bill", &1).unwrap();
+    outbox::enqueue(&t.db, bill).await.unwrap();
+    let bills = MemoryDelivery::<billing::Model>::default();
+    let direct = OutboxRelay::for_outbox::<billing::Entity>(t.db.clone(), bills.clone());
+    direct.flush(10).await.unwrap();
+    let relay = OutboxRelay::with_subscriptions_for_outbox::<billing::Entity>(t.db.clone())
+        .subscribe(Subscription::new("mail", bills).start_at(Start::Retained));
+    relay.register_subscriptions().await.unwrap();
+    let admin = admin(&t).table("billing_outbox");
+    assert_eq!(check(&admin, "mail").await, TimedOut);
+    relay.flush(10).await.unwrap();
+    write(&t, "bill", None).await;
+    assert_eq!(check(&admin, "mail").await, Handled);
+
+    // A catch-up has such a hold while it looks for events to add.
+    let mail = admin.subscription("mail").await.unwrap();
+    mail.pause("*").await.unwrap();
+    t.execute("UPDATE hare_operation SET action = 'replay' WHERE action = 'pause'")
+        .await;
+    assert_eq!(check(&admin, "mail").await, TimedOut);
 }
 
 #[on_backends(sqlite, matrix(postgres, mariadb, mysql))]

@@ -77,6 +77,9 @@ impl OutboxAdmin {
     /// - It does not wait for open transactions, or for scheduled events that are not due at the
     ///   call. It does wait for an event that one of those blocks, and can then time out.
     ///
+    /// The cost does not depend on retained events or on the backlog. It grows with the
+    /// subscription's scheduled events, which a poll reads if no other event is pending.
+    ///
     /// # Errors
     /// Returns [`Error::Config`] if the subscription does not exist or is removed, during a
     /// [switch back](Self::switch_back), or if row-level security may hide events from this role.

@@ -104,9 +104,10 @@ fn searches(names: &TableNames, awaited: &Awaited, topics: &Fragment) -> (Fragme
     );
     // Unparking and retries move a row's due time past `due_by`, so the subquery reads the original
     // one from the outbox. Without it, a stream of reminders could keep the wait from ending.
+    // `IS TRUE` skips the subquery for an event that is not due, whose condition is null.
     let is_awaited = table_sql!(
         names,
-        "o.sequence <= {last} AND {has_been_due}\
+        "o.sequence <= {last} AND {has_been_due} IS TRUE\
          \n      AND (SELECT w.next_attempt_at > {due_by} AND {scheduled_for} > {due_by}\
          \n        FROM {outbox_table} AS w{by_primary} WHERE w.sequence = o.sequence) IS NOT TRUE",
         last,
