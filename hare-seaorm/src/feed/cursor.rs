@@ -21,7 +21,7 @@ use uuid::Uuid;
 use super::gaps::Gaps;
 use super::missed::MissedReason;
 use super::paging::{IsWanted, Pager};
-use super::position::{Anchor, Position, Progress};
+use super::position::{Position, Progress, time_before_later_events};
 use super::seen::Seen;
 use super::sequences::Sequences;
 use crate::error::{ConfigError, Error};
@@ -68,8 +68,8 @@ pub(crate) struct Page {
     pub(super) has_gaps: bool,
     /// The lowest sequence that this read has closed without finding an event.
     pub(super) first_closed: Option<i64>,
-    /// The progress before these rows, after any rewind.
-    pub(super) before: Progress,
+    /// The position before these rows, after any rewind.
+    pub(super) before: Position,
 }
 
 impl Cursor {
@@ -139,7 +139,7 @@ impl Cursor {
                 let survivor = next.find_survivor(store).await?;
                 // A new cursor's head can be a sequence that never had an event.
                 let is_head_lost = survivor.sequence < head
-                    && next.seen.last().is_some_and(|(last, _)| last == head);
+                    && next.seen.last_through(head).map(|last| last.sequence) == Some(head);
                 let would_advance = rows.last().is_some_and(|row| row.key.sequence > head);
                 if survivor.is_reused {
                     next.rewind(survivor.sequence);
@@ -148,7 +148,9 @@ impl Cursor {
                     missed = Some(MissedReason::SequencesReused);
                     continue;
                 }
+                // A cancellation can explain the loss of scheduled events.
                 if is_head_lost
+                    && next.seen.anchor().sequence > survivor.sequence
                     && let Some(id) = survivor.presumed_id
                     && next.presumed_survivor.replace(id) != Some(id)
                     && !next.is_behind_horizon(store).await?
@@ -163,13 +165,12 @@ impl Cursor {
                 }
             }
 
-            let before = next.progress();
+            let before = next.position();
             let is_full = rows.len() > limit;
             rows.retain(|row| row.key.sequence != head);
             let last = pager.fill(store, &mut rows, is_full, is_wanted).await?;
             let read_through = last.unwrap_or(i64::MAX);
-            let found = rows.iter().map(|row| (row.key.sequence, row.key.sequence));
-            let found = Sequences::from_iter(found);
+            let found = Sequences::of_rows(&rows);
             next.gaps.advance(&review, &found, read_through);
             let expected = self.gaps.unread().through(next.gaps.unread().head());
             let missing = expected.without(&found).without(&self.reopened);
@@ -187,8 +188,8 @@ impl Cursor {
                 rows,
                 is_full: last.is_some(),
                 missed,
-                has_gaps: !missing.ranges().is_empty(),
-                first_closed: given_up.ranges().first().map(|range| range.0),
+                has_gaps: !missing.is_empty(),
+                first_closed: given_up.first(),
                 before,
             };
             return Ok((next, page));
@@ -205,10 +206,15 @@ impl Cursor {
     }
 
     pub(super) fn progress(&self) -> Progress {
+        let unread = self.gaps.unread().clone();
+        let previous = self.seen.last_through(unread.first().unwrap_or(0));
         Progress {
-            unread: self.gaps.unread().clone(),
+            unread,
             is_complete: self.gaps.is_complete(),
-            horizon: self.horizon,
+            horizon: self
+                .horizon
+                .max(previous.and_then(time_before_later_events)),
+            passed_until: Some(self.newest_created_at().unwrap_or_default()),
         }
     }
 
@@ -218,11 +224,8 @@ impl Cursor {
     }
 
     pub(super) fn position(&self) -> Position {
-        // An event that may have been deleted is useless as an anchor.
-        let is_expired = self.horizon.is_some() && self.newest_created_at() <= self.horizon;
-        let last = self.seen.last().filter(|_| !is_expired);
         Position {
-            anchor: last.map_or(Anchor::NONE, |(sequence, id)| Anchor::new(sequence, id)),
+            anchor: self.seen.anchor(),
             progress: self.progress(),
         }
     }

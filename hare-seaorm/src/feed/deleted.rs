@@ -13,19 +13,20 @@ use sea_orm::prelude::DateTimeUtc;
 use tokio::time::Instant;
 
 use super::cursor::{Cursor, Page};
-use super::position::Progress;
+use super::position::{Progress, time_before_later_events};
 use super::sequences::Sequences;
 use crate::error::Error;
 use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
+use crate::store::feed::tail::NumberedEvent;
 use crate::store::feed::{Columns, Scan, Visibility};
 use crate::store::history::horizon::{Horizon, TopicHorizon};
 
-/// Allows for events whose `created_at` is slightly out of sequence order, and for clock skew.
-const MARGIN: TimeDelta = TimeDelta::seconds(5);
-
 /// How far a horizon can be rounded up.
 const ROUNDING: TimeDelta = TimeDelta::microseconds(999);
+
+/// The maximum number of events in which a pull looks for a missing one.
+const MAX_CHECKED_EVENTS: usize = 4096;
 
 /// A horizon is *recent* if it is less than this old. It may then cover an `INSERT` in flight.
 const RECENT: Duration = Duration::from_secs(10);
@@ -36,45 +37,75 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the notice is repeated while a relay deletes a topic's events on delivery.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Lower bounds for the `created_at` of a reader's unread events.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct UnreadSince {
-    /// When the last event before the unread ones was created.
-    previous: Option<DateTimeUtc>,
-    /// See [`Progress::horizon`].
-    horizon: Option<DateTimeUtc>,
+/// Returns a time that precedes all unread events.
+pub(super) async fn unread_since(
+    store: &Store,
+    progress: &Progress,
+) -> Result<Option<DateTimeUtc>, Error> {
+    let last_read = progress.unread.first().map_or(0, |first| first - 1);
+    let previous = store.refs_down_from(last_read, 1).await?.pop();
+    let time = previous.as_ref().and_then(time_before_later_events);
+    Ok(time.max(progress.horizon))
 }
 
-impl UnreadSince {
-    pub(super) async fn read(store: &Store, progress: &Progress) -> Result<Self, Error> {
-        let ranges = progress.unread.ranges();
-        let last_read = ranges.first().map_or(0, |range| range.0 - 1);
-        let previous = store.refs_down_from(last_read, 1).await?.pop();
-        Ok(Self {
-            previous: previous.and_then(|event| event.created_at),
-            horizon: progress.horizon,
-        })
-    }
+/// Returns true if the events from `event` onwards are all later than `horizon`.
+fn is_clear_of(event: &NumberedEvent, horizon: DateTimeUtc) -> bool {
+    time_before_later_events(event) > Some(horizon)
 }
 
-/// Returns true if the events from the one at `created_at` onwards are all later than `horizon`.
-fn is_clear_of(created_at: Option<DateTimeUtc>, horizon: DateTimeUtc) -> bool {
-    created_at.is_some_and(|created_at| created_at - horizon > MARGIN)
-}
-
-/// Returns true if an unread event of `topics` may have been deleted. Call it after reading the
-/// events.
-pub(super) async fn may_be_deleted(
+/// Returns the horizon of `topics` if it is later than `since`, so that an unread event may have
+/// been deleted. Call it after reading the events.
+pub(super) async fn horizon_after(
     store: &Store,
     topics: &TopicFilter,
-    since: UnreadSince,
-) -> Result<bool, Error> {
+    since: Option<DateTimeUtc>,
+) -> Result<Option<DateTimeUtc>, Error> {
     Ok(match store.horizon_of_topics(topics).await? {
-        Horizon::None => false,
-        Horizon::At(horizon) => {
-            Some(horizon) > since.horizon && !is_clear_of(since.previous, horizon)
-        }
+        Horizon::At(horizon) if Some(horizon) > since => Some(horizon),
+        _ => None,
     })
+}
+
+/// Returns true if a pull from `before` to `after` may have skipped a deleted event of `topics`.
+/// `end` is the newest sequence of the outbox, if the pull has caught up with it.
+///
+/// If the horizon is close to the position, only a missing sequence counts as a loss. Otherwise,
+/// every reader of an idle outbox would reload when the last events expire.
+pub(super) async fn has_skipped_deleted(
+    store: &Store,
+    topics: &TopicFilter,
+    before: &Progress,
+    after: &mut Progress,
+    end: Option<i64>,
+) -> Result<bool, Error> {
+    let Some(horizon) = horizon_after(store, topics, before.horizon).await? else {
+        return Ok(false);
+    };
+    let gaps = after.unread.through(after.unread.head());
+    if let Some(end) = end {
+        // The deletion of the newest events leaves no gap that the pull could pass.
+        let is_newer = horizon - after.passed_until.unwrap_or_default() > ROUNDING;
+        if is_newer || !gaps.after(end).is_empty() {
+            return Ok(true);
+        }
+    }
+    let passed = before.unread.without(&after.unread);
+    let scan = Scan::new(passed.ranges(), Columns::Keys, MAX_CHECKED_EVENTS);
+    let rows = store.scan(&scan, Visibility::Committed).await?;
+    let clear = rows.iter().find(|row| is_clear_of(&row.key, horizon));
+    let doubtful = passed.through(clear.map_or(i64::MAX, |row| row.key.sequence));
+    if !doubtful.without(&Sequences::of_rows(&rows)).is_empty() {
+        return Ok(true);
+    }
+    // Move the position past this horizon, so that a later rollback does not look like a loss.
+    if end.is_some() && gaps.is_empty() {
+        let next = next_horizon(store, after).await?;
+        let scan = Scan::new(after.unread.ranges(), Columns::Keys, 1);
+        if store.scan(&scan, Visibility::Committed).await?.is_empty() {
+            after.horizon = after.horizon.max(next);
+        }
+    }
+    Ok(false)
 }
 
 /// Returns whether an event of `topics` that was created after `time` may have been deleted.
@@ -96,11 +127,9 @@ pub(super) async fn next_horizon(
     let Horizon::At(horizon) = store.horizon_older_than(RECENT).await? else {
         return Ok(None);
     };
-    if is_clear_of(UnreadSince::read(store, progress).await?.previous, horizon) {
-        return Ok(None);
-    }
-    if progress.horizon >= Some(horizon) {
-        return Ok(Some(horizon));
+    let since = unread_since(store, progress).await?;
+    if since >= Some(horizon) {
+        return Ok(since);
     }
     let precedes_open_writers = match store.db().get_database_backend() {
         DbBackend::Postgres => store
@@ -110,14 +139,12 @@ pub(super) async fn next_horizon(
         DbBackend::MySql => {
             let scan = Scan::new(progress.unread.ranges(), Columns::Keys, 1);
             let oldest = store.scan(&scan, Visibility::Uncommitted).await?.pop();
-            oldest.is_none_or(|row| is_clear_of(row.key.created_at, horizon))
+            oldest.is_none_or(|row| is_clear_of(&row.key, horizon))
         }
         // SQLite's only writer began after the horizon was written.
         _ => true,
     };
-    Ok(precedes_open_writers
-        .then_some(horizon)
-        .or(progress.horizon))
+    Ok(precedes_open_writers.then_some(horizon).or(since))
 }
 
 /// The topics of which a feed may have missed deleted events.
@@ -223,7 +250,7 @@ impl DeletionWatch {
         if self.checkpoints.back().is_none_or(|&(last, _)| last < head) {
             self.checkpoints.push_back((head, self.passed_until));
         }
-        let first_unread = unread.ranges().first().map_or(0, |range| range.0);
+        let first_unread = unread.first().unwrap_or(0);
         self.checkpoints
             .drain(..self.checkpoint_before(first_unread));
     }

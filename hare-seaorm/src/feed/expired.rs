@@ -47,7 +47,7 @@ impl ExpiredGaps {
     }
 
     pub(super) fn extend(&mut self, gaps: &Sequences) {
-        if !gaps.ranges().is_empty() {
+        if !gaps.is_empty() {
             self.gaps = Arc::new(self.gaps.union(gaps));
             self.extended_at = Instant::now();
         }
@@ -60,7 +60,7 @@ impl ExpiredGaps {
 
     /// Returns true if a check is due and finds an event. Each event is reported once.
     pub(super) async fn check(&mut self, store: &Store) -> Result<bool, Error> {
-        if self.gaps.ranges().is_empty() || Instant::now() < self.due_at {
+        if self.gaps.is_empty() || Instant::now() < self.due_at {
             return Ok(false);
         }
         let found = committed_in(store, Sequences::clone(&self.gaps)).await?;
@@ -78,7 +78,7 @@ impl ExpiredGaps {
         let batches = kept.ranges().len().div_ceil(BATCH_SIZE);
         self.due_at = Instant::now() + INTERVAL_PER_BATCH * batches as u32;
         self.gaps = Arc::new(kept);
-        Ok(!found.ranges().is_empty())
+        Ok(!found.is_empty())
     }
 }
 
@@ -88,8 +88,7 @@ async fn committed_in(store: &Store, mut gaps: Sequences) -> Result<Sequences, E
     while let Some(batch @ &[.., (_, end)]) = gaps.ranges().chunks(BATCH_SIZE).next() {
         let scan = Scan::new(batch, Columns::Keys, BATCH_SIZE);
         let rows = store.scan(&scan, Visibility::Committed).await?;
-        let sequences = rows.iter().map(|row| (row.key.sequence, row.key.sequence));
-        found = found.union(&sequences.collect());
+        found = found.union(&Sequences::of_rows(&rows));
         let last_of_full_scan = rows.get(BATCH_SIZE - 1);
         gaps = gaps.after(last_of_full_scan.map_or(end, |row| row.key.sequence));
     }

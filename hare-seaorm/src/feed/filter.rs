@@ -13,27 +13,37 @@ use crate::store::feed::ScannedRow;
 use crate::store::sql::conventions::backfill::backfill_recipient;
 use crate::store::sql::conventions::erased::is_erased;
 
-/// A row that was read for listeners.
-pub(super) enum Candidate<M: OutboxEvent> {
-    Event(FeedEvent<M>),
-    /// The event belongs to the backfill of one subscription, so no listener receives it.
+/// A row that was read for listeners or a pull. `T` holds the decoded event.
+pub(super) enum Candidate<T> {
+    Event(T),
+    /// The event belongs to the backfill of one subscription, so no reader receives it.
     Addressed,
     /// The payload no longer has the values of the change.
-    Erased(FeedEvent<M>),
+    Erased(T),
     /// The row could not be decoded. This is its topic, if known.
     Undecodable(Option<String>),
 }
 
-impl<M: OutboxEvent> Candidate<M> {
-    pub(super) fn decode(row: &ScannedRow, step: &Arc<Step>, outbox: &'static str) -> Self {
+impl<M: OutboxEvent> Candidate<FeedEvent<M>> {
+    pub(super) fn in_step(row: &ScannedRow, step: &Arc<Step>, outbox: &'static str) -> Self {
+        Self::decode(row, outbox, |event| FeedEvent::new(event, row.key, step))
+    }
+}
+
+impl<T> Candidate<T> {
+    pub(super) fn decode<M: OutboxEvent>(
+        row: &ScannedRow,
+        outbox: &'static str,
+        wrap: impl FnOnce(M) -> T,
+    ) -> Self {
         if let Some(event) = row.decode::<M>() {
             if backfill_recipient(event.headers().as_str(), event.id()).is_some() {
                 return Self::Addressed;
             }
             if is_erased(event.id(), event.payload(), event.headers()) {
-                return Self::Erased(FeedEvent::new(event, step));
+                return Self::Erased(wrap(event));
             }
-            return Self::Event(FeedEvent::new(event, step));
+            return Self::Event(wrap(event));
         }
         tracing::warn!(
             name: "hare.feed_event_skipped",
@@ -84,7 +94,10 @@ impl Filter {
     }
 
     /// Returns the item that the listener receives for `candidate`, if any.
-    pub(super) fn select<M: OutboxEvent>(&self, candidate: &Candidate<M>) -> Option<FeedItem<M>> {
+    pub(super) fn select<M: OutboxEvent>(
+        &self,
+        candidate: &Candidate<FeedEvent<M>>,
+    ) -> Option<FeedItem<M>> {
         match candidate {
             Candidate::Event(event) => self.matches(event).then(|| FeedItem::Event(event.clone())),
             Candidate::Addressed => None,
@@ -108,7 +121,7 @@ impl Filter {
     }
 
     /// A failure event needs a pattern that names it, because the feed may reach a browser.
-    fn includes(&self, topic: &str) -> bool {
+    pub(super) fn includes(&self, topic: &str) -> bool {
         self.topics.includes(topic) && is_requested(&self.patterns, topic)
     }
 }

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::expired::ExpiredGaps;
 use super::sequences::Sequences;
-use super::writers::{GracePeriod, empty_ranges};
+use super::writers::{GracePeriod, empty_ranges, last_expired};
 use crate::error::Error;
 use crate::store::Store;
 use crate::store::feed::Visibility;
@@ -42,12 +42,9 @@ const START_WINDOW: i64 = 256;
 /// cover the largest `INSERT` of events.
 const OPEN_WRITER_WINDOW: i64 = 4096;
 
-/// How long a new reader waits for open transactions on PostgreSQL, and how often it checks.
-const START_WAIT: Duration = Duration::from_millis(250);
-const START_POLL_INTERVAL: Duration = Duration::from_millis(10);
-
-/// The maximum number of older sequences for which a new reader computes a checksum.
-const MAX_START_CHECKSUM_SPAN: i64 = 1_000_000;
+/// The maximum number of older sequences that a new reader searches for gaps, or covers with a
+/// checksum.
+const MAX_START_SPAN: i64 = 1_000_000;
 
 /// A range with gaps that are not tracked individually.
 #[derive(Debug, Clone, Copy)]
@@ -103,32 +100,20 @@ impl Gaps {
         if gaps.backend == DbBackend::MySql {
             // Otherwise, the first positions would list the sequences of deleted events as unread,
             // and the next cleanup would look like a loss.
-            let old = last_older_than(store, newest, 2 * grace).await?;
-            gaps.grace.expire_through(old);
+            gaps.grace.expire_through(last_expired(store, grace).await?);
             for (first, last) in store.uncommitted_blocks(newest).await? {
                 let block = Sequences::range(first.max(1), last.saturating_add(OPEN_WRITER_WINDOW));
                 gaps.unread = gaps.unread.union(&block);
             }
-        } else if gaps.backend == DbBackend::Postgres && !gaps.await_writers(store, newest).await? {
-            gaps.cover_unknown_writer(store, newest).await?;
+        } else if gaps.backend == DbBackend::Postgres {
+            match gaps.holders.sample_after_waiting(store, newest).await? {
+                Some(watermark) if newest - watermark <= MAX_START_SPAN => {
+                    gaps.unread = gaps.unread.union(&Sequences::above(watermark));
+                }
+                _ => gaps.cover_unknown_writer(store, newest).await?,
+            }
         }
         Ok(gaps)
-    }
-
-    /// Waits for the transactions that may have a sequence up to `newest`. Returns false if one is
-    /// still open after [`START_WAIT`].
-    async fn await_writers(&mut self, store: &Store, newest: i64) -> Result<bool, Error> {
-        let deadline = Instant::now() + START_WAIT;
-        loop {
-            let watermark = self.holders.sample(store, newest).await?;
-            if watermark.is_none_or(|watermark| watermark >= newest) {
-                return Ok(true);
-            }
-            if Instant::now() >= deadline {
-                return Ok(false);
-            }
-            tokio::time::sleep(START_POLL_INTERVAL).await;
-        }
     }
 
     /// Covers a transaction that may have any sequence: exactly among the recent sequences, and
@@ -143,7 +128,7 @@ impl Gaps {
         // A writer that ends before this query has committed before the feed has started.
         let writers = store.transaction_ids(&self.holders.up_to(last)).await?;
         self.unwatched_writers = writers.into_iter().collect();
-        let checksum = if last.saturating_sub(oldest) <= MAX_START_CHECKSUM_SPAN {
+        let checksum = if last.saturating_sub(oldest) <= MAX_START_SPAN {
             let checksum = store.range_checksum((1, last), Visibility::Committed);
             Some(checksum.await?)
         } else {
@@ -304,9 +289,9 @@ impl Gaps {
     /// Makes all sequences above `head` unread again, because the database may reuse them.
     pub(super) fn rewind(&mut self, head: i64) {
         self.unread = self.unread.union(&Sequences::above(head));
-        self.holders = LockHolders::new(0);
+        self.holders.rewind(head);
         self.unwatched_writers = None;
-        self.grace = GracePeriod::new(self.grace.length);
+        self.grace.rewind(head);
         self.expired.rewind(head);
         self.last_review = None;
     }
@@ -315,18 +300,6 @@ impl Gaps {
     pub(super) fn forget_unwatched(&mut self) {
         self.unwatched = None;
     }
-}
-
-/// Returns the highest sequence among the latest events that are older than `age`, or 0.
-async fn last_older_than(store: &Store, newest: i64, age: Duration) -> Result<i64, Error> {
-    let limit = store.current_time().await? - age;
-    let events = store
-        .refs_down_from(newest, START_WINDOW.unsigned_abs())
-        .await?;
-    let old = events
-        .iter()
-        .find(|event| event.created_at.is_some_and(|time| time < limit));
-    Ok(old.map_or(0, |event| event.sequence))
 }
 
 /// If there are too many gaps, returns the range from the first to the last that can be given up.

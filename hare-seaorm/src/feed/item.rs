@@ -4,9 +4,10 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use super::missed::MissedReason;
-use super::position::{Anchor, Mark, Step};
+use super::position::{Mark, Step};
 use crate::handler::label::label_of;
 use crate::outbox::{self, OutboxEvent};
+use crate::store::feed::tail::NumberedEvent;
 
 /// An item of a [`Listener`](super::Listener). `M` is the model of the outbox.
 #[derive(Debug, Clone)]
@@ -19,6 +20,13 @@ pub enum FeedItem<M: OutboxEvent = outbox::Model> {
     ///
     /// The missed events were committed before this notice, so a reload includes their changes.
     Missed(MissedReason),
+    /// The feed has not reached the end of the outbox for longer than
+    /// [`stale_after`](super::LiveFeed::stale_after), usually because the database is unavailable.
+    /// Bypass a cache until [`Current`](Self::Current) follows. No event is lost.
+    Stale,
+    /// The feed has recovered after [`Stale`](Self::Stale), and the listener has received the
+    /// events that were committed meanwhile, or a notice.
+    Current,
 }
 
 /// A committed event and its position in the feed. Clones share the event.
@@ -27,15 +35,17 @@ pub struct FeedEvent<M: OutboxEvent = outbox::Model>(Arc<Inner<M>>);
 
 struct Inner<M> {
     event: M,
+    key: NumberedEvent,
     step: Arc<Step>,
     /// Parsed on first use, once for all listeners.
     label: OnceLock<Option<String>>,
 }
 
 impl<M: OutboxEvent> FeedEvent<M> {
-    pub(super) fn new(event: M, step: &Arc<Step>) -> Self {
+    pub(super) fn new(event: M, key: NumberedEvent, step: &Arc<Step>) -> Self {
         Self(Arc::new(Inner {
             event,
+            key,
             step: Arc::clone(step),
             label: OnceLock::new(),
         }))
@@ -51,7 +61,7 @@ impl<M: OutboxEvent> FeedEvent<M> {
     /// Returns the position after this event, for the `id` field of a server-sent event.
     ///
     /// Pass it to [`resume_after`](super::ListenerBuilder::resume_after), in any process. The text
-    /// is opaque and usually about 25 characters long. It consists of ASCII letters, digits and
+    /// is opaque and usually about 60 characters long. It consists of ASCII letters, digits and
     /// dots.
     #[doc(alias = "Last-Event-ID", alias = "cursor")]
     pub fn position(&self) -> String {
@@ -59,8 +69,7 @@ impl<M: OutboxEvent> FeedEvent<M> {
     }
 
     pub(super) fn mark(&self) -> Mark {
-        let anchor = Anchor::new(self.event().sequence(), self.event().id());
-        Mark::InStep(Arc::clone(&self.0.step), anchor)
+        Mark::InStep(Arc::clone(&self.0.step), self.0.key)
     }
 
     /// Returns the label of the entity whose change this event describes, such as `library.Loan`.

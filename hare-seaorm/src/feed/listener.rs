@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use futures_util::stream::{self, BoxStream, Stream, StreamExt};
+use tokio::sync::watch;
 
 use super::item::FeedItem;
 use super::missed::MissedReason;
@@ -24,7 +25,7 @@ use crate::store::Store;
 /// panics or its runtime shuts down. Drop the listener to stop listening.
 ///
 /// After a database error, the feed logs `hare.feed_failed`, and catches up once the database is
-/// available again.
+/// available again. If that takes long, the listener yields [`FeedItem::Stale`].
 ///
 /// # Cancel safety
 ///
@@ -46,12 +47,14 @@ struct Backlog<M: OutboxEvent> {
 }
 
 impl<M: OutboxEvent> Listener<M> {
-    /// Joins `task`. `last_event_id` is the position to resume from, or empty.
+    /// Joins `task`. `last_event_id` is the position to resume from, or empty. `was_stale` is
+    /// whether the caller assumes that the feed is stale.
     pub(super) async fn start(
         task: Arc<TaskHandle<M>>,
         store: Store,
         queue: Queue<M>,
         last_event_id: String,
+        was_stale: bool,
     ) -> Result<Self, Error> {
         let queue = Arc::new(queue);
         let joined = task.join(&queue).await?;
@@ -76,9 +79,10 @@ impl<M: OutboxEvent> Listener<M> {
             }
         };
         // The stream owns the handle, which keeps the task running.
-        let live = stream::unfold((Arc::clone(&queue), task), |(queue, task)| async move {
-            let item = queue.pop().await?;
-            Some((item, (queue, task)))
+        let state = (Arc::clone(&queue), task, was_stale);
+        let live = stream::unfold(state, |(queue, task, mut was_stale)| async move {
+            let item = next_live(&queue, task.is_stale.clone(), &mut was_stale).await?;
+            Some((item, (queue, task, was_stale)))
         });
         let position = Mark::At(Arc::new(start));
         Ok(Self {
@@ -114,6 +118,31 @@ impl<M: OutboxEvent> Listener<M> {
     }
 }
 
+/// Waits for the next item of `queue`, or until the feed's state differs from `was_stale`.
+async fn next_live<M: OutboxEvent>(
+    queue: &Queue<M>,
+    mut feed: watch::Receiver<bool>,
+    was_stale: &mut bool,
+) -> Option<FeedItem<M>> {
+    loop {
+        let is_stale = *feed.borrow_and_update();
+        // The feed has queued the events of an outage before it reports the recovery.
+        if is_stale != *was_stale && (is_stale || queue.is_empty()) {
+            *was_stale = is_stale;
+            return Some(if is_stale {
+                FeedItem::Stale
+            } else {
+                FeedItem::Current
+            });
+        }
+        tokio::select! {
+            biased;
+            item = queue.pop() => return item,
+            Ok(()) = feed.changed() => {}
+        }
+    }
+}
+
 impl<M: OutboxEvent> Stream for Listener<M> {
     type Item = FeedItem<M>;
 
@@ -124,7 +153,7 @@ impl<M: OutboxEvent> Stream for Listener<M> {
                 Some(FeedItem::Event(event)) => backlog.position = event.mark(),
                 // These notices replace single events. Any other replaces the rest of the backlog.
                 Some(FeedItem::Missed(MissedReason::Erased | MissedReason::Undecodable)) => {}
-                Some(FeedItem::Missed(_)) | None => self.backlog = None,
+                _ => self.backlog = None,
             }
             if item.is_some() {
                 return Poll::Ready(item);

@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use derive_where::derive_where;
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use sea_orm::DatabaseConnection;
 use tokio::runtime::Handle;
@@ -12,7 +13,9 @@ use tokio::sync::watch;
 
 use super::filter::Filter;
 use super::listener::Listener;
+use super::pull::{MAX_LIMIT, Pull, Pulled};
 use super::queue::Queue;
+use super::settled::Settled;
 use super::task::{Settings, TaskHandle};
 use crate::capture::{AnyEntity, CapturedEntity, Code, TableName};
 use crate::connection::AnyPool;
@@ -29,7 +32,8 @@ use crate::wakeup::OutboxWakeup;
 const MAX_DURATION: Duration = Duration::from_hours(24);
 const MAX_BUFFER: usize = 1_000_000;
 
-/// Streams the committed events of one outbox to any number of listeners.
+/// Streams the committed events of one outbox to any number of listeners, and serves
+/// [pulls](Self::pull).
 ///
 /// Create one feed per process, set its options, and then clone it. Clones share one background
 /// task, which reads each event once for all listeners. The task runs only while there is a
@@ -47,12 +51,14 @@ pub struct LiveFeed<E: OutboxEntity = outbox::Entity> {
     wakeup: Option<Option<Arc<dyn OutboxWakeup>>>,
     task: Arc<Mutex<Weak<TaskHandle<E::Model>>>>,
     verified: Arc<Mutex<Needs>>,
+    settled: Arc<Mutex<Settled>>,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct Options {
     poll_interval: Duration,
     statement_timeout: Duration,
+    stale_after: Duration,
     buffer: usize,
 }
 
@@ -69,11 +75,13 @@ impl LiveFeed {
             options: Options {
                 poll_interval: Duration::from_secs(1),
                 statement_timeout: Duration::from_secs(30),
+                stale_after: Duration::from_secs(5),
                 buffer: 1024,
             },
             wakeup: None,
             task: Arc::default(),
             verified: Arc::default(),
+            settled: Arc::default(),
         }
     }
 }
@@ -108,6 +116,16 @@ impl<E: OutboxEntity> LiveFeed<E> {
         self.detached()
     }
 
+    /// Sets how long a poll may fail or last before the listeners get
+    /// [`FeedItem::Stale`](super::FeedItem::Stale).
+    ///
+    /// Without that item, the feed is behind by at most about this time plus the poll interval. The
+    /// default is 5 s. The limit must be greater than zero and at most one day.
+    pub fn stale_after(mut self, limit: Duration) -> Self {
+        self.options.stale_after = limit;
+        self.detached()
+    }
+
     /// Sets how many events can wait for each listener.
     ///
     /// If a listener falls further behind, its waiting events are replaced by
@@ -130,7 +148,89 @@ impl<E: OutboxEntity> LiveFeed<E> {
             topics: None,
             entities: Vec::new(),
             last_event_id: String::new(),
+            was_stale: false,
         }
+    }
+
+    /// Returns up to `limit` events that follow `position` and match one of the `topics`.
+    ///
+    /// Use it for a sync endpoint or an export. Any process can answer, nothing is stored per
+    /// reader, and no background task runs. Successive pulls return each event once, including
+    /// [late commits](crate::feed#late-commits), and the changes of a row in order.
+    ///
+    /// A reader starts with the empty position, and gets [`Pulled::Reload`]. A position is valid
+    /// only for the topics with which it was pulled. It is not signed, so derive the topics from
+    /// the user's permissions. They are [patterns](ListenerBuilder::topics), and `*` selects all.
+    ///
+    /// `limit` is between 1 and 10,000. A page also ends after about 8 MiB of payloads, or after a
+    /// long search for a rare topic. Two pulls from one position can return different pages.
+    ///
+    /// ```no_run
+    /// use hare_seaorm::feed::{LiveFeed, PullStatus, Pulled};
+    ///
+    /// # async fn sync(feed: LiveFeed, saved: &mut String) -> Result<(), hare_seaorm::Error> {
+    /// loop {
+    ///     match feed.pull(saved, ["library.*"], 500).await? {
+    ///         Pulled::Reload { position, reason } => {
+    ///             println!("load all rows: {reason}");
+    ///             *saved = position;
+    ///         }
+    ///         Pulled::Events { events, position, status } => {
+    ///             println!("apply {} events", events.len());
+    ///             *saved = position;
+    ///             if status != PullStatus::More {
+    ///                 return Ok(());
+    ///             }
+    ///         }
+    ///     }
+    /// }
+    /// # }
+    /// ```
+    ///
+    /// # Open transactions
+    ///
+    /// A position lists up to 200 gaps that an open transaction may still fill, so such a
+    /// transaction normally delays no other event. With more gaps, the status is
+    /// [`Waiting`](super::PullStatus::Waiting). A rollback counts as a gap for up to 10 s on MariaDB
+    /// and MySQL, and on PostgreSQL until the older writers have ended.
+    ///
+    /// A reader that must load also waits while a transaction is
+    /// [untracked](crate::feed#late-commits).
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`ListenerBuilder::start`], and with [`Error::Config`] if `limit` is out of range.
+    /// A malformed position is not an error, but causes a reload.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    #[doc(alias = "changes_since", alias = "sync")]
+    pub async fn pull<T: Into<String>>(
+        &self,
+        position: &str,
+        topics: impl IntoIterator<Item = T>,
+        limit: usize,
+    ) -> Result<Pulled<E::Model>, Error> {
+        let mut problems = Vec::new();
+        let store = self.settings(&mut problems).store;
+        let filter = self.listen().topics(topics).filter(&mut problems);
+        if !(1..=MAX_LIMIT).contains(&limit) {
+            problems.push(format!(
+                "`limit` is {limit}: it must be between 1 and {MAX_LIMIT}"
+            ));
+        }
+        ConfigError::check(problems)?;
+        let mut settled = self.settled.lock().clone();
+        let pull = Pull {
+            store: &store,
+            settled: &mut settled,
+            filter: &filter,
+            limit,
+        };
+        let pulled = pull.run(position).boxed().await?;
+        *self.settled.lock() = settled;
+        Ok(pulled)
     }
 
     /// Stops sharing a task with clones, whose options now differ.
@@ -144,11 +244,13 @@ impl<E: OutboxEntity> LiveFeed<E> {
         let Options {
             poll_interval,
             statement_timeout,
+            stale_after,
             buffer,
         } = self.options;
         for (name, value) in [
             ("poll_interval", poll_interval),
             ("statement_timeout", statement_timeout),
+            ("stale_after", stale_after),
         ] {
             if value.is_zero() || value > MAX_DURATION {
                 problems.push(format!(
@@ -180,6 +282,7 @@ impl<E: OutboxEntity> LiveFeed<E> {
                 .with_verified(Arc::clone(&self.verified)),
             wakeup,
             poll_interval,
+            stale_after,
             buffer,
         }
     }
@@ -221,6 +324,8 @@ pub struct ListenerBuilder<E: OutboxEntity = outbox::Entity> {
     topics: Option<Vec<String>>,
     entities: Vec<&'static AnyEntity>,
     pub(super) last_event_id: String,
+    /// Whether the listener yields `Current` after the events that it has missed.
+    pub(super) was_stale: bool,
 }
 
 impl<E: OutboxEntity> ListenerBuilder<E> {
@@ -254,7 +359,7 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
     /// listener cannot resume, it yields a [notice](super::FeedItem::Missed) and continues with new
     /// events. Malformed text is therefore not an error.
     ///
-    /// Events can repeat if more than 32 gaps in the sequences were open at that position.
+    /// If more than 200 gaps in the sequences were open at that position, the latest events repeat.
     /// Positions are not signed, so a client can ask for all retained events that match the filter.
     #[doc(alias = "Last-Event-ID")]
     pub fn resume_after(mut self, last_event_id: &str) -> Self {
@@ -287,7 +392,7 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
         let queue = Queue::new(filter, settings.buffer);
         let store = settings.store.clone();
         let task = self.feed.task(settings)?;
-        Listener::start(task, store, queue, self.last_event_id).await
+        Listener::start(task, store, queue, self.last_event_id, self.was_stale).await
     }
 
     /// Returns the listener's filter, and adds any invalid selections to `problems`.

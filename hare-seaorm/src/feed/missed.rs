@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-/// Why a listener may have missed events. See [`FeedItem::Missed`](super::FeedItem::Missed).
+/// Why a reader may have missed events. See [`FeedItem::Missed`](super::FeedItem::Missed) and
+/// [`Pulled::Reload`](super::Pulled::Reload).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum MissedReason {
     /// The listener fell behind by more than the feed's [`buffer`](super::LiveFeed::buffer).
     Lagged,
-    /// The position passed to [`resume_after`](super::ListenerBuilder::resume_after) is malformed,
-    /// belongs to another outbox, or was lost in a failover or restore.
+    /// The position is malformed, belongs to another outbox, or was lost in a failover or restore.
     UnknownPosition,
     /// Retention or a cleanup may have deleted events before the listener could read them.
     Deleted,
@@ -26,6 +26,8 @@ pub enum MissedReason {
     Interrupted,
     /// An event was [erased](crate::history::erase) before the listener read it, and was skipped.
     Erased,
+    /// The position passed to [`pull`](super::LiveFeed::pull) is empty, so this is the first load.
+    NoPosition,
 }
 
 impl fmt::Display for MissedReason {
@@ -39,6 +41,7 @@ impl fmt::Display for MissedReason {
             Self::Undecodable => "an event could not be decoded",
             Self::Interrupted => "the feed was interrupted",
             Self::Erased => "an event was erased before it was read",
+            Self::NoPosition => "the reader has no position yet",
         })
     }
 }

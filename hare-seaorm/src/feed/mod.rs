@@ -1,7 +1,8 @@
-//! A stream of committed events in every process, for server-sent events and cache invalidation.
+//! A stream of committed events in every process, for server-sent events, caches and sync.
 //!
 //! A relay delivers each event from one process. A [`LiveFeed`] shows each event to all of its
-//! listeners, in every process that has a feed. It claims, locks and writes nothing.
+//! listeners, in every process that has a feed. It claims, locks and writes nothing. A reader
+//! that is not connected can [pull](LiveFeed::pull) the events since its position instead.
 //!
 //! ```no_run
 //! use futures_util::StreamExt;
@@ -45,10 +46,13 @@
 //! cluster node. If its event appears more than 5 s late, connected listeners get
 //! [`MissedReason::LateCommit`].
 //!
-//! The feed tracks about 1,000 open gaps. If a long transaction keeps more gaps open, a commit in
-//! one of the others causes [`MissedReason::LateCommit`]. On PostgreSQL this also applies to a
-//! transaction that was already more than 4,096 sequences old when the first listener started.
-//! There, the notice can be delayed until older transactions that write events have ended.
+//! The feed tracks about 1,000 open gaps. If a long transaction keeps more gaps open, it is
+//! *untracked*, and a commit in one of the other gaps causes [`MissedReason::LateCommit`].
+//!
+//! On PostgreSQL, a feed that starts during a long transaction must know when that began. It does
+//! if both use the same role, or if the feed's role has `pg_read_all_stats`. Otherwise, or if the
+//! transaction is a million sequences old, its events before the last 4,096 sequences are
+//! untracked. The notice can be delayed until older transactions that write events have ended.
 //!
 //! The notice can be a false alarm if a listener resumes from a position at which such a
 //! transaction was open, or if retention deletes an event while there are more than 1,000 gaps.
@@ -70,7 +74,8 @@
 //!
 //! - On MariaDB and MySQL, a blocked `INSERT` or another node's transaction is more than 5 s late,
 //!   and the listener is disconnected when the feed finds it. The same applies if the feed does not
-//!   watch its gap. It watches a closed gap for an hour, or until 5,000 more have closed.
+//!   watch its gap. It watches a closed gap for an hour, or until 5,000 more have closed. A pull
+//!   does not watch a closed gap.
 //! - The event is deleted before the next poll, and the deletion is not recorded in `hare_horizon`
 //!   or the event's transaction is older than the feed.
 //! - A failover loses hundreds of events, the new server's clock is behind, and a relay deletes
@@ -83,6 +88,10 @@ mod missed;
 mod sequences;
 
 mod position;
+
+mod validity;
+
+mod primary;
 
 mod writers;
 
@@ -102,6 +111,10 @@ mod item;
 
 mod filter;
 
+mod settled;
+
+mod pull;
+
 mod queue;
 
 mod resume;
@@ -119,5 +132,6 @@ pub use item::{FeedEvent, FeedItem};
 pub use listener::Listener;
 pub use live_feed::{ListenerBuilder, LiveFeed};
 pub use missed::MissedReason;
+pub use pull::{PullStatus, Pulled};
 #[cfg(feature = "axum")]
 pub use sse::SseAction;

@@ -11,12 +11,20 @@ use std::collections::HashMap;
 
 use super::sequences::Sequences;
 use crate::error::Error;
+use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::feed::{Columns, Scan, ScannedRow, Visibility};
 use crate::store::inspect::budget::fitting_prefix;
 
 /// The maximum number of events in a page that has whole events.
 pub(super) const MAX_PAGE_EVENTS: usize = 256;
+
+/// The maximum size of the payloads in a page of several events, unless a listener resumes.
+pub(super) const MAX_PAGE_BYTES: usize = 8 * 1024 * 1024;
+
+/// The maximum number of sequences that a query for some topics covers. It limits the cost of a
+/// rare topic.
+const MAX_SPAN: i64 = 10_000;
 
 /// Selects the rows whose payload a reader needs.
 pub(crate) type IsWanted<'a> = &'a (dyn Fn(&ScannedRow) -> bool + Sync);
@@ -66,6 +74,34 @@ impl Pager {
         self.limit
     }
 
+    /// Reads the first events among `sequences` that have one of the `topics` and are wanted.
+    /// Returns them, and the last sequence that they cover.
+    pub(super) async fn read(
+        &mut self,
+        store: &Store,
+        sequences: &Sequences,
+        topics: &TopicFilter,
+        is_wanted: IsWanted<'_>,
+    ) -> Result<(Vec<ScannedRow>, i64), Error> {
+        let mut end = i64::MAX;
+        if sequences.span() >= MAX_SPAN {
+            let scan = Scan::new(sequences.ranges(), Columns::Keys, 1);
+            if let Some(oldest) = store.scan(&scan, Visibility::Committed).await?.pop() {
+                end = oldest.key.sequence.saturating_add(MAX_SPAN - 1);
+            }
+        }
+        let window = sequences.through(end);
+        let scan = Scan {
+            topics: topics.clone(),
+            ..Scan::new(window.ranges(), self.columns, self.limit)
+        };
+        let mut rows = store.scan(&scan, Visibility::Committed).await?;
+        let is_full = rows.len() == scan.limit;
+        let last = self.fill(store, &mut rows, is_full, is_wanted).await?;
+        rows.retain(is_wanted);
+        Ok((rows, last.unwrap_or(end)))
+    }
+
     /// Turns the `rows` of a scan into a page. `is_full` is whether the scan reached its limit.
     ///
     /// Returns the last sequence that the page covers, or `None` if it covers all that the scan
@@ -113,8 +149,7 @@ async fn read_large_events(
     is_wanted: IsWanted<'_>,
 ) -> Result<(), Error> {
     let is_large = |row: &ScannedRow| !row.has_payload() && is_wanted(row);
-    let large = rows.iter().filter(|row| is_large(row));
-    let large = Sequences::from_iter(large.map(|row| (row.key.sequence, row.key.sequence)));
+    let large = Sequences::of_rows(rows.iter().filter(|row| is_large(row)));
     let scan = Scan::new(large.ranges(), Columns::All, MAX_PAGE_EVENTS);
     let found = store.scan(&scan, Visibility::Committed).await?;
     let key = |row: &ScannedRow| (row.key.sequence, row.key.id);

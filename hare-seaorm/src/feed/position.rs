@@ -1,27 +1,38 @@
-//! The position of a listener, and its text for the `id` field of a server-sent event.
+//! The position of a reader, and its text.
 //!
-//! A position lists the sequences that the listener has not received, so any process can resume
-//! from it. The text consists of hexadecimal numbers, separated by dots:
+//! A position lists the sequences that the reader has not received, so any process can resume from
+//! it. The text consists of hexadecimal numbers, separated by dots:
 //!
-//! 1. The format: `1`, or `2` for a [`Progress`] that is not complete. A complete one with a
-//!    [horizon](Progress::horizon) has `3`, followed by the horizon in microseconds since 1970.
-//! 2. The sequence of the [`Anchor`], and the last four bytes of its id.
+//! 1. The format `4`, followed by [`Progress::horizon`], [`Progress::passed_until`] and the time of
+//!    the [`Anchor`]. These are microseconds since 1970, and 0 stands for none. Format `3` has only
+//!    the horizon, and `1` has no time. `2` is a [`Progress`] that is not complete.
+//! 2. The sequence of the anchor, and the last four bytes of its id.
 //! 3. The first unread sequence.
 //! 4. For each gap, its length and then the distance to the next unread sequence.
 //!
-//! Clients keep positions across deployments, so later versions must accept this text.
+//! Clients keep positions across deployments, so later versions must accept this text. Version
+//! 0.1.11 wrote the formats 1 to 3.
 
 use std::fmt;
 use std::sync::Arc;
 
+use chrono::TimeDelta;
 use sea_orm::prelude::DateTimeUtc;
-use uuid::Uuid;
 
 use super::sequences::Sequences;
+use crate::store::feed::tail::NumberedEvent;
 
-/// The maximum number of gaps in the text. Further gaps are joined with their neighbours, so a
-/// listener that resumes receives the events between them again.
-const MAX_GAPS: usize = 32;
+/// The maximum number of gaps in the text. From the next gap onwards, a listener that resumes
+/// receives all events again. Repeating only some of them could undo a later change of a row.
+pub(super) const MAX_GAPS: usize = 200;
+
+/// Allows for events whose `created_at` is slightly out of sequence order, and for clock skew.
+const MARGIN: TimeDelta = TimeDelta::seconds(5);
+
+/// Returns a time that precedes `event` and all events with higher sequences.
+pub(super) fn time_before_later_events(event: &NumberedEvent) -> Option<DateTimeUtc> {
+    event.created_at?.checked_sub_signed(MARGIN)
+}
 
 /// Which events a reader has yet to read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,9 +41,11 @@ pub(super) struct Progress {
     pub(super) unread: Sequences,
     /// False if events outside `unread` can still be committed.
     pub(super) is_complete: bool,
-    /// A horizon of the outbox that precedes all unread events. It is set only if the event before
-    /// the unread ones cannot show this, usually because retention has deleted it.
+    /// A time that precedes all unread events, so that a horizon up to it means no loss.
     pub(super) horizon: Option<DateTimeUtc>,
+    /// When the newest event that was passed had been created, or a later time. `None` in a
+    /// position of 0.1.11.
+    pub(super) passed_until: Option<DateTimeUtc>,
 }
 
 /// The progress before and after some events that are read in sequence order.
@@ -40,47 +53,69 @@ pub(super) struct Progress {
 pub(super) struct Step {
     pub(super) before: Progress,
     pub(super) after: Progress,
+    /// The anchor before these events.
+    pub(super) anchor: Anchor,
 }
 
 impl Step {
-    /// Returns the position of a listener that has received this step's events up to `anchor`.
-    fn position_at(&self, anchor: Anchor) -> Position {
+    /// Returns the position of a listener that has received this step's events up to `event`.
+    fn position_at(&self, event: &NumberedEvent) -> Position {
         // Only remove sequences. Another feed can have gaps that this listener knows to be final.
-        let passed = Sequences::range(1, anchor.sequence).without(&self.after.unread);
+        let passed = Sequences::range(1, event.sequence).without(&self.after.unread);
         let progress = Progress {
             unread: self.before.unread.without(&passed),
             is_complete: self.before.is_complete && self.after.is_complete,
             horizon: self.before.horizon,
+            passed_until: self.before.passed_until.max(self.after.passed_until),
         };
+        let anchor = self.anchor.or_later(event);
         Position { anchor, progress }
     }
 }
 
-/// An event that the listener has passed. If the outbox still contains it, the position belongs to
-/// this outbox, and no restore has reused its sequences.
+/// An event that the reader has passed. If the outbox still contains it, the position belongs to
+/// this outbox, and no restore has reused the sequences up to it.
+///
+/// It is not a scheduled event, whose cancellation would look like a restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Anchor {
     pub(super) sequence: i64,
     id_suffix: u32,
+    /// `None` in a position of 0.1.11.
+    pub(super) created_at: Option<DateTimeUtc>,
 }
 
 impl Anchor {
-    /// The anchor of a position in an empty outbox, or whose horizon covers all passed events.
+    /// The anchor of a reader that has passed no suitable event.
     pub(super) const NONE: Self = Self {
         sequence: 0,
         id_suffix: 0,
+        created_at: None,
     };
 
-    pub(super) fn new(sequence: i64, id: Uuid) -> Self {
-        let [.., a, b, c, d] = id.into_bytes();
-        Self {
-            sequence,
-            id_suffix: u32::from_be_bytes([a, b, c, d]),
+    /// Returns the anchor of a reader that has also passed `event`.
+    pub(super) fn or_later(self, event: &NumberedEvent) -> Self {
+        if event.is_scheduled || event.sequence < self.sequence {
+            return self;
         }
+        Self {
+            sequence: event.sequence,
+            id_suffix: id_suffix(event),
+            created_at: event.created_at,
+        }
+    }
+
+    pub(super) fn is(&self, event: &NumberedEvent) -> bool {
+        (self.sequence, self.id_suffix) == (event.sequence, id_suffix(event))
     }
 }
 
-/// A point from which a listener can resume.
+fn id_suffix(event: &NumberedEvent) -> u32 {
+    let [.., a, b, c, d] = event.id.into_bytes();
+    u32::from_be_bytes([a, b, c, d])
+}
+
+/// A point from which a reader can resume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Position {
     pub(super) anchor: Anchor,
@@ -88,17 +123,30 @@ pub(super) struct Position {
 }
 
 impl Position {
+    /// Records that the reader has received `event`, except in [`Progress::unread`].
+    pub(super) fn pass(&mut self, event: &NumberedEvent) {
+        self.anchor = self.anchor.or_later(event);
+        self.progress.passed_until = self.progress.passed_until.max(event.created_at);
+    }
+
     /// Parses the text of a position, which is untrusted. Returns `None` if it is malformed.
     pub(super) fn parse(text: &str) -> Option<Self> {
         const MAX_NUMBERS: usize = 3 + 2 * MAX_GAPS;
-        let (format, mut text) = text.split_once('.')?;
-        let format = parse_number(format).filter(|format| (1..=3).contains(format))?;
-        let mut horizon = None;
-        if format == 3 {
+        let (format, mut text) = text.trim().split_once('.')?;
+        let time_count = match format {
+            "1" | "2" => 0,
+            "3" => 1,
+            "4" => 3,
+            _ => return None,
+        };
+        let mut times = [None; 3];
+        for time in &mut times[..time_count] {
             let (micros, rest) = text.split_once('.')?;
-            horizon = Some(DateTimeUtc::from_timestamp_micros(parse_number(micros)?)?);
+            *time = Some(DateTimeUtc::from_timestamp_micros(parse_number(micros)?)?);
             text = rest;
         }
+        let [horizon, passed_until, created_at] = times;
+        let is_set = |time: &DateTimeUtc| *time > DateTimeUtc::UNIX_EPOCH;
         // An extra part stays in the last one, which then fails to parse.
         let numbers: Option<Vec<i64>> = text.splitn(MAX_NUMBERS, '.').map(parse_number).collect();
         let numbers = numbers?;
@@ -122,11 +170,13 @@ impl Position {
             anchor: Anchor {
                 sequence,
                 id_suffix: u32::try_from(id_suffix).ok()?,
+                created_at: created_at.filter(is_set),
             },
             progress: Progress {
                 unread: Sequences::from_iter(ranges),
-                is_complete: format != 2,
-                horizon,
+                is_complete: format != "2",
+                horizon: horizon.filter(is_set),
+                passed_until,
             },
         })
     }
@@ -140,17 +190,20 @@ fn parse_number(text: &str) -> Option<i64> {
 
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.progress.horizon {
-            _ if !self.progress.is_complete => f.write_str("2")?,
-            Some(horizon) => write!(f, "3.{:x}", horizon.timestamp_micros().max(0))?,
-            None => f.write_str("1")?,
+        let Self { anchor, progress } = self;
+        let (format, times): (u8, &[_]) = match (progress.horizon, progress.passed_until) {
+            _ if !progress.is_complete => (2, &[]),
+            (None, None) => (1, &[]),
+            (horizon, None) => (3, &[horizon]),
+            (horizon, until) => (4, &[horizon, until, anchor.created_at]),
+        };
+        write!(f, "{format}")?;
+        for time in times {
+            let micros = time.map_or(0, |time| time.timestamp_micros().max(0));
+            write!(f, ".{micros:x}")?;
         }
-        let Anchor {
-            sequence,
-            id_suffix,
-        } = self.anchor;
-        write!(f, ".{sequence:x}.{id_suffix:x}")?;
-        let unread = self.progress.unread.coarsened(MAX_GAPS + 1);
+        write!(f, ".{:x}.{:x}", anchor.sequence, anchor.id_suffix)?;
+        let unread = progress.unread.open_ended_after(MAX_GAPS);
         let mut previous = 0;
         for &(first, last) in unread.ranges() {
             write!(f, ".{:x}", first - previous)?;
@@ -167,20 +220,22 @@ impl fmt::Display for Position {
 #[derive(Clone)]
 pub(super) enum Mark {
     At(Arc<Position>),
-    InStep(Arc<Step>, Anchor),
+    InStep(Arc<Step>, NumberedEvent),
 }
 
 impl fmt::Display for Mark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::At(position) => position.fmt(f),
-            Self::InStep(step, anchor) => step.position_at(*anchor).fmt(f),
+            Self::InStep(step, event) => step.position_at(event).fmt(f),
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use uuid::Uuid;
+
     use super::*;
 
     fn progress(gaps: impl IntoIterator<Item = (i64, i64)>, head: i64) -> Progress {
@@ -188,11 +243,21 @@ mod tests {
             unread: Sequences::from_iter(gaps).union(&Sequences::above(head)),
             is_complete: true,
             horizon: None,
+            passed_until: None,
+        }
+    }
+
+    fn event(sequence: i64) -> NumberedEvent {
+        NumberedEvent {
+            sequence,
+            id: Uuid::from_u128(0xff_1234_abcd),
+            created_at: None,
+            is_scheduled: false,
         }
     }
 
     fn anchor(sequence: i64) -> Anchor {
-        Anchor::new(sequence, Uuid::from_u128(0xff_1234_abcd))
+        Anchor::NONE.or_later(&event(sequence))
     }
 
     #[test]
@@ -210,6 +275,13 @@ mod tests {
         position.progress.is_complete = true;
         position.progress.horizon = DateTimeUtc::from_timestamp_micros(255);
         assert_eq!(position.to_string(), "3.ff.20.1234abcd.10.3.e");
+        assert_eq!(
+            Position::parse(&position.to_string()),
+            Some(position.clone())
+        );
+        position.progress.passed_until = DateTimeUtc::from_timestamp_micros(257);
+        position.anchor.created_at = DateTimeUtc::from_timestamp_micros(256);
+        assert_eq!(position.to_string(), "4.ff.101.100.20.1234abcd.10.3.e");
         assert_eq!(Position::parse(&position.to_string()), Some(position));
     }
 
@@ -220,7 +292,7 @@ mod tests {
             progress: progress((1..=1000).map(|gap| (gap * 3, gap * 3)), 3001),
         };
         let text = position.to_string();
-        assert!(text.len() < 200, "{text}");
+        assert!(text.len() < 1000, "{text}");
         let parsed = Position::parse(&text).unwrap().progress.unread;
         let lost = position.progress.unread.without(&parsed);
         assert_eq!(lost, Sequences::default());
@@ -236,6 +308,7 @@ mod tests {
             "3.1.1.2",
             "3.7fffffffffffffff.1.1.2",
             "4.1.1.2",
+            "5.1.1.2",
             "1.1.1.0",
             "1.1.1.-2",
             "1.1.1.2.1",
@@ -255,12 +328,13 @@ mod tests {
         let step = Step {
             before: progress([(3, 3), (5, 5)], 9),
             after: progress([(5, 5), (10, 10), (12, 12)], 13),
+            anchor: anchor(9),
         };
-        assert_eq!(step.position_at(anchor(3)).progress, progress([(5, 5)], 9));
+        assert_eq!(step.position_at(&event(3)).progress, progress([(5, 5)], 9));
         assert_eq!(
-            step.position_at(anchor(11)).progress,
+            step.position_at(&event(11)).progress,
             progress([(5, 5), (10, 10)], 11)
         );
-        assert_eq!(step.position_at(anchor(13)).progress, step.after);
+        assert_eq!(step.position_at(&event(13)).progress, step.after);
     }
 }

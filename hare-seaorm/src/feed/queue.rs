@@ -119,6 +119,10 @@ impl<M: OutboxEvent> Queue<M> {
         self.state.lock().start.clone()
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.state.lock().items.is_empty()
+    }
+
     /// Adds a final notice, after which [`pop`](Self::pop) returns `None`.
     pub(super) fn close(&self) {
         self.push(FeedItem::Missed(MissedReason::Interrupted));

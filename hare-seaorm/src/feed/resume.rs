@@ -16,28 +16,24 @@ use std::time::Duration;
 use futures_util::stream::{self, BoxStream, StreamExt};
 use tokio::sync::{Semaphore, oneshot};
 
-use super::deleted::{UnreadSince, may_be_deleted};
+use super::deleted::{horizon_after, unread_since};
 use super::filter::Candidate;
 use super::item::FeedItem;
 use super::missed::MissedReason;
 use super::paging::{MAX_PAGE_EVENTS, Pager};
-use super::position::{Anchor, Position, Progress, Step};
+use super::position::{Position, Progress, Step};
 use super::queue::Queue;
 use super::sequences::Sequences;
+use super::validity::validate;
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::OutboxEvent;
-use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
-use crate::store::feed::{Columns, Scan, ScannedRow, Visibility};
-use crate::store::history::horizon::Horizon;
+use crate::store::feed::ScannedRow;
 
 /// The maximum size of the payloads in a page of several events. It is smaller than the feed's,
 /// because each resuming listener holds a page of its own.
 const MAX_PAGE_BYTES: usize = 1024 * 1024;
-
-/// The maximum number of sequences that one query covers. It limits the cost of a rare topic.
-const MAX_SPAN: i64 = 10_000;
 
 /// How often a page is tried before the listener gets a notice instead, and the delay in between.
 const MAX_ATTEMPTS: usize = 3;
@@ -56,14 +52,13 @@ pub(super) fn resume<M: OutboxEvent>(
         permits,
         queue,
         pager: Pager::of_events(MAX_PAGE_EVENTS, MAX_PAGE_BYTES),
-        unverified: Some(position.anchor),
-        since: UnreadSince::default(),
         has_reported_erasure: false,
-        remaining: position.progress.unread.through(joined.unread.head()),
+        remaining: None,
         is_done: false,
         step: Arc::new(Step {
             before: position.progress,
             after: joined,
+            anchor: position.anchor,
         }),
     };
     let pages = stream::unfold(resume, |mut resume| async move {
@@ -84,11 +79,9 @@ struct Resume<M: OutboxEvent> {
     /// Only its filter is used.
     queue: Arc<Queue<M>>,
     pager: Pager,
-    /// The position's anchor, until it has been found in the outbox.
-    unverified: Option<Anchor>,
-    since: UnreadSince,
     has_reported_erasure: bool,
-    remaining: Sequences,
+    /// The sequences that are left to read. `None` until the position has been validated.
+    remaining: Option<Sequences>,
     is_done: bool,
     step: Arc<Step>,
 }
@@ -145,28 +138,28 @@ impl<M: OutboxEvent> Resume<M> {
     }
 
     async fn read_page(&mut self) -> Result<Vec<FeedItem<M>>, Error> {
-        if let Some(anchor) = self.unverified {
-            if let Some(reason) = self.verify(anchor).await? {
-                return Ok(self.give_up(reason));
-            }
-            self.since = UnreadSince::read(&self.store, &self.step.before).await?;
-            // This check only avoids a useless scan. The one after each scan detects the loss.
-            if may_be_deleted(&self.store, &self.queue.filter.topics, self.since).await? {
-                return Ok(self.give_up(MissedReason::Deleted));
-            }
-            self.unverified = None;
-        }
-        let end = self.window_end().await?;
-        let (rows, read_through) = self.scan(end).await?;
-        if may_be_deleted(&self.store, &self.queue.filter.topics, self.since).await? {
+        let remaining = match self.remaining.take() {
+            Some(remaining) => remaining,
+            None => match self.start().await? {
+                Ok(remaining) => remaining,
+                Err(reason) => return Ok(self.give_up(reason)),
+            },
+        };
+        // The feed queues the events that it had not read when the listener joined.
+        let is_wanted = |row: &ScannedRow| !self.step.after.unread.contains(row.key.sequence);
+        let filter = &self.queue.filter;
+        let page = self
+            .pager
+            .read(&self.store, &remaining, &filter.topics, &is_wanted);
+        let (rows, read_through) = page.await?;
+        if self.may_be_deleted(&self.step.before).await? {
             return Ok(self.give_up(MissedReason::Deleted));
         }
-        self.remaining = self.remaining.after(read_through);
-        self.is_done = self.remaining.ranges().is_empty();
+        let remaining = self.remaining.insert(remaining.after(read_through));
+        self.is_done = remaining.is_empty();
         let mut items = Vec::new();
         for row in &rows {
-            let candidate = Candidate::<M>::decode(row, &self.step, self.store.outbox());
-            items.extend(self.queue.filter.select(&candidate));
+            items.extend(filter.select(&Candidate::in_step(row, &self.step, self.store.outbox())));
         }
         // All of these events are committed already, so one reload covers them.
         items.retain(|item| {
@@ -176,92 +169,40 @@ impl<M: OutboxEvent> Resume<M> {
         Ok(items)
     }
 
-    /// Returns the last sequence of the next scan, whose span starts at the oldest remaining event.
-    async fn window_end(&self) -> Result<i64, Error> {
-        let scan = Scan::new(self.remaining.ranges(), Columns::Keys, 1);
-        let oldest = self.store.scan(&scan, Visibility::Committed).await?.pop();
-        Ok(oldest.map_or(i64::MAX, |row| {
-            row.key.sequence.saturating_add(MAX_SPAN - 1)
-        }))
-    }
-
-    /// Reads the first remaining events up to `end` that have one of the listener's topics. Returns
-    /// them, and the last sequence that they cover.
-    async fn scan(&mut self, end: i64) -> Result<(Vec<ScannedRow>, i64), Error> {
-        let window = self.remaining.through(end);
-        let scan = Scan {
-            topics: self.queue.filter.topics.clone(),
-            ..Scan::new(window.ranges(), self.pager.columns(), self.pager.limit())
-        };
-        let mut rows = self.store.scan(&scan, Visibility::Committed).await?;
-        let is_full = rows.len() == scan.limit;
-        // The feed queues the events that it had not read when the listener joined.
-        let is_wanted = |row: &ScannedRow| !self.step.after.unread.contains(row.key.sequence);
-        let last = self
-            .pager
-            .fill(&self.store, &mut rows, is_full, &is_wanted)
-            .await?;
-        rows.retain(is_wanted);
-        Ok((rows, last.unwrap_or(end)))
-    }
-
-    /// Returns the reason why the listener cannot resume from its position, if there is one.
-    async fn verify(&self, anchor: Anchor) -> Result<Option<MissedReason>, Error> {
-        if !self.step.before.is_complete {
-            return Ok(Some(MissedReason::LateCommit));
-        }
-        let before = &self.step.before;
-        let mut is_anchored = anchor == Anchor::NONE && before.horizon.is_none();
-        if anchor != Anchor::NONE
-            && let Some(event) = self.store.refs_down_from(anchor.sequence, 1).await?.pop()
-            && event.sequence == anchor.sequence
-        {
-            if Anchor::new(event.sequence, event.id) != anchor {
-                return Ok(Some(MissedReason::UnknownPosition));
-            }
-            is_anchored = true;
-        }
+    /// Validates the position. Returns the sequences to read, or the reason for a notice.
+    async fn start(&mut self) -> Result<Result<Sequences, MissedReason>, Error> {
+        let (mut progress, after) = (self.step.before.clone(), self.step.after.clone());
         // The table can have grown since the listener joined, and a restore can have shortened it.
-        let newest = self.store.newest_sequence().await?;
-        if is_anchored && before.unread.head() <= newest.min(self.step.after.unread.head()) {
-            return Ok(None);
+        let newest = self.store.newest_sequence().await?.min(after.unread.head());
+        let position = Position {
+            anchor: self.step.anchor,
+            progress: progress.clone(),
+        };
+        let validated = validate(&self.store, position, newest).await?;
+        progress.horizon = unread_since(&self.store, &progress).await?;
+        // For a valid position, this only avoids a useless scan. The check after it detects a loss.
+        if progress.is_complete && self.may_be_deleted(&progress).await? {
+            return Ok(Err(MissedReason::Deleted));
         }
-        if self.has_only_expired(anchor).await? {
-            return Ok(None);
-        }
-        // A restore cannot be ruled out. The horizon only selects the reason.
-        let since = UnreadSince::read(&self.store, before).await?;
-        let is_deleted = may_be_deleted(&self.store, &self.queue.filter.topics, since).await?;
-        Ok(Some(if is_deleted {
-            MissedReason::Deleted
-        } else {
-            MissedReason::UnknownPosition
-        }))
+        Ok(validated.map(
+            |Position {
+                 anchor,
+                 progress: mut before,
+             }| {
+                before.horizon = progress.horizon;
+                let remaining = before.unread.through(after.unread.head());
+                self.step = Arc::new(Step {
+                    before,
+                    after,
+                    anchor,
+                });
+                remaining
+            },
+        ))
     }
 
-    /// Returns true if retention explains why the position has no anchor in the outbox, and no
-    /// stored event can have reused a sequence that the position skips.
-    async fn has_only_expired(&self, anchor: Anchor) -> Result<bool, Error> {
-        let before = &self.step.before;
-        let last = self
-            .store
-            .refs_down_from(before.unread.head(), 1)
-            .await?
-            .pop();
-        let is_last_known = last.is_none_or(|event| {
-            anchor == Anchor::NONE
-                && event.created_at.is_some()
-                && event.created_at <= before.horizon
-        });
-        let horizon = self
-            .store
-            .horizon_of_topics(&TopicFilter::default())
-            .await?;
-        // Only a restore moves a horizon back, and deleting the anchor would have moved it forward.
-        let is_explained = |time| match anchor {
-            Anchor::NONE => Some(time) >= before.horizon,
-            _ => Some(time) > before.horizon,
-        };
-        Ok(is_last_known && matches!(horizon, Horizon::At(time) if is_explained(time)))
+    async fn may_be_deleted(&self, progress: &Progress) -> Result<bool, Error> {
+        let horizon = horizon_after(&self.store, &self.queue.filter.topics, progress.horizon);
+        Ok(horizon.await?.is_some())
     }
 }

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use sea_orm::prelude::DateTimeUtc;
-use uuid::Uuid;
 
+use super::position::Anchor;
 use crate::store::feed::tail::NumberedEvent;
 
 /// The number of recent events that are recognised by id. Older events are recognised by their
@@ -15,9 +15,10 @@ const MAX_SEEN: usize = 1024;
 /// The events that a reader has passed.
 #[derive(Debug, Clone)]
 pub(super) struct Seen {
-    /// The ids of all seen events with a sequence above `ids_after`, by sequence.
-    ids: BTreeMap<i64, Uuid>,
+    /// All seen events with a sequence above `ids_after`, by sequence.
+    ids: BTreeMap<i64, NumberedEvent>,
     ids_after: i64,
+    anchor: Anchor,
     /// The latest `created_at` among the seen events.
     newest_created_at: Option<DateTimeUtc>,
 }
@@ -28,14 +29,16 @@ impl Seen {
         Self {
             ids: BTreeMap::new(),
             ids_after: head,
+            anchor: Anchor::NONE,
             newest_created_at: None,
         }
     }
 
     pub(super) fn insert(&mut self, event: NumberedEvent) {
         self.newest_created_at = self.newest_created_at.max(event.created_at);
+        self.anchor = self.anchor.or_later(&event);
         if event.sequence > self.ids_after {
-            self.ids.insert(event.sequence, event.id);
+            self.ids.insert(event.sequence, event);
         }
         if self.ids.len() > MAX_SEEN
             && let Some((oldest, _)) = self.ids.pop_first()
@@ -48,7 +51,7 @@ impl Seen {
     /// seen if it is no newer than the newest seen event.
     pub(super) fn contains(&self, event: &NumberedEvent) -> bool {
         if self.has_id_for(event.sequence) {
-            self.ids.get(&event.sequence) == Some(&event.id)
+            self.ids.get(&event.sequence).map(|seen| seen.id) == Some(event.id)
         } else {
             event.created_at <= self.newest_created_at
         }
@@ -59,10 +62,13 @@ impl Seen {
         sequence > self.ids_after
     }
 
-    /// Returns the sequence and the id of the seen event with the highest sequence.
-    pub(super) fn last(&self) -> Option<(i64, Uuid)> {
-        let (sequence, id) = self.ids.last_key_value()?;
-        Some((*sequence, *id))
+    /// Returns the seen event with the highest sequence up to `sequence`, if it is a recent one.
+    pub(super) fn last_through(&self, sequence: i64) -> Option<&NumberedEvent> {
+        Some(self.ids.range(..=sequence).next_back()?.1)
+    }
+
+    pub(super) fn anchor(&self) -> Anchor {
+        self.anchor
     }
 
     pub(super) fn newest_created_at(&self) -> Option<DateTimeUtc> {
@@ -73,5 +79,8 @@ impl Seen {
     pub(super) fn rewind(&mut self, head: i64) {
         self.ids_after = self.ids_after.min(head);
         self.ids.retain(|sequence, _| *sequence <= head);
+        if self.anchor.sequence > head {
+            self.anchor = self.ids.values().fold(Anchor::NONE, Anchor::or_later);
+        }
     }
 }

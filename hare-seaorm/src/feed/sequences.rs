@@ -1,5 +1,7 @@
 //! A set of sequences, stored as ranges.
 
+use crate::store::feed::ScannedRow;
+
 /// A set of sequences. Each range is a pair of its first and last sequence.
 ///
 /// Invariant: the ranges are sorted, not empty, and neither overlap nor touch.
@@ -30,6 +32,26 @@ impl Sequences {
     /// Returns the set of all sequences above `sequence`.
     pub(super) fn above(sequence: i64) -> Self {
         Self::range(sequence.saturating_add(1), i64::MAX)
+    }
+
+    pub(super) fn of_rows<'a>(rows: impl IntoIterator<Item = &'a ScannedRow>) -> Self {
+        let sequences = rows.into_iter().map(|row| row.key.sequence);
+        sequences.map(|sequence| (sequence, sequence)).collect()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the lowest sequence.
+    pub(super) fn first(&self) -> Option<i64> {
+        self.0.first().map(|range| range.0)
+    }
+
+    /// Returns the distance between the lowest and the highest sequence.
+    pub(super) fn span(&self) -> i64 {
+        let last = self.0.last().map_or(0, |range| range.1);
+        last.saturating_sub(self.first().unwrap_or(0))
     }
 
     pub(super) fn ranges(&self) -> &[(i64, i64)] {
@@ -65,6 +87,10 @@ impl Sequences {
         self.0.iter().chain(&other.0).copied().collect()
     }
 
+    pub(super) fn intersection(&self, other: &Self) -> Self {
+        self.without(&self.without(other))
+    }
+
     pub(super) fn without(&self, other: &Self) -> Self {
         let mut kept = Vec::new();
         'ranges: for &(mut first, last) in &self.0 {
@@ -83,12 +109,10 @@ impl Sequences {
         Self(kept)
     }
 
-    /// Returns the smallest superset that has at most `max_ranges` ranges.
-    pub(super) fn coarsened(&self, max_ranges: usize) -> Self {
-        let mut bridges = Vec::from_iter(self.0.windows(2).map(|pair| (pair[0].1, pair[1].0)));
-        bridges.sort_by_key(|&(from, to)| to.abs_diff(from));
-        bridges.truncate(self.0.len().saturating_sub(max_ranges));
-        self.0.iter().copied().chain(bridges).collect()
+    /// Returns the set with all sequences that follow its first `kept` ranges and their hole.
+    pub(super) fn open_ended_after(&self, kept: usize) -> Self {
+        let rest = self.0.get(kept).map(|&(first, _)| (first, i64::MAX));
+        self.0.iter().copied().take(kept).chain(rest).collect()
     }
 }
 
@@ -112,6 +136,7 @@ mod tests {
             }
             for b in (0..=u8::MAX).step_by(7) {
                 assert_eq!(set(a).union(&set(b)), set(a | b));
+                assert_eq!(set(a).intersection(&set(b)), set(a & b));
                 assert_eq!(set(a).without(&set(b)), set(a & !b));
             }
         }
@@ -125,9 +150,9 @@ mod tests {
     }
 
     #[test]
-    fn coarsening_joins_the_closest_ranges() {
+    fn an_open_end_replaces_the_last_ranges() {
         let set = Sequences::from_iter([(1, 1), (50, 50), (52, 53), (60, i64::MAX)]);
-        assert_eq!(set.coarsened(4), set);
-        assert_eq!(set.coarsened(2).ranges(), [(1, 1), (50, i64::MAX)]);
+        assert_eq!(set.open_ended_after(3), set);
+        assert_eq!(set.open_ended_after(1).ranges(), [(1, 1), (50, i64::MAX)]);
     }
 }

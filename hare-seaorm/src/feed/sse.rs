@@ -68,11 +68,13 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
     /// [`resume_after`](Self::resume_after). `map` authorises each event and builds its message.
     /// The response ends when `until` completes, which a graceful shutdown needs.
     ///
-    /// The stream has two message types of its own:
+    /// The stream has these message types of its own:
     ///
     /// - `position` updates the browser's position. It is the first message, and repeats every
     ///   15 s. Load the page's data when the first one arrives.
     /// - `reload` is a [notice](FeedItem::Missed). Load the data again.
+    /// - `stale` and `current` report that the feed [cannot read](FeedItem::Stale), and that it has
+    ///   caught up. A stream that resumes also sends `current` after the missed events.
     ///
     /// If the listener cannot start, the error is logged as `hare.feed_sse_failed`. The status is
     /// 500 for an [`Error::Config`]. Otherwise it is 200 and the response ends at once, so that the
@@ -117,6 +119,8 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
         if let Some(id) = headers.get("last-event-id").filter(|id| !id.is_empty()) {
             self = self.resume_after(id.to_str().unwrap_or(NO_POSITION));
         }
+        // The previous stream may have ended while it was stale.
+        self.was_stale = !self.last_event_id.is_empty();
         let requested = Position::parse(&self.last_event_id);
         match self.start().boxed().await {
             Ok(listener) => respond(
@@ -135,7 +139,11 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
                 }
                 // A new page loads its data now, so it must reload once a listener has started.
                 let position = requested.map(|position| position.to_string());
-                respond(position.as_deref().unwrap_or(NO_POSITION), stream::empty())
+                let position = position.as_deref().unwrap_or(NO_POSITION);
+                respond(
+                    position,
+                    stream::iter([state_message("stale").id(position)]),
+                )
             }
         }
     }
@@ -152,6 +160,10 @@ fn position_message(position: &str) -> Event {
         .event("position")
         .data(position)
         .id(position)
+}
+
+fn state_message(state: &str) -> Event {
+    Event::default().event(state).data(state)
 }
 
 fn messages<M: OutboxEvent, F: Future<Output = SseAction>>(
@@ -177,6 +189,8 @@ fn messages<M: OutboxEvent, F: Future<Output = SseAction>>(
                 FeedItem::Missed(reason) => {
                     Event::default().event("reload").data(reason.to_string())
                 }
+                FeedItem::Stale => state_message("stale"),
+                FeedItem::Current => state_message("current"),
             };
             break message.id(listener.position());
         };

@@ -4,11 +4,12 @@
 //! and read all events committed before it. It then receives exactly the events that the cursor
 //! reads from there on. Tested in `tests/it/feed/`.
 
+use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
@@ -17,24 +18,18 @@ use super::deleted::{DeletionWatch, Losses, next_horizon};
 use super::filter::Candidate;
 use super::item::FeedItem;
 use super::missed::MissedReason;
-use super::paging::Pager;
+use super::paging::{MAX_PAGE_BYTES, Pager};
 use super::position::{Position, Step};
+use super::primary::{PRIMARY_CHECK_INTERVAL, require_primary};
 use super::queue::Queue;
-use crate::connection::close_idle_connections;
+use super::writers::GRACE;
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::OutboxEvent;
 use crate::relay::listen::listen;
 use crate::store::Store;
 use crate::store::feed::ScannedRow;
-use crate::store::verify::Needs;
 use crate::wakeup::{OutboxWakeup, Signals};
-
-/// The maximum size of the payloads in a page of several events.
-const MAX_PAGE_BYTES: usize = 8 * 1024 * 1024;
-
-/// How long a missing sequence stays open on MariaDB and MySQL without an uncommitted row.
-const GRACE: Duration = Duration::from_secs(5);
 
 /// The minimum time between the starts of two rounds. It limits the query rate under many signals.
 const MIN_ROUND_INTERVAL: Duration = Duration::from_millis(5);
@@ -48,9 +43,6 @@ const MAX_DELAY: Duration = Duration::from_secs(10);
 /// How often the feed updates the horizon in its positions.
 const HORIZON_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How often the feed checks that its server has not become a replica. Shorter than [`GRACE`].
-const REPLICA_CHECK_INTERVAL: Duration = Duration::from_secs(3);
-
 /// The maximum number of statements that resuming listeners run at once.
 const MAX_RESUME_STATEMENTS: usize = 2;
 
@@ -59,6 +51,7 @@ pub(super) struct Settings {
     pub(super) store: Store,
     pub(super) wakeup: Option<Arc<dyn OutboxWakeup>>,
     pub(super) poll_interval: Duration,
+    pub(super) stale_after: Duration,
     pub(super) buffer: usize,
 }
 
@@ -67,6 +60,8 @@ pub(super) struct TaskHandle<M: OutboxEvent> {
     joins: mpsc::UnboundedSender<Join<M>>,
     task: AbortHandle,
     resume_permits: Arc<Semaphore>,
+    /// Whether a round has been due for longer than [`Settings::stale_after`].
+    pub(super) is_stale: watch::Receiver<bool>,
 }
 
 /// A listener's request to join.
@@ -78,11 +73,15 @@ struct Join<M: OutboxEvent> {
 impl<M: OutboxEvent> TaskHandle<M> {
     pub(super) fn spawn(runtime: &Handle, settings: Settings) -> Self {
         let (joins, receiver) = mpsc::unbounded_channel();
-        let task = runtime.spawn(run::<M>(settings, receiver)).abort_handle();
+        let (staleness, is_stale) = watch::channel(false);
+        let task = runtime
+            .spawn(run::<M>(settings, receiver, staleness))
+            .abort_handle();
         Self {
             joins,
             task,
             resume_permits: Arc::new(Semaphore::new(MAX_RESUME_STATEMENTS)),
+            is_stale,
         }
     }
 
@@ -119,7 +118,11 @@ impl<M: OutboxEvent> Drop for TaskHandle<M> {
     }
 }
 
-async fn run<M: OutboxEvent>(settings: Settings, joins: mpsc::UnboundedReceiver<Join<M>>) {
+async fn run<M: OutboxEvent>(
+    settings: Settings,
+    joins: mpsc::UnboundedReceiver<Join<M>>,
+    is_stale: watch::Sender<bool>,
+) {
     let signals = Signals::default();
     let mut reader = Reader {
         settings: &settings,
@@ -139,7 +142,7 @@ async fn run<M: OutboxEvent>(settings: Settings, joins: mpsc::UnboundedReceiver<
         // The wakeup starts before the first round, so that one of the two sees each event.
         biased;
         never = receive_signals(&settings, &signals) => match never {},
-        never = reader.serve(joins, &signals) => match never {},
+        never = reader.serve(joins, &signals, &is_stale) => match never {},
     }
 }
 
@@ -171,8 +174,15 @@ struct Reader<'a, M: OutboxEvent> {
 }
 
 impl<M: OutboxEvent> Reader<'_, M> {
-    async fn serve(&mut self, mut joins: mpsc::UnboundedReceiver<Join<M>>, signals: &Signals) -> ! {
+    async fn serve(
+        &mut self,
+        mut joins: mpsc::UnboundedReceiver<Join<M>>,
+        signals: &Signals,
+        is_stale: &watch::Sender<bool>,
+    ) -> ! {
         let mut waiting = Vec::new();
+        let set_stale = |new| is_stale.send_if_modified(|old| std::mem::replace(old, new) != new);
+        let mut stale_at = None;
         loop {
             let started_at = Instant::now();
             while let Ok(join) = joins.try_recv() {
@@ -183,7 +193,22 @@ impl<M: OutboxEvent> Reader<'_, M> {
                 self.deletions.make_due();
                 self.horizon_due_at = started_at;
             }
-            let outcome = self.round().await;
+            let deadline = *stale_at.get_or_insert(started_at + self.settings.stale_after);
+            let outcome = {
+                let mut round = pin!(self.round());
+                tokio::select! {
+                    biased;
+                    () = tokio::time::sleep_until(deadline) => {
+                        set_stale(true);
+                        round.await
+                    }
+                    outcome = &mut round => outcome,
+                }
+            };
+            if outcome.is_ok() && !self.is_behind {
+                stale_at = None;
+                set_stale(false);
+            }
             for join in waiting.drain(..) {
                 if outcome.is_ok() {
                     self.queues.0.push(join.queue);
@@ -219,7 +244,8 @@ impl<M: OutboxEvent> Reader<'_, M> {
         let mut end: Option<i64> = None;
         loop {
             let Some(cursor) = &self.cursor else {
-                self.cursor = Some(start(store).await?);
+                require_primary(store, false).await?;
+                self.cursor = Some(Cursor::start(store, GRACE).await?);
                 continue;
             };
             let is_horizon_due = Instant::now() >= self.horizon_due_at;
@@ -245,8 +271,9 @@ impl<M: OutboxEvent> Reader<'_, M> {
                 page.missed = page.missed.or(Some(MissedReason::Interrupted));
             }
             let step = Arc::new(Step {
-                before: page.before.clone(),
+                before: page.before.progress.clone(),
                 after: next.progress(),
+                anchor: page.before.anchor,
             });
             let position = Arc::new(next.position());
             self.cursor = Some(next);
@@ -268,18 +295,12 @@ impl<M: OutboxEvent> Reader<'_, M> {
     /// Fails if a check is due and a switchover has made the server a replica, or row-level
     /// security has hidden the outbox.
     async fn check_primary(&mut self) -> Result<(), Error> {
-        if self.primary_checked_at.elapsed() < REPLICA_CHECK_INTERVAL {
+        if self.primary_checked_at.elapsed() < PRIMARY_CHECK_INTERVAL {
             return Ok(());
         }
-        let settings = self.settings;
-        if settings.store.is_replica().await? {
-            self.was_on_replica = true;
-            // New connections may reach the new primary. Wait for the connection that ran the check
-            // to return to the pool, so that it is closed too.
-            close_idle_connections(settings.store.db(), Duration::from_secs(1)).await;
-            return Err(replica_error());
-        }
-        settings.store.require_queue(&[]).await?;
+        let checked = require_primary(&self.settings.store, true).await;
+        self.was_on_replica |= matches!(checked, Err(Error::Unsupported { .. }));
+        checked?;
         self.primary_checked_at = Instant::now();
         Ok(())
     }
@@ -296,24 +317,6 @@ impl<M: OutboxEvent> Reader<'_, M> {
         }
         self.is_failing = true;
     }
-}
-
-/// Returns a cursor at the end of the outbox.
-async fn start(store: &Store) -> Result<Cursor, Error> {
-    if store.is_replica().await? {
-        return Err(replica_error());
-    }
-    store.verify(Needs::FEED).await?;
-    store.require_queue(&[]).await?;
-    Cursor::start(store, GRACE).await
-}
-
-fn replica_error() -> Error {
-    Error::unsupported(
-        "a live feed on a read-only server",
-        "a replica cannot see the open transactions of its primary, so the feed would miss late \
-         commits; connect the feed to the primary",
-    )
 }
 
 /// The queues of the listeners that have joined.
@@ -336,7 +339,7 @@ impl<M: OutboxEvent> Queues<M> {
         outbox: &'static str,
     ) {
         self.0.retain(|queue| queue.strong_count() > 0);
-        let decode = |row| Candidate::<M>::decode(row, step, outbox);
+        let decode = |row| Candidate::in_step(row, step, outbox);
         let rows = page.rows.iter().filter(|row| row.has_payload());
         let candidates = Vec::from_iter(rows.map(decode));
         for queue in self.0.iter().filter_map(Weak::upgrade) {

@@ -23,13 +23,16 @@ use crate::error::Error;
 use crate::store::Store;
 use crate::store::feed::{Columns, Scan, Visibility};
 
+/// How long a missing sequence stays open on MariaDB and MySQL without an uncommitted row.
+pub(super) const GRACE: Duration = Duration::from_secs(5);
+
 /// The maximum number of uncommitted rows that one query reads.
 const SCAN_BATCH_SIZE: usize = 1024;
 
 /// Tracks which sequences were allocated more than a grace period ago.
 #[derive(Debug, Clone)]
 pub(super) struct GracePeriod {
-    pub(super) length: Duration,
+    length: Duration,
     /// Earlier heads, oldest first.
     heads: VecDeque<(Instant, i64)>,
     expired: i64,
@@ -49,6 +52,14 @@ impl GracePeriod {
         self.expired = self.expired.max(sequence);
     }
 
+    /// Allows for a database that allocates the sequences above `head` again.
+    pub(super) fn rewind(&mut self, head: i64) {
+        let heads = self.heads.iter_mut().map(|(_, earlier)| earlier);
+        for sequence in heads.chain([&mut self.expired]) {
+            *sequence = head.min(*sequence);
+        }
+    }
+
     /// Records that `head` is allocated, and returns the highest sequence whose period has ended.
     pub(super) fn expired(&mut self, head: i64, now: Instant) -> i64 {
         self.heads.push_back((now, head));
@@ -60,6 +71,13 @@ impl GracePeriod {
         }
         self.expired
     }
+}
+
+/// Returns a sequence that was allocated more than `grace` ago, for a reader that has not watched
+/// the head. `created_at` is the start of the statement, so the event must be twice as old.
+pub(super) async fn last_expired(store: &Store, grace: Duration) -> Result<i64, Error> {
+    let now = store.current_time().await?;
+    store.last_created_before(now - 2 * grace).await
 }
 
 /// Returns the ranges of `gaps` that contain no row, not even an uncommitted one. Only for MariaDB

@@ -15,17 +15,22 @@ use sea_orm::ConnectionTrait;
 
 use super::{expect, insert, listen, next_notice, on_demand, polling, resume, write_uncommitted};
 
-const HOUR: f64 = 3600.0;
+pub(super) const HOUR: f64 = 3600.0;
+
+pub(super) const ERASED: &str = concat!(
+    r#"{"changed":null,"model":"a.Loan","occurred_at":"2026-12-01T12:00:00+00:00","#,
+    r#""operation":"insert","pk":7}"#
+);
 
 /// Writes an event that was created `age` seconds ago.
-async fn write_old(t: &TestDb, topic: &str, age: f64) -> i64 {
+pub(super) async fn write_old(t: &TestDb, topic: &str, age: f64) -> i64 {
     let sequence = write(t, topic, None).await;
     set(t, sequence, &format!("created_at = {}", at(t, -age))).await;
     sequence
 }
 
 /// Has a cleanup delete this event.
-async fn clean_up(t: &TestDb, sequence: i64) {
+pub(super) async fn clean_up(t: &TestDb, sequence: i64) {
     set(t, sequence, &format!("published_at = {}", at(t, -60.0))).await;
     let admin = OutboxAdmin::new(t.db.clone());
     assert_eq!(admin.cleanup_published(Duration::ZERO).await.unwrap(), 1);
@@ -234,7 +239,7 @@ async fn a_cleanup_of_an_old_unread_event_notifies_a_connected_listener(t: TestD
 
 /// Makes `feed` read until its position lists no gap.
 async fn close_gaps(feed: &LiveFeed) {
-    eventually(async || listen(feed).await.start_position().split('.').count() <= 5).await;
+    eventually(async || listen(feed).await.start_position().split('.').count() <= 7).await;
 }
 
 #[on_backends(postgres, mariadb, matrix(mysql))]
@@ -283,10 +288,6 @@ async fn the_retention_of_all_but_a_very_old_event_causes_no_notice(t: TestDb) {
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn one_notice_replaces_erased_events(t: TestDb) {
-    const ERASED: &str = concat!(
-        r#"{"changed":null,"model":"a.Loan","occurred_at":"2026-12-01T12:00:00+00:00","#,
-        r#""operation":"insert","pk":7}"#
-    );
     let feed = on_demand(&t);
     let live = listen(&feed).await;
     let mut other = listen_to(&feed, "other", "").await;

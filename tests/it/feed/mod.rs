@@ -4,8 +4,11 @@ mod bounds;
 mod browser;
 mod deletions;
 mod positions;
+mod pull;
 mod replica;
+mod resuming;
 mod sse;
+mod stale;
 mod warnings;
 
 use std::sync::Arc;
@@ -16,6 +19,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::feed::{FeedEvent, FeedItem, Listener, MissedReason};
 use hare_seaorm::{Error, InProcessWakeup, LiveFeed, OutboxMessage, outbox};
 use hare_seaorm_tests::bench::{MINUTE, at, set, write};
+use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::shop::outbox::billing;
 use hare_seaorm_tests::shop::{customer, widget};
 use hare_seaorm_tests::statements::Statements;
@@ -30,6 +34,7 @@ fn polling(t: &TestDb) -> LiveFeed {
     LiveFeed::new(t.db.clone())
         .without_wakeup()
         .poll_interval(Duration::from_millis(10))
+        .stale_after(60 * MINUTE)
         .buffer(10_000)
 }
 
@@ -346,12 +351,19 @@ async fn a_transaction_that_is_older_than_the_feed_is_not_missed(t: TestDb) {
     let (slow, late) = write_uncommitted(&t).await;
     insert(&t, &t.db, &[2, 10_000]).await;
     let mut listener = listen(&polling(&t)).await;
+    let role = Role::new(&t).await;
+    role.grant_only(&["SELECT ON hare_outbox", "SELECT ON hare_horizon"])
+        .await;
+    let mut other_role = listen(&LiveFeed::new(role.db.clone())).await;
     slow.commit().await.unwrap();
+    expect(&mut listener, &[late]).await;
     if t.backend == Backend::Postgres {
-        assert_eq!(next_notice(&mut listener).await, MissedReason::LateCommit);
+        assert_eq!(next_notice(&mut other_role).await, MissedReason::LateCommit);
     } else {
-        expect(&mut listener, &[late]).await;
+        expect(&mut other_role, &[late]).await;
     }
+    drop(other_role);
+    role.drop().await;
 }
 
 #[on_backends(postgres, mariadb, matrix(mysql))]
@@ -363,7 +375,7 @@ async fn the_rollback_of_a_transaction_that_is_older_than_the_feed_causes_no_not
     let mut listener = listen(&feed).await;
     slow.rollback().await.unwrap();
     if t.backend == Backend::Postgres {
-        eventually(async || listen(&feed).await.start_position().starts_with("1.")).await;
+        eventually(async || listen(&feed).await.start_position().starts_with("4.")).await;
     }
     insert(&t, &t.db, &[2_000_001]).await;
     expect(&mut listener, &[2_000_001]).await;
@@ -390,8 +402,8 @@ async fn an_untracked_gap_causes_a_notice_only_if_it_is_committed(t: TestDb) {
             );
         } else {
             slow.rollback().await.unwrap();
-            // A position starts with `1` again once the feed has found that all gaps are final.
-            eventually(async || listen(&feed).await.start_position().starts_with("1.")).await;
+            // A position starts with `4` again once the feed has found that all gaps are final.
+            eventually(async || listen(&feed).await.start_position().starts_with("4.")).await;
             insert(&t, &t.db, &[4000]).await;
             expect(&mut listener, &[4000]).await;
         }
@@ -520,6 +532,7 @@ async fn a_custom_outbox_has_its_own_feed(t: Shop) {
 async fn start_reports_all_invalid_options(t: TestDb) {
     let feed = LiveFeed::new(t.db.clone())
         .poll_interval(Duration::ZERO)
+        .stale_after(Duration::ZERO)
         .buffer(0);
     let started = feed
         .listen()
@@ -532,6 +545,7 @@ async fn start_reports_all_invalid_options(t: TestDb) {
     };
     let expected = [
         "`poll_interval` is 0ns",
+        "`stale_after` is 0ns",
         "`buffer` is 0",
         "`a*b`",
         "`billing_outbox`",

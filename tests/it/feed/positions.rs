@@ -8,17 +8,17 @@ use hare_seaorm::feed::MissedReason;
 use hare_seaorm_tests::bench::MINUTE;
 use hare_seaorm_tests::{TestDb, on_backends};
 
-use super::{expect, insert, listen, next_notice, polling, resume};
+use super::{expect, insert, listen, next_event, next_notice, polling, resume};
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_position_beyond_the_newest_event_causes_a_notice(t: TestDb) {
     let mut listener = listen(&polling(&t)).await;
     insert(&t, &t.db, &[1, 2]).await;
-    let valid = expect(&mut listener, &[1]).await;
+    let id = next_event(&mut listener).await.event().id.as_u128() as u32;
     let positions = [
         "1.0.0.4",
         "1.0.0.7fffffffffffffff",
-        &format!("{valid}000"),
+        &format!("1.1.{id:x}.2000"),
         "3.fffffffffffff.0.0.ff",
     ];
     for (position, next) in positions.into_iter().zip(3..) {

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::future::{pending, ready};
+use std::time::Duration;
 
 use axum::body::BodyDataStream;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
@@ -98,6 +99,23 @@ async fn the_position_advances_without_messages(t: TestDb) {
     .await;
     let next = write(&t, "a", None).await;
     expect(&mut resume(&t, &latest["id"]).await, &[next]).await;
+}
+
+#[on_backends(sqlite)]
+async fn a_browser_learns_whether_it_is_current(t: TestDb) {
+    let feed = polling(&t).stale_after(Duration::from_millis(50));
+    let mut connected = Client::connect(&feed, "").await;
+    t.execute("ALTER TABLE hare_outbox RENAME TO moved").await;
+    let stale = connected.next_item().await.unwrap();
+    let refused = Client::connect(&feed, &stale["id"]).await.next_item().await;
+    assert_eq!([&stale["event"], &refused.unwrap()["event"]], ["stale"; 2]);
+    t.execute("ALTER TABLE moved RENAME TO hare_outbox").await;
+    assert_eq!(connected.next_item().await.unwrap()["event"], "current");
+    write(&t, "missed", None).await;
+    let mut resumed = Client::connect(&polling(&t), &stale["id"]).await;
+    for data in ["missed", "current"] {
+        assert_eq!(resumed.next_item().await.unwrap()["data"], data);
+    }
 }
 
 #[on_backends(sqlite)]

@@ -4,10 +4,21 @@
 //! transaction ends.
 
 use std::collections::HashMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::OpenWriter;
 use crate::error::Error;
 use crate::store::run::Store;
+
+/// How long [`LockHolders::sample_after_waiting`] waits for the holders, and how often it checks.
+const MAX_WAIT: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// The sequences by which a floor that is derived from a time is lowered. They allow for events
+/// whose `created_at` is out of sequence order.
+const DATING_MARGIN: i64 = 256;
 
 /// The open transactions that write to an outbox on PostgreSQL.
 #[derive(Debug, Clone)]
@@ -35,6 +46,48 @@ impl LockHolders {
     pub(crate) async fn sample(&mut self, store: &Store, head: i64) -> Result<Option<i64>, Error> {
         let writers = store.open_writers().await?;
         Ok(writers.map(|writers| self.update(writers, head)))
+    }
+
+    /// Like [`sample`](Self::sample), if there is no recent sample to compare with.
+    ///
+    /// It waits briefly for the holders to end. The others have no sequence below the events that
+    /// were created before they began. Returns `None` if that time is hidden from the role.
+    pub(crate) async fn sample_after_waiting(
+        &mut self,
+        store: &Store,
+        head: i64,
+    ) -> Result<Option<i64>, Error> {
+        let deadline = Instant::now() + MAX_WAIT;
+        while Instant::now() < deadline {
+            let watermark = self.sample(store, head).await?;
+            if watermark.is_none_or(|watermark| watermark >= head) {
+                return Ok(Some(head));
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        let Some(since) = store.writers_since().await? else {
+            return Ok(None);
+        };
+        let dated = (store.last_created_before(since).await? - DATING_MARGIN).min(head);
+        self.adjust(|floor| floor.max(dated));
+        Ok(Some(self.watermark))
+    }
+
+    /// Returns the watermark of the last sample.
+    pub(crate) fn watermark(&self) -> i64 {
+        self.watermark
+    }
+
+    /// Allows for a database that allocates the sequences above `head` again.
+    pub(crate) fn rewind(&mut self, head: i64) {
+        self.adjust(|floor| floor.min(head));
+    }
+
+    fn adjust(&mut self, change: impl Fn(i64) -> i64) {
+        let others = [&mut self.watermark, &mut self.sampled_head];
+        for floor in self.floors.values_mut().chain(others) {
+            *floor = change(*floor);
+        }
     }
 
     /// Returns the holders of the last sample that may have a sequence up to `sequence`.

@@ -10,11 +10,12 @@ use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use itertools::Itertools;
+use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{
     ConnectionTrait, DbBackend, DbErr, IsolationLevel, QueryResult, Statement, TransactionOptions,
 };
 
-use super::feed::tail::{NumberedEvent, read_numbered_event};
+use super::feed::tail::{NumberedEvent, is_scheduled, read_numbered_event};
 use super::run::{Store, or_default};
 use super::sql::table::TableNames;
 use super::sql::topics::and_topics;
@@ -235,6 +236,15 @@ impl Store {
         Ok(writers.into_iter().collect())
     }
 
+    /// Returns when the oldest [open writer](Self::open_writers) began, or else the current time.
+    /// Returns `None` if the server hides that from the role. Only for PostgreSQL.
+    async fn writers_since(&self) -> Result<Option<DateTimeUtc>, Error> {
+        let statement = writers_since_statement(&self.names);
+        let read = |row: &QueryResult| row.try_get("", "since");
+        self.one("looking for open transactions", statement, read)
+            .await
+    }
+
     /// Returns the transaction id of each open writer in `writers`, which are
     /// [virtual ids](OpenWriter::id), and of each prepared one. It is `None` for a writer that has
     /// none yet. Only for PostgreSQL.
@@ -329,7 +339,8 @@ fn select_list(names: &TableNames, scan: &Scan<'_>) -> Fragment {
 }
 
 fn scan_statement(names: &TableNames, scan: &Scan<'_>) -> Statement {
-    let columns = select_list(names, scan);
+    let columns = [select_list(names, scan), is_scheduled(names.backend)];
+    let columns = Fragment::joined(",\n  ", columns);
     let topics = and_topics(names.backend, "o.", &scan.topics);
     let limit = inline_number(scan.limit);
     if names.backend == DbBackend::Postgres {
@@ -418,6 +429,20 @@ fn writers_statement(names: &TableNames) -> Statement {
     )
 }
 
+/// Builds the query for [`Store::writers_since`]. A role sees the activity of the roles that it is
+/// a member of, or of all with `pg_read_all_stats`
+/// (<https://www.postgresql.org/docs/current/monitoring-stats.html#MONITORING-STATS-VIEWS>).
+/// A prepared transaction has no activity.
+fn writers_since_statement(names: &TableNames) -> Statement {
+    statement!(
+        names,
+        "SELECT CASE WHEN COUNT(*) = COUNT(a.xact_start) THEN COALESCE(MIN(a.xact_start), now()) END AS since\
+         \nFROM pg_catalog.pg_locks AS l LEFT JOIN pg_catalog.pg_stat_get_activity(NULL) AS a ON a.pid = l.pid\
+         \nWHERE l.locktype = 'relation' AND l.mode = 'RowExclusiveLock' AND l.relation = to_regclass({quoted_name})\
+         \n  AND l.database = (SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database())"
+    )
+}
+
 /// Builds the query for [`Store::transaction_ids`]. A transaction holds a lock on its own id, and
 /// on the higher ids of its savepoints. `pg_locks` has 32 bits of an id, and the snapshot the
 /// epoch.
@@ -469,7 +494,11 @@ mod tests {
         ];
         match names.backend {
             DbBackend::Postgres => {
-                statements.extend([checksum_statement(names, (3, 7)), writers_statement(names)]);
+                statements.extend([
+                    checksum_statement(names, (3, 7)),
+                    writers_statement(names),
+                    writers_since_statement(names),
+                ]);
             }
             DbBackend::MySql => statements.extend([
                 checksum_statement(names, (3, 7)),

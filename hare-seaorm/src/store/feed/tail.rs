@@ -6,13 +6,15 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DbErr, QueryResult, Statement};
+use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
 use crate::error::Error;
 use crate::store::run::{Store, sequence};
+use crate::store::sql::clock::time_value;
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{number, statement};
+use crate::store::sql::{Fragment, number, sql, statement, table_sql};
+use crate::store::write::not_before;
 
 /// Identifies the event that currently has a sequence. After a failover or restore, another event
 /// can reuse the same sequence.
@@ -23,6 +25,8 @@ pub(crate) struct NumberedEvent {
     pub(crate) id: Uuid,
     /// `None` if the value cannot be decoded.
     pub(crate) created_at: Option<DateTimeUtc>,
+    /// Whether it was written with a due time. A cancellation deletes such an event without a trace.
+    pub(crate) is_scheduled: bool,
 }
 
 impl Store {
@@ -41,6 +45,22 @@ impl Store {
         )
         .await
     }
+
+    /// Returns the highest sequence among the events that were created before `time`, or 0.
+    ///
+    /// The result is also 0 if a PostgreSQL table takes `created_at` from another clock than
+    /// `clock_timestamp()`. With `now()`, an event can look much older than its sequence is.
+    pub(crate) async fn last_created_before(&self, time: DateTimeUtc) -> Result<i64, Error> {
+        let statement = created_before_statement(&self.names, time);
+        let found = self.all("dating a sequence", statement, sequence).await?;
+        Ok(found.first().copied().unwrap_or(0))
+    }
+}
+
+/// Returns the column that a [`NumberedEvent`] needs in addition to those of the event `o`.
+pub(super) fn is_scheduled(backend: DbBackend) -> Fragment {
+    let due = not_before::expression(backend, "o");
+    sql!("({due}) IS NOT NULL AS hare_is_scheduled", due)
 }
 
 /// Decodes a row. Only the sequence is required, so that a corrupt row cannot stop a reader.
@@ -51,15 +71,39 @@ pub(super) fn read_numbered_event(row: &QueryResult) -> Result<NumberedEvent, Db
         sequence: sequence(row)?,
         id: row.try_get::<Uuid>("", "id").unwrap_or_default(),
         created_at: catch_unwind(created_at).ok().flatten(),
+        is_scheduled: row.try_get("", "hare_is_scheduled")?,
     })
 }
 
 fn down_from_statement(names: &TableNames, max_sequence: i64, limit: u64) -> Statement {
     statement!(
         names,
-        "SELECT o.sequence, o.id, o.created_at FROM {table} AS o WHERE o.sequence <= {last} ORDER BY o.sequence DESC LIMIT {limit}",
+        "SELECT o.sequence, o.id, o.created_at, {is_scheduled}\
+         \nFROM {table} AS o WHERE o.sequence <= {last} ORDER BY o.sequence DESC LIMIT {limit}",
+        is_scheduled = is_scheduled(names.backend),
         last = max_sequence,
         limit = number(limit),
+    )
+}
+
+fn created_before_statement(names: &TableNames, time: DateTimeUtc) -> Statement {
+    let has_exact_clock = match names.backend {
+        DbBackend::Postgres => table_sql!(
+            names,
+            " AND EXISTS (\
+             \n  SELECT FROM pg_catalog.pg_attrdef AS d\
+             \n  JOIN pg_catalog.pg_attribute AS a ON a.attrelid = d.adrelid AND a.attnum = d.adnum\
+             \n  WHERE d.adrelid = to_regclass({quoted_name}) AND a.attname = 'created_at'\
+             \n    AND pg_get_expr(d.adbin, d.adrelid) = 'clock_timestamp()')"
+        ),
+        _ => Fragment::default(),
+    };
+    statement!(
+        names,
+        "SELECT o.sequence FROM {table} AS o{by_primary} WHERE o.created_at < {time}{has_exact_clock}\
+         \nORDER BY o.sequence DESC LIMIT 1",
+        time = time_value(names.backend, Some(time)),
+        has_exact_clock,
     )
 }
 
@@ -68,7 +112,10 @@ mod tests {
     use super::*;
 
     fn every_statement(names: &TableNames) -> Vec<Statement> {
-        vec![down_from_statement(names, 7, 1)]
+        vec![
+            down_from_statement(names, 7, 1),
+            created_before_statement(names, DateTimeUtc::UNIX_EPOCH),
+        ]
     }
 
     reviewed_sql!(every_statement);

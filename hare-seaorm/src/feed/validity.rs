@@ -1,0 +1,94 @@
+//! Decides whether a reader can continue from a position, or a failover or restore has invalidated
+//! it.
+//!
+//! Only retention may have deleted the anchor. The events above the anchor can be missing, because
+//! they may have been cancelled. Their sequences become unread again, in case they are reused.
+//! Tested in `tests/it/feed/resuming.rs`.
+
+use chrono::TimeDelta;
+
+use super::missed::MissedReason;
+use super::position::{Anchor, Position};
+use super::sequences::Sequences;
+use crate::error::Error;
+use crate::outbox::topics::TopicFilter;
+use crate::store::Store;
+use crate::store::feed::tail::NumberedEvent;
+use crate::store::history::horizon::Horizon;
+
+/// An event counts as a reuse of its sequence if it is this much newer than the position.
+/// Concurrent events are out of order by less, and a failover takes longer.
+const REUSE_DELAY: TimeDelta = TimeDelta::seconds(1);
+
+/// Returns the position from which to continue, or the reason why there is none.
+///
+/// `newest` is the highest sequence that the caller knows to have been committed.
+pub(super) async fn validate(
+    store: &Store,
+    mut position: Position,
+    newest: i64,
+) -> Result<Result<Position, MissedReason>, Error> {
+    let Position { anchor, progress } = &mut position;
+    if !progress.is_complete {
+        return Ok(Err(MissedReason::LateCommit));
+    }
+    let head = progress.unread.head();
+    let last = last_through(store, head).await?;
+    let mut stored = last;
+    if last.is_none_or(|last| last.sequence != anchor.sequence) {
+        stored = last_through(store, anchor.sequence).await?;
+    }
+    let stored = stored.filter(|event| event.sequence == anchor.sequence);
+    let created_at = last.and_then(|last| last.created_at);
+    let is_valid = match (stored, progress.passed_until) {
+        (Some(event), _) if !anchor.is(&event) => false,
+        (_, Some(until)) => {
+            let is_passed = last.is_some_and(|last| !progress.unread.contains(last.sequence));
+            let is_reused = is_passed && created_at.is_some_and(|time| time - until > REUSE_DELAY);
+            let is_present = stored.is_some() || *anchor == Anchor::NONE;
+            !is_reused
+                && (is_present
+                    || matches!(horizon(store).await?,
+                        Horizon::At(time) if Some(time) >= anchor.created_at))
+        }
+        // A position of 0.1.11 has at most a horizon to explain a missing event.
+        (_, None) => {
+            let has_none = *anchor == Anchor::NONE;
+            let is_present = stored.is_some() || (has_none && progress.horizon.is_none());
+            let is_last_known = last.is_none()
+                || (has_none && created_at.is_some() && created_at <= progress.horizon);
+            // Only a restore moves a horizon back, and deleting the anchor moves it forward.
+            let is_explained =
+                |time| time > progress.horizon || (has_none && time == progress.horizon);
+            (is_present && head <= newest)
+                || (is_last_known
+                    && matches!(horizon(store).await?, Horizon::At(time) if is_explained(Some(time))))
+        }
+    };
+    if !is_valid {
+        return Ok(Err(MissedReason::UnknownPosition));
+    }
+    if progress.passed_until.is_some() {
+        let kept = last.map_or(0, |last| last.sequence).max(anchor.sequence);
+        progress.unread = progress.unread.union(&Sequences::above(kept));
+    } else {
+        *anchor = stored.iter().fold(Anchor::NONE, Anchor::or_later);
+        progress.passed_until = Some(created_at.max(progress.horizon).unwrap_or_default());
+    }
+    Ok(Ok(position))
+}
+
+/// Returns the stored event with the highest sequence up to `sequence`.
+pub(super) async fn last_through(
+    store: &Store,
+    sequence: i64,
+) -> Result<Option<NumberedEvent>, Error> {
+    if sequence <= 0 {
+        return Ok(None);
+    }
+    Ok(store.refs_down_from(sequence, 1).await?.pop())
+}
+
+async fn horizon(store: &Store) -> Result<Horizon, Error> {
+    store.horizon_of_topics(&TopicFilter::default()).await
+}
