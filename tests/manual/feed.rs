@@ -31,6 +31,8 @@ async fn a_listener_receives_committed_events() -> Result<(), hare_seaorm::Error
         match item {
             FeedItem::Event(event) => println!("{}", event.event().topic),
             FeedItem::Missed(reason) => println!("reload everything: {reason}"),
+            FeedItem::Stale => println!("bypass the cache"),
+            FeedItem::Current => println!("use the cache again"),
             _ => {}
         }
     }

@@ -16,6 +16,8 @@
 //!     match item {
 //!         FeedItem::Event(event) => println!("{}", event.event().topic),
 //!         FeedItem::Missed(reason) => println!("reload everything: {reason}"),
+//!         FeedItem::Stale => println!("bypass the cache"),
+//!         FeedItem::Current => println!("use the cache again"),
 //!         _ => {}
 //!     }
 //! }
