@@ -215,6 +215,7 @@ impl Cursor {
                 .horizon
                 .max(previous.and_then(time_before_later_events)),
             passed_until: Some(self.newest_created_at().unwrap_or_default()),
+            committed: self.gaps.unread().head(),
         }
     }
 

@@ -81,11 +81,11 @@ pub(super) async fn has_skipped_deleted(
     let Some(horizon) = horizon_after(store, topics, before.horizon).await? else {
         return Ok(false);
     };
-    let gaps = after.unread.through(after.unread.head());
     if let Some(end) = end {
         // The deletion of the newest events leaves no gap that the pull could pass.
         let is_newer = horizon - after.passed_until.unwrap_or_default() > ROUNDING;
-        if is_newer || !gaps.after(end).is_empty() {
+        let allocated = before.committed.max(after.unread.head());
+        if is_newer || !after.unread.through(allocated).after(end).is_empty() {
             return Ok(true);
         }
     }
@@ -98,7 +98,7 @@ pub(super) async fn has_skipped_deleted(
         return Ok(true);
     }
     // Move the position past this horizon, so that a later rollback does not look like a loss.
-    if end.is_some() && gaps.is_empty() {
+    if end.is_some() && after.unread.ranges().len() == 1 {
         let next = next_horizon(store, after).await?;
         let scan = Scan::new(after.unread.ranges(), Columns::Keys, 1);
         if store.scan(&scan, Visibility::Committed).await?.is_empty() {

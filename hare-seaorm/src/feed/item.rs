@@ -61,7 +61,7 @@ impl<M: OutboxEvent> FeedEvent<M> {
     /// Returns the position after this event, for the `id` field of a server-sent event.
     ///
     /// Pass it to [`resume_after`](super::ListenerBuilder::resume_after), in any process. The text
-    /// is opaque and usually about 60 characters long. It consists of ASCII letters, digits and
+    /// is opaque and usually about 70 characters long. It consists of ASCII letters, digits and
     /// dots.
     #[doc(alias = "Last-Event-ID", alias = "cursor")]
     pub fn position(&self) -> String {

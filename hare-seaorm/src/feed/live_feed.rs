@@ -200,6 +200,7 @@ impl<E: OutboxEntity> LiveFeed<E> {
     /// # Errors
     ///
     /// Fails like [`ListenerBuilder::start`], and with [`Error::Config`] if `limit` is out of range.
+    /// Fails with [`Error::Unsupported`] while a relay deletes events of the `topics` on delivery.
     /// A malformed position is not an error, but causes a reload.
     ///
     /// # Cancel safety

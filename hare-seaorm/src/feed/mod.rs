@@ -80,6 +80,8 @@
 //!   does not watch a closed gap.
 //! - The event is deleted before the next poll, and the deletion is not recorded in `hare_horizon`
 //!   or the event's transaction is older than the feed.
+//! - For a pull, the outbox's last event expires unread, and it was written within a millisecond of
+//!   the reader's last event but committed after that pull.
 //! - A failover loses hundreds of events, the new server's clock is behind, and a relay deletes
 //!   events on delivery.
 //! - The database stops allocating sequences in order after the feed has started.

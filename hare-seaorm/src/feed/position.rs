@@ -3,9 +3,10 @@
 //! A position lists the sequences that the reader has not received, so any process can resume from
 //! it. The text consists of hexadecimal numbers, separated by dots:
 //!
-//! 1. The format `4`, followed by [`Progress::horizon`], [`Progress::passed_until`] and the time of
-//!    the [`Anchor`]. These are microseconds since 1970, and 0 stands for none. Format `3` has only
-//!    the horizon, and `1` has no time. `2` is a [`Progress`] that is not complete.
+//! 1. The format `4`, followed by [`Progress::horizon`], [`Progress::passed_until`], the time of
+//!    the [`Anchor`], and [`Progress::committed`]. Times are microseconds since 1970, and 0 stands
+//!    for none. Format `3` has only the horizon, and `1` has none of these. `2` is a [`Progress`]
+//!    that is not complete.
 //! 2. The sequence of the anchor, and the last four bytes of its id.
 //! 3. The first unread sequence.
 //! 4. For each gap, its length and then the distance to the next unread sequence.
@@ -46,6 +47,8 @@ pub(super) struct Progress {
     /// When the newest event that was passed had been created, or a later time. `None` in a
     /// position of 0.1.11.
     pub(super) passed_until: Option<DateTimeUtc>,
+    /// The highest sequence that is known to have been committed, or 0. It can be unread.
+    pub(super) committed: i64,
 }
 
 /// The progress before and after some events that are read in sequence order.
@@ -67,6 +70,7 @@ impl Step {
             is_complete: self.before.is_complete && self.after.is_complete,
             horizon: self.before.horizon,
             passed_until: self.before.passed_until.max(self.after.passed_until),
+            committed: self.after.committed,
         };
         let anchor = self.anchor.or_later(event);
         Position { anchor, progress }
@@ -133,19 +137,19 @@ impl Position {
     pub(super) fn parse(text: &str) -> Option<Self> {
         const MAX_NUMBERS: usize = 3 + 2 * MAX_GAPS;
         let (format, mut text) = text.trim().split_once('.')?;
-        let time_count = match format {
+        let count = match format {
             "1" | "2" => 0,
             "3" => 1,
-            "4" => 3,
+            "4" => 4,
             _ => return None,
         };
-        let mut times = [None; 3];
-        for time in &mut times[..time_count] {
-            let (micros, rest) = text.split_once('.')?;
-            *time = Some(DateTimeUtc::from_timestamp_micros(parse_number(micros)?)?);
-            text = rest;
+        let mut prefix = [0; 4];
+        for number in &mut prefix[..count] {
+            let (digits, rest) = text.split_once('.')?;
+            (*number, text) = (parse_number(digits)?, rest);
         }
-        let [horizon, passed_until, created_at] = times;
+        let [times @ .., committed] = prefix;
+        let [horizon, passed_until, created_at] = times.map(DateTimeUtc::from_timestamp_micros);
         let is_set = |time: &DateTimeUtc| *time > DateTimeUtc::UNIX_EPOCH;
         // An extra part stays in the last one, which then fails to parse.
         let numbers: Option<Vec<i64>> = text.splitn(MAX_NUMBERS, '.').map(parse_number).collect();
@@ -170,13 +174,14 @@ impl Position {
             anchor: Anchor {
                 sequence,
                 id_suffix: u32::try_from(id_suffix).ok()?,
-                created_at: created_at.filter(is_set),
+                created_at: Some(created_at?).filter(is_set),
             },
             progress: Progress {
                 unread: Sequences::from_iter(ranges),
                 is_complete: format != "2",
-                horizon: horizon.filter(is_set),
-                passed_until,
+                horizon: Some(horizon?).filter(is_set),
+                passed_until: Some(passed_until?).filter(|_| format == "4"),
+                committed,
             },
         })
     }
@@ -191,16 +196,18 @@ fn parse_number(text: &str) -> Option<i64> {
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { anchor, progress } = self;
-        let (format, times): (u8, &[_]) = match (progress.horizon, progress.passed_until) {
-            _ if !progress.is_complete => (2, &[]),
-            (None, None) => (1, &[]),
-            (horizon, None) => (3, &[horizon]),
-            (horizon, until) => (4, &[horizon, until, anchor.created_at]),
-        };
-        write!(f, "{format}")?;
-        for time in times {
-            let micros = time.map_or(0, |time| time.timestamp_micros().max(0));
-            write!(f, ".{micros:x}")?;
+        let times = [progress.horizon, progress.passed_until, anchor.created_at];
+        let [horizon, until, created_at] =
+            times.map(|time| time.map_or(0, |time| time.timestamp_micros().max(0)));
+        match (progress.horizon, progress.passed_until) {
+            _ if !progress.is_complete => f.write_str("2")?,
+            (None, None) => f.write_str("1")?,
+            (_, None) => write!(f, "3.{horizon:x}")?,
+            _ => write!(
+                f,
+                "4.{horizon:x}.{until:x}.{created_at:x}.{:x}",
+                progress.committed
+            )?,
         }
         write!(f, ".{:x}.{:x}", anchor.sequence, anchor.id_suffix)?;
         let unread = progress.unread.open_ended_after(MAX_GAPS);
@@ -244,6 +251,7 @@ mod tests {
             is_complete: true,
             horizon: None,
             passed_until: None,
+            committed: 0,
         }
     }
 
@@ -281,7 +289,8 @@ mod tests {
         );
         position.progress.passed_until = DateTimeUtc::from_timestamp_micros(257);
         position.anchor.created_at = DateTimeUtc::from_timestamp_micros(256);
-        assert_eq!(position.to_string(), "4.ff.101.100.20.1234abcd.10.3.e");
+        position.progress.committed = 33;
+        assert_eq!(position.to_string(), "4.ff.101.100.21.20.1234abcd.10.3.e");
         assert_eq!(Position::parse(&position.to_string()), Some(position));
     }
 

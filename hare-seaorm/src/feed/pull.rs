@@ -7,7 +7,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::cursor::Cursor;
-use super::deleted::{has_skipped_deleted, next_horizon, unread_since};
+use super::deleted::{has_skipped_deleted, horizon_after, next_horizon, unread_since};
 use super::filter::{Candidate, Filter};
 use super::missed::MissedReason;
 use super::paging::{MAX_PAGE_BYTES, Pager};
@@ -19,6 +19,7 @@ use super::writers::GRACE;
 use crate::error::Error;
 use crate::outbox::{self, OutboxEvent};
 use crate::store::Store;
+use crate::store::sql::conventions::future_horizon::is_ahead;
 
 /// The maximum number of events in a page.
 pub(super) const MAX_LIMIT: usize = 10_000;
@@ -84,20 +85,54 @@ impl Pull<'_> {
             None if text.trim().is_empty() => MissedReason::NoPosition,
             None => MissedReason::UnknownPosition,
         };
-        let mut position = Cursor::start(store, GRACE).await?.position();
-        let progress = &mut position.progress;
-        if !progress.is_complete || progress.unread.ranges().len() > MAX_GAPS + 1 {
-            return Ok(Pulled::Events {
+        Ok(match self.position_for_load().await? {
+            Some(position) => Pulled::Reload {
+                position: position.to_string(),
+                reason,
+            },
+            None => Pulled::Events {
                 events: Vec::new(),
                 position: text.to_owned(),
                 status: PullStatus::Waiting,
-            });
+            },
+        })
+    }
+
+    /// Returns the position after all committed events, unless a transaction is untracked.
+    async fn position_for_load(&mut self) -> Result<Option<Position>, Error> {
+        let store = self.store;
+        let horizon = horizon_after(store, &self.filter.topics, None).await?;
+        if let Some(horizon) = horizon
+            && is_ahead(horizon, store.current_time().await?)
+        {
+            return Err(Error::unsupported(
+                "pulling events that a relay deletes on delivery",
+                "the reader would have to reload all the time; keep these topics for at least a \
+                 minute with `Retention`, or leave them out of `topics`",
+            ));
         }
+        let mut position = Cursor::start(store, GRACE).await?.position();
+        let progress = &mut position.progress;
+        if !progress.is_complete {
+            return Ok(None);
+        }
+        // Otherwise, the sequences of expired events would later look like a loss.
+        let newest = store.newest_committed().await?;
+        let head = progress
+            .unread
+            .head()
+            .min(newest.map_or(0, |event| event.sequence));
+        self.settled.refresh(store, newest).await?;
+        let (closed, _) = self
+            .settled
+            .among(store, &progress.unread.through(head))
+            .await?;
+        progress.unread = progress.unread.without(&closed);
         // The load covers every event that has committed by now, also a deleted one.
-        progress.horizon = progress.horizon.max(next_horizon(store, progress).await?);
-        progress.passed_until = progress.passed_until.max(Some(store.current_time().await?));
-        let position = position.to_string();
-        Ok(Pulled::Reload { position, reason })
+        progress.horizon = next_horizon(store, progress).await?;
+        progress.horizon = unread_since(store, progress).await?;
+        progress.passed_until = progress.passed_until.max(horizon);
+        Ok((progress.unread.ranges().len() <= MAX_GAPS + 1).then_some(position))
     }
 
     /// Returns the page after `position`, or the reason for a reload.
@@ -106,7 +141,7 @@ impl Pull<'_> {
         position: Position,
     ) -> Result<Result<Pulled<M>, MissedReason>, Error> {
         let store = self.store;
-        let newest = last_through(store, i64::MAX).await?;
+        let newest = store.newest_committed().await?;
         let head = newest.map_or(0, |event| event.sequence);
         let is_dated = position.progress.passed_until.is_some();
         let mut position = match validate(store, position, head).await? {
@@ -138,6 +173,7 @@ impl Pull<'_> {
         if has_skipped_deleted(store, topics, &before, after, end).await? {
             return Ok(Err(MissedReason::Deleted));
         }
+        after.committed = end.unwrap_or(head.max(before.committed));
         let position = position.to_string();
         Ok(Ok(Pulled::Events {
             events,

@@ -56,6 +56,7 @@ impl Default for Settled {
             is_complete: true,
             horizon: None,
             passed_until: Some(DateTimeUtc::UNIX_EPOCH),
+            committed: 0,
         };
         Self {
             known: Position {
@@ -71,8 +72,7 @@ impl Default for Settled {
 }
 
 impl Settled {
-    /// Checks the server, and records the `newest` committed event. Forgets everything after a
-    /// restore.
+    /// Records the `newest` committed event. Forgets everything after a restore.
     pub(super) async fn refresh(
         &mut self,
         store: &Store,
@@ -141,17 +141,23 @@ impl Settled {
         };
         self.settle(&Sequences::of_rows(&rows));
         let gaps = self.unsettled(unread).through(end);
+        let mut closed = Sequences::default();
         if backend == DbBackend::MySql && self.begin_review(&gaps) {
             if is_outdated {
                 self.grace.expire_through(last_expired(store, GRACE).await?);
             }
             let expired = gaps.through(self.grace.expired(head, Instant::now()));
             for ranges in expired.ranges().chunks(MAX_RANGES) {
-                self.settle(&empty_ranges(store, ranges.iter().copied().collect()).await?);
+                closed =
+                    closed.union(&empty_ranges(store, ranges.iter().copied().collect()).await?);
             }
+            // A position is untrusted, and may name only the unwritten part of an `INSERT`.
+            let is_whole = |range: &(i64, i64)| !self.known.progress.unread.contains(range.0 - 1);
+            let whole = closed.ranges().iter().copied().filter(is_whole).collect();
+            self.settle(&whole);
         }
-        let unsettled = &self.known.progress.unread;
-        Ok((unread.through(end).without(unsettled), end))
+        let settled = unread.through(end).without(&self.known.progress.unread);
+        Ok((settled.union(&closed), end))
     }
 
     /// Returns whether to check now if a writer can still commit one of the `open` sequences.

@@ -40,16 +40,21 @@ pub(super) async fn validate(
     }
     let stored = stored.filter(|event| event.sequence == anchor.sequence);
     let created_at = last.and_then(|last| last.created_at);
+    let is_intact = last.map_or(0, |last| last.sequence) == head
+        && (stored.is_some() || *anchor == Anchor::NONE)
+        && progress.passed_until.is_some();
+    let horizon = match is_intact {
+        true => Horizon::None,
+        false => store.horizon_of_topics(&TopicFilter::default()).await?,
+    };
+    let has_reached = |time| matches!(horizon, Horizon::At(horizon) if Some(horizon) >= time);
+    let has_expired = has_reached(anchor.created_at.or(progress.passed_until));
     let is_valid = match (stored, progress.passed_until) {
         (Some(event), _) if !anchor.is(&event) => false,
         (_, Some(until)) => {
             let is_passed = last.is_some_and(|last| !progress.unread.contains(last.sequence));
             let is_reused = is_passed && created_at.is_some_and(|time| time - until > REUSE_DELAY);
-            let is_present = stored.is_some() || *anchor == Anchor::NONE;
-            !is_reused
-                && (is_present
-                    || matches!(horizon(store).await?,
-                        Horizon::At(time) if Some(time) >= anchor.created_at))
+            !is_reused && (stored.is_some() || *anchor == Anchor::NONE || has_expired)
         }
         // A position of 0.1.11 has at most a horizon to explain a missing event.
         (_, None) => {
@@ -58,22 +63,20 @@ pub(super) async fn validate(
             let is_last_known = last.is_none()
                 || (has_none && created_at.is_some() && created_at <= progress.horizon);
             // Only a restore moves a horizon back, and deleting the anchor moves it forward.
-            let is_explained =
-                |time| time > progress.horizon || (has_none && time == progress.horizon);
-            (is_present && head <= newest)
-                || (is_last_known
-                    && matches!(horizon(store).await?, Horizon::At(time) if is_explained(Some(time))))
+            let is_explained = has_reached(progress.horizon)
+                && (has_none || progress.horizon.map(Horizon::At) != Some(horizon));
+            (is_present && head <= newest) || (is_last_known && is_explained)
         }
     };
     if !is_valid {
         return Ok(Err(MissedReason::UnknownPosition));
     }
-    if progress.passed_until.is_some() {
-        let kept = last.map_or(0, |last| last.sequence).max(anchor.sequence);
-        progress.unread = progress.unread.union(&Sequences::above(kept));
-    } else {
+    if progress.passed_until.is_none() {
         *anchor = stored.iter().fold(Anchor::NONE, Anchor::or_later);
         progress.passed_until = Some(created_at.max(progress.horizon).unwrap_or_default());
+    } else if !has_expired {
+        let kept = last.map_or(0, |last| last.sequence).max(anchor.sequence);
+        progress.unread = progress.unread.union(&Sequences::above(kept));
     }
     Ok(Ok(position))
 }
@@ -87,8 +90,4 @@ pub(super) async fn last_through(
         return Ok(None);
     }
     Ok(store.refs_down_from(sequence, 1).await?.pop())
-}
-
-async fn horizon(store: &Store) -> Result<Horizon, Error> {
-    store.horizon_of_topics(&TopicFilter::default()).await
 }

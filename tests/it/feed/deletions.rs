@@ -239,7 +239,7 @@ async fn a_cleanup_of_an_old_unread_event_notifies_a_connected_listener(t: TestD
 
 /// Makes `feed` read until its position lists no gap.
 async fn close_gaps(feed: &LiveFeed) {
-    eventually(async || listen(feed).await.start_position().split('.').count() <= 7).await;
+    eventually(async || listen(feed).await.start_position().split('.').count() <= 8).await;
 }
 
 #[on_backends(postgres, mariadb, matrix(mysql))]

@@ -1,11 +1,15 @@
 //! `LiveFeed::pull`. `tests/faults` has a campaign with concurrent writers.
 
+use std::time::Duration;
+
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::feed::{MissedReason, PullStatus, Pulled};
-use hare_seaorm::{Error, LiveFeed, OutboxMessage, outbox};
+use hare_seaorm::relay::Retention;
+use hare_seaorm::{Error, LiveFeed, MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
 use hare_seaorm_tests::bench::{at, sequences, set, write, write_messages};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
-use sea_orm::TransactionTrait;
+use sea_orm::{ConnectionTrait, TransactionTrait};
 
 use super::deletions::{ERASED, HOUR, clean_up, write_old};
 use super::resuming::{debounce, runs_and_gaps};
@@ -143,7 +147,7 @@ async fn rollbacks_and_rare_topics_do_not_stop_paging(t: TestDb) {
     age_events(&t).await;
     let mut reader = Reader::at(&t, "*", &start);
     reader.expect(&written).await;
-    assert_eq!(reader.position.split('.').count(), 7, "a gap is open");
+    assert_eq!(reader.position.split('.').count(), 8, "a gap is open");
     Reader::at(&t, "rare", &start).expect(&[25_000]).await;
 }
 
@@ -239,6 +243,90 @@ async fn retention_causes_a_reload_only_if_it_deletes_unread_events(t: TestDb) {
     reader.expect(&[]).await;
 }
 
+/// Moves all events an hour back, as if one statement had written them then.
+async fn backdate(t: &TestDb) {
+    let (created, published) = (at(t, -HOUR), at(t, -60.0));
+    t.execute(&format!(
+        "UPDATE hare_outbox SET created_at = {created}, published_at = {published}"
+    ))
+    .await;
+}
+
+async fn expire_all(t: &TestDb) {
+    let admin = OutboxAdmin::new(t.db.clone());
+    admin.cleanup_published(Duration::ZERO).await.unwrap();
+    assert_eq!(t.count("hare_outbox").await, 0);
+}
+
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn only_a_reader_that_stopped_inside_the_last_statement_reloads(t: TestDb) {
+    let mut stopped = Reader::start(&t, "*").await;
+    let mut finished = stopped.clone();
+    let written = [
+        write(&t, "t", None).await,
+        write(&t, "t", None).await,
+        debounce(&t).await,
+    ];
+    backdate(&t).await;
+    assert_eq!(
+        stopped.pull(1).await,
+        Ok((vec![written[0]], PullStatus::More))
+    );
+    finished.expect(&written).await;
+    expire_all(&t).await;
+    assert_eq!(stopped.pull(1).await, Err(MissedReason::Deleted));
+    finished.expect(&[write(&t, "t", None).await]).await;
+}
+
+#[on_backends(postgres, mariadb, matrix(mysql))]
+async fn a_commit_after_the_load_that_expires_unread_causes_a_reload(t: TestDb) {
+    let (slow, late) = write_uncommitted(&t).await;
+    let mut reader = Reader::start(&t, "t").await;
+    slow.commit().await.unwrap();
+    clean_up(&t, late).await;
+    assert_eq!(reader.pull(1).await, Err(MissedReason::Deleted));
+}
+
+#[on_every_backend]
+async fn a_cleanup_during_the_load_causes_no_reload(t: TestDb) {
+    clean_up(&t, write_old(&t, "t", 3.0 * HOUR).await).await;
+    let older = write_old(&t, "t", 2.0 * HOUR).await;
+    write_old(&t, "t", HOUR).await;
+    let mut reader = Reader::start(&t, "t").await;
+    clean_up(&t, older).await;
+    reader.expect(&[write(&t, "t", None).await]).await;
+}
+
+#[on_backends(sqlite)]
+async fn deletion_on_delivery_is_an_error_for_the_readers_of_that_topic(t: TestDb) {
+    let reader = Reader::start(&t, "mail").await;
+    let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new())
+        .retention(Retention::new().published(Duration::ZERO));
+    write(&t, "mail", None).await;
+    relay.flush(10).await.unwrap();
+    let error = reader
+        .feed
+        .pull(&reader.position, ["mail"], 1)
+        .await
+        .unwrap_err();
+    assert!(error.to_string().contains("deletes on delivery"), "{error}");
+    let mut other = Reader::start(&t, "other").await;
+    other.expect(&[write(&t, "other", None).await]).await;
+}
+
+#[on_backends(mariadb, matrix(mysql))]
+async fn a_session_that_reads_uncommitted_rows_skips_no_event(t: TestDb) {
+    let db = t.another_pool(1).await;
+    let sql = "SET SESSION TRANSACTION ISOLATION LEVEL READ UNCOMMITTED";
+    db.execute_unprepared(sql).await.unwrap();
+    let mut reader = Reader::start(&t, "*").await;
+    reader.feed = LiveFeed::new(db);
+    let (slow, late) = write_uncommitted(&t).await;
+    reader.expect(&[]).await;
+    slow.commit().await.unwrap();
+    reader.expect(&[late]).await;
+}
+
 #[on_backends(postgres, mariadb, matrix(mysql))]
 async fn a_late_commit_that_expires_unread_causes_a_reload(t: TestDb) {
     let oldest = write_old(&t, "t", 3.0 * HOUR).await;
@@ -285,7 +373,7 @@ async fn a_pull_accepts_the_positions_of_listeners_and_of_version_0_1_11(t: Test
         reader.expect(&[2, 3]).await;
         reader.expect(&[]).await;
     }
-    for position in ["17", "1.ffff.0.10000", "'; --", "4.0.0.0.ff.0.100"] {
+    for position in ["17", "1.ffff.0.10000", "'; --", "4.0.0.0.0.ff.0.100"] {
         let mut reader = Reader::at(&t, "*", position);
         assert_eq!(reader.pull(1).await, Err(MissedReason::UnknownPosition));
         reader.expect(&[]).await;

@@ -51,7 +51,7 @@ impl LockHolders {
     /// Like [`sample`](Self::sample), if there is no recent sample to compare with.
     ///
     /// It waits briefly for the holders to end. The others have no sequence below the events that
-    /// were created before they began. Returns `None` if that time is hidden from the role.
+    /// were created before they began. Returns `None` if that time is unknown.
     pub(crate) async fn sample_after_waiting(
         &mut self,
         store: &Store,

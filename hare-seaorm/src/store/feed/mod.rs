@@ -237,7 +237,10 @@ impl Store {
     }
 
     /// Returns when the oldest [open writer](Self::open_writers) began, or else the current time.
-    /// Returns `None` if the server hides that from the role. Only for PostgreSQL.
+    /// Only for PostgreSQL.
+    ///
+    /// Returns `None` if the server hides that time from the role, or if `created_at` cannot be
+    /// compared with it. With the default `now()`, an event can look older than its sequence is.
     async fn writers_since(&self) -> Result<Option<DateTimeUtc>, Error> {
         let statement = writers_since_statement(&self.names);
         let read = |row: &QueryResult| row.try_get("", "since");
@@ -436,7 +439,12 @@ fn writers_statement(names: &TableNames) -> Statement {
 fn writers_since_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT CASE WHEN COUNT(*) = COUNT(a.xact_start) THEN COALESCE(MIN(a.xact_start), now()) END AS since\
+        "SELECT CASE WHEN COUNT(*) = COUNT(a.xact_start) AND EXISTS (\
+         \n  SELECT FROM pg_catalog.pg_attrdef AS e\
+         \n  JOIN pg_catalog.pg_attribute AS c ON c.attrelid = e.adrelid AND c.attnum = e.adnum\
+         \n  WHERE e.adrelid = to_regclass({quoted_name}) AND c.attname = 'created_at'\
+         \n    AND pg_get_expr(e.adbin, e.adrelid) = 'clock_timestamp()'\
+         \n) THEN COALESCE(MIN(a.xact_start), now()) END AS since\
          \nFROM pg_catalog.pg_locks AS l LEFT JOIN pg_catalog.pg_stat_get_activity(NULL) AS a ON a.pid = l.pid\
          \nWHERE l.locktype = 'relation' AND l.mode = 'RowExclusiveLock' AND l.relation = to_regclass({quoted_name})\
          \n  AND l.database = (SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database())"

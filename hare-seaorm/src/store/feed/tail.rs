@@ -9,11 +9,12 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
+use super::Visibility;
 use crate::error::Error;
 use crate::store::run::{Store, sequence};
 use crate::store::sql::clock::time_value;
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{Fragment, number, sql, statement, table_sql};
+use crate::store::sql::{Fragment, number, sql, statement};
 use crate::store::write::not_before;
 
 /// Identifies the event that currently has a sequence. After a failover or restore, another event
@@ -46,10 +47,18 @@ impl Store {
         .await
     }
 
+    /// Returns the committed event with the highest sequence.
+    pub(crate) async fn newest_committed(&self) -> Result<Option<NumberedEvent>, Error> {
+        const DURING: &str = "looking for new events";
+        let statement = down_from_statement(&self.names, i64::MAX, 1);
+        let rows = self
+            .visible_rows(DURING, statement, Visibility::Committed)
+            .await?;
+        let newest = rows.first().map(read_numbered_event).transpose();
+        newest.map_err(|error| Error::database(DURING, error))
+    }
+
     /// Returns the highest sequence among the events that were created before `time`, or 0.
-    ///
-    /// The result is also 0 if a PostgreSQL table takes `created_at` from another clock than
-    /// `clock_timestamp()`. With `now()`, an event can look much older than its sequence is.
     pub(crate) async fn last_created_before(&self, time: DateTimeUtc) -> Result<i64, Error> {
         let statement = created_before_statement(&self.names, time);
         let found = self.all("dating a sequence", statement, sequence).await?;
@@ -87,23 +96,11 @@ fn down_from_statement(names: &TableNames, max_sequence: i64, limit: u64) -> Sta
 }
 
 fn created_before_statement(names: &TableNames, time: DateTimeUtc) -> Statement {
-    let has_exact_clock = match names.backend {
-        DbBackend::Postgres => table_sql!(
-            names,
-            " AND EXISTS (\
-             \n  SELECT FROM pg_catalog.pg_attrdef AS d\
-             \n  JOIN pg_catalog.pg_attribute AS a ON a.attrelid = d.adrelid AND a.attnum = d.adnum\
-             \n  WHERE d.adrelid = to_regclass({quoted_name}) AND a.attname = 'created_at'\
-             \n    AND pg_get_expr(d.adbin, d.adrelid) = 'clock_timestamp()')"
-        ),
-        _ => Fragment::default(),
-    };
     statement!(
         names,
-        "SELECT o.sequence FROM {table} AS o{by_primary} WHERE o.created_at < {time}{has_exact_clock}\
+        "SELECT o.sequence FROM {table} AS o{by_primary} WHERE o.created_at < {time}\
          \nORDER BY o.sequence DESC LIMIT 1",
         time = time_value(names.backend, Some(time)),
-        has_exact_clock,
     )
 }
 
