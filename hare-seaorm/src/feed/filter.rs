@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::item::{FeedEvent, FeedItem};
 use super::missed::MissedReason;
-use super::position::Step;
+use super::position::{Anchor, Step};
 use crate::capture::{AnyEntity, topics_for_label};
 use crate::event::failure::is_requested;
 use crate::outbox::OutboxEvent;
@@ -25,8 +25,15 @@ pub(super) enum Candidate<T> {
 }
 
 impl<M: OutboxEvent> Candidate<FeedEvent<M>> {
-    pub(super) fn in_step(row: &ScannedRow, step: &Arc<Step>, outbox: &'static str) -> Self {
-        Self::decode(row, outbox, |event| FeedEvent::new(event, row.key, step))
+    /// Decodes the next row of `step`, and advances `anchor` past it.
+    pub(super) fn in_step(
+        row: &ScannedRow,
+        step: &Arc<Step>,
+        anchor: &mut Anchor,
+        outbox: &'static str,
+    ) -> Self {
+        *anchor = anchor.or_later(&row.key);
+        Self::decode(row, outbox, |event| FeedEvent::new(event, *anchor, step))
     }
 }
 

@@ -4,10 +4,9 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use super::missed::MissedReason;
-use super::position::{Mark, Step};
+use super::position::{Anchor, Mark, Step};
 use crate::handler::label::label_of;
 use crate::outbox::{self, OutboxEvent};
-use crate::store::feed::tail::NumberedEvent;
 
 /// An item of a [`Listener`](super::Listener). `M` is the model of the outbox.
 #[derive(Debug, Clone)]
@@ -35,17 +34,17 @@ pub struct FeedEvent<M: OutboxEvent = outbox::Model>(Arc<Inner<M>>);
 
 struct Inner<M> {
     event: M,
-    key: NumberedEvent,
+    anchor: Anchor,
     step: Arc<Step>,
     /// Parsed on first use, once for all listeners.
     label: OnceLock<Option<String>>,
 }
 
 impl<M: OutboxEvent> FeedEvent<M> {
-    pub(super) fn new(event: M, key: NumberedEvent, step: &Arc<Step>) -> Self {
+    pub(super) fn new(event: M, anchor: Anchor, step: &Arc<Step>) -> Self {
         Self(Arc::new(Inner {
             event,
-            key,
+            anchor,
             step: Arc::clone(step),
             label: OnceLock::new(),
         }))
@@ -69,7 +68,11 @@ impl<M: OutboxEvent> FeedEvent<M> {
     }
 
     pub(super) fn mark(&self) -> Mark {
-        Mark::InStep(Arc::clone(&self.0.step), self.0.key)
+        Mark::InStep(
+            Arc::clone(&self.0.step),
+            self.event().sequence(),
+            self.0.anchor,
+        )
     }
 
     /// Returns the label of the entity whose change this event describes, such as `library.Loan`.

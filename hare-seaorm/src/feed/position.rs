@@ -56,15 +56,13 @@ pub(super) struct Progress {
 pub(super) struct Step {
     pub(super) before: Progress,
     pub(super) after: Progress,
-    /// The anchor before these events.
-    pub(super) anchor: Anchor,
 }
 
 impl Step {
-    /// Returns the position of a listener that has received this step's events up to `event`.
-    fn position_at(&self, event: &NumberedEvent) -> Position {
+    /// Returns the position of a listener that has received this step's events up to `sequence`.
+    fn position_at(&self, sequence: i64, anchor: Anchor) -> Position {
         // Only remove sequences. Another feed can have gaps that this listener knows to be final.
-        let passed = Sequences::range(1, event.sequence).without(&self.after.unread);
+        let passed = Sequences::range(1, sequence).without(&self.after.unread);
         let progress = Progress {
             unread: self.before.unread.without(&passed),
             is_complete: self.before.is_complete && self.after.is_complete,
@@ -72,7 +70,6 @@ impl Step {
             passed_until: self.before.passed_until.max(self.after.passed_until),
             committed: self.after.committed,
         };
-        let anchor = self.anchor.or_later(event);
         Position { anchor, progress }
     }
 }
@@ -227,14 +224,14 @@ impl fmt::Display for Position {
 #[derive(Clone)]
 pub(super) enum Mark {
     At(Arc<Position>),
-    InStep(Arc<Step>, NumberedEvent),
+    InStep(Arc<Step>, i64, Anchor),
 }
 
 impl fmt::Display for Mark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::At(position) => position.fmt(f),
-            Self::InStep(step, event) => step.position_at(event).fmt(f),
+            Self::InStep(step, sequence, anchor) => step.position_at(*sequence, *anchor).fmt(f),
         }
     }
 }
@@ -337,13 +334,15 @@ mod tests {
         let step = Step {
             before: progress([(3, 3), (5, 5)], 9),
             after: progress([(5, 5), (10, 10), (12, 12)], 13),
-            anchor: anchor(9),
         };
-        assert_eq!(step.position_at(&event(3)).progress, progress([(5, 5)], 9));
         assert_eq!(
-            step.position_at(&event(11)).progress,
+            step.position_at(3, Anchor::NONE).progress,
+            progress([(5, 5)], 9)
+        );
+        assert_eq!(
+            step.position_at(11, Anchor::NONE).progress,
             progress([(5, 5), (10, 10)], 11)
         );
-        assert_eq!(step.position_at(&event(13)).progress, step.after);
+        assert_eq!(step.position_at(13, Anchor::NONE).progress, step.after);
     }
 }

@@ -21,7 +21,7 @@ use super::filter::Candidate;
 use super::item::FeedItem;
 use super::missed::MissedReason;
 use super::paging::{MAX_PAGE_EVENTS, Pager};
-use super::position::{Position, Progress, Step};
+use super::position::{Anchor, Position, Progress, Step};
 use super::queue::Queue;
 use super::sequences::Sequences;
 use super::validity::validate;
@@ -53,12 +53,12 @@ pub(super) fn resume<M: OutboxEvent>(
         queue,
         pager: Pager::of_events(MAX_PAGE_EVENTS, MAX_PAGE_BYTES),
         has_reported_erasure: false,
+        anchor: position.anchor,
         remaining: None,
         is_done: false,
         step: Arc::new(Step {
             before: position.progress,
             after: joined,
-            anchor: position.anchor,
         }),
     };
     let pages = stream::unfold(resume, |mut resume| async move {
@@ -80,6 +80,7 @@ struct Resume<M: OutboxEvent> {
     queue: Arc<Queue<M>>,
     pager: Pager,
     has_reported_erasure: bool,
+    anchor: Anchor,
     /// The sequences that are left to read. `None` until the position has been validated.
     remaining: Option<Sequences>,
     is_done: bool,
@@ -159,7 +160,9 @@ impl<M: OutboxEvent> Resume<M> {
         self.is_done = remaining.is_empty();
         let mut items = Vec::new();
         for row in &rows {
-            items.extend(filter.select(&Candidate::in_step(row, &self.step, self.store.outbox())));
+            let candidate =
+                Candidate::in_step(row, &self.step, &mut self.anchor, self.store.outbox());
+            items.extend(filter.select(&candidate));
         }
         // All of these events are committed already, so one reload covers them.
         items.retain(|item| {
@@ -175,7 +178,7 @@ impl<M: OutboxEvent> Resume<M> {
         // The table can have grown since the listener joined, and a restore can have shortened it.
         let newest = self.store.newest_sequence().await?.min(after.unread.head());
         let position = Position {
-            anchor: self.step.anchor,
+            anchor: self.anchor,
             progress: progress.clone(),
         };
         let validated = validate(&self.store, position, newest).await?;
@@ -184,21 +187,15 @@ impl<M: OutboxEvent> Resume<M> {
         if progress.is_complete && self.may_be_deleted(&progress).await? {
             return Ok(Err(MissedReason::Deleted));
         }
-        Ok(validated.map(
-            |Position {
-                 anchor,
-                 progress: mut before,
-             }| {
-                before.horizon = progress.horizon;
-                let remaining = before.unread.through(after.unread.head());
-                self.step = Arc::new(Step {
-                    before,
-                    after,
-                    anchor,
-                });
-                remaining
-            },
-        ))
+        Ok(validated.map(|position| {
+            let before = Progress {
+                horizon: progress.horizon,
+                ..position.progress
+            };
+            let remaining = before.unread.through(after.unread.head());
+            (self.anchor, self.step) = (position.anchor, Arc::new(Step { before, after }));
+            remaining
+        }))
     }
 
     async fn may_be_deleted(&self, progress: &Progress) -> Result<bool, Error> {

@@ -273,7 +273,6 @@ impl<M: OutboxEvent> Reader<'_, M> {
             let step = Arc::new(Step {
                 before: page.before.progress.clone(),
                 after: next.progress(),
-                anchor: page.before.anchor,
             });
             let position = Arc::new(next.position());
             self.cursor = Some(next);
@@ -339,7 +338,8 @@ impl<M: OutboxEvent> Queues<M> {
         outbox: &'static str,
     ) {
         self.0.retain(|queue| queue.strong_count() > 0);
-        let decode = |row| Candidate::in_step(row, step, outbox);
+        let mut anchor = page.before.anchor;
+        let decode = |row| Candidate::in_step(row, step, &mut anchor, outbox);
         let rows = page.rows.iter().filter(|row| row.has_payload());
         let candidates = Vec::from_iter(rows.map(decode));
         for queue in self.0.iter().filter_map(Weak::upgrade) {

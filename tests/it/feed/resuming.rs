@@ -73,8 +73,10 @@ async fn a_cancellation_invalidates_no_position(t: TestDb) {
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_scheduled_event_hides_no_restore(t: TestDb) {
-    let mut listener = listen(&polling(&t)).await;
+    let feed = on_demand(&t);
+    let mut listener = listen(&feed).await;
     let written = [write(&t, "t", None).await, debounce(&t).await];
+    drop(listen(&feed).await);
     let position = expect(&mut listener, &written).await;
     t.execute("DELETE FROM hare_outbox WHERE topic = 'digest'")
         .await;
