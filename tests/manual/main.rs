@@ -13,6 +13,7 @@ mod capturing;
 mod causes;
 mod check;
 mod citus;
+mod copies;
 mod custom_events;
 mod deliveries;
 mod errors;

@@ -1,4 +1,4 @@
-mod invoice {
+pub(crate) mod invoice {
     use hare_seaorm::capture::CapturedChange;
     use hare_seaorm::{ChangeCapture, Error};
     use sea_orm::entity::prelude::*;

@@ -1,7 +1,8 @@
-//! Backfill and replay, with a search index as the consumer.
+//! Backfill, replay, rebuild and pull, with a search index as the consumer.
 //!
-//! A backfill initialises the index from the existing rows. The index then follows changes, loses
-//! its data, and is rebuilt by a replay.
+//! A backfill initialises the index from the existing rows. The index then follows changes, and
+//! recovers from data loss, first by a replay and then by another backfill. A client pulls the same
+//! changes without a subscription. `docs/reference/copies.md` has complete recipes.
 //!
 //! Run it with `cargo run -p new-receiver`. It uses a temporary SQLite database and needs no
 //! server.
@@ -10,12 +11,18 @@
 mod book;
 mod search;
 
-use hare_seaorm::capture::backfill;
-use hare_seaorm::{Connection, OutboxRelay, without_capture};
+use std::error::Error;
+use std::time::Duration;
+
+use hare_seaorm::admin::OutboxAdmin;
+use hare_seaorm::feed::Pulled;
+use hare_seaorm::{Connection, LiveFeed, OutboxRelay, Start, Subscription, without_capture};
 use sea_orm::{ConnectionTrait, Database, DbErr, Schema, Set, Unchanged};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 use search::SearchIndex;
+
+const BOOKS: [&str; 1] = ["library.book.*"];
 
 struct Migrator;
 
@@ -35,8 +42,18 @@ async fn insert_uncaptured_books(db: &Connection) -> Result<(), DbErr> {
     Ok(())
 }
 
+/// Waits until the index has every change and backfill from before this call.
+async fn wait_for_index(admin: &OutboxAdmin) -> Result<(), Box<dyn Error>> {
+    let timeout = Duration::from_mins(1);
+    let outcome = admin.wait_until_handled("search", timeout).await?;
+    if !outcome.is_handled() {
+        return Err(format!("the index is not up to date: {outcome:?}").into());
+    }
+    Ok(())
+}
+
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
+async fn main() -> Result<(), Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("library.db");
     let url = format!("sqlite:{}?mode=rwc", file.display());
@@ -47,19 +64,20 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     insert_uncaptured_books(&db).await?;
 
     let index = SearchIndex::default();
-    let relay = OutboxRelay::new(db.clone(), index.clone());
+    let search = Subscription::new("search", index.clone())
+        .topics(BOOKS)
+        .start_at(Start::Backfill);
+    let relay = OutboxRelay::with_subscriptions(db.clone()).subscribe(search);
+    let running = relay.start().await?;
+    let admin = OutboxAdmin::new(db.clone());
+    wait_for_index(&admin).await?;
+    println!("after a backfill: {index}");
 
-    let backfilled = backfill::<book::Entity>(&db)
-        .on_progress(|progress| {
-            println!(
-                "backfilled {} books, up to id {}",
-                progress.rows(),
-                progress.last()
-            )
-        })
-        .await?;
-    relay.flush(1_000).await?;
-    println!("after a backfill of {backfilled} rows: {index}");
+    // A client without a position is told to load the data. It gets a position to continue from.
+    let feed = LiveFeed::new(db.clone());
+    let Pulled::Reload { position, .. } = feed.pull("", BOOKS, 100).await? else {
+        return Err("the first pull returned no position".into());
+    };
 
     let renamed = book::ActiveModel {
         id: Unchanged(3),
@@ -67,12 +85,25 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     };
     renamed.update(&db).await?;
     book::Entity::delete_by_id(2).exec(&db).await?;
-    relay.flush(1_000).await?;
+    wait_for_index(&admin).await?;
     println!("after two changes: {index}");
+
+    if let Pulled::Events { events, status, .. } = feed.pull(&position, BOOKS, 100).await? {
+        let topics = Vec::from_iter(events.into_iter().map(|event| event.topic));
+        println!("a client pulled {topics:?}: {status:?}");
+    }
 
     index.clear();
     println!("after data loss: {index}");
-    let replayed = relay.replay().await?;
+    let replayed = relay.subscription("search").await?.replay().await?;
     println!("after a replay of {replayed} events: {index}");
+
+    // A rebuild needs no retained events. It cannot report deleted rows, so clear the index first.
+    index.clear();
+    admin.backfill_subscription("search").await?;
+    wait_for_index(&admin).await?;
+    println!("after a rebuild: {index}");
+
+    running.stop().await;
     Ok(())
 }
