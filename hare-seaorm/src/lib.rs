@@ -75,6 +75,7 @@
 //! | Deliver each event to several consumers | [`Subscription`] |
 //! | Handle changes and custom events with typed functions | [`Subscription::typed`], [`Subscription::once`], [`EntityChange`], [`PartialChange`], [`ReceivedEvent`] |
 //! | Stream events to every process, for server-sent events and caches | [`LiveFeed`], [`feed`] |
+//! | Pull the changes since a position, for sync and exports | [`LiveFeed::pull`] |
 //! | Consume events: verify signatures, parse changes, deduplicate | [`inbox`] |
 //! | Publish JSON Schemas and AsyncAPI documents for consumers | [`contract`] |
 //! | Delete old events, or send delivered ones again | [`OutboxRelay::retention`], [`OutboxRelay::replay`] |
