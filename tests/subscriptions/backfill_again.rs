@@ -1,6 +1,6 @@
 //! `OutboxAdmin::backfill_subscription`, and the replay of a `once` handler that it replaces.
 
-use hare_seaorm::admin::MissedEvents;
+use hare_seaorm::admin::{MissedEvents, WaitOutcome};
 use hare_seaorm::{
     EntityChange, MemoryDelivery, OutboxRelay, Start, Subscription, Transaction, outbox,
 };
@@ -79,8 +79,10 @@ async fn a_backfill_that_a_handler_would_skip_fails_until_it_is_cancelled(t: Not
     let printed = objects(&t.url, &["subscriptions", "backfill", "mail"]).await;
     assert_eq!(printed, [json!({"name": "mail", "backfill": "requested"})]);
     assert!(!status_of(&t, "mail").await.is_started);
-    let parts = ["`mail`", "matches no condition", "--cancel"];
+    let parts = ["`mail`", "matches no condition", "mail --cancel"];
     assert_error(relay.flush(100).await, &parts);
+    let outcome = within(admin(&t).wait_until_handled("mail", HOUR)).await;
+    assert_eq!(outcome.unwrap(), WaitOutcome::StartFailed);
 
     let cancel = ["subscriptions", "backfill", "mail", "--cancel"];
     let printed = objects(&t.url, &cancel).await;
@@ -127,7 +129,6 @@ async fn a_request_survives_a_pause_and_keeps_the_order_of_a_row(t: Notebook) {
 
 #[on_backends(sqlite, matrix(postgres, mariadb, mysql))]
 async fn a_replay_does_not_count_the_events_that_a_once_handler_skips(t: Notebook) {
-    logs::listen();
     let relay = empty_relay(&t.db).subscribe(copy(&t));
     for id in 1..=10 {
         new_note(id, "new").insert(&t.db).await.unwrap();
@@ -136,7 +137,6 @@ async fn a_replay_does_not_count_the_events_that_a_once_handler_skips(t: Noteboo
     let copy = relay.subscription("copy").await.unwrap();
     let replay = || copy.replay().to_another_receiver();
     assert_error(replay().await, &["`copy`", "10", "backfill_subscription"]);
-    assert_eq!(logs::take_own("hare.duplicate_skipped").len(), 1);
 
     let id = t.outbox().await[0].id;
     t.execute(&format!("DELETE FROM hare_inbox WHERE event_id = '{id}'"))

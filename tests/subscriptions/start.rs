@@ -9,7 +9,8 @@ use hare_seaorm::relay::ReceiverState;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::bench::{
-    MINUTE, at, is_for, message, relay, write, write_and_wake, write_keys, write_messages,
+    MINUTE, at, foreign_token, is_for, message, relay, write, write_and_wake, write_keys,
+    write_messages,
 };
 use hare_seaorm_tests::subscriptions::{
     admin, clean_up, empty_relay, flush, health_of, relay_for, status_of, taken, taken_by_key,
@@ -303,4 +304,43 @@ async fn max_unavailable_counts_from_when_the_subscription_got_the_event(t: Test
         }
         admin(&t).remove_subscription("mail").await.unwrap();
     }
+}
+
+#[on_backends(sqlite, matrix(postgres, mariadb, mysql))]
+async fn a_backfill_does_not_shorten_max_unavailable(t: TestDb) {
+    write(&t, "mail", None).await;
+    let admin = admin(&t);
+    let create = admin.create_subscription("mail").start_at(Start::Retained);
+    create.await.unwrap();
+    let two_days_ago = at(&t, -2.0 * 86_400.0);
+    for table in ["hare_outbox", "hare_subscription"] {
+        t.execute(&format!("UPDATE {table} SET created_at = {two_days_ago}"))
+            .await;
+    }
+    t.execute("UPDATE hare_outbox SET published_at = created_at")
+        .await;
+    let (relay, [mail]) = relay_for(&t.db, ["mail"]);
+    mail.fail_when(|_| Some(DeliveryError::unavailable("503")));
+    let clock = TestClock::new();
+    let relay = relay
+        .max_unavailable(60 * MINUTE)
+        .max_delivery_attempts(1)
+        .clock(clock.clone());
+    flush(&relay).await;
+    admin.backfill_subscription("mail").await.unwrap();
+    // Another relay runs the backfill.
+    let lease = format!(
+        "lease_token = {}, lease_until = {}",
+        foreign_token(&t),
+        at(&t, 86_400.0)
+    );
+    t.execute(&format!(
+        "UPDATE hare_subscription SET {lease} WHERE name = 'mail'"
+    ))
+    .await;
+    clock.advance(40 * MINUTE);
+    mail.fail_when(|_| Some(DeliveryError::unavailable("504")));
+    flush(&relay).await;
+    let waiting = "hare_delivery WHERE dead_lettered_at IS NULL AND last_error LIKE '%504%'";
+    assert_eq!(t.count(waiting).await, 1);
 }

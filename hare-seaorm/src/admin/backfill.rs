@@ -35,6 +35,10 @@ impl OutboxAdmin {
     /// logs the cause as `hare.subscription_start_failed`. It retries at each poll, until you fix
     /// the cause or [cancel the backfill](Self::cancel_backfill).
     ///
+    /// Any relay that serves the subscription can run the backfill, and reads only the entities
+    /// that its program has and the rows that its role sees. Finish a rolling deploy first. An
+    /// entity with `topic_with` always counts as a match, even if none of its snapshots is selected.
+    ///
     /// [`Start::Backfill`]: crate::Start::Backfill
     ///
     /// # Errors

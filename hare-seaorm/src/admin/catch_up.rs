@@ -7,7 +7,7 @@ use super::OutboxAdmin;
 use super::subscription_changes::{IDLE_TIMEOUT, refusal};
 use crate::check::deploys::Writers;
 use crate::error::{ConfigError, Error};
-use crate::event::subscription::{StoredSubscription, definition_problems};
+use crate::event::subscription::{STILL_STARTING, StoredSubscription, definition_problems};
 use crate::event::topics::{TopicPattern, parse_patterns, quote};
 use crate::relay::{Scope, is_inside_delivery, while_held};
 use crate::store::operate::operations::Action;
@@ -150,7 +150,7 @@ fn problem(stored: &StoredSubscription, patterns: &[TopicPattern]) -> Option<Str
         );
     }
     if !stored.is_started || !stored.is_claimable() {
-        return Some("it is still getting its initial events: wait for that".to_owned());
+        return Some(STILL_STARTING.to_owned());
     }
     let is_foreign = |pattern: &&TopicPattern| {
         !stored.covers(pattern) && !stored.topics.iter().any(|own| pattern.covers(own))

@@ -8,7 +8,8 @@ use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
 use crate::event::disabling::MissedEvents;
 use crate::event::subscription::{
-    StoredSubscription, SubscriptionSet, about_subscription, definition_problems, name_problem,
+    STILL_STARTING, StoredSubscription, SubscriptionSet, about_subscription, definition_problems,
+    name_problem,
 };
 use crate::outbox::topics::{quote, quote_list};
 use crate::relay::{Scope, is_inside_delivery};
@@ -296,8 +297,7 @@ async fn check_switch_back(store: &Store, set: &SubscriptionSet) -> Result<(), E
     for stored in &set.list {
         stored.require_enabled()?;
         if !stored.has_initial_events() || stored.discard_before.is_some() {
-            let problem = "it is still getting its initial events: wait for that, or remove it";
-            return Err(refusal(&stored.name, problem));
+            return Err(refusal(&stored.name, STILL_STARTING));
         }
         let holds = store
             .for_subscription(stored.reference())

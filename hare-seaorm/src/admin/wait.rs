@@ -13,6 +13,7 @@ use crate::event::subscription::SWITCHING_BACK;
 use crate::event::topics::{TopicFilter, stored_patterns};
 use crate::store::Store;
 use crate::store::row_security::Table;
+use crate::store::sql::conventions::subscription::has_start_failed;
 use crate::store::subscriptions::Awaited;
 use crate::store::verify::Needs;
 
@@ -38,6 +39,9 @@ pub enum WaitOutcome {
     /// The topic of an awaited event is [paused](OutboxAdmin::pause), in this subscription or in
     /// the whole outbox, or the subscription is [disabled](crate::Subscription::disable_after).
     Paused,
+    /// The last attempt at the subscription's backfill, or at copying its earlier events, has
+    /// failed. The relay logs the cause as `hare.subscription_start_failed`, and retries.
+    StartFailed,
 }
 
 impl WaitOutcome {
@@ -73,7 +77,7 @@ impl OutboxAdmin {
     ///   it waits for that too. After a backfill or another change to the subscription, it also
     ///   waits for the events that have committed in the meantime.
     /// - It reports a dead letter of any age, even one that no longer blocks its ordering key. A
-    ///   deleted dead letter and a cancelled event count as handled.
+    ///   deleted dead letter, a cancelled event and a cancelled backfill count as handled.
     /// - It does not wait for open transactions, or for scheduled events that are not due at the
     ///   call. It does wait for an event that one of those blocks, and can then time out.
     ///
@@ -134,6 +138,9 @@ impl OutboxAdmin {
                 }
                 if let Some(id) = found.dead_letter {
                     return Ok(WaitOutcome::DeadLetter { id });
+                }
+                if !stored.is_started && has_start_failed(found.lease_token) {
+                    return Ok(WaitOutcome::StartFailed);
                 }
                 if found.pending.is_some() {
                     let pauses = holds.into_iter().filter(|it| !it.is_replay);

@@ -26,6 +26,9 @@ pub(crate) const SWITCHING_BACK: &str = "the outbox is switching back to direct 
 pub(crate) const STILL_COPYING: &str =
     "it is still getting the retained events: wait for that, or remove it";
 
+pub(crate) const STILL_STARTING: &str = "it is still getting its initial events: wait for that, or \
+    end a backfill with `hare-outbox subscriptions backfill --cancel`";
+
 /// Selects the first events of a new [subscription](crate::Subscription).
 ///
 /// It applies once, when the subscription is stored in the database. Changing it later has no

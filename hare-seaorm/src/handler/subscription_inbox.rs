@@ -10,7 +10,6 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use sea_orm::prelude::DateTimeUtc;
-use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::function::Handled;
@@ -19,7 +18,6 @@ use crate::delivery::{DeliveryError, Receipt};
 use crate::error::{Error, is_unknown_table};
 use crate::event::subscription::StoredSubscription;
 use crate::inbox::once::Inbox;
-use crate::logs::WarningLimit;
 use crate::store::write::inbox;
 
 /// A handler that only awaits its transaction.
@@ -34,7 +32,6 @@ pub(crate) struct SubscriptionInbox {
     aliases: Mutex<Vec<String>>,
     /// The latest limit, which this field keeps registered with the pool.
     limit: Mutex<Option<Arc<PoolLimit>>>,
-    duplicate_logs: WarningLimit,
 }
 
 impl SubscriptionInbox {
@@ -44,7 +41,6 @@ impl SubscriptionInbox {
             name,
             aliases: Mutex::default(),
             limit: Mutex::default(),
-            duplicate_logs: WarningLimit::default(),
         }
     }
 
@@ -79,14 +75,6 @@ impl SubscriptionInbox {
         let (inbox, event_id) = (self.inbox(), id.to_string());
         let begun = inbox.begin_abortable_if_new(&self.db, &event_id).await;
         let Some(transaction) = begun.map_err(DeliveryError::failed)? else {
-            if self.duplicate_logs.allows(Instant::now()) {
-                tracing::info!(
-                    name: "hare.duplicate_skipped",
-                    subscription = self.name, event_id,
-                    "the `once` handler skips events that it has already processed; to rebuild its \
-                     data, run `hare-outbox subscriptions backfill`"
-                );
-            }
             let mut receipt = Receipt::default();
             receipt.is_duplicate = true;
             return Ok(receipt);

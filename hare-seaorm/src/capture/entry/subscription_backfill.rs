@@ -52,8 +52,8 @@ pub(crate) fn problem(outbox: &TableName, topics: &TopicFilter) -> Option<String
 /// have entities for several databases.
 ///
 /// # Errors
-/// Returns [`Error::Config`] if no entity matches, or if none of their tables exists. Otherwise
-/// fails as a [backfill](super::backfill::backfill) does.
+/// Returns [`Error::Config`] if none of the tables exists. Otherwise fails as a
+/// [backfill](super::backfill::backfill) does. The caller must check for a [`problem`] first.
 ///
 /// # Cancel safety
 /// If cancelled, another call may repeat the last batch.
@@ -68,9 +68,6 @@ pub(crate) async fn run<'f>(
     let conn = store.conn();
     let backfill_error = |source| Error::database("backfilling a subscription", source);
     let entities = matching_entities(outbox, topics);
-    if entities.is_empty() {
-        return Err(ConfigError::new(no_match_message(outbox)).into());
-    }
     let entities = parents_first(conn, entities).await;
     let entities = entities.map_err(backfill_error)?;
     wait_for_prepared_rows(conn).await?;

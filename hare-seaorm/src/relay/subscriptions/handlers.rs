@@ -119,9 +119,9 @@ impl<M: OutboxEvent> Subscription<M> {
     /// [`Inbox::process_once`](crate::inbox::Inbox::process_once). If the function fails, both are
     /// rolled back. Effects outside the transaction, such as an email, can still be repeated.
     ///
-    /// A duplicate or resent event counts as delivered without a call, and the relay logs
-    /// `hare.duplicate_skipped`. A [replay](crate::OutboxRelay::replay) that finds only duplicates
-    /// fails. To rebuild the function's data, call
+    /// A duplicate or resent event counts as delivered without a call. A
+    /// [replay](crate::OutboxRelay::replay) that finds only duplicates fails. To rebuild the
+    /// function's data, call
     /// [`backfill_subscription`](crate::admin::OutboxAdmin::backfill_subscription).
     ///
     /// The inbox has the name of the subscription, and keeps its ids after a

@@ -23,8 +23,6 @@ use crate::relay::shared::context::RunContext;
 use crate::relay::shared::telemetry;
 use crate::store::subscriptions::{CatchUpRequest, Scan};
 
-const CANCEL: &str = "to cancel the backfill, run `hare-outbox subscriptions backfill --cancel`";
-
 /// Does the work of the subscription's start, unless another relay is doing it. Returns whether
 /// this call has completed it.
 ///
@@ -146,8 +144,14 @@ async fn work<E: OutboxEntity>(
                 Ok(definition) if definition.has_conditions => Some(MATCHES_NO_SNAPSHOT.to_owned()),
                 _ => subscription_backfill::problem(&outbox, &topics),
             };
-            let explain =
-                |problem| about_subscription(&stored.name, &format!("{problem}; {CANCEL}"));
+            let name = &stored.name;
+            let explain = |problem| {
+                let cancel = format!("`hare-outbox subscriptions backfill {name} --cancel`");
+                about_subscription(
+                    name,
+                    &format!("{problem}; to cancel the backfill, run {cancel}"),
+                )
+            };
             ConfigError::check(problem.map(explain))?;
             // Events are dispatched in order, so a backfill that ran ahead would delay the events
             // of all other subscriptions. The relay's own rounds report a failure to dispatch.

@@ -26,7 +26,7 @@ use crate::relay::shared::queue::Consumer;
 use crate::store::Store;
 
 pub(super) const MATCHES_NO_SNAPSHOT: &str = "a snapshot matches no condition, so the handler \
-    would get nothing from `Start::Backfill`: remove it, or remove the conditions and test \
+    would get nothing from a backfill: do without one, or remove the conditions and test \
     `is_snapshot`";
 
 /// Replaces one of the relay's options for a subscription.

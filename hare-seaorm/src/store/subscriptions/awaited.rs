@@ -38,6 +38,7 @@ pub(crate) struct Awaited {
 pub(crate) struct Unhandled {
     /// The subscription's revision, or `None` if it has been removed.
     pub(crate) revision: Option<i64>,
+    pub(crate) lease_token: Option<Uuid>,
     pub(crate) dead_letter: Option<Uuid>,
     pub(crate) pending: Option<Uuid>,
 }
@@ -62,6 +63,7 @@ fn unhandled_statement(names: &TableNames, awaited: &Awaited) -> Statement {
     statement!(
         names,
         "SELECT (SELECT s.revision FROM {subscription_table} AS s WHERE s.id = {id}) AS revision,\
+         \n(SELECT s.lease_token FROM {subscription_table} AS s WHERE s.id = {id}) AS lease_token,\
          \nCOALESCE({dead}) AS dead_letter,\nCOALESCE({pending}) AS pending",
         id = awaited.subscription.id,
         dead = Fragment::joined(",", dead),

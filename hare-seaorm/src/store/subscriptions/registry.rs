@@ -186,7 +186,7 @@ pub(in crate::store) fn claim_columns(
         "COALESCE((SELECT s.revision FROM {subscription_table} AS s\
          \n    WHERE s.id = {id} AND s.name = {name} AND {is_not_switching_back}\
          \n      AND s.pending_copy IS NULL AND s.discard_before IS NULL AND s.missed_since IS NULL), 0) AS hare_revision,\
-         \n  (SELECT {started_at}\
+         \n  (SELECT COALESCE({started_at}, {now})\
          \n    FROM {subscription_table} AS s WHERE s.id = {id}) AS hare_started_at,\
          \n  CASE WHEN x.next_attempt_at BETWEEN x.published_at AND {now} THEN x.next_attempt_at\
          \n    ELSE x.published_at END AS hare_queued_at",

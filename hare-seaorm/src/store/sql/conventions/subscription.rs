@@ -47,7 +47,6 @@ pub(crate) fn not_switching_back_condition() -> Fragment {
 }
 
 /// Returns whether an attempt to start a subscription has failed, and the next has not begun.
-#[cfg(feature = "dashboard")]
 pub(crate) fn has_start_failed(lease_token: Option<Uuid>) -> bool {
     lease_token == Some(FAILED_TOKEN)
 }
@@ -58,7 +57,8 @@ pub(crate) fn started_at_assignment(time: &Fragment) -> Fragment {
 }
 
 /// Returns an expression for the time at which the last start of the subscription `s` ended, such
-/// as the copy of its retained or missed events. Without one, it is the time of its creation.
+/// as the copy of its retained or missed events. Without one, it is the time of its creation. It is
+/// null during a start.
 pub(crate) fn started_at() -> Fragment {
-    Fragment::text("COALESCE(CASE WHEN s.is_started THEN s.lease_until END, s.created_at)")
+    Fragment::text("CASE WHEN s.is_started THEN COALESCE(s.lease_until, s.created_at) END")
 }
