@@ -159,8 +159,13 @@ async fn rebuild(app: &App, copy: &DatabaseConnection) -> Result<()> {
     let admin = OutboxAdmin::new(app.db.clone());
     admin.backfill_subscription("reports").await?;
     wait(app).await?;
-    let sweep = report::Entity::delete_many().filter(stale.eq(true));
-    sweep.exec(copy).await?;
+    let leftovers = report::Entity::find().filter(stale.eq(true));
+    for report::Model { id, .. } in leftovers.all(copy).await? {
+        let source = invoice::Entity::find_by_id(id).one(&app.db).await?;
+        ensure!(source.is_none(), "invoice {id} got no snapshot");
+        let sweep = report::Entity::delete_by_id(id).filter(stale.eq(true));
+        sweep.exec(copy).await?;
+    }
     Ok(())
 }
 

@@ -13,7 +13,6 @@ use crate::event::subscription::SWITCHING_BACK;
 use crate::event::topics::{TopicFilter, stored_patterns};
 use crate::store::Store;
 use crate::store::row_security::Table;
-use crate::store::sql::conventions::subscription::has_start_failed;
 use crate::store::subscriptions::Awaited;
 use crate::store::verify::Needs;
 
@@ -139,7 +138,7 @@ impl OutboxAdmin {
                 if let Some(id) = found.dead_letter {
                     return Ok(WaitOutcome::DeadLetter { id });
                 }
-                if !stored.is_started && has_start_failed(found.lease_token) {
+                if !stored.is_started && found.has_start_failed() {
                     return Ok(WaitOutcome::StartFailed);
                 }
                 if found.pending.is_some() {

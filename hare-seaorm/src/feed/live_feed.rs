@@ -194,8 +194,8 @@ impl<E: OutboxEntity> LiveFeed<E> {
     /// [`Waiting`](super::PullStatus::Waiting). A rollback counts as a gap for up to 10 s on MariaDB
     /// and MySQL, and on PostgreSQL until the older writers have ended.
     ///
-    /// A reader that must load also waits while a transaction is
-    /// [untracked](crate::feed#late-commits).
+    /// A reader that must load also waits while there are too many gaps, or a transaction is
+    /// [untracked](crate::feed#late-commits). It then gets its own position back.
     ///
     /// # Errors
     ///

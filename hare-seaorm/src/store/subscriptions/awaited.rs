@@ -15,6 +15,7 @@ use crate::event::topics::TopicFilter;
 use crate::store::queue::backlog::is_pending;
 use crate::store::queue::waiting::{DueRange, has_been_due};
 use crate::store::run::{Store, model};
+use crate::store::sql::conventions::subscription::has_start_failed;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::topics::{and_all_filters, and_topics};
 use crate::store::sql::{Fragment, sql, statement, table_sql, unindexed};
@@ -38,9 +39,15 @@ pub(crate) struct Awaited {
 pub(crate) struct Unhandled {
     /// The subscription's revision, or `None` if it has been removed.
     pub(crate) revision: Option<i64>,
-    pub(crate) lease_token: Option<Uuid>,
+    lease_token: Option<Uuid>,
     pub(crate) dead_letter: Option<Uuid>,
     pub(crate) pending: Option<Uuid>,
+}
+
+impl Unhandled {
+    pub(crate) fn has_start_failed(&self) -> bool {
+        has_start_failed(self.lease_token)
+    }
 }
 
 impl Store {
