@@ -21,7 +21,7 @@ use uuid::Uuid;
 use super::gaps::Gaps;
 use super::missed::MissedReason;
 use super::paging::{IsWanted, Pager};
-use super::position::{Position, Progress, time_before_later_events};
+use super::position::{MARGIN, Position, Progress, time_before_later_events};
 use super::seen::Seen;
 use super::sequences::Sequences;
 use crate::error::{ConfigError, Error};
@@ -88,11 +88,12 @@ impl Cursor {
             seen.insert(event);
         }
         let mut cursor = Self {
+            // Those writers keep older gaps open too, which must not look like a loss later.
+            horizon: gaps.writers_since().map(|since| since - MARGIN),
             gaps,
             seen,
             reopened: Sequences::default(),
             presumed_survivor: None,
-            horizon: None,
         };
         let mut pager = Pager::of_keys(KEY_BATCH_SIZE);
         loop {

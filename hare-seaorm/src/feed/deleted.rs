@@ -125,7 +125,7 @@ pub(super) async fn next_horizon(
     progress: &Progress,
 ) -> Result<Option<DateTimeUtc>, Error> {
     let Horizon::At(horizon) = store.horizon_older_than(RECENT).await? else {
-        return Ok(None);
+        return Ok(progress.horizon);
     };
     let since = unread_since(store, progress).await?;
     if since >= Some(horizon) {

@@ -12,6 +12,7 @@
 use std::time::Duration;
 
 use sea_orm::DbBackend;
+use sea_orm::prelude::DateTimeUtc;
 use tokio::time::Instant;
 
 use super::expired::ExpiredGaps;
@@ -141,6 +142,11 @@ impl Gaps {
             checksum,
         });
         Ok(())
+    }
+
+    /// Returns when the writers began that were still open at the start, if that is known.
+    pub(super) fn writers_since(&self) -> Option<DateTimeUtc> {
+        self.holders.since
     }
 
     pub(super) fn unread(&self) -> &Sequences {

@@ -28,7 +28,7 @@ use crate::store::feed::tail::NumberedEvent;
 pub(super) const MAX_GAPS: usize = 200;
 
 /// Allows for events whose `created_at` is slightly out of sequence order, and for clock skew.
-const MARGIN: TimeDelta = TimeDelta::seconds(5);
+pub(super) const MARGIN: TimeDelta = TimeDelta::seconds(5);
 
 /// Returns a time that precedes `event` and all events with higher sequences.
 pub(super) fn time_before_later_events(event: &NumberedEvent) -> Option<DateTimeUtc> {

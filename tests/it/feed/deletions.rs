@@ -152,11 +152,17 @@ async fn a_deleted_late_commit_below_the_horizon_causes_a_notice(t: TestDb) {
     let sql = format!("UPDATE hare_outbox SET created_at = {created_at} WHERE sequence = {late}");
     slow.execute_unprepared(&sql).await.unwrap();
     write(&t, "t", None).await;
-    let listener = listen(&on_demand(&t)).await;
+    // The writer's own role would see that the transaction is not two hours old.
+    let role = Role::new(&t).await;
+    role.grant_only(&["SELECT ON hare_outbox", "SELECT ON hare_horizon"])
+        .await;
+    let listener = listen(&LiveFeed::new(role.db.clone())).await;
     slow.commit().await.unwrap();
     clean_up(&t, late).await;
     let mut resumed = resume(&t, listener.start_position()).await;
     assert_eq!(next_notice(&mut resumed).await, MissedReason::Deleted);
+    drop(listener);
+    role.drop().await;
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]

@@ -203,6 +203,24 @@ async fn a_reader_that_starts_during_an_import_loads_once(t: TestDb) {
     assert_eq!(pulled, Ok((imported, PullStatus::CaughtUp)));
 }
 
+#[on_backends(postgres, mariadb, matrix(mysql))]
+async fn retention_beside_an_import_causes_no_reload_in_a_small_outbox(t: TestDb) {
+    clean_up(&t, write_old(&t, "t", 3.0 * HOUR).await).await;
+    let older = write_old(&t, "t", 2.0 * HOUR).await;
+    let (import, late) = write_uncommitted(&t).await;
+    write(&t, "t", None).await;
+    let mut reader = Reader::start(&t, "t").await;
+    let listener = listen(&on_demand(&t)).await;
+    reader.expect(&[]).await;
+    import.commit().await.unwrap();
+    expect(&mut resume(&t, listener.start_position()).await, &[late]).await;
+    // MariaDB and MySQL date the gap by the event before it.
+    if t.backend == Backend::Postgres {
+        clean_up(&t, older).await;
+    }
+    Reader::at(&t, "t", &reader.position).expect(&[late]).await;
+}
+
 #[on_backends(postgres)]
 async fn a_first_load_waits_for_a_transaction_whose_start_is_hidden(t: TestDb) {
     let role = Role::new(&t).await;

@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use sea_orm::prelude::DateTimeUtc;
 use tokio::time::Instant;
 
 use super::OpenWriter;
@@ -29,6 +30,8 @@ pub(crate) struct LockHolders {
     sampled_head: i64,
     /// The result of the previous sample.
     watermark: i64,
+    /// When the oldest holder began, if it has outlasted a wait.
+    pub(crate) since: Option<DateTimeUtc>,
 }
 
 impl LockHolders {
@@ -38,6 +41,7 @@ impl LockHolders {
             floors: HashMap::new(),
             sampled_head: watermark,
             watermark,
+            since: None,
         }
     }
 
@@ -65,7 +69,8 @@ impl LockHolders {
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
-        let Some(since) = store.writers_since().await? else {
+        self.since = store.writers_since().await?;
+        let Some(since) = self.since else {
             return Ok(None);
         };
         let dated = (store.last_created_before(since).await? - DATING_MARGIN).min(head);
