@@ -177,7 +177,7 @@ impl Position {
                 unread: Sequences::from_iter(ranges),
                 is_complete: format != "2",
                 horizon: Some(horizon?).filter(is_set),
-                passed_until: Some(passed_until?).filter(|_| format == "4"),
+                passed_until: (format == "4").then_some(passed_until?),
                 committed,
             },
         })
