@@ -130,7 +130,7 @@ pub async fn insert_interleaved(
 }
 
 /// Returns a JSON payload of about 200 bytes.
-fn small_payload() -> String {
+pub fn small_payload() -> String {
     format!(r#"{{"before": null, "after": "{}"}}"#, "x".repeat(170))
 }
 

@@ -31,6 +31,8 @@ mod memory;
 mod migrator;
 mod pool;
 mod postgres;
+#[cfg(feature = "pull")]
+mod pull;
 mod readers;
 mod receivers;
 mod relay;
@@ -122,6 +124,10 @@ enum Scenario {
     #[cfg(feature = "sign-ups")]
     #[value(name = "subscriptions-sign-ups")]
     SignUps,
+    /// Single calls of `LiveFeed::pull` with `--retained` events and with none, and paging through
+    /// backlogs of `--events` and a tenth as many.
+    #[cfg(feature = "pull")]
+    Pull,
     /// The CPU time per row and the latency at 200 and 1,000 captured inserts a second. Needs an
     /// otherwise idle Linux machine that also runs the database.
     Steady,
@@ -152,8 +158,9 @@ struct Arguments {
     delay_us: u64,
     /// How many events the queue holds in `relay`, `relay-long` and the variants of
     /// `relay-scaling` that have an instant receiver. In `subscriptions`, the number of deliveries
-    /// per variant.
+    /// per variant. In `pull`, the size of the larger backlog, with a default of 200,000.
     #[arg(long, default_value_t = 20_000)]
+    #[arg(default_value_if("scenario", "pull", "200000"))]
     events: u32,
     /// How many events a relay claims at once in `relay` and `relay-long`.
     #[arg(long, default_value_t = 1_000)]
@@ -172,8 +179,8 @@ struct Arguments {
     /// PostgreSQL must have autovacuum enabled. All scenarios except `capture-triggers`,
     /// `relay-latency`, `relay-readers`, `relay-scaling` and `wal` also run on MariaDB and MySQL
     /// (mysql://root@127.0.0.1:3306/mysql).
-    /// `relay`, `relay-memory`, `relay-readers`, `steady`, the `subscriptions` scenarios and the
-    /// `capture-` scenarios except `capture-triggers` run on SQLite, in a new file:
+    /// `relay`, `relay-memory`, `relay-readers`, `pull`, `steady`, the `subscriptions` scenarios
+    /// and the `capture-` scenarios except `capture-triggers` run on SQLite, in a new file:
     /// sqlite:/tmp/new.db?mode=rwc
     #[arg(
         long,
@@ -203,8 +210,9 @@ struct Arguments {
     seconds: u64,
     /// How many delivered events the outbox holds when `ageing` starts. The retention is extended
     /// so that 500 of them expire per second. On PostgreSQL, this needs the privilege to run
-    /// `CHECKPOINT`.
+    /// `CHECKPOINT`. In `pull`, the default is a million.
     #[arg(long, default_value_t = 0)]
+    #[arg(default_value_if("scenario", "pull", "1000000"))]
     retained: u32,
     /// How many events `ageing` passes through the tables with bulk SQL after its first period.
     /// They leave dead index entries, as a long run between two vacuums does. Needs PostgreSQL.
@@ -282,6 +290,8 @@ fn pool_size(scenario: Scenario, backend: DbBackend) -> u32 {
         // This pool only fills the tables. The measured code opens other pools.
         #[cfg(feature = "sign-ups")]
         Scenario::SignUps => 1,
+        #[cfg(feature = "pull")]
+        Scenario::Pull => 1,
         Scenario::Memory
         | Scenario::Transaction
         | Scenario::Scaling
@@ -379,6 +389,8 @@ async fn run_scenario(
         Scenario::Fairness => fairness::run(&url, rounds, selection).await,
         #[cfg(feature = "sign-ups")]
         Scenario::SignUps => sign_ups::run(&url, rounds, selection).await,
+        #[cfg(feature = "pull")]
+        Scenario::Pull => pull::run(&url, rounds, events, arguments.retained).await,
         Scenario::Steady => {
             steady::run(&url, rounds, selection, delivery, arguments.rate, duration).await
         }

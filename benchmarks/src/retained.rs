@@ -52,12 +52,7 @@ impl Retained<'_> {
             DbBackend::Sqlite => format!("'{label}:' || ({})", self.primary_key),
             _ => format!("CONCAT('{label}:', {})", self.primary_key),
         };
-        // The ids ascend and precede those of new events, as the library's UUIDv7 ids would.
-        let id = match backend {
-            DbBackend::MySql => "UNHEX(LPAD(HEX(n), 32, '0'))",
-            DbBackend::Sqlite => "unhex(printf('%032x', n))",
-            _ => "CAST(lpad(to_hex(n), 32, '0') AS uuid)",
-        };
+        let id = ascending_id_sql(backend);
         let leased_by = if has_subscriptions {
             "'hare:dispatched'"
         } else {
@@ -97,6 +92,16 @@ impl Retained<'_> {
             ),
             _ => format!("now() - {age_ms} * interval '1 millisecond'"),
         }
+    }
+}
+
+/// Returns an SQL expression for the id of event number `n`. The ids ascend and precede those of
+/// new events, as the library's UUIDv7 ids would.
+pub fn ascending_id_sql(backend: DbBackend) -> &'static str {
+    match backend {
+        DbBackend::MySql => "UNHEX(LPAD(HEX(n), 32, '0'))",
+        DbBackend::Sqlite => "unhex(printf('%032x', n))",
+        _ => "CAST(lpad(to_hex(n), 32, '0') AS uuid)",
     }
 }
 

@@ -42,7 +42,8 @@ impl Consumers {
             Self::Router => "hare_outbox",
             Self::Subscriptions => {
                 "(SELECT sequence, id, topic, ordering_key, payload FROM hare_outbox \
-                 UNION ALL SELECT * FROM deleted_event) AS committed_event"
+                 UNION ALL SELECT sequence, id, topic, ordering_key, payload FROM deleted_event) \
+                 AS committed_event"
             }
         }
     }

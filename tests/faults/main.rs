@@ -18,7 +18,8 @@
 //! throughout. One subscription gives up on most events, and another handles its
 //! [`failure_events`].
 //!
-//! A third, [`sign_ups`], kills services that add, remove, disable and enable subscriptions.
+//! A third, [`sign_ups`], kills services that add, remove, disable and enable subscriptions. A
+//! fourth, [`pull`], kills writers and the processes that pull their changes.
 //!
 //! On Galera, Group Replication and Citus clusters, nodes die and rejoin instead, and no event may
 //! be lost.
@@ -44,6 +45,7 @@ mod handlers;
 mod listening;
 mod lost_leases;
 mod overlaps;
+mod pull;
 mod receiver;
 mod reckoning;
 mod relays;
@@ -51,6 +53,7 @@ mod replaying;
 mod retention;
 mod reused_sequences;
 mod routes;
+mod service;
 mod sign_ups;
 mod subscribers;
 mod subscriptions;

@@ -34,10 +34,11 @@ const CLEANUP_INTERVAL: Duration = Duration::from_millis(200);
 /// and replicates with the deletion, so the checks know every event whatever the faults were.
 pub(crate) async fn record_deletions(t: &TestDb) {
     const COPY: &str = "INSERT INTO deleted_event \
-        VALUES (OLD.sequence, OLD.id, OLD.topic, OLD.ordering_key, OLD.payload)";
+        VALUES (OLD.sequence, OLD.id, OLD.topic, OLD.ordering_key, OLD.payload, OLD.published_at)";
     t.execute(
         "CREATE TABLE deleted_event AS \
-         SELECT sequence, id, topic, ordering_key, payload FROM hare_outbox WHERE 1 = 0",
+         SELECT sequence, id, topic, ordering_key, payload, published_at \
+         FROM hare_outbox WHERE 1 = 0",
     )
     .await;
     let action = if t.backend == Backend::Postgres {
@@ -46,9 +47,11 @@ pub(crate) async fn record_deletions(t: &TestDb) {
              AS 'BEGIN {COPY}; RETURN NULL; END'"
         ))
         .await;
-        "EXECUTE FUNCTION record_deletion()"
+        "EXECUTE FUNCTION record_deletion()".to_owned()
+    } else if t.backend == Backend::Sqlite {
+        format!("BEGIN {COPY}; END")
     } else {
-        COPY
+        COPY.to_owned()
     };
     t.execute(&format!(
         "CREATE TRIGGER record_deletion AFTER DELETE ON hare_outbox FOR EACH ROW {action}"

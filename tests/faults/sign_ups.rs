@@ -8,8 +8,6 @@
 //! additions and removals.
 
 use std::collections::{BTreeSet, HashMap};
-use std::io::Read;
-use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use hare_seaorm::admin::{MissedEvents, OutboxAdmin};
@@ -20,23 +18,13 @@ use hare_seaorm::{
 };
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, on_backends};
-use sea_orm::{
-    ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbErr, Statement,
-    TransactionTrait, TryGetableMany,
-};
+use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr, TransactionTrait};
 use uuid::Uuid;
 
-const URL: &str = "HARE_TEST_SERVICE_URL";
+use crate::service::{self, Service, select};
+
 const CUSTOMERS: i32 = 6;
 const MIN_KILLS: usize = 12;
-
-async fn select<T: TryGetableMany>(db: &impl ConnectionTrait, sql: &str) -> Result<Vec<T>, DbErr> {
-    let query = Statement::from_string(db.get_database_backend(), sql);
-    let rows = db.query_all_raw(query).await?;
-    rows.iter()
-        .map(sea_orm::QueryResult::try_get_many_by_index)
-        .collect()
-}
 
 /// Returns `flaky` if the customer's endpoints can be disabled. No cleanup deletes its events.
 fn kind(customer: i32) -> &'static str {
@@ -153,14 +141,9 @@ async fn transact(db: &Connection) -> Result<(), DbErr> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "run by the campaign, in a separate process"]
 async fn service_process() {
-    let Ok(url) = std::env::var(URL) else { return };
-    std::thread::spawn(|| {
-        drop(std::io::stdin().read_to_end(&mut Vec::new()));
-        std::process::exit(0);
-    });
-    let mut options = ConnectOptions::new(url);
-    options.max_connections(5).sqlx_logging(false);
-    let db = Connection::new(Database::connect(options).await.unwrap());
+    let Some(db) = service::connect().await else {
+        return;
+    };
     let _running = relay(db.plain()).start().await.unwrap();
     let admin = OutboxAdmin::new(db.clone()).topics(["public.*"]);
     loop {
@@ -169,37 +152,6 @@ async fn service_process() {
         for result in [first, second, cleaned.map(drop).map_err(DbErr::from)] {
             assert!(result.as_ref().err().is_none_or(is_retryable), "{result:?}");
         }
-    }
-}
-
-struct Service(Child);
-
-impl Service {
-    fn start(t: &TestDb) -> Self {
-        let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args([
-            "sign_ups::service_process",
-            "--exact",
-            "--ignored",
-            "--nocapture",
-        ]);
-        command
-            .env(URL, &t.url)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null());
-        Self(command.spawn().unwrap())
-    }
-}
-
-impl Drop for Service {
-    fn drop(&mut self) {
-        let has_failed = self.0.try_wait().unwrap().is_some();
-        self.0.kill().unwrap();
-        self.0.wait().unwrap();
-        assert!(
-            !has_failed || std::thread::panicking(),
-            "a service has failed"
-        );
     }
 }
 
@@ -286,7 +238,8 @@ async fn exactly_the_committed_endpoints_get_their_events(t: TestDb) {
     prepare(&t).await;
     let seconds = std::env::var("HARE_TEST_FAULT_SECONDS").map_or(0, |it| it.parse().unwrap());
     let end = Instant::now() + Duration::from_secs(seconds);
-    let mut services = [Service::start(&t), Service::start(&t)];
+    let start = || Service::start(&t, "sign_ups::service_process", &[]);
+    let mut services = [start(), start()];
     let mut kills = 0;
     while kills < MIN_KILLS
         || Instant::now() < end
@@ -295,7 +248,7 @@ async fn exactly_the_committed_endpoints_get_their_events(t: TestDb) {
     {
         let target = t.count("received").await + rand::random_range(10..60);
         eventually(async || t.count("received").await >= target).await;
-        services[kills % 2] = Service::start(&t);
+        services[kills % 2] = start();
         kills += 1;
     }
     drop(services);
