@@ -197,6 +197,9 @@ impl<E: OutboxEntity> LiveFeed<E> {
     /// A reader that must load also waits while there are too many gaps, or a transaction is
     /// [untracked](crate::feed#late-commits). It then gets its own position back.
     ///
+    /// On PostgreSQL, a call can wait up to 250 ms for open writers. That applies to a load, and to
+    /// a feed that has not looked for gaps in the last 5 s.
+    ///
     /// # Errors
     ///
     /// Fails like [`ListenerBuilder::start`], and with [`Error::Config`] if `limit` is out of range.
