@@ -37,7 +37,8 @@ impl OutboxAdmin {
     ///
     /// Any relay that serves the subscription can run the backfill, and reads only the entities
     /// that its program has and the rows that its role sees. Finish a rolling deploy first. An
-    /// entity with `topic_with` always counts as a match, even if none of its snapshots is selected.
+    /// entity with `topic_with` always counts as a match, even if none of its snapshots is
+    /// selected.
     ///
     /// [`Start::Backfill`]: crate::Start::Backfill
     ///

@@ -191,8 +191,8 @@ impl<E: OutboxEntity> LiveFeed<E> {
     ///
     /// A position lists up to 200 gaps that an open transaction may still fill, so such a
     /// transaction normally delays no other event. With more gaps, the status is
-    /// [`Waiting`](super::PullStatus::Waiting). A rollback counts as a gap for up to 10 s on MariaDB
-    /// and MySQL, and on PostgreSQL until the older writers have ended.
+    /// [`Waiting`](super::PullStatus::Waiting). A rollback counts as a gap for up to 10 s on
+    /// MariaDB and MySQL, and on PostgreSQL until the older writers have ended.
     ///
     /// A reader that must load also waits while there are too many gaps, or a transaction is
     /// [untracked](crate::feed#late-commits). It then gets its own position back.
@@ -202,9 +202,9 @@ impl<E: OutboxEntity> LiveFeed<E> {
     ///
     /// # Errors
     ///
-    /// Fails like [`ListenerBuilder::start`], and with [`Error::Config`] if `limit` is out of range.
-    /// Fails with [`Error::Unsupported`] while a relay deletes events of the `topics` on delivery.
-    /// A malformed position is not an error, but causes a reload.
+    /// Fails like [`ListenerBuilder::start`], and with [`Error::Config`] if `limit` is out of
+    /// range. Fails with [`Error::Unsupported`] while a relay deletes events of the `topics` on
+    /// delivery. A malformed position is not an error, but causes a reload.
     ///
     /// # Cancel safety
     ///

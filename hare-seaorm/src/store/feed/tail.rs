@@ -26,7 +26,8 @@ pub(crate) struct NumberedEvent {
     pub(crate) id: Uuid,
     /// `None` if the value cannot be decoded.
     pub(crate) created_at: Option<DateTimeUtc>,
-    /// Whether it was written with a due time. A cancellation deletes such an event without a trace.
+    /// Whether it was written with a due time. A cancellation deletes such an event without a
+    /// trace.
     pub(crate) is_scheduled: bool,
 }
 
