@@ -129,6 +129,7 @@ async fn a_request_survives_a_pause_and_keeps_the_order_of_a_row(t: Notebook) {
 
 #[on_backends(sqlite, matrix(postgres, mariadb, mysql))]
 async fn a_replay_does_not_count_the_events_that_a_once_handler_skips(t: Notebook) {
+    logs::listen();
     let relay = empty_relay(&t.db).subscribe(copy(&t));
     for id in 1..=10 {
         new_note(id, "new").insert(&t.db).await.unwrap();
@@ -136,7 +137,8 @@ async fn a_replay_does_not_count_the_events_that_a_once_handler_skips(t: Noteboo
     flush(&relay).await;
     let copy = relay.subscription("copy").await.unwrap();
     let replay = || copy.replay().to_another_receiver();
-    assert_error(replay().await, &["`copy`", "10", "backfill_subscription"]);
+    assert_eq!(replay().await.unwrap(), 0);
+    assert_eq!(logs::take_own("hare.replay_deduplicated").len(), 1);
 
     let id = t.outbox().await[0].id;
     t.execute(&format!("DELETE FROM hare_inbox WHERE event_id = '{id}'"))

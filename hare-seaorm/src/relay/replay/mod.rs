@@ -28,7 +28,7 @@ use crate::capture::Operation;
 use crate::delivery::REPLAY_ID_HEADER;
 use crate::error::{ConfigError, Error};
 use crate::inbox::ReceivedChange;
-use crate::outbox::topics::{TopicFilter, quote};
+use crate::outbox::topics::TopicFilter;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::store::Store;
 use crate::store::inspect::events::DeliveredFilter;
@@ -83,7 +83,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// A [`once`](crate::Subscription::once) handler skips such events too. Its replay returns the
     /// number of events that the handler processed, and [`Progress::duplicates`] counts those that
-    /// were in its inbox. To rebuild its data, call
+    /// were in its inbox. It logs them as `hare.replay_deduplicated`. To rebuild its data, call
     /// [`backfill_subscription`](crate::admin::OutboxAdmin::backfill_subscription).
     ///
     /// Every replay gives its events new [deduplication ids](crate::delivery::deduplication_id), so
@@ -112,8 +112,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///   hold needs write access to `hare_operation`, and covers at most one subscription.
     /// - [`Error::Retryable`] if the database was unreachable for so long (a minute) that the hold
     ///   may have expired.
-    /// - [`Error::Unsupported`] if a cleanup overtakes the replay, or if a `once` handler skipped
-    ///   duplicates and processed no event.
+    /// - [`Error::Unsupported`] if a cleanup overtakes the replay.
     /// - [`Error::Database`] if a query fails.
     ///
     /// # Cancel safety
@@ -269,19 +268,16 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
                  version of those rows keeps it; repeat the erasure in the consumer"
             );
         }
-        result?;
-        if progress.events == 0 && progress.duplicates > 0 {
-            let store = outbox.store();
-            let name = quote(store.subscription_name().unwrap_or_default());
-            let reason = format!(
-                "its `once` handler was not called, because it has already processed the events \
-                 ({} skipped); to rebuild its data, call `backfill_subscription` or run \
-                 `hare-outbox subscriptions backfill`",
-                progress.duplicates
+        if progress.duplicates > 0 {
+            tracing::warn!(
+                name: "hare.replay_deduplicated",
+                subscription = outbox.store().subscription_name(), events = progress.duplicates,
+                "the `once` handler was not called for events that it has already processed; to \
+                 rebuild its data, call `backfill_subscription` or run \
+                 `hare-outbox subscriptions backfill`"
             );
-            return Err(Error::cannot(format!("replay {name}"), reason));
         }
-        Ok(progress.events)
+        result.map(|()| progress.events)
     }
 
     async fn deliver_batches(

@@ -120,7 +120,7 @@ impl<M: OutboxEvent> Subscription<M> {
     /// rolled back. Effects outside the transaction, such as an email, can still be repeated.
     ///
     /// A duplicate or resent event counts as delivered without a call. A
-    /// [replay](crate::OutboxRelay::replay) that finds only duplicates fails. To rebuild the
+    /// [replay](crate::OutboxRelay::replay) reports how many it has skipped. To rebuild the
     /// function's data, call
     /// [`backfill_subscription`](crate::admin::OutboxAdmin::backfill_subscription).
     ///
