@@ -55,8 +55,7 @@ async fn a_once_handler_skips_the_events_in_its_stored_inbox(dumps: DumpsSince6a
             Subscription::<Event>::once_with_state("prepare", t.db.clone(), calls.clone(), count);
         let relay = relay(&t, prepare.on_insert());
         let prepare = relay.subscription("prepare").await.unwrap();
-        let error = prepare.replay().to_another_receiver().await.unwrap_err();
-        assert!(error.to_string().contains("(1 skipped)"), "{error}");
+        prepare.replay().to_another_receiver().await.unwrap();
         assert_eq!(calls.load(Ordering::SeqCst), 0);
 
         // Without the stored id, the same replay calls the handler.
