@@ -319,8 +319,7 @@ async fn a_once_handler_runs_for_each_failure_of_one_event(t: TestDb) {
     write(&t, "charge", None).await;
     flush(&relay).await;
     let watcher = relay.subscription("watcher").await.unwrap();
-    let error = watcher.replay().to_another_receiver().await.unwrap_err();
-    assert!(error.to_string().contains("(2 skipped)"), "{error}");
+    assert_eq!(watcher.replay().to_another_receiver().await.unwrap(), 0);
     for name in ["hook-1", "hook-2"] {
         let noted = format!("hare_outbox WHERE topic = '{name}'");
         assert_eq!(t.count(&noted).await, 1);
