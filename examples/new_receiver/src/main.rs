@@ -73,7 +73,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     wait_for_index(&admin).await?;
     println!("after a backfill: {index}");
 
-    // A client without a position is told to load the data. It gets a position to continue from.
+    // The first pull returns `Reload`, with the position from which to continue after the load.
     let feed = LiveFeed::new(db.clone());
     let Pulled::Reload { position, .. } = feed.pull("", BOOKS, 100).await? else {
         return Err("the first pull returned no position".into());

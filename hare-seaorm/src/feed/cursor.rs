@@ -84,7 +84,7 @@ impl Cursor {
         let head = gaps.unread().head();
         let mut seen = Seen::new(head);
         // `find_survivor` would take this event for a new one.
-        if let Some(event) = store.refs_down_from(head, 1).await?.pop() {
+        if let Some(event) = store.last_through(head).await? {
             seen.insert(event);
         }
         let mut cursor = Self {

@@ -43,7 +43,7 @@ pub(super) async fn unread_since(
     progress: &Progress,
 ) -> Result<Option<DateTimeUtc>, Error> {
     let last_read = progress.unread.first().map_or(0, |first| first - 1);
-    let previous = store.refs_down_from(last_read, 1).await?.pop();
+    let previous = store.last_through(last_read).await?;
     let time = previous.as_ref().and_then(time_before_later_events);
     Ok(time.max(progress.horizon))
 }

@@ -14,7 +14,7 @@ use super::paging::{MAX_PAGE_BYTES, Pager};
 use super::position::{MAX_GAPS, Position};
 use super::sequences::Sequences;
 use super::settled::Settled;
-use super::validity::{last_through, validate};
+use super::validity::validate;
 use super::writers::GRACE;
 use crate::error::Error;
 use crate::outbox::{self, OutboxEvent};
@@ -161,7 +161,7 @@ impl Pull<'_> {
             };
         }
         if position.progress.unread != before.unread {
-            if let Some(last) = last_through(store, position.progress.unread.head()).await?
+            if let Some(last) = store.last_through(position.progress.unread.head()).await?
                 && !position.progress.unread.contains(last.sequence)
             {
                 position.pass(&last);
@@ -219,14 +219,14 @@ impl Pull<'_> {
                     continue;
                 }
                 match Candidate::decode(row, store.outbox(), |event: M| event) {
-                    Candidate::Event(event) => events.push(event),
-                    Candidate::Addressed => continue,
+                    Candidate::Event(event) => {
+                        bytes += event.payload().as_str().len();
+                        events.push(event);
+                    }
+                    Candidate::Addressed => {}
                     Candidate::Erased(_) => return Ok(Err(MissedReason::Erased)),
                     Candidate::Undecodable(_) => return Ok(Err(MissedReason::Undecodable)),
                 }
-                bytes += events
-                    .last()
-                    .map_or(0, |event| event.payload().as_str().len());
             }
             position.progress.unread = position.progress.unread.without(&readable.through(end));
             readable = readable.after(end);

@@ -35,7 +35,7 @@ const MAX_KNOWN_RANGES: usize = 5000;
 /// How often a few recent gaps are reviewed. More are reviewed at once.
 const REVIEW_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The age at which a review is too old to tell which gaps are new.
+/// The age at which a review is too old to distinguish new gaps from old ones.
 const MAX_REVIEW_AGE: Duration = Duration::from_secs(5);
 
 /// What a feed knows about the settled sequences.

@@ -13,7 +13,6 @@ use super::sequences::Sequences;
 use crate::error::Error;
 use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
-use crate::store::feed::tail::NumberedEvent;
 use crate::store::history::horizon::Horizon;
 
 /// An event counts as a reuse of its sequence if it is this much newer than the position.
@@ -33,10 +32,10 @@ pub(super) async fn validate(
         return Ok(Err(MissedReason::LateCommit));
     }
     let head = progress.unread.head();
-    let last = last_through(store, head).await?;
+    let last = store.last_through(head).await?;
     let mut stored = last;
     if last.is_none_or(|last| last.sequence != anchor.sequence) {
-        stored = last_through(store, anchor.sequence).await?;
+        stored = store.last_through(anchor.sequence).await?;
     }
     let stored = stored.filter(|event| event.sequence == anchor.sequence);
     let created_at = last.and_then(|last| last.created_at);
@@ -79,15 +78,4 @@ pub(super) async fn validate(
         progress.unread = progress.unread.union(&Sequences::above(kept));
     }
     Ok(Ok(position))
-}
-
-/// Returns the stored event with the highest sequence up to `sequence`.
-pub(super) async fn last_through(
-    store: &Store,
-    sequence: i64,
-) -> Result<Option<NumberedEvent>, Error> {
-    if sequence <= 0 {
-        return Ok(None);
-    }
-    Ok(store.refs_down_from(sequence, 1).await?.pop())
 }

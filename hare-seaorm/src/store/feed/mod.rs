@@ -19,7 +19,7 @@ use super::feed::tail::{NumberedEvent, is_scheduled, read_numbered_event};
 use super::run::{Store, or_default};
 use super::sql::table::TableNames;
 use super::sql::topics::and_topics;
-use super::sql::{Fragment, inline_number, number, pad, sql, statement};
+use super::sql::{Fragment, inline_number, number, pad, sql, statement, table_sql};
 use crate::connection::{begin_in_current_task, log_rollback_failure};
 use crate::error::Error;
 use crate::event::OutboxEvent;
@@ -419,16 +419,24 @@ fn pending_blocks_statement(names: &TableNames, last: i64) -> Statement {
     )
 }
 
-/// Builds the query for the holders of the lock that every `INSERT` takes on its table
-/// (<https://www.postgresql.org/docs/current/view-pg-locks.html>). On a standby, it returns a row
-/// without a writer.
+/// Returns the condition that `l` is the lock that every `INSERT` takes on the outbox
+/// (<https://www.postgresql.org/docs/current/view-pg-locks.html>).
+fn is_writer(names: &TableNames) -> Fragment {
+    table_sql!(
+        names,
+        "l.locktype = 'relation' AND l.mode = 'RowExclusiveLock' AND l.relation = to_regclass({quoted_name})\
+         \n  AND l.database = (SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database())"
+    )
+}
+
+/// Builds the query for [`Store::open_writers`]. On a standby, it returns a row without a writer.
 fn writers_statement(names: &TableNames) -> Statement {
     statement!(
         names,
         "SELECT l.virtualtransaction AS writer, l.pid IS NULL AS is_prepared FROM pg_catalog.pg_locks AS l\
-         \nWHERE l.locktype = 'relation' AND l.mode = 'RowExclusiveLock' AND l.relation = to_regclass({quoted_name})\
-         \n  AND l.database = (SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database())\
-         \nUNION ALL SELECT NULL, false WHERE pg_is_in_recovery()"
+         \nWHERE {is_writer}\
+         \nUNION ALL SELECT NULL, false WHERE pg_is_in_recovery()",
+        is_writer = is_writer(names),
     )
 }
 
@@ -446,8 +454,8 @@ fn writers_since_statement(names: &TableNames) -> Statement {
          \n    AND pg_get_expr(e.adbin, e.adrelid) = 'clock_timestamp()'\
          \n) THEN COALESCE(MIN(a.xact_start), now()) END AS since\
          \nFROM pg_catalog.pg_locks AS l LEFT JOIN pg_catalog.pg_stat_get_activity(NULL) AS a ON a.pid = l.pid\
-         \nWHERE l.locktype = 'relation' AND l.mode = 'RowExclusiveLock' AND l.relation = to_regclass({quoted_name})\
-         \n  AND l.database = (SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database())"
+         \nWHERE {is_writer}",
+        is_writer = is_writer(names),
     )
 }
 
@@ -463,9 +471,9 @@ fn transaction_ids_statement(names: &TableNames, writers: &[&str]) -> Statement 
          \n  FROM locks AS x, txid_snapshot_xmax(txid_current_snapshot()) AS s (next)\
          \n  WHERE x.virtualtransaction = l.virtualtransaction AND x.locktype = 'transactionid' AND x.mode = 'ExclusiveLock'\
          \n) AS xid FROM locks AS l\
-         \nWHERE l.locktype = 'relation' AND l.mode = 'RowExclusiveLock' AND l.relation = to_regclass({quoted_name})\
-         \n  AND l.database = (SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database())\
+         \nWHERE {is_writer}\
          \n  AND (l.pid IS NULL OR l.virtualtransaction = ANY (string_to_array({writers}, ',')))",
+        is_writer = is_writer(names),
         writers = writers.join(","),
     )
 }

@@ -48,6 +48,14 @@ impl Store {
         .await
     }
 
+    /// Returns the event with the highest sequence up to `sequence`.
+    pub(crate) async fn last_through(&self, sequence: i64) -> Result<Option<NumberedEvent>, Error> {
+        if sequence <= 0 {
+            return Ok(None);
+        }
+        Ok(self.refs_down_from(sequence, 1).await?.pop())
+    }
+
     /// Returns the committed event with the highest sequence.
     pub(crate) async fn newest_committed(&self) -> Result<Option<NumberedEvent>, Error> {
         const DURING: &str = "looking for new events";
