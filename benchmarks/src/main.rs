@@ -43,6 +43,8 @@ mod selection;
 mod sign_ups;
 mod steady;
 mod subscriptions;
+#[cfg(feature = "tenants")]
+mod tenants;
 mod transaction;
 mod triggers;
 mod wal;
@@ -128,6 +130,12 @@ enum Scenario {
     /// backlogs of `--events` and a tenth as many.
     #[cfg(feature = "pull")]
     Pull,
+    /// Updates of an entity with a tenant, compared with one without.
+    #[cfg(feature = "tenants")]
+    Tenants,
+    /// Erasing one row, 500 rows and a tenant, beside `--events` delivered events.
+    #[cfg(feature = "tenants")]
+    Erasure,
     /// The CPU time per row and the latency at 200 and 1,000 captured inserts a second. Needs an
     /// otherwise idle Linux machine that also runs the database.
     Steady,
@@ -158,9 +166,10 @@ struct Arguments {
     delay_us: u64,
     /// How many events the queue holds in `relay`, `relay-long` and the variants of
     /// `relay-scaling` that have an instant receiver. In `subscriptions`, the number of deliveries
-    /// per variant. In `pull`, the size of the larger backlog, with a default of 200,000.
+    /// per variant. In `pull`, the size of the larger backlog, and in `erasure`, the size of the
+    /// outbox, both with a default of 200,000.
     #[arg(long, default_value_t = 20_000)]
-    #[arg(default_value_if("scenario", "pull", "200000"))]
+    #[arg(default_value_ifs([("scenario", "pull", "200000"), ("scenario", "erasure", "200000")]))]
     events: u32,
     /// How many events a relay claims at once in `relay` and `relay-long`.
     #[arg(long, default_value_t = 1_000)]
@@ -179,9 +188,9 @@ struct Arguments {
     /// PostgreSQL must have autovacuum enabled. All scenarios except `capture-triggers`,
     /// `relay-latency`, `relay-readers`, `relay-scaling` and `wal` also run on MariaDB and MySQL
     /// (mysql://root@127.0.0.1:3306/mysql).
-    /// `relay`, `relay-memory`, `relay-readers`, `pull`, `steady`, the `subscriptions` scenarios
-    /// and the `capture-` scenarios except `capture-triggers` run on SQLite, in a new file:
-    /// sqlite:/tmp/new.db?mode=rwc
+    /// `relay`, `relay-memory`, `relay-readers`, `pull`, `tenants`, `erasure`, `steady`, the
+    /// `subscriptions` scenarios and the `capture-` scenarios except `capture-triggers` run on
+    /// SQLite, in a new file: sqlite:/tmp/new.db?mode=rwc
     #[arg(
         long,
         env = "HARE_TEST_POSTGRES_URL",
@@ -292,6 +301,8 @@ fn pool_size(scenario: Scenario, backend: DbBackend) -> u32 {
         Scenario::SignUps => 1,
         #[cfg(feature = "pull")]
         Scenario::Pull => 1,
+        #[cfg(feature = "tenants")]
+        Scenario::Tenants | Scenario::Erasure => 1,
         Scenario::Memory
         | Scenario::Transaction
         | Scenario::Scaling
@@ -391,6 +402,10 @@ async fn run_scenario(
         Scenario::SignUps => sign_ups::run(&url, rounds, selection).await,
         #[cfg(feature = "pull")]
         Scenario::Pull => pull::run(&url, rounds, events, arguments.retained).await,
+        #[cfg(feature = "tenants")]
+        Scenario::Tenants => tenants::updates(&url, rounds).await,
+        #[cfg(feature = "tenants")]
+        Scenario::Erasure => tenants::erasure(&url, rounds, events).await,
         Scenario::Steady => {
             steady::run(&url, rounds, selection, delivery, arguments.rate, duration).await
         }

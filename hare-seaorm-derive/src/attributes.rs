@@ -19,7 +19,7 @@ use crate::template::{self, Template, TemplateKind};
 /// The top-level keys of `#[hare(...)]` on a struct.
 const STRUCT_KEYS: [&str; 2] = ["capture", "crate"];
 /// The keys of `#[hare(...)]` on a field.
-const FIELD_KEYS: [&str; 3] = ["json_with", "renamed_from", "sensitive"];
+const FIELD_KEYS: [&str; 4] = ["json_with", "renamed_from", "sensitive", "tenant"];
 /// The keys inside `capture(...)`.
 const CAPTURE_KEYS: [&str; 33] = [
     "app",
@@ -129,7 +129,8 @@ pub(crate) enum ColumnSelection {
 /// The source of an event's topic: `topic` or `topic_with`.
 #[derive(Debug, Clone)]
 pub(crate) enum TopicSource {
-    Template(Template),
+    /// A template, and the span of its string literal.
+    Template(Template, Span),
     Function(Path),
 }
 
@@ -205,6 +206,8 @@ pub(crate) struct StructAttributes {
 pub(crate) struct FieldAttributes {
     /// The span of the `sensitive` key.
     pub(crate) sensitive: Option<Span>,
+    /// The span of the `tenant` key.
+    pub(crate) tenant: Option<Span>,
     pub(crate) json_with: Option<JsonWith>,
     pub(crate) renamed_from: Option<RenamedFrom>,
 }
@@ -320,7 +323,7 @@ impl StructAttributes {
             "profile" => self.profile = Some(key.path("Type")?),
             "topic" => {
                 let template = parse_template(key, TemplateKind::Topic)?;
-                self.topic = Some(TopicSource::Template(template));
+                self.topic = Some(TopicSource::Template(template, key.string()?.span()));
             }
             "topic_with" => self.topic = Some(TopicSource::Function(key.path("function")?)),
             "ordering_key" => {
@@ -386,6 +389,11 @@ impl FieldAttributes {
                     seen.add(&key.name, key.span);
                     errors.handle(key.expect_flag());
                     parsed.sensitive = Some(key.span);
+                }
+                "tenant" => {
+                    seen.add(&key.name, key.span);
+                    errors.handle(key.expect_flag());
+                    parsed.tenant = Some(key.span);
                 }
                 "json_with" => {
                     seen.add(&key.name, key.span);

@@ -71,7 +71,7 @@ mod template;
 /// |---|---|---|
 /// | `app = "library"` | Names the service. | `app` under `[package.metadata.hare]` in `Cargo.toml`, or else the package name |
 /// | `name = "Loan"` | Names the entity. | The module name in upper camel case: `Loan` for `mod loan` |
-/// | `topic = "template"` | Sets the topic from a template. | `"{app}.{model}.{operation}"` |
+/// | `topic = "template"` | Sets the topic from a template. | `"{app}.{model}.{tenant}.{operation}"` |
 /// | `topic_with = path` | Computes the topic with a function. | None |
 /// | `ordering_key = "template"` | Sets the ordering key from a template. | `"{label}:{pk}"` |
 /// | `ordering_key_with = path` | Computes the ordering key with a function. | None |
@@ -81,7 +81,8 @@ mod template;
 /// Entities of different tables need different labels, or relays fail to start. A package named
 /// `entity`, `entities`, `model` or `models` must set `app`.
 ///
-/// A topic template can use the placeholders `{app}`, `{model}`, `{table}` and `{operation}`. An
+/// A topic template can use the placeholders `{app}`, `{model}`, `{table}`, `{operation}` and
+/// [`{tenant}`](#tenants). An entity without a tenant has topics such as `library.loan.updated`. An
 /// ordering key template can use `{label}`, `{pk}`, `{app}`, `{model}` and `{table}`. Write `{{` or
 /// `}}` for a literal brace.
 ///
@@ -102,6 +103,22 @@ mod template;
 ///
 /// A key from a function is checked only if an update has the old row, as with `"before_and_after"`
 /// or `skip_unchanged`. The library then calls the function again, with the two rows swapped.
+///
+/// ## Tenants
+///
+/// `#[hare(tenant)]` marks the field that holds a row's tenant, and overrides a profile's `TENANT`.
+/// The field cannot be `sensitive`, ignored, a float, JSON or an array.
+///
+/// In `{tenant}`, every character except ASCII letters, digits, `-` and `_` is percent-encoded, and
+/// NULL becomes `~none`. A template can have the placeholder once. Separate it from the other
+/// placeholders with a character that is encoded, such as `.` or `/`. A write fails if its topic
+/// would exceed 255 characters.
+///
+/// With `topic_with`, or a template without `{tenant}`, no subscription can select one tenant's
+/// changes. The events must then contain the field, so that handlers and erasure find the tenant.
+///
+/// An update that changes the tenant fails, even with `ordering_key_may_change`. It is detected
+/// like a change of an ordering key.
 ///
 /// ## Event contents
 ///
@@ -226,6 +243,7 @@ mod template;
 /// | Attribute | Effect |
 /// |---|---|
 /// | `#[hare(sensitive)]` | Omits the column's value from events. `fields` can list it only if `json_with` masks it. |
+/// | `#[hare(tenant)]` | Marks the row's [tenant](#tenants). |
 /// | `#[hare(json_with = path)]` | Serialises the column's value with a function. |
 /// | `#[hare(renamed_from("old_name"))]` | Lists the field's former names, so that history and handlers can read older events. |
 ///
@@ -322,6 +340,7 @@ pub fn behavior(arguments: TokenStream, item: TokenStream) -> TokenStream {
 ///         conflict(tenant_id, idempotency_key)
 ///     )]
 ///     pub struct Model {
+///         #[hare(tenant)]
 ///         pub tenant_id: i32,
 ///         #[sea_orm(belongs_to, from = "tenant_id", to = "id")]
 ///         pub tenant: HasOne<super::tenant::Entity>,
@@ -362,8 +381,13 @@ pub fn behavior(arguments: TokenStream, item: TokenStream) -> TokenStream {
 /// Extra columns accept SeaORM's field attributes. Their types must implement `Clone`, `Debug` and
 /// `PartialEq`.
 ///
-/// Captured writes fill extra columns only through `outbox_columns`, `extend` or `extend_many`. If
-/// the outbox receives captured changes, every other one must be nullable or have a default.
+/// `#[hare(tenant)]` marks one column as the event's tenant. Captured writes fill it with their
+/// row's tenant, whose field must have the same type, apart from an `Option`. `enqueue` fails if
+/// another tenant's event holds the message's idempotency key or schedule key.
+///
+/// Captured writes fill the other extra columns only through `outbox_columns`, `extend` or
+/// `extend_many`. If the outbox receives captured changes, the remaining ones must be nullable or
+/// have a default.
 ///
 /// To derive more traits, put `#[sea_orm(model_attrs(derive(...)))]` below this attribute.
 ///

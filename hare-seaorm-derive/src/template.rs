@@ -24,6 +24,7 @@ impl TemplateKind {
                 ("app", "App"),
                 ("model", "Model"),
                 ("table", "Table"),
+                ("tenant", "Tenant"),
                 ("operation", "Operation"),
             ],
             Self::OrderingKey => &[

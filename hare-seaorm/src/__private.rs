@@ -6,6 +6,8 @@ pub use inventory;
 pub use sea_orm;
 pub use uuid::Uuid;
 
+#[cfg(feature = "dashboard")]
+pub use crate::admin::tenant_erasure::erase_tenant;
 pub use crate::capture::declaration::template::{
     check_ordering_key, check_topic, ordering_key_pieces, topic_pieces,
 };
@@ -17,8 +19,8 @@ pub use crate::capture::engine::set_chunk_rows;
 pub use crate::capture::{
     AnyEntity, CaptureBehavior, CaptureProfile, CapturedChange, CapturedEntity, ChangeSink, Code,
     Coverage, Declaration, EnvelopeForm, Extensions, JsonForm, OnPool, OperationFormat, Operations,
-    Payload, Piece, ProfileFunctions, ProfileLists, Registered, Strategy, builders, hooks, links,
-    refused, value_kind, write,
+    Payload, Piece, ProfileFunctions, ProfileLists, Registered, RegisteredOutbox, Strategy,
+    builders, hooks, links, refused, value_kind, write,
 };
 pub use crate::connection::wrapper::{ConnectionWrapper, Wrapped};
 pub use crate::history::Entity as HistoryEntity;

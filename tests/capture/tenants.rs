@@ -1,51 +1,164 @@
-//! `tenant_topic` and `tenant_topics`: a tenant's subscription gets its own rows, and no others.
+//! `#[hare(tenant)]`: a tenant's subscription gets its own rows, and no others.
+
+use std::sync::{Arc, Mutex};
 
 use hare_seaorm::admin::OutboxAdmin;
-use hare_seaorm::capture::{backfill, tenant_topics};
-use hare_seaorm::{Connection, Error, MemoryDelivery, OutboxRelay, Start, Subscription};
+use hare_seaorm::capture::{
+    BoxError, CaptureProfile, CapturedChange, CapturedEntity, Extension, Operation,
+    ProfileFunctions, all_tenant_topics, backfill, tenant_topics,
+};
+use hare_seaorm::contract::Contract;
+use hare_seaorm::{
+    Connection, EntityChange, Error, MemoryDelivery, OutboxMessage, OutboxRelay, PartialChange,
+    Start, Subscription, history, outbox,
+};
+use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::{Expr, OnConflict, Query};
 use sea_orm::{
     ActiveModelTrait, ColumnTrait, ConnectionTrait, DbErr, EntityTrait, QueryFilter, QueryOrder,
     Set, TransactionTrait, Unchanged,
 };
+use serde_json::json;
+use uuid::Uuid;
 
-/// Declares an entity whose topics contain the column `tenant`.
+/// Declares an entity with the column `tenant`.
 macro_rules! tenant_entity {
-    ($module:ident, $table:tt, $payload:tt, $(#[$attribute:meta])?) => {
+    ($module:ident, $table:tt, [$($capture:tt)*], $(#[$mark:meta])? $tenant:ty) => {
         mod $module {
-            use hare_seaorm::capture::CapturedChange;
-            use hare_seaorm::{ChangeCapture, Error};
             use sea_orm::entity::prelude::*;
 
-            #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
+            #[derive(Clone, Debug, PartialEq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
             #[sea_orm(table_name = $table)]
-            #[hare(capture(app = "saas", payload = $payload, topic_with = topic))]
-            #[hare(capture(ordering_key_may_change))]
+            #[hare(capture(app = "saas", $($capture)*))]
             pub struct Model {
                 #[sea_orm(primary_key, auto_increment = false)]
                 pub id: i32,
-                $(#[$attribute])?
-                pub tenant: Option<String>,
+                $(#[$mark])?
+                pub tenant: $tenant,
                 pub total: i32,
             }
 
             #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
             pub enum Relation {}
-
-            fn topic(change: &CapturedChange<Entity>) -> Result<String, Error> {
-                change.tenant_topic(Column::Tenant)
-            }
         }
     };
 }
 
-tenant_entity!(bill, "saas_bill", "before_and_after",);
-tenant_entity!(after_only, "saas_misfit", "after",);
-tenant_entity!(keys_only, "saas_misfit", "keys",);
-tenant_entity!(secret, "saas_misfit", "before_and_after", #[hare(sensitive)]);
+tenant_entity!(
+    bill,
+    "saas_bill",
+    [payload = "before_and_after", ordering_key_may_change],
+    #[hare(tenant)]
+    Option<String>
+);
+tenant_entity!(note, "saas_note", [], #[hare(tenant)] Option<String>);
+tenant_entity!(
+    ping,
+    "saas_ping",
+    [payload = "keys", envelope = "cloudevents", skip_unchanged, topic = "{app}/t-{tenant}/{model}/{operation}"],
+    #[hare(tenant)]
+    Option<String>
+);
+tenant_entity!(
+    file,
+    "saas_file",
+    [],
+    #[hare(tenant)]
+    Uuid
+);
+tenant_entity!(
+    seat,
+    "saas_seat",
+    [profile = super::Tagged, payload = "keys"],
+    i64
+);
+tenant_entity!(
+    vague,
+    "saas_misfit",
+    [topic = "{model}_{tenant}"],
+    #[hare(tenant)]
+    i32
+);
+tenant_entity!(
+    blind,
+    "saas_misfit",
+    [topic = "blind", exclude(tenant)],
+    #[hare(tenant)]
+    i32
+);
+tenant_entity!(
+    rounded,
+    "saas_misfit",
+    [],
+    #[hare(tenant)]
+    f32
+);
+tenant_entity!(renamed, "saas_misfit", [profile = super::Renaming], i32);
 
-const TENANTS: [&str; 6] = ["1", "10", "1.inserted", "1%2Einserted", "*", "1*"];
+/// An entity of the profile [`Tagged`] that all tenants share.
+mod plan {
+    use sea_orm::entity::prelude::*;
+
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
+    #[sea_orm(table_name = "saas_plan")]
+    #[hare(capture(app = "saas", profile = super::Tagged))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub id: i32,
+    }
+
+    #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+    pub enum Relation {}
+}
+
+/// A profile that copies the tenant to a header.
+pub struct Tagged;
+
+impl CaptureProfile for Tagged {
+    type Outbox = outbox::Entity;
+    type Functions = Self;
+    const TENANT: Option<&'static str> = Some("tenant");
+}
+
+impl ProfileFunctions<outbox::Entity> for Tagged {
+    async fn extend<E: CapturedEntity, C: ConnectionTrait>(
+        _: &C,
+        change: CapturedChange<E>,
+    ) -> Result<Option<Extension>, BoxError> {
+        let tenant = change.tenant::<i64>()?;
+        assert_eq!(change.tenant::<String>().is_err(), tenant.is_some());
+        Ok(Some(Extension::new().header("tenant", &tenant)?))
+    }
+}
+
+/// A profile whose function drops the tenant from the topic.
+pub struct Renaming;
+
+impl CaptureProfile for Renaming {
+    type Outbox = outbox::Entity;
+    type Functions = Self;
+    const TENANT: Option<&'static str> = Some("tenant");
+}
+
+impl ProfileFunctions<outbox::Entity> for Renaming {
+    fn topic<E: CapturedEntity>(_: &CapturedChange<E>) -> Result<String, Error> {
+        Ok("changes".to_owned())
+    }
+}
+
+const TENANTS: [&str; 10] = [
+    "1",
+    "10",
+    "1.inserted",
+    "1%2Einserted",
+    "*",
+    "a*",
+    "a.b",
+    "a",
+    "~none",
+    "Zoë 🙂",
+];
 
 /// A database with an account for each of [`TENANTS`], whose changes cascade to their bills.
 struct Saas;
@@ -235,33 +348,345 @@ async fn a_subscription_gets_only_the_rows_of_its_tenant(t: Saas) {
     assert!(topics.contains(&"~none.deleted".to_owned()), "{topics:?}");
 }
 
-#[on_backends(sqlite)]
-async fn an_entity_that_could_leak_fails_its_first_write(t: Saas) {
-    t.create_table(secret::Entity).await;
-    macro_rules! insert {
-        ($module:ident) => {
-            $module::ActiveModel {
-                id: Set(1),
-                tenant: Set(Some("1".to_owned())),
-                total: Set(0),
-            }
-            .insert(&t.db)
-            .await
+/// Runs each kind of write on an entity whose events have no old row, and checks their topics.
+macro_rules! check_without_old_rows {
+    ($t:ident, $module:ident) => {{
+        $t.create_table($module::Entity).await;
+        let db = Connection::new($t.db.clone());
+        let row = |id, tenant: Option<&str>, total| $module::ActiveModel {
+            id: Set(id),
+            tenant: Set(tenant.map(str::to_owned)),
+            total: Set(total),
         };
+        let tenants = TENANTS.into_iter().chain(["", "a\\'\"%/ "]).map(Some);
+        for (id, tenant) in (0..).zip(tenants.chain([None])) {
+            let with_total = |total| $module::ActiveModel {
+                tenant: Unchanged(None),
+                ..row(id, tenant, total)
+            };
+            let upsert = |tenant, total, columns: &[$module::Column]| {
+                let mut conflict = OnConflict::column($module::Column::Id);
+                conflict.update_columns(columns.to_vec());
+                let insert = $module::Entity::insert(row(id, tenant, total));
+                insert.on_conflict(conflict).exec_without_returning(&db)
+            };
+            let (total, all) = (
+                [$module::Column::Total],
+                [$module::Column::Total, $module::Column::Tenant],
+            );
+            let model = row(id, tenant, 0).insert(&db).await.unwrap();
+            with_total(1).update(&db).await.unwrap();
+            ActiveModelTrait::update(with_total(2), &db).await.unwrap();
+            row(id, tenant, 3).update(&db).await.unwrap();
+            // The topic has the tenant of the stored row, and not that of the proposed one.
+            upsert(Some("other"), 4, &total).await.unwrap();
+            upsert(tenant, 5, &all).await.unwrap();
+            assert_refused(upsert(Some("other"), 6, &all).await, "it changes `tenant`");
+            assert_refused(
+                row(id, Some("other"), 6).update(&db).await,
+                "it changes `tenant`",
+            );
+            $module::Entity::delete_by_id(id).exec(&db).await.unwrap();
+            let txn = $t.db.begin().await.unwrap();
+            ActiveModelTrait::insert(row(id, tenant, 0), &txn)
+                .await
+                .unwrap();
+            ActiveModelTrait::delete(with_total(0), &txn).await.unwrap();
+            txn.commit().await.unwrap();
+
+            let topics = [Operation::Insert, Operation::Update, Operation::Delete]
+                .map(|operation| $module::Entity::topic(operation, &model).unwrap());
+            match tenant {
+                Some(tenant) => {
+                    assert_eq!(
+                        topics,
+                        tenant_topics::<$module::Entity>(tenant).unwrap()[..3]
+                    );
+                }
+                None => assert!(topics[0].contains("~none"), "{topics:?}"),
+            }
+            let events = $t.outbox().await;
+            $t.execute("DELETE FROM hare_outbox").await;
+            let expected = [0, 1, 1, 1, 1, 1, 2, 0, 2].map(|index| &topics[index]);
+            assert_eq!(Vec::from_iter(events.iter().map(|it| &it.topic)), expected);
+            for event in events {
+                let payload: serde_json::Value = event.payload.parse().unwrap();
+                assert!(payload.get("type").is_none_or(|it| *it == event.topic));
+            }
+        }
+    }};
+}
+
+#[on_every_backend]
+async fn the_default_payload_has_tenant_topics_and_refuses_a_move(t: TestDb) {
+    check_without_old_rows!(t, note);
+}
+
+#[on_every_backend]
+async fn a_payload_of_keys_has_tenant_topics_and_refuses_a_move(t: TestDb) {
+    check_without_old_rows!(t, ping);
+}
+
+#[on_backends(postgres, matrix(postgres18))]
+async fn a_write_with_a_tenant_is_one_statement(t: TestDb) {
+    t.create_table(file::Entity).await;
+    let mut pool = t.another_pool(1).await;
+    let statements = Statements::watch(&mut pool);
+    let db = Connection::new(pool);
+    let tenant = Uuid::from_u128(0xAB);
+    let row = |id| file::ActiveModel {
+        id: Set(id),
+        tenant: Set(tenant),
+        total: Set(0),
+    };
+    // The first round also inspects the table.
+    for id in [1, 2] {
+        statements.take();
+        row(id).insert(&db).await.unwrap();
+        let update = file::ActiveModel {
+            tenant: Unchanged(tenant),
+            ..row(id)
+        };
+        update.update(&db).await.unwrap();
+        file::Entity::delete_by_id(id).exec(&db).await.unwrap();
     }
-    let fix = "add `payload = \"before_and_after\"`";
-    assert_refused(insert!(after_only), fix);
-    assert_refused(insert!(keys_only), fix);
-    assert_refused(insert!(secret), "`tenant` is `sensitive`");
-    assert_eq!(t.count("saas_misfit").await, 0);
+    let statements = statements.take();
+    assert_eq!(statements.len(), 3, "{statements:#?}");
+    let topics = Vec::from_iter(t.take_events().await.into_iter().map(|it| it.topic));
+    assert_eq!(
+        topics[3..],
+        tenant_topics::<file::Entity>(tenant).unwrap()[..3]
+    );
+    assert_eq!(
+        topics[0],
+        "saas.file.00000000-0000-0000-0000-0000000000ab.inserted"
+    );
+}
+
+#[on_backends(postgres, matrix(postgres18))]
+async fn a_table_trigger_cannot_move_a_row_even_if_the_collation_ignores_case(t: TestDb) {
+    t.execute(
+        "CREATE COLLATION nocase (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+         CREATE TABLE saas_note (id int PRIMARY KEY, tenant text COLLATE nocase, total int NOT NULL);
+         INSERT INTO saas_note VALUES (1, 'a.b', 0);
+         CREATE FUNCTION shout() RETURNS trigger LANGUAGE plpgsql AS
+           $$ BEGIN new.tenant := upper(new.tenant); RETURN new; END $$;
+         CREATE TRIGGER shout BEFORE UPDATE ON saas_note FOR EACH ROW WHEN (new.total = 9)
+           EXECUTE FUNCTION shout()",
+    )
+    .await;
+    let update =
+        |total: i32| note::Entity::update_many().col_expr(note::Column::Total, total.into());
+    update(1).exec(&t.db).await.unwrap();
+    assert_refused(update(9).exec(&t.db).await, "it changes `tenant`");
+    assert_eq!(take_topics(&t).await, ["saas.note.a%2Eb.updated"]);
+}
+
+#[on_every_backend]
+async fn a_tenant_that_is_too_long_for_a_topic_fails_the_write(t: TestDb) {
+    t.create_table(note::Entity).await;
+    let row = note::ActiveModel {
+        id: Set(1),
+        tenant: Set(Some("é".repeat(50))),
+        total: Set(0),
+    };
+    row.insert(&t.db).await.unwrap_err();
+    assert_eq!(
+        (t.count("saas_note").await, t.count("hare_outbox").await),
+        (0, 0)
+    );
+}
+
+#[on_every_backend]
+async fn an_undo_has_the_topics_of_the_tenants_whose_rows_it_restores(t: Saas) {
+    let db = Connection::new(t.db.clone());
+    new_bill(1, "1").insert(&db).await.unwrap();
+    // Moves the row to the tenant 10.
+    bill::Entity::delete_by_id(1).exec(&db).await.unwrap();
+    new_bill(1, "10").insert(&db).await.unwrap();
+    let update = bill::Entity::update_many().col_expr(bill::Column::Total, Expr::value(5));
+    update.exec(&db).await.unwrap();
+    let changes = history::of_id::<bill::Entity>(1, &db)
+        .await
+        .unwrap()
+        .changes;
+    history::undo(&changes[1..], &db).await.unwrap();
+
+    let restored = bill::Entity::find().one(&db).await.unwrap().unwrap();
+    assert_eq!((restored.tenant.as_deref(), restored.total), (Some("1"), 0));
+    assert_eq!(
+        take_topics(&t).await[4..],
+        ["10.updated", "10.deleted", "1.inserted"]
+    );
 }
 
 #[on_backends(sqlite)]
-async fn tenant_topics_need_a_tenant_and_a_topic_function(t: Saas) {
+async fn a_backfill_cannot_give_a_row_the_topic_of_another_tenant(t: Saas) {
+    t.execute("INSERT INTO saas_bill VALUES (1, '1', 0), (2, '10', 0)")
+        .await;
+    let mixed = backfill::<bill::Entity>(&t.db).topic("saas.bill.1.snapshot");
+    let error = mixed.await.unwrap_err().to_string();
+    assert!(error.contains("belongs to another tenant"), "{error}");
+    assert_eq!(take_topics(&t).await, [""; 0]);
+}
+
+#[on_backends(postgres, sqlite)]
+async fn a_profile_names_the_tenant_once_for_the_entities_that_have_it(t: TestDb) {
+    t.create_table(seat::Entity).await;
+    t.create_table(plan::Entity).await;
+    let seat = |tenant| seat::ActiveModel {
+        id: Set(1),
+        tenant: Set(tenant),
+        total: Set(0),
+    };
+    seat(-7).insert(&t.db).await.unwrap();
+    assert_refused(seat(8).update(&t.db).await, "it changes `tenant`");
+    seat::Entity::delete_many().exec(&t.db).await.unwrap();
+    plan::ActiveModel { id: Set(1) }
+        .insert(&t.db)
+        .await
+        .unwrap();
+    let describe = |it: &outbox::Model| format!("{} {}", it.topic, it.headers.as_str());
+    assert_eq!(
+        Vec::from_iter(t.outbox().await.iter().map(describe)),
+        [
+            r#"saas.seat.-7.inserted {"tenant":-7}"#,
+            r#"saas.seat.-7.deleted {"tenant":-7}"#,
+            r#"saas.plan.inserted {"tenant":null}"#,
+        ]
+    );
+
+    let topics = all_tenant_topics(-7).unwrap();
+    for topic in [
+        "saas.seat.-7.deleted",
+        "saas.bill.-7.snapshot",
+        "saas/t--7/ping/updated",
+    ] {
+        assert!(topics.iter().any(|it| it == topic), "{topics:?}");
+    }
+    assert!(topics.iter().all(|it| it.contains("-7")), "{topics:?}");
+}
+
+#[on_backends(postgres, sqlite)]
+async fn a_handler_gets_the_changes_of_all_tenants_and_no_other_events(t: TestDb) {
+    t.create_table(note::Entity).await;
+    t.create_table(ping::Entity).await;
+    let seen = Arc::new(Mutex::new(Vec::new()));
+    let (of_notes, of_pings) = (seen.clone(), seen.clone());
+    let notes = Subscription::typed("notes", move |change: EntityChange<note::Entity>| {
+        let seen = of_notes.clone();
+        async move {
+            change
+                .tenant::<String>()
+                .map(|it| seen.lock().unwrap().push(("note", it)))
+        }
+    });
+    let pings = Subscription::typed("pings", move |change: PartialChange<ping::Entity>| {
+        let seen = of_pings.clone();
+        async move {
+            change
+                .tenant::<String>()
+                .map(|it| seen.lock().unwrap().push(("ping", it)))
+        }
+    });
+    let db = Connection::new(t.db.clone());
+    let relay = OutboxRelay::with_subscriptions(db.clone());
+    let relay = relay.subscribe(notes).subscribe(pings);
+    relay.register_subscriptions().await.unwrap();
+
+    // This event was written before the tenant was declared.
+    let old = json!({"model": "saas.Note", "operation": "insert", "pk": 9, "changed": null,
+        "before": null, "after": {"id": 9, "tenant": "old", "total": 0},
+        "occurred_at": "2026-12-01T12:00:00+00:00"});
+    for (topic, payload) in [("saas.note.inserted", old), ("mail.sent", json!(1))] {
+        let message = OutboxMessage::new(topic, &payload).unwrap();
+        outbox::enqueue(&db, message).await.unwrap();
+    }
+    let mut expected = vec![("note", Some("old".to_owned()))];
+    for (id, tenant) in (0..).zip([Some("7"), Some("a.b é"), Some("null"), None]) {
+        let (id, tenant, total) = (Set(id), tenant.map(str::to_owned), Set(0));
+        expected.extend([("note", tenant.clone()), ("ping", tenant.clone())]);
+        let note = note::ActiveModel {
+            id,
+            tenant: Set(tenant),
+            total,
+        };
+        let note::ActiveModel { id, tenant, total } = note.clone();
+        note.insert(&db).await.unwrap();
+        ping::ActiveModel { id, tenant, total }
+            .insert(&db)
+            .await
+            .unwrap();
+    }
+    relay.flush(100).await.unwrap();
+    let mut seen = seen.lock().unwrap().clone();
+    seen.sort();
+    expected.sort();
+    assert_eq!(seen, expected);
+    assert_eq!(t.count("hare_delivery").await, 9);
+}
+
+#[on_backends(postgres)]
+async fn a_write_wakes_the_relay_of_its_tenant_beside_another_topic(t: TestDb) {
+    t.create_table(note::Entity).await;
+    let (db, delivery) = (Connection::new(t.db.clone()), MemoryDelivery::new());
+    let relay = OutboxRelay::new(db.clone(), delivery.clone())
+        .topics(tenant_topics::<note::Entity>("7").unwrap())
+        .poll_interval(std::time::Duration::from_hours(24));
+    let relay = relay.start().await.unwrap();
+    for id in 1..=3 {
+        let txn = db.begin().await.unwrap();
+        let note = note::ActiveModel {
+            id: Set(id),
+            tenant: Set(Some("7".to_owned())),
+            total: Set(0),
+        };
+        note.insert(&txn).await.unwrap();
+        let other = OutboxMessage::new("mail.sent", &id).unwrap();
+        outbox::enqueue(&txn, other).await.unwrap();
+        txn.commit().await.unwrap();
+        delivery.wait_for(id as usize).await;
+    }
+    relay.stop().await;
+}
+
+#[on_backends(sqlite)]
+async fn an_entity_that_could_leak_fails_its_first_write(t: TestDb) {
+    t.create_table(vague::Entity).await;
+    macro_rules! assert_fails {
+        ($module:ident, $tenant:expr, $fix:literal) => {
+            let row = $module::ActiveModel {
+                id: Set(1),
+                tenant: Set($tenant),
+                total: Set(0),
+            };
+            let error = row.insert(&t.db).await.unwrap_err().to_string();
+            assert!(error.contains($fix), "{error}");
+        };
+    }
+    assert_fails!(vague, 1, "separate it from the other placeholders");
+    assert_fails!(blind, 1, "add `{tenant}` to the topic");
+    assert_fails!(rounded, 1.0, "use a column with an id");
+    assert_fails!(renamed, 1, "return `templated_topic()`");
+    assert_eq!(t.count("saas_misfit").await, 0);
+}
+
+#[test]
+fn the_contract_has_the_tenant_as_a_parameter() {
+    let document = Contract::new("saas", "1")
+        .entity::<note::Entity>()
+        .async_api();
+    let mut channels = document["channels"].as_object().unwrap().values();
+    let updated = channels.find(|it| it["address"] == "saas.note.{tenant}.updated");
+    assert!(updated.unwrap()["parameters"]["tenant"].is_object());
+}
+
+#[on_backends(sqlite)]
+async fn tenant_topics_need_a_tenant_and_an_entity_with_one(t: Saas) {
     let null = tenant_topics::<bill::Entity>(None::<String>);
     assert_refused(null.map_err(DbErr::from), "the tenant is NULL");
     let untenanted = tenant_topics::<hare_seaorm_tests::shop::customer::Entity>(1);
-    assert_refused(untenanted.map_err(DbErr::from), "`topic_with`");
+    assert_refused(untenanted.map_err(DbErr::from), "`#[hare(tenant)]`");
 
     let topics = tenant_topics::<bill::Entity>("*").unwrap();
     let admin = OutboxAdmin::new(t.db.clone());

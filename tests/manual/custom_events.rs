@@ -20,6 +20,7 @@ mod billing_outbox {
 
     #[hare_seaorm::outbox_event(table_name = "billing_outbox", wakeup = wakeup)]
     pub struct Model {
+        #[hare(tenant)]
         pub tenant_id: i32,
     }
 

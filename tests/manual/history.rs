@@ -180,7 +180,8 @@ async fn a_rows_history_can_be_read_undone_and_erased() -> Result<(), Box<dyn st
     OutboxRelay::new(db.clone(), MemoryDelivery::new())
         .flush(100)
         .await?;
-    let changes = history::with_key::<loan::Entity>(loan.id, &db).await?;
+    let loan_ids = [loan.id];
+    let changes = history::with_keys::<loan::Entity>(loan_ids, &db).await?;
     let options = EraseOptions::new().header("user");
     let report = history::erase_with(&changes, options, &db).await?;
     println!("still stored: {:?}", report.remaining_headers);

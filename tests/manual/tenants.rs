@@ -1,21 +1,17 @@
 pub(crate) mod invoice {
-    use hare_seaorm::capture::CapturedChange;
-    use hare_seaorm::{ChangeCapture, Error};
+    use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
 
     #[sea_orm::model]
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "invoice")]
-    #[hare(capture(app = "shop", payload = "before_and_after", topic_with = topic))]
+    #[hare(capture(app = "shop"))]
     pub struct Model {
         #[sea_orm(primary_key)]
         pub id: i32,
+        #[hare(tenant)]
         pub tenant_id: i32,
         pub status: String,
-    }
-
-    fn topic(change: &CapturedChange<Entity>) -> Result<String, Error> {
-        change.tenant_topic(Column::TenantId) // such as `shop.invoice.7.inserted`
     }
 }
 
@@ -23,12 +19,12 @@ use std::sync::{Arc, Mutex};
 
 use axum::extract::{Path, State};
 use hare_seaorm::admin::OutboxAdmin;
-use hare_seaorm::capture::tenant_topics;
+use hare_seaorm::capture::all_tenant_topics;
 use hare_seaorm::delivery::webhook::{PublicUrlPolicy, Target};
-use hare_seaorm::testing;
 use hare_seaorm::{
     Connection, EntityChange, OutboxRelay, Subscription, Transaction, WebhookDelivery, outbox,
 };
+use hare_seaorm::{history, testing};
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DatabaseConnection, DbErr, IntoActiveModel, Schema, Set,
     TransactionTrait,
@@ -77,7 +73,7 @@ async fn subscribe(admin: &OutboxAdmin, txn: &Transaction, tenant_id: i32) -> Re
     admin
         .in_transaction(txn)
         .create_subscription(format!("tenant-{tenant_id}"))
-        .topics(tenant_topics::<invoice::Entity>(tenant_id)?)
+        .topics(all_tenant_topics(tenant_id)?)
         .await?;
     Ok(())
 }
@@ -95,7 +91,7 @@ async fn move_to(db: &Connection, invoice: invoice::Model, tenant_id: i32) -> Re
 }
 
 async fn index(change: EntityChange<invoice::Entity>) -> Result<(), BoxError> {
-    println!("index {}", change.key());
+    println!("index {} for {:?}", change.key(), change.tenant::<i32>()?);
     Ok(())
 }
 
@@ -110,7 +106,7 @@ async fn a_customers_webhook_gets_only_its_own_rows() -> Result<(), BoxError> {
     let pool = db.plain().clone();
     let relay = OutboxRelay::with_subscriptions(pool.clone())
         .serve_subscriptions("tenant-*", move |name| webhook(&pool, name, policy.clone()))
-        .subscribe(Subscription::typed("search", index).topics(["shop.invoice.*"]));
+        .subscribe(Subscription::typed("search", index));
 
     relay.register_subscriptions().await?;
     let (admin, txn) = (OutboxAdmin::new(db.clone()), db.begin().await?);
@@ -150,5 +146,12 @@ async fn a_customers_webhook_gets_only_its_own_rows() -> Result<(), BoxError> {
         "tenant-1: null to 1",
     ];
     assert_eq!(received, expected);
+
+    let tenant_id = 10;
+    let report = history::erase_tenant(tenant_id, &["public"], &db).await?;
+    if !report.is_complete() {
+        println!("still undelivered: {:?}", report.undelivered_topics);
+    }
+    assert_eq!((report.outbox_events, report.is_complete()), (2, true));
     Ok(())
 }

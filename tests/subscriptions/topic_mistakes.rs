@@ -1,6 +1,6 @@
 //! Misspelled topics, and topics that reach no subscription.
 
-use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription, TenantTopics, TopicRouter, capture};
+use hare_seaorm::{MemoryDelivery, Subscription, TenantTopics, TopicRouter, capture};
 use hare_seaorm_tests::bench::{relay, write};
 use hare_seaorm_tests::cli::{objects, run};
 use hare_seaorm_tests::role::Role;
@@ -65,60 +65,65 @@ async fn a_direct_relay_gets_the_suggestion_too(t: Notebook) {
     running.stop().await;
 }
 
-/// An entity with tenant topics. The test below needs only its registration.
+/// An entity with tenant topics. The tests below need only its registration.
 mod bill {
-    use hare_seaorm::capture::CapturedChange;
-    use hare_seaorm::{ChangeCapture, Error};
+    use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
 
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "saas_bill")]
-    #[hare(capture(app = "saas", payload = "before_and_after", topic_with = topic))]
+    #[hare(capture(app = "saas", renamed_from("Invoice")))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,
+        #[hare(tenant)]
         pub tenant: Option<String>,
     }
 
     #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
     pub enum Relation {}
+}
 
-    fn topic(change: &CapturedChange<Entity>) -> Result<String, Error> {
-        change.tenant_topic(Column::Tenant)
+#[on_backends(sqlite)]
+async fn a_declared_topic_without_its_tenant_is_refused(t: TestDb) {
+    let (relay, _) = relay_of(&t, "search", &["saas.bill.updated"]);
+    let parts = [
+        "`search`",
+        "`saas.bill.updated`",
+        "use `saas.bill.*` for all tenants",
+    ];
+    assert_error(relay.start().await, &parts);
+
+    // These also select the events from before the tenant was declared.
+    for other in ["saas.bill.*", "saas.bill.7.updated"] {
+        let (relay, _) = relay_of(&t, "search", &["saas.bill.updated", other]);
+        flush(&relay).await;
     }
 }
 
 #[on_backends(sqlite)]
-async fn a_topic_without_its_tenant_is_reported_once_events_have_one(t: TestDb) {
-    const FIX: &str = "use `saas.bill.*` for all tenants";
-    let warnings = async |relay: &OutboxRelay| {
-        flush(relay).await;
-        let lines = logs::take_own("hare.topic_mismatch");
-        assert!(
-            lines.iter().all(|line| line.text.contains(FIX)),
-            "{lines:?}"
-        );
-        lines.len()
-    };
-    let new_relay = || {
-        let tenant = Subscription::new("tenant-7", MemoryDelivery::new());
-        let (relay, _) = relay_of(&t, "search", &["saas.bill.updated"]);
-        relay.subscribe(tenant.topics(["saas.bill.7.inserted"]))
-    };
-    logs::listen();
-    let relay = new_relay();
-    assert_eq!(warnings(&relay).await, 0);
-    for expected in [1, 0] {
-        write(&t, "saas.bill.7.inserted", None).await;
-        assert_eq!(warnings(&relay).await, expected);
+async fn stored_topics_that_lack_the_tenant_or_the_new_label_are_reported(t: TestDb) {
+    let admin = admin(&t);
+    for (name, topic) in [
+        ("old", "saas.bill.updated"),
+        ("tenant-7", "saas.invoice.7.updated"),
+        ("tenant-8", "saas.bill.8.updated"),
+    ] {
+        admin
+            .create_subscription(name)
+            .topics([topic])
+            .await
+            .unwrap();
     }
-    assert_eq!(warnings(&new_relay()).await, 1);
-    let report = admin(&t).check().await.unwrap();
-    assert!(report.warnings().concat().contains(FIX), "{report}");
-
-    // The entity's function evidently returns topics without a tenant too.
-    write(&t, "saas.bill.inserted", None).await;
-    assert_eq!(warnings(&new_relay()).await, 0);
+    let report = admin.check().await.unwrap();
+    let [old, renamed] = report.warnings() else {
+        panic!("{report}");
+    };
+    assert!(old.contains("use `saas.bill.*` for all tenants"), "{old}");
+    assert!(
+        renamed.contains("but not `saas.bill.7.updated`"),
+        "{renamed}"
+    );
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]

@@ -38,6 +38,7 @@ mod restore;
 mod rollout;
 mod session;
 mod setup;
+mod tenant_topics;
 mod tenants;
 mod transaction_ids;
 mod updated_at;

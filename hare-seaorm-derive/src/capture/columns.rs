@@ -24,6 +24,8 @@ pub(super) struct Column {
     pub(super) is_primary_key: bool,
     /// If true, events omit the value, unless `fields(...)` lists it and `json_with` masks it.
     pub(super) is_sensitive: bool,
+    /// The span of the `tenant` key, if the field has it.
+    pub(super) tenant: Option<Span>,
     /// Whether the name of the field or of its column suggests a secret.
     pub(super) looks_secret: bool,
     /// The user's function that converts the value for JSON output.
@@ -98,6 +100,7 @@ impl ModelField {
                 variant,
                 is_primary_key: sea_orm.has("primary_key"),
                 is_sensitive: hare.sensitive.is_some(),
+                tenant: hare.tenant,
                 looks_secret: looks_secret(&name, &field.ty)
                     || (sea_orm.string_value("column_name"))
                         .is_some_and(|column| looks_secret(&column.value(), &field.ty)),
@@ -158,6 +161,9 @@ impl ModelField {
         }
         if let Some(renamed_from) = &hare.renamed_from {
             check("renamed_from", renamed_from.span, None);
+        }
+        if let Some(span) = hare.tenant {
+            check("tenant", span, None);
         }
     }
 }

@@ -29,6 +29,7 @@ mod package;
 mod renames;
 mod secret_names;
 mod selection;
+mod tenant;
 mod triggers;
 
 const EXPECTED_ITEM: &str = "`ChangeCapture` can only be used on the `Model` struct of an entity";
@@ -117,6 +118,7 @@ fn check_entity<'a>(
     renames::check_labels(&attributes, errors);
     renames::check_fields(&attributes, &stored, errors);
     let implied_fields = renames::add_former_columns(&attributes, &mut stored);
+    tenant::check(&attributes, &stored, errors);
     triggers::check_conflicts(&attributes, &selected, errors);
     let app = resolve_app(&attributes, errors);
     CheckedEntity {

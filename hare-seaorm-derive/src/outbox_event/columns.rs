@@ -3,11 +3,11 @@
 use darling::error::Accumulator;
 use proc_macro2::{Span, TokenStream};
 use quote::quote;
-use syn::spanned::Spanned;
 use syn::{Field, FieldsNamed, Ident};
 
 use crate::crate_path::CratePath;
 use crate::diagnostics;
+use crate::keys::hare_keys;
 use crate::sea_orm::{SeaOrmAttributes, default_variant, is_relation};
 use crate::syntax::{ident_name, is_type_named};
 
@@ -105,6 +105,8 @@ pub(super) struct ExtraField {
     /// The field's name, without `r#`.
     pub(super) name: String,
     pub(super) kind: ExtraFieldKind,
+    /// The span of the `tenant` key, if the field has it.
+    pub(super) tenant: Option<Span>,
 }
 
 #[derive(Debug)]
@@ -128,16 +130,16 @@ impl ExtraField {
     pub(super) fn parse(mut field: Field, errors: &mut Accumulator) -> Option<Self> {
         let ident = field.ident.clone()?;
         let name = ident_name(&ident);
-        for attribute in field
-            .attrs
-            .extract_if(.., |attribute| attribute.path().is_ident("hare"))
-        {
-            errors.push(diagnostics::error(
-                attribute.path().span(),
-                "`#[hare]` cannot be used on an outbox's fields, because an outbox cannot be \
-                 captured",
-            ));
+        let mut tenant = None;
+        for key in hare_keys(&field.attrs, errors) {
+            if key.name == "tenant" {
+                errors.handle(key.expect_flag());
+                tenant = Some(key.span);
+            } else {
+                errors.push(key.error("cannot be used on an outbox's fields; only `tenant` can"));
+            }
         }
+        field.attrs.retain(|it| !it.path().is_ident("hare"));
         let sea_orm = SeaOrmAttributes::parse(&field.attrs);
         if let Some(key) = sea_orm.find("primary_key") {
             errors.push(diagnostics::error(
@@ -169,7 +171,12 @@ impl ExtraField {
                 is_nullable: sea_orm.has("nullable") || is_type_named(&field.ty, "Option"),
             }
         };
-        Some(Self { field, name, kind })
+        Some(Self {
+            field,
+            name,
+            kind,
+            tenant,
+        })
     }
 }
 

@@ -12,7 +12,7 @@ use syn::spanned::Spanned;
 use syn::{Attribute, Data, DeriveInput};
 
 use self::arguments::Arguments;
-use self::columns::ExtraField;
+use self::columns::{ExtraField, ExtraFieldKind};
 use self::output::CheckedOutbox;
 use crate::diagnostics;
 use crate::item::{model_fields, parse_item};
@@ -70,6 +70,13 @@ fn check_outbox(
         .collect::<Vec<_>>();
     let conflict_columns =
         conflict::resolve_columns(arguments.conflict.as_ref(), &mut extra_fields, errors);
+    let tenants = extra_fields.iter().filter_map(|it| Some((it, it.tenant?)));
+    for (index, (extra, span)) in tenants.enumerate() {
+        if index > 0 || !matches!(extra.kind, ExtraFieldKind::Column { .. }) {
+            let message = "`tenant` can only be used on one column of an outbox";
+            errors.push(diagnostics::error(span, message));
+        }
+    }
     Ok(CheckedOutbox {
         vis: input.vis,
         attributes,

@@ -10,7 +10,7 @@ use syn::spanned::Spanned;
 use syn::{Attribute, Ident, LitStr, Visibility};
 
 use super::arguments::Arguments;
-use super::columns::{ExtraField, standard_fields};
+use super::columns::{ExtraField, ExtraFieldKind, standard_fields};
 use crate::sea_orm::SeaOrmAttributes;
 
 /// Everything that code generation needs to know about a custom outbox.
@@ -165,7 +165,8 @@ impl CheckedOutbox {
         })
     }
 
-    /// Generates `impl OutboxEntity`, which provides the outbox's wakeup and conflict columns.
+    /// Generates `impl OutboxEntity`, which provides the outbox's wakeup and special columns, and
+    /// registers the outbox.
     fn outbox_entity_impl(&self) -> TokenStream {
         let private = self.arguments.crate_path.private_module();
         let wakeup_type = quote!(::std::sync::Arc<dyn #private::OutboxWakeup>);
@@ -187,7 +188,21 @@ impl CheckedOutbox {
             }
         };
         let conflict_columns = &self.conflict_columns;
+        let marked = self.extra_fields.iter().find(|it| it.tenant.is_some());
+        let tenant_column = marked.and_then(|extra| {
+            let (ExtraFieldKind::Column { variant, .. }, ty) = (&extra.kind, &extra.field.ty) else {
+                return None;
+            };
+            let sea_query = quote!(#private::sea_orm::sea_query);
+            Some(quote! {
+                fn tenant_column() -> ::core::option::Option<(Self::Column, #sea_query::ArrayType)> {
+                    ::core::option::Option::Some((Column::#variant, #private::value_kind::<#ty>().element))
+                }
+            })
+        });
         quote! {
+            #private::inventory::submit! { #private::RegisteredOutbox::of::<Entity>() }
+
             #[automatically_derived]
             impl #private::OutboxEntity for Entity {
                 fn wakeup() -> ::core::option::Option<#wakeup_type> {
@@ -197,6 +212,8 @@ impl CheckedOutbox {
                 fn conflict_columns() -> ::std::vec::Vec<Self::Column> {
                     ::std::vec![#(Column::#conflict_columns),*]
                 }
+
+                #tenant_column
             }
         }
     }

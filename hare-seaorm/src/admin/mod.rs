@@ -41,6 +41,7 @@
 //! | `replay` | [`OutboxAdmin::relay_to`] |
 //! | `subscriptions list` | [`OutboxAdmin::subscriptions`] |
 //! | `cleanup` | [`OutboxAdmin::cleanup_published`], [`OutboxAdmin::cleanup_dead_lettered`] |
+//! | `erase-tenant` | [`history::erase_tenant`](crate::history::erase_tenant) |
 //! | `check` | [`OutboxAdmin::check`] |
 
 mod all_subscriptions;
@@ -63,6 +64,8 @@ mod subscription_changes;
 mod subscription_creation;
 mod subscriptions;
 mod tail;
+#[cfg(feature = "dashboard")]
+pub(crate) mod tenant_erasure;
 mod wait;
 
 use std::collections::BTreeMap;

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | Add headers, such as the current user, to events | [`with_context`] |
 //! | Add payload keys, headers or outbox columns per change | [`Extension`] |
+//! | Select the events of one tenant | [`tenant_topics`], [`all_tenant_topics`], [`TenantTopics`] |
 //! | Share options between entities | [`CaptureProfile`] |
 //! | Pass changes to your code instead of an outbox | [`ChangeSink`] |
 //! | Keep SeaORM hooks such as `before_save` | [`CaptureBehavior`] |
@@ -57,7 +58,7 @@ pub(crate) use event::cloud_events::{source_of, type_of};
 pub(crate) use event::envelope::{SNAPSHOT, write_image};
 pub(crate) use event::exact::{EXACT, exact_values};
 pub(crate) use event::routing::{
-    OPERATION_TEXTS, history_key, piece_text, topic_of, topics_for_label,
+    OPERATION_TEXTS, history_key, piece_text, topic_of, topic_patterns,
 };
 pub(crate) use schema::catalog::{all_foreign_keys, foreign_keys};
 pub(crate) use schema::foreign_keys::{Action, ForeignKey, ParentChange};
@@ -77,12 +78,11 @@ pub use declaration::captured_change::CapturedChange;
 pub use declaration::extension::{BoxError, Extension};
 pub use declaration::profile::{CaptureProfile, ProfileFunctions};
 pub use declaration::sink::ChangeSink;
-pub use declaration::tenant::tenant_topics;
-pub use declaration::tenant_topics::TenantTopics;
 pub use declaration::undo_write::UndoWrite;
 pub use entry::backfill::{Backfill, Progress, backfill};
 pub use entry::builders;
 pub use entry::many::{insert_select, update_each};
+pub use schema::tenant_topics::{TenantTopics, all_tenant_topics, tenant_topics};
 pub use sql::BypassKind;
 
 pub(crate) use data::typed_entity::UndoParts;
@@ -97,5 +97,5 @@ pub use {
     declaration::extension::refused,
     declaration::{Declaration, Extensions, JsonForm, OrderingKeyOf, TopicOf},
     entry::{hooks, links, methods as write},
-    schema::registration::Registered,
+    schema::registration::{Registered, RegisteredOutbox},
 };

@@ -12,15 +12,19 @@ use super::causes::Case;
 use super::checker::Checker;
 use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::{Code, Payload, Piece};
+use crate::capture::data::options::{Code, Piece};
 use crate::capture::data::table_name::{TableName, table_ref};
-use crate::capture::event::routing::{ROW_KEY, piece_text, topics_for_label};
+use crate::capture::declaration::tenant::without_tenant;
+use crate::capture::event::routing::{
+    OPERATION_TEXTS, ROW_KEY, piece_text, tenant_in, topic_patterns, topics_for_label,
+};
+use crate::capture::event::tenant::NO_TENANT;
 use crate::capture::schema::registry;
 use crate::error::Error;
 use crate::event::former_keys::FormerKeys;
 use crate::event::subscription::{StoredSubscription, about_subscription};
-use crate::event::topics::quote_list;
 use crate::event::topics::spelling::KnownTopics;
+use crate::event::topics::{TopicPattern, quote, quote_list};
 use crate::logs::Chain;
 use crate::outbox;
 use crate::store::check::survey::Survey;
@@ -48,18 +52,37 @@ impl Writers {
     pub(crate) fn topics_with(&self, others: impl IntoIterator<Item = String>) -> KnownTopics {
         let own = self.0.iter().flat_map(|entity| {
             let labels = entity.labels();
-            labels.filter_map(|label| topics_for_label(entity, label))
+            labels.filter_map(|label| topics_for_label(entity, label, NO_TENANT))
         });
-        // `tenant_topic` requires both options.
-        let tenant_prefixes = self
-            .0
-            .iter()
-            .filter(|entity| {
-                entity.topic_with.is_some() && entity.payload == Payload::BeforeAndAfter
-            })
-            .map(|entity| format!("{}.{}.", entity.app, entity.name).to_lowercase());
         KnownTopics::from_iter(own.flatten().chain(others))
-            .with_tenant_prefixes(tenant_prefixes.collect())
+    }
+
+    /// Returns a message if one of a consumer's `patterns` is like `shop.invoice.updated`, although
+    /// the entity's topics are like `shop.invoice.7.updated`, and it has none of those.
+    pub(crate) fn missing_tenant(&self, patterns: &[TopicPattern]) -> Option<String> {
+        let mut entities = self.0.iter().filter(|entity| entity.has_tenant_topics());
+        entities.find_map(|entity| {
+            let template = without_tenant(&entity.topic);
+            let topics = OPERATION_TEXTS.map(|operation| {
+                let text = |piece| piece_text(entity, &entity.label, operation, piece);
+                TopicPattern::Name(template.iter().filter_map(text).collect())
+            });
+            let named = patterns.iter().find(|pattern| topics.contains(pattern))?;
+            let all = topic_patterns(entity).into_iter().next()?;
+            let is_served = |pattern: &TopicPattern| match pattern {
+                TopicPattern::Name(topic) => tenant_in(entity, topic).is_some(),
+                TopicPattern::Prefix(_) => pattern.covers(&all) || all.covers(pattern),
+            };
+            (!patterns.iter().any(is_served)).then(|| {
+                format!(
+                    "no change of `{}` has the topic {}, because its topics contain a tenant; use \
+                     {} for all tenants, or `tenant_topics` for one",
+                    entity.label,
+                    quote(&named.to_string()),
+                    quote(&all.to_string())
+                )
+            })
+        })
     }
 
     /// Returns each former label whose undelivered events have other ordering keys than new events.
@@ -107,9 +130,17 @@ impl Writers {
         known: &KnownTopics,
     ) -> Vec<String> {
         let mut mistakes = known.misspellings(&stored.topics);
+        mistakes.extend(self.missing_tenant(&stored.topics));
+        let patterns = stored.patterns();
         for (entity, label) in self.renames() {
-            let topics = |label| topics_for_label(entity, label).unwrap_or_default();
-            let missed = zip(topics(label), topics(&entity.label))
+            let topics = |label, tenant| {
+                topics_for_label(entity, label, tenant)
+                    .into_iter()
+                    .flatten()
+            };
+            let tenants = patterns.iter().filter_map(|it| tenant_in(entity, it));
+            let missed = (tenants.chain([NO_TENANT]).unique())
+                .flat_map(|tenant| zip(topics(label, tenant), topics(&entity.label, tenant)))
                 .filter(|(former, current)| stored.matches(former) && !stored.matches(current))
                 .map(|(_, current)| current)
                 .dedup()
@@ -143,13 +174,6 @@ impl Writers {
                 .map(move |label| (entity, label.as_str()))
         })
     }
-}
-
-/// Returns the first of the [`topic_mistakes`](Writers::topic_mistakes) that is a missing tenant.
-pub(crate) fn missing_tenant(stored: &StoredSubscription, known: &KnownTopics) -> Option<String> {
-    let mut patterns = stored.topics.iter();
-    let mistake = patterns.find_map(|pattern| known.missing_tenant(pattern, &stored.topics))?;
-    Some(with_catch_up(stored, &mistake))
 }
 
 fn with_catch_up(stored: &StoredSubscription, mistake: &str) -> String {

@@ -95,12 +95,15 @@ fn message(entity: &AnyEntity, kind: EventKind) -> Message {
     let past_tense = kind.past_tense();
     let (initial, rest) = past_tense.split_at(1);
     let title = format!("{}{}{rest}", entity.name, initial.to_uppercase());
-    let channel = if entity.topic_with.is_some() {
+    let topic = topic_of(entity, &entity.label, past_tense, "{tenant}");
+    let channel = if entity.computes_topics() {
         Channel::Dynamic {
             entity_label: entity.label.clone(),
         }
+    } else if entity.has_tenant_topics() {
+        Channel::PerTenant(topic)
     } else {
-        Channel::Topic(topic_of(entity, past_tense))
+        Channel::Topic(topic)
     };
     let payload = match entity.envelope {
         EnvelopeForm::Plain => envelope_schema(entity, kind, &title),
@@ -112,7 +115,7 @@ fn message(entity: &AnyEntity, kind: EventKind) -> Message {
     let key_start: String = (entity.ordering_key.as_deref().unwrap_or_default().iter())
         .map_while(|piece| piece_text(entity, &entity.label, past_tense, piece))
         .collect();
-    let destination = (entity.topic_with.is_none() && entity.ordering_key_with.is_none())
+    let destination = (matches!(channel, Channel::Topic(_)) && entity.ordering_key_with.is_none())
         .then(|| of_change(channel.name(), &entity.label, &key_start).into_owned());
     Message {
         id: format!("{}.{past_tense}", entity.label),
@@ -184,7 +187,7 @@ fn cloud_event_schema(
     // The `type` attribute is the event's topic.
     let type_schema = match channel {
         Channel::Topic(topic) => json!({"const": type_of(topic)}),
-        Channel::Dynamic { .. } => json!({"type": "string"}),
+        Channel::PerTenant(_) | Channel::Dynamic { .. } => json!({"type": "string"}),
     };
     let properties = [
         ("specversion", json!({"const": "1.0"})),

@@ -49,6 +49,8 @@ impl Message {
 pub(super) enum Channel {
     /// A fixed topic.
     Topic(String),
+    /// A topic that contains the parameter `{tenant}`.
+    PerTenant(String),
     /// The topics that an entity's `topic_with` function chooses at run time.
     Dynamic { entity_label: String },
 }
@@ -57,7 +59,7 @@ impl Channel {
     /// Returns the topic, or the entity's label if the topic is chosen at run time.
     pub(super) fn name(&self) -> &str {
         match self {
-            Self::Topic(topic) => topic,
+            Self::Topic(topic) | Self::PerTenant(topic) => topic,
             Self::Dynamic { entity_label } => entity_label,
         }
     }

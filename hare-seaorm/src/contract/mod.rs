@@ -212,6 +212,11 @@ impl Contract {
                 json!({"action": "send", "channel": {"$ref": format!("#/channels/{id}")}});
             let mut definition = match &channel {
                 Channel::Topic(topic) => json!({"address": topic, "messages": message_refs}),
+                Channel::PerTenant(topic) => json!({
+                    "address": topic,
+                    "parameters": {"tenant": {"description": "The tenant, percent-encoded."}},
+                    "messages": message_refs,
+                }),
                 Channel::Dynamic { entity_label } => json!({
                     "address": null,
                     "description": format!("The service chooses the topic of each event of `{entity_label}`."),

@@ -4,6 +4,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use sea_orm::prelude::DateTimeUtc;
+use sea_orm::sea_query::ArrayType;
 use sea_orm::{EntityTrait, FromQueryResult, ModelTrait};
 use uuid::Uuid;
 
@@ -101,6 +102,12 @@ pub trait OutboxEntity: EntityTrait<Model: OutboxEvent> {
         Self::Column::from_str("idempotency_key")
             .into_iter()
             .collect()
+    }
+
+    /// Returns the column that is marked `#[hare(tenant)]`, and the type of its values.
+    #[doc(hidden)]
+    fn tenant_column() -> Option<(Self::Column, ArrayType)> {
+        None
     }
 }
 

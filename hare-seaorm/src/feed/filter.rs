@@ -5,13 +5,13 @@ use std::sync::Arc;
 use super::item::{FeedEvent, FeedItem};
 use super::missed::MissedReason;
 use super::position::{Anchor, Step};
-use crate::capture::{AnyEntity, topics_for_label};
+use crate::capture::{AnyEntity, topic_patterns};
 use crate::event::failure::is_requested;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
 use crate::store::feed::ScannedRow;
 use crate::store::sql::conventions::backfill::backfill_recipient;
-use crate::store::sql::conventions::erased::is_erased;
+use crate::store::sql::conventions::erased::{TOMBSTONE_LABEL, is_erased};
 
 /// A row that was read for listeners or a pull. `T` holds the decoded event.
 pub(super) enum Candidate<T> {
@@ -79,14 +79,8 @@ impl Filter {
         let mut included = patterns.clone();
         let mut labels = Vec::new();
         for entity in entities {
-            for label in entity.former_labels.iter().chain([&entity.label]) {
-                match topics_for_label(entity, label) {
-                    Some(topics) => included.extend(topics.into_iter().map(TopicPattern::Name)),
-                    // A function computes the topics, so they can be anything.
-                    None => included.push(TopicPattern::Prefix(String::new())),
-                }
-                labels.push(label.clone());
-            }
+            included.extend(topic_patterns(entity));
+            labels.extend(entity.labels().cloned());
         }
         let is_unrestricted =
             included.is_empty() || included.iter().any(TopicPattern::is_every_topic);
@@ -120,7 +114,9 @@ impl Filter {
 
     fn matches<M: OutboxEvent>(&self, event: &FeedEvent<M>) -> bool {
         let topic = event.event().topic();
-        let is_selected = |label: &str| self.labels.iter().any(|selected| selected == label);
+        // A tombstone does not show its entity.
+        let is_selected =
+            |label: &str| label == TOMBSTONE_LABEL || self.labels.iter().any(|it| it == label);
         self.includes(topic)
             && (self.labels.is_empty()
                 || self.patterns.iter().any(|pattern| pattern.matches(topic))

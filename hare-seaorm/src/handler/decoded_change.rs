@@ -1,8 +1,11 @@
 //! Decodes a captured change for [`EntityChange`](crate::inbox::EntityChange) and
 //! [`PartialChange`](crate::inbox::PartialChange), which differ in how they treat absent values.
 
+use std::collections::HashMap;
+
 use sea_orm::sea_query::ColumnType;
-use sea_orm::{ActiveModelTrait, EntityTrait};
+use sea_orm::{ActiveModelTrait, EntityTrait, Value};
+use serde_json::value::RawValue;
 
 use super::decode::{
     DEPLOY_WRITER, EventOf, Field, Image, PrimaryKeyOf, erased, is_optional, misfit, omission,
@@ -10,9 +13,12 @@ use super::decode::{
 };
 use super::previous_key::PreviousKey;
 use super::upcast::Upcasts;
+use crate::capture::event::routing::tenant_in;
+use crate::capture::event::tenant::parse_segment;
 use crate::capture::{AnyEntity, CapturedEntity, Column, Operation, value_from_json};
 use crate::error::Error;
 use crate::inbox::change::ReceivedChange;
+use crate::outbox::OutboxEvent;
 
 const USE_PARTIAL: &str =
     "use `PartialChange` instead of `EntityChange`, for example with `Subscription::typed`";
@@ -50,6 +56,8 @@ pub(super) struct DecodedChange<E: CapturedEntity, R> {
     pub(super) key: PrimaryKeyOf<E>,
     pub(super) previous_key: PreviousKey<E>,
     pub(super) missing_fields: Vec<&'static str>,
+    /// The tenant in the row, if the event has it there.
+    row_tenant: Option<Value>,
     pub(super) event: EventOf<E>,
 }
 
@@ -62,7 +70,7 @@ impl<E: CapturedEntity, R> DecodedChange<E, R> {
         convert: fn(E::ActiveModel) -> Result<R, String>,
     ) -> Result<Self, Error> {
         let (entity, is_partial) = (E::captured(), rows == Rows::ActiveModels);
-        let mut missing_fields = Vec::new();
+        let (mut missing_fields, mut row_tenant) = (Vec::new(), None);
         let (key, previous_key, change) = read_change(entity, &event, upcasts, |mut envelope| {
             if let Some(problem) = rows.problem(entity) {
                 return Err(problem);
@@ -70,6 +78,12 @@ impl<E: CapturedEntity, R> DecodedChange<E, R> {
             let (operation, lacks_row) = (envelope.change.operation, envelope.lacks_row());
             let (before, after) = (envelope.take_before()?, envelope.take_after()?);
             let (before, after) = (before.as_ref(), after.as_ref());
+            let tenant = entity.tenant().filter(|it| it.json_with.is_none());
+            if let Some((image, column)) = after.or(before).zip(tenant)
+                && let Ok(Field::Present(value)) = image.field(column)
+            {
+                row_tenant = Some(value);
+            }
             // For a model, an error in a row takes precedence over one in the key.
             let key = match envelope.key::<E>(after.or(before)) {
                 Err(reason) if is_partial => return Err(reason),
@@ -99,8 +113,26 @@ impl<E: CapturedEntity, R> DecodedChange<E, R> {
             key,
             previous_key,
             missing_fields,
+            row_tenant,
             event,
         })
+    }
+
+    /// Returns the tenant in the event's topic, or else in its row or primary key.
+    pub(super) fn tenant(&self) -> Option<Value> {
+        let (entity, column) = (E::captured(), E::captured().tenant()?);
+        let in_topic = tenant_in(entity, self.event.topic());
+        let in_key = || {
+            let mut json: Box<RawValue> = self.change.pk().ok().filter(|_| column.is_key)?;
+            if entity.key().len() > 1 {
+                let mut members: HashMap<String, _> = self.change.pk().ok()?;
+                json = members.remove(column.field)?;
+            }
+            value_from_json(column, json.get(), true)
+        };
+        (in_topic.and_then(|segment| parse_segment(column, segment)))
+            .or_else(|| self.row_tenant.clone())
+            .or_else(in_key)
     }
 }
 
@@ -137,6 +169,19 @@ macro_rules! impl_change {
             #[doc(alias = "primary_key")]
             pub fn key(&self) -> &PrimaryKeyOf<E> {
                 &self.decoded.key
+            }
+
+            /// Returns the row's tenant, as in `change.tenant::<i32>()?`, with every `payload`
+            /// option. Returns `None` if the entity has no tenant, or if the row's is NULL.
+            ///
+            /// # Errors
+            ///
+            /// Returns [`Error::Unsupported`] if `T` is not the type of the field, without its
+            /// `Option`. It also fails if neither the topic nor the payload has the tenant, as in
+            /// an event with `payload = "keys"` from before the tenant was declared.
+            pub fn tenant<T: sea_orm::sea_query::ValueType>(&self) -> Result<Option<T>, Error> {
+                let tenant = self.decoded.tenant();
+                crate::capture::event::tenant::typed_tenant(E::captured(), tenant.as_ref())
             }
 
             /// Returns the row's old primary key if an update has changed it, and `None` otherwise.

@@ -11,7 +11,8 @@
 //! `hare_seaorm_migration::recommended_migrations()`.
 //!
 //! [`of`] returns the changes of one row, [`of_family`] those of a parent and its children, and
-//! [`with_header`] those of a user or a request.
+//! [`with_header`] those of a user or a request. [`erase`] removes personal data, and
+//! [`erase_tenant`] all events of a tenant.
 //!
 //! If events are missing, [`History::at`] returns an error, and [`History::known_since`] reports
 //! how far back the history is complete.
@@ -117,8 +118,8 @@
 //! return the same changes one page at a time. See [`PageOptions`] for an example.
 //!
 //! `hare_history` has an index for looking up a row's events, and an outbox by default has none. On
-//! PostgreSQL and SQLite, a lookup or an erasure there scans the whole table, unless a migration
-//! has called `OutboxTable::index_previous`. Loading a history also queries the row itself.
+//! PostgreSQL and SQLite, a lookup there scans the whole table, unless a migration has called
+//! `OutboxTable::index_previous`. Loading a history also queries the row itself.
 //!
 //! [`with_header`] scans `hare_history` and the outbox of every captured entity. On PostgreSQL, an
 //! index on the header avoids the scan of one table, so create it on each large one:
@@ -143,9 +144,12 @@ pub use change::difference::Difference;
 pub use entity::{ActiveModel, Column, Entity, Model, PrimaryKey, Relation};
 pub use erasure::column::{ColumnErasureReport, erase_column};
 pub use erasure::options::{EraseOptions, ErasureReport};
+pub use erasure::tenant::{TenantErasureReport, erase_tenant};
 pub use erasure::{erase, erase_with};
+#[cfg(feature = "dashboard")]
+pub(crate) use erasure::{tenant::TenantErasure, tenant_selector::TenantSelector};
 pub use read::family::Family;
-pub use read::key_search::with_key;
+pub use read::key_search::{with_key, with_keys};
 pub use read::load::{of, of_id, with_header};
 pub use read::paging::{
     ChangePage, Cursor, HistoryPage, PageOptions, of_family, of_family_paged, of_id_paged,

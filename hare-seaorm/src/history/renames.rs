@@ -13,10 +13,11 @@ use super::change::keys::{key_from_pk, key_text, key_text_from_pk};
 use super::change::recorded::RecordedRow;
 use super::scanner::Scanner;
 use super::source::{history_table, read_error, table_names};
-use crate::capture::{self, AnyEntity, Key, history_key, topics_for_label};
+use crate::capture::{self, AnyEntity, Key, history_key, topic_patterns};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::store::history::{self as store, Direction, EventFilter, EventKey, EventSearch};
+use crate::store::sql::max_list_len;
 
 /// How many of a table's oldest events are searched for undeclared labels and former templates.
 const MAX_SAMPLED_EVENTS: u64 = 1_000;
@@ -41,11 +42,11 @@ pub(super) async fn has_former_template(
     entity: &'static AnyEntity,
     sample: &[EventKey],
 ) -> Result<bool, Error> {
-    let topics = topics_of(entity);
+    let topics = topic_patterns(entity);
     let sequences = sample
         .iter()
         .filter_map(|event| event.topic.as_ref().zip(event.sequence))
-        .filter(|(topic, _)| topics.as_ref().is_none_or(|topics| topics.contains(topic)))
+        .filter(|(topic, _)| topics.iter().any(|pattern| pattern.matches(topic)))
         .unique_by(|(topic, _)| *topic)
         .map(|(_, sequence)| sequence)
         .take(MAX_SAMPLED_TOPICS)
@@ -72,52 +73,43 @@ pub(super) async fn has_former_template(
         .any(is_hidden))
 }
 
-/// Returns the entity's topics under all of its labels, or `None` if a function computes them.
-pub(super) fn topics_of(entity: &AnyEntity) -> Option<Vec<String>> {
-    entity
-        .labels()
-        .map(|label| topics_for_label(entity, label))
-        .collect::<Option<Vec<_>>>()
-        .map(|topics_per_label| topics_per_label.concat())
-}
-
-/// Detects an entity that was renamed without `renamed_from`. Returns a label under which the row
-/// seems to have events, although no entity declares that label. Only the labels in `sample` are
-/// tried.
+/// Detects an entity that was renamed without `renamed_from`. Returns a label under which one of
+/// `rows` seems to have events, although no entity declares that label. Only the labels in `sample`
+/// are tried.
 ///
-/// `earliest` holds the row's earliest known values, if there are any.
+/// Each row has its key and its earliest known values, if there are any.
 pub(super) async fn find_undeclared_label(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
-    key: &Key,
-    earliest: Option<&RecordedRow>,
+    rows: &[(&Key, Option<&RecordedRow>)],
     sample: &[EventKey],
 ) -> Result<Option<String>, Error> {
     let table = history_table(entity);
     // Extract the labels from the sample, such as `library.Loan` from `library.Loan:7`. For each
-    // label that no entity declares, compute the ordering key that the row would have had.
-    let candidate_keys: Vec<String> = sample
+    // label that no entity declares, compute the ordering keys that the rows would have had.
+    let rows_by_key = sample
         .iter()
         .filter_map(|event| Some(event.ordering_key.as_ref()?.split_once(':')?.0))
         .unique()
         .filter(|label| label.contains('.') && !is_declared(label))
-        .filter_map(|label| history_key(entity, label, key.clone()).ok().flatten())
-        .collect();
-    if candidate_keys.is_empty() {
-        return Ok(None);
-    }
-    let row_key = key_text(entity, key.clone())?;
-    let search = EventSearch::all(EventFilter::Keys(candidate_keys), Direction::NewestFirst);
-    let mut scanner = Scanner::new(conn, table, search, usize::MAX);
-    let mut seen_labels = HashSet::new();
-    while let Some(changes) = scanner.next_changes().await.map_err(read_error)? {
-        for change in changes {
-            let is_last_of_label = seen_labels.insert(change.model.clone());
-            if is_last_of_label
-                && !is_declared(&change.model)
-                && looks_like_row(&change, entity, &row_key, earliest)
-            {
-                return Ok(Some(change.model));
+        .cartesian_product(rows)
+        .filter_map(|(label, row)| Some((history_key(entity, label, row.0.clone()).ok()??, row)))
+        .into_group_map();
+    let candidate_keys = rows_by_key.keys().cloned().collect_vec();
+    for keys in candidate_keys.chunks(max_list_len(conn.backend())) {
+        let search = EventSearch::all(EventFilter::Keys(keys.to_vec()), Direction::NewestFirst);
+        let mut scanner = Scanner::new(conn, table, search, usize::MAX);
+        let mut seen = HashSet::new();
+        while let Some(changes) = scanner.next_changes().await.map_err(read_error)? {
+            for change in changes.into_iter().filter(|it| !is_declared(&it.model)) {
+                let ordering_key = change.location.ordering_key.clone().unwrap_or_default();
+                let is_last = seen.insert((change.model.clone(), ordering_key.clone()));
+                for (key, earliest) in rows_by_key.get(&ordering_key).into_iter().flatten() {
+                    let row_key = key_text(entity, (*key).clone())?;
+                    if is_last && looks_like_row(&change, entity, &row_key, *earliest) {
+                        return Ok(Some(change.model));
+                    }
+                }
             }
         }
     }

@@ -76,7 +76,8 @@ use crate::wakeup::{OutboxWakeup, SignalBatch};
 /// - the wakeup is misconfigured or does not support this database.
 ///
 /// Returns [`Error::Integrity`] if the event violates another unique or foreign key of the table,
-/// for example on its id or a custom column.
+/// for example on its id or a custom column. In a custom outbox with a `#[hare(tenant)]` column, it
+/// is also returned if another tenant's event has the idempotency key or the schedule key.
 ///
 /// Returns an error that [is retryable](Error::is_retryable) if:
 ///

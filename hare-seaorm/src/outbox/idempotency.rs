@@ -19,6 +19,7 @@ use itertools::Itertools;
 use sea_orm::{ColumnTrait, ColumnType, DbBackend, DbErr, IdenStatic, ModelTrait, Value};
 
 use super::enqueued::Enqueued;
+use super::tenant::check_holder;
 use super::validation::missing_unique_key_error;
 use crate::connection::Conn;
 use crate::error::{
@@ -77,6 +78,9 @@ pub(super) async fn write<E: OutboxEntity>(
     }
     let mut holders = find_holders::<E>(conn, &conflicts).await?;
     check_holders_came_first::<E>(&rows, &conflicts, &holders)?;
+    for (index, holder) in &holders {
+        check_holder::<E>(holder, &events[*index])?;
+    }
     rows.into_iter()
         .enumerate()
         .map(|(index, row)| {

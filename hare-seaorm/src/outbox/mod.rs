@@ -17,6 +17,7 @@ mod idempotency;
 mod message;
 mod retry;
 mod schedule;
+mod tenant;
 mod validation;
 
 pub use crate::event::transaction::TRANSACTION_ID_HEADER;

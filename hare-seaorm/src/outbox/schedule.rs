@@ -9,9 +9,9 @@ use uuid::Uuid;
 
 use super::enqueued::Enqueued;
 use super::entity::Entity;
-use super::idempotency;
 use super::retry::retry_on_conflict;
 use super::validation::{check_connection, check_key};
+use super::{idempotency, tenant};
 use crate::connection::Conn;
 use crate::context;
 use crate::error::Error;
@@ -142,6 +142,7 @@ pub(super) async fn write<E: OutboxEntity>(
         Started::Written(event) => return Ok(vec![Enqueued::new(event, true)]),
         Started::Locked(locked) => schedule.prepare(locked, keys, &handled_events()).await?,
     };
+    tenant::check_replaced::<E>(conn, &prepared, events, keys).await?;
     let mut events = Cow::Borrowed(events);
     for (index, key) in keys.iter().enumerate() {
         if let Some(key) = key.as_ref().filter(|key| key.max_wait.is_some()) {

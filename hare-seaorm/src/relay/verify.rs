@@ -94,7 +94,11 @@ async fn verify_once<E: OutboxEntity>(relay: &OutboxRelay<E>) -> Result<(), Erro
         all.declarations.require_inboxes().await?;
     } else if let Some(patterns) = &context.topics.included {
         let writers = Writers::of(&TableName::of::<E>());
-        warn_of_topics(&context, &writers, |known| known.misspellings(patterns)).await;
+        warn_of_topics(&context, &writers, |known| {
+            let missing_tenant = Vec::from_iter(writers.missing_tenant(patterns));
+            [known.misspellings(patterns), missing_tenant].concat()
+        })
+        .await;
     }
     Ok(())
 }

@@ -28,7 +28,8 @@ impl std::fmt::Debug for SignalBatch {
 }
 
 impl SignalBatch {
-    /// Adds topics to signal through `wakeup`. Wakeups are compared by pointer.
+    /// Adds topics to signal through `wakeup`. No topics stand for any topic, which includes all
+    /// others. Wakeups are compared by pointer.
     pub(crate) fn add(
         &mut self,
         wakeup: &Arc<dyn OutboxWakeup>,
@@ -39,7 +40,14 @@ impl SignalBatch {
             .iter_mut()
             .find(|(existing, _)| Arc::ptr_eq(existing, wakeup))
         {
-            Some((_, existing_topics)) => existing_topics.extend(topics),
+            Some((_, existing)) => {
+                let mut topics = topics.into_iter().peekable();
+                if topics.peek().is_none() {
+                    existing.clear();
+                } else if !existing.is_empty() {
+                    existing.extend(topics);
+                }
+            }
             None => self
                 .0
                 .push((Arc::clone(wakeup), topics.into_iter().collect())),

@@ -15,8 +15,7 @@ use super::journal::Journal;
 use crate::service::{self, select};
 
 pub(super) mod item {
-    use hare_seaorm::capture::CapturedChange;
-    use hare_seaorm::{ChangeCapture, Error};
+    use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
     use serde::{Deserialize, Serialize};
 
@@ -24,10 +23,11 @@ pub(super) mod item {
         Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture, Serialize, Deserialize,
     )]
     #[sea_orm(table_name = "item")]
-    #[hare(capture(app = "shop", payload = "before_and_after", topic_with = topic))]
+    #[hare(capture(app = "shop", payload = "before_and_after"))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i64,
+        #[hare(tenant)]
         pub tenant: i64,
         /// Each update increments it.
         pub version: i64,
@@ -35,10 +35,6 @@ pub(super) mod item {
 
     #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
     pub enum Relation {}
-
-    fn topic(change: &CapturedChange<Entity>) -> Result<String, Error> {
-        change.tenant_topic(Column::Tenant) // such as `shop.item.3.inserted`
-    }
 }
 
 pub(super) const TENANTS: i64 = 4;

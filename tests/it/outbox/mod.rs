@@ -9,3 +9,4 @@ mod payload;
 mod refusals;
 mod retention_race;
 mod status;
+mod tenants;

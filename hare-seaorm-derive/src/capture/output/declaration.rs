@@ -17,7 +17,9 @@ use crate::capture::columns::Column;
 use crate::capture::entity::CheckedEntity;
 use crate::template::{self, Piece, Template, TemplateKind};
 
-const DEFAULT_TOPIC: &str = "{app}.{model}.{operation}";
+const DEFAULT_TOPIC: &str = "{app}.{model}.{tenant}.{operation}";
+/// The template of an entity with `topic_with`, whose function alone decides about the tenant.
+const FUNCTION_TOPIC: &str = "{app}.{model}.{operation}";
 const DEFAULT_ORDERING_KEY: &str = "{label}:{pk}";
 
 /// The two `Declaration` fields that define a topic or an ordering key.
@@ -62,6 +64,7 @@ impl CheckedEntity<'_> {
         let compared = self.compared();
         let ignored = self.ignored_columns.iter().map(|column| &column.field_name);
         let coverage = self.coverage();
+        let tenant = self.tenant();
         let outbox_columns = self.outbox_columns();
         let sensitive = column_slice(
             self.stored_columns
@@ -131,6 +134,7 @@ impl CheckedEntity<'_> {
                         outbox_columns: #outbox_columns,
                         sensitive: #sensitive,
                         coverage: #coverage,
+                        tenant: #tenant,
                         topic: #topic,
                         topic_with: #topic_with,
                         ordering_key: #ordering_key,
@@ -225,6 +229,17 @@ impl CheckedEntity<'_> {
                 lists_fields: #lists_fields,
                 uncaptured_columns: &[#(#uncaptured_columns),*],
             }
+        }
+    }
+
+    /// Generates an `Option` of the name of the tenant's field.
+    fn tenant(&self) -> TokenStream {
+        let private = &self.private;
+        let marked = self.stored_columns.iter().find(|it| it.tenant.is_some());
+        match (marked.map(|it| &it.field_name), &self.attributes.profile) {
+            (Some(field), _) => quote!(::core::option::Option::Some(#field)),
+            (None, Some(profile)) => quote!(<#profile as #private::CaptureProfile>::TENANT),
+            (None, None) => quote!(::core::option::Option::None),
         }
     }
 
@@ -331,17 +346,17 @@ impl CheckedEntity<'_> {
     fn topic(&self) -> TemplatedFields {
         let private = &self.private;
         let none = quote!(::core::option::Option::None);
-        let default_template = || {
-            let pieces = template::parse(DEFAULT_TOPIC, TemplateKind::Topic);
+        let parsed = |text| {
+            let pieces = template::parse(text, TemplateKind::Topic);
             self.template_pieces(&pieces.unwrap_or_default())
         };
         match (&self.attributes.topic, &self.attributes.profile) {
-            (Some(TopicSource::Template(template)), _) => TemplatedFields {
+            (Some(TopicSource::Template(template, _)), _) => TemplatedFields {
                 template: self.template_pieces(template),
                 function: none,
             },
             (Some(TopicSource::Function(function)), _) => TemplatedFields {
-                template: default_template(),
+                template: parsed(FUNCTION_TOPIC),
                 function: self.user_function(function, "topic_of"),
             },
             (None, Some(profile)) => TemplatedFields {
@@ -351,7 +366,7 @@ impl CheckedEntity<'_> {
                 function: self.profile_function("topic"),
             },
             (None, None) => TemplatedFields {
-                template: default_template(),
+                template: parsed(DEFAULT_TOPIC),
                 function: none,
             },
         }

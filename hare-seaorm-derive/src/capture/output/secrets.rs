@@ -69,6 +69,7 @@ impl CheckedEntity<'_> {
         let (is_exposed, fix) = match column {
             _ if !column.looks_secret || is_reviewed || is_sink => return assertions,
             _ if column.is_primary_key => (quote!(true), "give the table another primary key"),
+            _ if column.tenant.is_some() => (quote!(true), "mark another field as the tenant"),
             _ if self.ordering_columns.contains(column) => {
                 (quote!(true), "remove it from `ordering_key`")
             }

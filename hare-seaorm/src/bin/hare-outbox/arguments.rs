@@ -17,7 +17,7 @@ const EXIT_STATUS: &str = "\
 Exit status:
   0  Success
   1  A check failed, an event or pause was not found, an event was in flight
-     or could not be cancelled or resent, or you declined a prompt
+     or could not be cancelled, resent or erased, or you declined a prompt
   2  Invalid arguments or any other error";
 
 const REPLAY_EXAMPLES: &str = "\
@@ -34,6 +34,11 @@ const CLEANUP_EXAMPLES: &str = "\
 Examples:
   hare-outbox cleanup --published 7d --dry-run
   hare-outbox cleanup --published 7d --dead-lettered 4w --yes";
+
+const ERASE_TENANT_EXAMPLES: &str = "\
+Examples:
+  hare-outbox erase-tenant 7 --field tenant_id --dry-run
+  hare-outbox erase-tenant 7 --field tenant_id --namespace public --yes";
 
 const SUBSCRIPTION_EXAMPLES: &str = "\
 Examples:
@@ -222,6 +227,16 @@ pub(crate) enum Command {
         #[command(flatten)]
         filter: TopicOptions,
     },
+    /// Permanently erase a tenant's delivered events and its history
+    ///
+    /// It erases the changes that have the tenant in --field or in a topic of the default template,
+    /// and the custom events of each --namespace. They lose their payloads, headers, keys and failed
+    /// attempts. Run it for each outbox.
+    ///
+    /// Undelivered events and dead letters are left as they are, and the exit status is then 1. The
+    /// command can be interrupted and repeated.
+    #[command(after_help = ERASE_TENANT_EXAMPLES)]
+    EraseTenant(EraseTenantOptions),
     /// Serve the web dashboard
     Serve {
         /// Address to listen on. Any but loopback needs a password in `HARE_DASHBOARD_PASSWORD`
@@ -242,6 +257,32 @@ pub(crate) enum Command {
     ///
     /// Apply each step once, in order, with your migration tool. Later releases only append steps.
     Sql(SqlOptions),
+}
+
+#[derive(Args)]
+pub(crate) struct EraseTenantOptions {
+    /// Tenant's id, as its rows have it (case-sensitive)
+    #[arg(value_parser = parse_name, allow_negative_numbers = true)]
+    pub(crate) tenant: String,
+    /// Name of the tenant's field in entities, or of its column in a custom outbox; repeatable
+    #[arg(long = "field", required = true, value_name = "NAME", value_delimiter = ',', value_parser = parse_name)]
+    pub(crate) fields: Vec<String>,
+    /// Namespace of custom events, such as `public` for `public.7.invoice.paid`; repeatable
+    #[arg(long = "namespace", value_name = "NAME", value_delimiter = ',', value_parser = parse_name)]
+    pub(crate) namespaces: Vec<String>,
+    /// Count the events without erasing them
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub(crate) yes: bool,
+}
+
+fn parse_name(text: &str) -> Result<String, &'static str> {
+    if text.is_empty() || text.trim() != text {
+        return Err("it is empty or has surrounding whitespace; pass the value alone");
+    }
+    Ok(text.to_owned())
 }
 
 #[derive(Args)]
@@ -278,9 +319,11 @@ impl Command {
                 "`subscriptions` takes the name as an argument\n\
                  hint: see `hare-outbox subscriptions --help`"
             }
-            Self::Serve { .. } | Self::Check | Self::Cancel { .. } | Self::Sql(_) => {
-                "this command covers the whole outbox\nhint: omit --subscription"
-            }
+            Self::Serve { .. }
+            | Self::EraseTenant(_)
+            | Self::Check
+            | Self::Cancel { .. }
+            | Self::Sql(_) => "this command covers the whole outbox\nhint: omit --subscription",
             _ => return None,
         })
     }

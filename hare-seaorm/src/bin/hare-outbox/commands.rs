@@ -12,7 +12,6 @@ use hare_seaorm::admin::{AllSubscriptions, OutboxAdmin, TopicPause};
 use hare_seaorm::outbox::{self, Cancellation};
 use hare_seaorm::relay::{Cleanup, DeadLetterFilter};
 use hare_seaorm::{Error, ListenNotifyWakeup, OutboxWakeup};
-use indicatif::{ProgressBar, ProgressStyle};
 use sea_orm::{ConnectOptions, Database, DatabaseConnection, DbBackend};
 use uuid::Uuid;
 
@@ -20,6 +19,7 @@ use crate::arguments::{
     Arguments, CleanupAges, Command, DeadLetterCommand, EventSelection, PageOptions, ReplayOptions,
     RetryingCommand, SubscriptionCommand,
 };
+use crate::erase_tenant;
 use crate::errors::{BoxError, error_chain};
 use crate::event_report::EventReport;
 use crate::json::RetryLine;
@@ -27,7 +27,7 @@ use crate::operator::default_operator;
 use crate::outages::describe_retry;
 use crate::outcome::Outcome;
 use crate::output::{CleanupCounts, Output};
-use crate::progress::{spinner, with_progress};
+use crate::progress::{counting_bar, spinner, with_progress};
 use crate::replay::replay;
 use crate::resend::resend;
 use crate::retrying::{check_all_dead_lettered, explain_retry_by_id, suggest_dead_lettering};
@@ -125,6 +125,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Outcome, BoxError> {
 fn needs_confirmation(command: &Command) -> bool {
     match command {
         Command::Cleanup { yes, dry_run, .. } => !yes && !dry_run,
+        Command::EraseTenant(options) => !options.yes && !options.dry_run,
         Command::Dead(DeadLetterCommand::Delete { yes, selection }) => {
             !yes && selection.ids.is_empty()
         }
@@ -286,6 +287,9 @@ impl Session {
                 listen,
                 allow_changes,
             } => self.serve(listen, allow_changes).await,
+            Command::EraseTenant(options) => {
+                erase_tenant::run(&self.admin(), &self.output, &options).await
+            }
             Command::Check => self.check().await,
             Command::Sql(_) => unreachable!("`sql` runs without a session"),
         }
@@ -847,12 +851,7 @@ fn print_not_a_dead_letter(subject: &str) {
 /// Runs a cleanup with a progress bar of length `expected`, and returns the number of deleted
 /// events.
 async fn run_cleanup(cleanup: Cleanup<'_, outbox::Entity>, expected: u64) -> Result<u64, BoxError> {
-    let style = ProgressStyle::with_template(
-        "{wide_bar} {human_pos} of {human_len} deleted, {eta} remaining",
-    )?;
-    let bar = ProgressBar::new(expected)
-        .with_style(style)
-        .with_message("Deleting events");
+    let bar = counting_bar("Deleting events", "deleted", expected)?;
     let cleanup = cleanup.on_progress(|deleted| {
         bar.set_position(deleted);
         bar.set_message(format!("Deleted {deleted} of {expected} events"));

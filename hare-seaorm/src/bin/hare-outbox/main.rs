@@ -2,6 +2,7 @@
 
 mod arguments;
 mod commands;
+mod erase_tenant;
 mod errors;
 mod event_report;
 mod json;

@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::pin::pin;
 use std::time::Duration;
 
-use indicatif::ProgressBar;
+use indicatif::style::TemplateError;
+use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::terminal::write_stderr;
 use crate::text::format_duration;
@@ -27,6 +28,19 @@ pub(crate) fn spinner(message: &'static str) -> ProgressBar {
     let bar = ProgressBar::new_spinner().with_message(message);
     bar.enable_steady_tick(Duration::from_millis(100));
     bar
+}
+
+/// Returns a bar that counts to `total`, as in "5 of 9 deleted" for the participle `done`.
+pub(crate) fn counting_bar(
+    message: &'static str,
+    done: &str,
+    total: u64,
+) -> Result<ProgressBar, TemplateError> {
+    let template = format!("{{wide_bar}} {{human_pos}} of {{human_len}} {done}, {{eta}} remaining");
+    let style = ProgressStyle::with_template(&template)?;
+    Ok(ProgressBar::new(total)
+        .with_style(style)
+        .with_message(message))
 }
 
 /// Awaits `work` and then clears `bar`. Without a terminal, prints the bar's message periodically.

@@ -50,6 +50,8 @@ pub struct AnyEntity {
     pub(crate) compared_indexes: Option<Vec<usize>>,
     /// The indexes in `columns` of the [ordering columns](Self::ordering_columns).
     pub(crate) ordering_indexes: Vec<usize>,
+    /// The index in `columns` of the [tenant](Self::tenant).
+    pub(crate) tenant_index: Option<usize>,
     /// The outbox's custom columns that are copied from the row, sorted by name. Each has the index
     /// of its source in `columns`.
     pub(crate) copied_columns: Vec<(OutboxColumn, usize)>,
@@ -75,7 +77,7 @@ pub struct AnyEntity {
     pub(crate) is_library_table: bool,
     /// An error in the capture options that the derive could not detect at compile time.
     pub(crate) config_error: Option<ConfigError>,
-    /// The topic template.
+    /// The topic template. It has no `{tenant}` unless the entity has a tenant.
     pub(crate) topic: Cow<'static, [Piece]>,
     /// The function that computes the topic. It takes precedence over the template.
     pub(crate) topic_with: Option<ChangeCallback<String>>,
@@ -198,16 +200,39 @@ impl AnyEntity {
         indexes.map(|index| &self.columns[*index])
     }
 
-    /// Returns true if an update must not change the [ordering columns](Self::ordering_columns).
+    /// Returns the column that holds a row's tenant.
+    pub(crate) fn tenant(&self) -> Option<&Column> {
+        self.tenant_index.map(|index| &self.columns[index])
+    }
+
+    /// Returns true if the topics contain the tenant.
+    pub(crate) fn has_tenant_topics(&self) -> bool {
+        self.topic.contains(&Piece::Tenant)
+    }
+
+    /// Returns true if a function chooses the topics. It must not change those of a tenant.
+    pub(crate) fn computes_topics(&self) -> bool {
+        self.topic_with.is_some() && !self.has_tenant_topics()
+    }
+
+    /// Returns the tenant and the other [ordering columns](Self::ordering_columns).
+    pub(crate) fn routing_columns(&self) -> impl Iterator<Item = &Column> + Clone {
+        let others = (self.ordering_columns()).filter(|it| Some(it.index) != self.tenant_index);
+        self.tenant().into_iter().chain(others)
+    }
+
+    /// Returns true if the entity has [fixed columns](Self::fixed_columns).
     pub(crate) fn has_fixed_columns(&self) -> bool {
-        !self.ordering_indexes.is_empty() && !self.ordering_key_may_change && self.operations.any()
+        self.fixed_columns().next().is_some()
     }
 
     /// Returns the columns that an update must not change, because the row would get another
-    /// ordering key.
+    /// tenant or ordering key.
     pub(crate) fn fixed_columns(&self) -> impl Iterator<Item = &Column> + Clone {
-        self.ordering_columns()
-            .filter(move |_| self.has_fixed_columns())
+        self.routing_columns().filter(|column| {
+            let is_tenant = Some(column.index) == self.tenant_index;
+            self.operations.any() && (is_tenant || !self.ordering_key_may_change)
+        })
     }
 
     /// Returns true if an update must not change the primary key, whatever the ordering key is. A
@@ -253,7 +278,7 @@ impl AnyEntity {
         self.payload != Payload::Keys
             || self.skips_unchanged()
             || !self.copied_columns.is_empty()
-            || !self.ordering_indexes.is_empty()
+            || self.routing_columns().next().is_some()
     }
 
     /// Returns true if an update compares each row with its old version.

@@ -3,7 +3,7 @@
 use std::any::TypeId;
 use std::sync::Arc;
 
-use sea_orm::sea_query::TableRef;
+use sea_orm::sea_query::{ArrayType, TableRef};
 use sea_orm::{EntityTrait, IdenStatic, Iterable};
 
 use super::table_name::TableName;
@@ -19,6 +19,8 @@ pub(crate) struct AnyOutbox {
     pub(crate) columns: Vec<&'static str>,
     /// The columns of the unique index that deduplicates events by idempotency key.
     pub(crate) conflict_columns: Vec<&'static str>,
+    /// The name and the type of the column that is marked `tenant`.
+    pub(crate) tenant: Option<(&'static str, ArrayType)>,
     /// Returns the outbox's wakeup, which notifies relays of new events. This is a function because
     /// the application may set the wakeup after this struct was created.
     pub(crate) wakeup: fn() -> Option<Arc<dyn OutboxWakeup>>,
@@ -36,6 +38,7 @@ impl AnyOutbox {
                 .iter()
                 .map(IdenStatic::as_str)
                 .collect(),
+            tenant: O::tenant_column().map(|(column, kind)| (column.as_str(), kind)),
             wakeup: O::wakeup,
         }
     }

@@ -98,6 +98,8 @@ pub enum Piece {
     Table,
     /// `{operation}`: `inserted`, `updated`, `deleted`, or `snapshot` for a backfill.
     Operation,
+    /// `{tenant}`: the row's tenant, percent-encoded.
+    Tenant,
     /// `{label}`: the entity's label, such as `library.Loan`.
     Label,
     /// `{pk}`: the values of the primary key, joined by `:`.

@@ -77,6 +77,7 @@ pub(crate) struct ChangeParts<'a> {
     pub(crate) key: Key,
     pub(crate) previous_key: Option<Key>,
     pub(crate) changed: Option<Vec<&'static str>>,
+    pub(crate) tenant: Option<Value>,
     pub(crate) before: Option<RowParts<'a>>,
     pub(crate) after: Option<RowParts<'a>>,
     /// The ordering key, if its template has columns.

@@ -1,8 +1,8 @@
 //! The typed change that user code receives. It owns its rows, so it can be held across an await.
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::sea_query::FromValueTuple;
-use sea_orm::{EntityTrait, PrimaryKeyTrait};
+use sea_orm::sea_query::{FromValueTuple, ValueType};
+use sea_orm::{EntityTrait, PrimaryKeyTrait, Value};
 
 use super::CapturedEntity;
 use crate::capture::data::any_model::EntityModel;
@@ -11,6 +11,7 @@ use crate::capture::data::operation::Operation;
 use crate::capture::data::row::Row;
 use crate::capture::data::row_change::{RowChange, Snapshot};
 use crate::capture::data::typed_entity::{ChangeParts, RowParts};
+use crate::capture::event::tenant::typed_tenant;
 use crate::error::Error;
 use crate::json::JsonText;
 
@@ -30,6 +31,7 @@ pub struct CapturedChange<E: EntityTrait> {
     key: Key,
     previous_key: Option<Key>,
     changed: Option<Vec<&'static str>>,
+    tenant: Option<Value>,
     before: Option<TypedRow<E>>,
     after: Option<TypedRow<E>>,
     /// The ordering key, if its template has columns.
@@ -46,6 +48,7 @@ impl<E: CapturedEntity> CapturedChange<E> {
             key: change.key,
             previous_key: change.previous_key,
             changed: change.changed,
+            tenant: change.tenant,
             before: change.before.map(TypedRow::from_parts),
             after: change.after.map(TypedRow::from_parts),
             column_key: change.column_key,
@@ -97,6 +100,17 @@ impl<E: CapturedEntity> CapturedChange<E> {
     pub fn pk(&self) -> <E::PrimaryKey as PrimaryKeyTrait>::ValueType {
         // The values came from this entity's key columns, so the conversion does not panic.
         FromValueTuple::from_value_tuple(value_tuple(self.key.to_vec()))
+    }
+
+    /// Returns the row's tenant, as in `change.tenant::<i32>()?`, with every `payload` option.
+    ///
+    /// Returns `None` if the entity has no tenant, or if the row's is NULL.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Unsupported`] if `T` is not the type of the field, without its `Option`.
+    pub fn tenant<T: ValueType>(&self) -> Result<Option<T>, Error> {
+        typed_tenant(E::captured(), self.tenant.as_ref())
     }
 
     /// Returns the field names of the columns that an update set, including sensitive columns.
@@ -155,13 +169,14 @@ impl<E: CapturedEntity> CapturedChange<E> {
     ///
     /// Its `{operation}` is `inserted`, `updated`, `deleted` or `snapshot`, whereas
     /// [`operation`](Self::operation) reports a snapshot as an insert. A topic longer than 255
-    /// characters is shortened.
+    /// characters is shortened, unless it has a tenant.
     ///
     /// # Errors
     ///
-    /// This method currently never fails.
+    /// Returns [`Error::Validation`] if a tenant's topic is too long.
     pub fn templated_topic(&self) -> Result<String, Error> {
-        Ok(self.to_row_change(None, None).templated_topic())
+        let change = self.to_row_change(None, None);
+        change.templated_topic(self.tenant.as_ref())
     }
 
     /// Returns the ordering key that the entity's template produces.

@@ -71,8 +71,13 @@ impl AnyEntity {
             Some(compared) => Some(field_names(compared)),
             None => None,
         };
-        let module = std::any::type_name::<E>();
+        let tenant_index = columns.tenant_index(declaration.tenant);
         let label = declaration.label();
+        let mut outbox_columns = declaration.outbox_columns;
+        if let Some(index) = tenant_index {
+            add_tenant_column::<E::Outbox>(&mut outbox_columns, columns.0[index].name);
+        }
+        let module = std::any::type_name::<E>();
         restrict(Self {
             id: TypeId::of::<E>(),
             module: module.strip_suffix("::Entity").unwrap_or(module),
@@ -85,8 +90,9 @@ impl AnyEntity {
             sensitive_indexes: columns.indexes_of(&field_names(declaration.sensitive)),
             compared_indexes: columns.compared_indexes(&key_indexes, compared.as_deref()),
             key_indexes,
+            tenant_index,
             ordering_indexes: columns.named_by(&stored, declaration.ordering_key.as_deref()),
-            copied_columns: columns.with_sources(declaration.outbox_columns),
+            copied_columns: columns.with_sources(outbox_columns),
             generates_keys: E::PrimaryKey::auto_increment(),
             former_labels: former_labels(declaration.app, &label, declaration.renamed_from),
             label,
@@ -116,6 +122,19 @@ impl AnyEntity {
             typed: const { &EntityAdapter::<E>(PhantomData) },
             columns: columns.0,
         })
+    }
+}
+
+/// Copies the column `source` to the tenant's column of the outbox `O`, unless `copied` fills that.
+fn add_tenant_column<O: OutboxEntity>(copied: &mut Vec<OutboxColumn>, source: &'static str) {
+    if let Some((target, _)) = O::tenant_column()
+        && copied.iter().all(|other| other.name != target.as_str())
+    {
+        copied.push(OutboxColumn {
+            name: target.as_str(),
+            source,
+            save_as: Box::new(move |value| target.save_as(value)),
+        });
     }
 }
 
@@ -195,6 +214,14 @@ impl Columns {
 
     fn index_of(&self, name: &str) -> Option<usize> {
         self.0.iter().position(|column| column.name == name)
+    }
+
+    /// Returns the index of the field `name`, or else of the field whose column has that name.
+    fn tenant_index(&self, name: Option<&str>) -> Option<usize> {
+        let fields = || self.0.iter().filter(|column| column.kind.is_some());
+        let by_field = fields().find(|column| Some(column.field) == name);
+        let column = by_field.or_else(|| fields().find(|column| Some(column.name) == name));
+        Some(column?.index)
     }
 
     fn indexes_of(&self, fields: &[FieldName]) -> Vec<usize> {

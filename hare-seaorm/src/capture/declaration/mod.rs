@@ -14,7 +14,6 @@ mod restrictions;
 pub(crate) mod sink;
 pub(crate) mod template;
 pub(crate) mod tenant;
-pub(crate) mod tenant_topics;
 pub(crate) mod undo_write;
 
 use std::borrow::Cow;
@@ -197,6 +196,8 @@ pub struct Declaration<E: EntityTrait> {
     pub sensitive: &'static [(&'static str, E::Column)],
     /// The profile's lists, which further restrict `operations` and `held`, and related options.
     pub coverage: Coverage,
+    /// The name of the field or column that holds the tenant. The entity may lack a profile's.
+    pub tenant: Option<&'static str>,
     /// The topic template.
     pub topic: Cow<'static, [Piece]>,
     /// The function that computes the topic. It takes precedence over the template.

@@ -97,11 +97,18 @@ pub trait CaptureProfile {
     /// The operations that produce events. The default is [`Operations::ALL`].
     const OPERATIONS: Operations = Operations::ALL;
 
-    /// The topic template. The default is `{app}.{model}.{operation}`.
+    /// The field to treat as `#[hare(tenant)]`, such as `Some("tenant_id")`. The default is `None`.
     ///
-    /// The placeholders are `{app}`, `{model}`, `{table}` and `{operation}`. Write `{{` or `}}` for
-    /// a literal brace. An invalid template is a compile error in the entities that use it.
-    const TOPIC: &'static str = "{app}.{model}.{operation}";
+    /// An entity that lacks the field has no tenant, unless it marks another.
+    #[doc(alias = "multi-tenant", alias = "tenant_field")]
+    const TENANT: Option<&'static str> = None;
+
+    /// The topic template. The default is `{app}.{model}.{tenant}.{operation}`.
+    ///
+    /// The placeholders are `{app}`, `{model}`, `{table}`, `{tenant}` and `{operation}`. An entity
+    /// without a tenant omits `{tenant}` and one separator. Write `{{` or `}}` for a literal brace.
+    /// An invalid template is a compile error in the entities that use it.
+    const TOPIC: &'static str = "{app}.{model}.{tenant}.{operation}";
 
     /// The ordering key template, or `None` for unordered events. The default is `{label}:{pk}`.
     ///
@@ -192,7 +199,8 @@ pub trait ProfileFunctions<O: OutboxEntity> {
     /// Returns the topic of the event for `change`.
     ///
     /// The write fails with [`Error::Validation`] if the topic is empty or longer than 255
-    /// characters.
+    /// characters. If the entity's template has `{tenant}`, the topic must be the
+    /// [templated one](CapturedChange::templated_topic).
     ///
     /// # Errors
     ///

@@ -12,6 +12,7 @@
 
 use sea_orm::sea_query::ArrayType;
 
+use super::tenant;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::coverage::{fields_of, is_library_table};
@@ -21,6 +22,9 @@ use crate::error::ConfigError;
 /// Removes the operations and columns that `entity` must not capture.
 pub(super) fn restrict(mut entity: AnyEntity) -> AnyEntity {
     add_sensitive_columns(&mut entity);
+    if entity.tenant_index.is_none() {
+        entity.topic = tenant::without_tenant(&entity.topic).into();
+    }
     let has_column = |name: &str| entity.columns.iter().any(|column| column.name == name);
     entity.is_library_table =
         entity.table == entity.outbox.table || is_library_table(&entity.table.table, &has_column);
@@ -32,7 +36,8 @@ pub(super) fn restrict(mut entity: AnyEntity) -> AnyEntity {
         };
         entity.has_triggers = false;
     }
-    entity.config_error = refusal(&entity).map(ConfigError::new);
+    entity.config_error =
+        (refusal(&entity).or_else(|| tenant::problem(&entity))).map(ConfigError::new);
     entity
 }
 
@@ -60,12 +65,12 @@ fn refusal(entity: &AnyEntity) -> Option<String> {
         ));
     }
     if let Some(column) = entity
-        .ordering_columns()
+        .routing_columns()
         .find(|column| has_unstable_text(column))
     {
         return Some(format!(
-            "cannot use `{}` of the table `{table}` in an ordering key: equal floats, JSON \
-             documents and arrays can have different texts; use a column with an id",
+            "cannot use `{}` of the table `{table}` in an ordering key or as the tenant: equal \
+             floats, JSON documents and arrays can have different texts; use a column with an id",
             column.field
         ));
     }
@@ -80,6 +85,8 @@ fn refusal(entity: &AnyEntity) -> Option<String> {
         let column = &entity.columns[*index];
         let reason = if column.is_key {
             "it is part of the primary key, which every event includes as `pk`"
+        } else if entity.tenant_index == Some(*index) {
+            "it is the tenant, which topics contain"
         } else if entity
             .copied_columns
             .iter()

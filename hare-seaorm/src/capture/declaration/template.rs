@@ -82,13 +82,14 @@ const fn take_piece(rest: &mut &'static str, kind: TemplateKind) -> Result<Piece
         b"{app}" => Ok(Piece::App),
         b"{model}" => Ok(Piece::Model),
         b"{table}" => Ok(Piece::Table),
+        b"{tenant}" if matches!(kind, TemplateKind::Topic) => Ok(Piece::Tenant),
         b"{operation}" if matches!(kind, TemplateKind::Topic) => Ok(Piece::Operation),
         b"{label}" if matches!(kind, TemplateKind::OrderingKey) => Ok(Piece::Label),
         b"{pk}" if matches!(kind, TemplateKind::OrderingKey) => Ok(Piece::PrimaryKey),
         [b'{', .., b'}'] => Err(match kind {
             TemplateKind::Topic => {
                 "the profile's `TOPIC` has an unknown placeholder; expected one of `{app}`, `{model}`, \
-                 `{table}`, `{operation}`"
+                 `{table}`, `{tenant}`, `{operation}`"
             }
             TemplateKind::OrderingKey => {
                 "the profile's `ORDERING_KEY` has an unknown placeholder; expected one of `{label}`, \

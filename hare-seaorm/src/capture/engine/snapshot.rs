@@ -25,8 +25,6 @@ use super::write::ResultMode;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::data::row_change::{RowChange, Snapshot};
-use crate::capture::event::envelope::SNAPSHOT;
-use crate::capture::event::routing::topic_of;
 use crate::connection::{Conn, attribution};
 use crate::transaction::{Written, atomic};
 
@@ -54,14 +52,6 @@ pub(crate) struct SnapshotOutcome {
 enum OnLocked {
     Skip,
     Wait,
-}
-
-/// Returns the topic of the entity's snapshots, or `None` if a function computes it for each row.
-pub(crate) fn snapshot_topic(entity: &AnyEntity) -> Option<String> {
-    entity
-        .topic_with
-        .is_none()
-        .then(|| topic_of(entity, SNAPSHOT))
 }
 
 /// Emits an event for the row of each key, if the row exists and matches the condition of `spec`.

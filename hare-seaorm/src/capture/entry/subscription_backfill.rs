@@ -23,11 +23,12 @@ use crate::capture::data::table_name::TableName;
 use crate::capture::engine::backfill_position::{Emitted, entity_id};
 use crate::capture::engine::checkpoint::Checkpoint;
 use crate::capture::engine::find::paging::Pager;
-use crate::capture::engine::snapshot::snapshot_topic;
+use crate::capture::event::envelope::SNAPSHOT;
+use crate::capture::event::routing::{tenant_in, topic_of, topic_parts};
 use crate::capture::schema::registry;
 use crate::connection::{Conn, Extension};
 use crate::error::{ConfigError, Error, is_unknown_table};
-use crate::event::topics::TopicFilter;
+use crate::event::topics::{TopicFilter, TopicPattern};
 use crate::store::Store;
 use crate::store::check::citus::prepared_transactions;
 
@@ -148,7 +149,7 @@ fn writers_of(outbox: &TableName) -> impl Iterator<Item = &'static AnyEntity> {
 /// the most fields in its events is returned, so that each row gets one complete snapshot.
 fn matching_entities(outbox: &TableName, topics: &TopicFilter) -> Vec<&'static AnyEntity> {
     let mut entities: Vec<_> = writers_of(outbox)
-        .filter(|entity| snapshot_topic(entity).is_none_or(|topic| topics.includes(&topic)))
+        .filter(|entity| may_match(entity, topics))
         .collect();
     entities.sort_by_key(|&entity| {
         let fields = if entity.has_images() {
@@ -168,6 +169,23 @@ fn matching_entities(outbox: &TableName, topics: &TopicFilter) -> Vec<&'static A
             (&entity.table, &entity.label, topic)
         })
         .collect()
+}
+
+/// Returns the topic of the entity's snapshots, or `None` if a function computes it for each row.
+fn snapshot_topic(entity: &AnyEntity) -> Option<String> {
+    (!entity.computes_topics()).then(|| topic_of(entity, &entity.label, SNAPSHOT, "{tenant}"))
+}
+
+fn may_match(entity: &AnyEntity, topics: &TopicFilter) -> bool {
+    let (start, Some(_)) = topic_parts(entity, &entity.label, SNAPSHOT) else {
+        return snapshot_topic(entity).is_none_or(|topic| topics.includes(&topic));
+    };
+    let matches = |pattern: &TopicPattern| match pattern {
+        TopicPattern::Name(name) => tenant_in(entity, name)
+            .is_some_and(|tenant| topic_of(entity, &entity.label, SNAPSHOT, tenant) == *name),
+        TopicPattern::Prefix(prefix) => prefix.starts_with(&start) || start.starts_with(prefix),
+    };
+    (topics.included.as_ref()).is_none_or(|patterns| patterns.iter().any(matches))
 }
 
 fn no_match_message(outbox: &TableName) -> String {

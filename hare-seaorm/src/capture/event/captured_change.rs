@@ -24,6 +24,7 @@ impl<'a> RowChange<'a> {
             key: self.key.clone(),
             previous_key: self.previous_key.clone(),
             changed: self.changed.clone(),
+            tenant: self.tenant(),
             before: image(self.before),
             after: image(self.after),
             column_key,

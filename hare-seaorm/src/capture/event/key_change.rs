@@ -1,5 +1,5 @@
-//! Refuses updates that give a row another ordering key or primary key. The row's later events
-//! could overtake its earlier ones, and a consumer's copy would keep the row under its old key.
+//! Refuses updates that give a row another tenant, ordering key or primary key. The row's later
+//! events could overtake its earlier ones, and a consumer's copy would keep the old row.
 //!
 //! Invariant: no update changes the text of a [fixed column](AnyEntity::fixed_columns). The old and
 //! new values are always compared, because a trigger or a generated column can change a value that
@@ -50,6 +50,14 @@ pub(crate) fn reject_key_change(change: &RowChange<'_>) -> Result<(), Error> {
 
 /// Returns the error for an update that changes the fixed `column`.
 pub(crate) fn key_change_error(entity: &AnyEntity, column: &Column) -> Error {
+    if entity.tenant_index == Some(column.index) {
+        let reason = format!(
+            "it changes `{}`, so its event would show one tenant the row of another; to move a \
+             row, delete it and insert it again in one transaction",
+            column.field
+        );
+        return Error::validation(format!("an update of `{}`", entity.label), reason);
+    }
     let key = if column.is_key { "primary" } else { "ordering" };
     let what = format!("`{}`, which is part of the {key} key", column.field);
     refusal(entity, &what)

@@ -11,4 +11,5 @@ pub(crate) mod exact;
 pub(crate) mod key_change;
 mod outbox_columns;
 pub(crate) mod routing;
+pub(crate) mod tenant;
 pub(crate) mod unchanged;

@@ -2,13 +2,12 @@
 //!
 //! The topic and the key each come from a user's function if the entity has one, and otherwise from
 //! a template. If a function's result is too long, the write fails. If a template's result is too
-//! long, it is [shortened](shorten).
+//! long, it is [shortened](shorten), except for a topic with a [tenant](super::tenant).
 //!
 //! Templates depend on the entity's *label*, such as `library.Loan`. Several functions take the
 //! label as a parameter, so that `history` can find the events from before an entity was renamed.
 //!
-//! `engine/single_statement/key_text.rs` builds the same ordering keys in SQL. Change both
-//! together.
+//! `engine/single_statement/key_text.rs` builds the same texts in SQL. Change both together.
 
 use std::fmt::Display;
 
@@ -17,6 +16,7 @@ use sea_orm::Value;
 use sha2::{Digest, Sha256};
 
 use super::envelope::SNAPSHOT;
+use super::tenant::{NO_TENANT, is_separator, segment};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
@@ -25,6 +25,7 @@ use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::typed_entity::AnyChange;
 use crate::error::Error;
+use crate::event::topics::{TopicPattern, quote};
 use crate::json::write_value;
 use crate::outbox::{MAX_KEY_CHARS, check_key};
 
@@ -46,13 +47,33 @@ impl RowChange<'_> {
     /// function with `captured_change`. Renders the topic template if the entity has no such
     /// function or `captured_change` is `None`.
     pub(crate) fn topic(&self, captured_change: Option<&AnyChange>) -> Result<String, Error> {
-        if let Some(topic) = self.snapshot.and_then(|snapshot| snapshot.topic.clone()) {
-            return Ok(topic);
+        let (entity, tenant) = (self.entity, self.tenant());
+        let templated = || self.templated_topic(tenant.as_ref());
+        let refuse = |topic: &str, reason: &str| {
+            let what = format!("the topic {} of `{}`", quote(topic), entity.label);
+            Err(Error::validation(what, reason))
+        };
+        if let Some(topic) = self.snapshot.and_then(|snapshot| snapshot.topic.as_ref()) {
+            return match tenant_in(entity, topic) {
+                Some(named) if Some(named) != tenant_in(entity, &templated()?) => refuse(
+                    topic,
+                    "it belongs to another tenant than the row; remove the backfill's `topic`",
+                ),
+                _ => Ok(topic.clone()),
+            };
         }
-        match (&self.entity.topic_with, captured_change) {
-            (Some(function), Some(change)) => check_length("the topic", function(change)?),
-            _ => Ok(self.templated_topic()),
+        let Some((function, change)) = entity.topic_with.as_ref().zip(captured_change) else {
+            return templated();
+        };
+        let topic = check_length("the topic", function(change)?)?;
+        if entity.has_tenant_topics() && topic != templated()? {
+            return refuse(
+                &topic,
+                "its tenant's subscriptions would miss it; return `templated_topic()` from the \
+                 profile's function, or use a `TOPIC` without `{tenant}`",
+            );
         }
+        Ok(topic)
     }
 
     /// Returns the event's ordering key, or `None` if the event is unordered.
@@ -76,9 +97,16 @@ impl RowChange<'_> {
         self.render_ordering_key(&ROW_KEY, &self.entity.label)
     }
 
-    /// Renders the entity's topic template for this change.
-    pub(crate) fn templated_topic(&self) -> String {
-        topic_of(self.entity, self.operation_text())
+    /// Renders the entity's topic template for this change of a row of `tenant`.
+    pub(crate) fn templated_topic(&self, tenant: Option<&Value>) -> Result<String, Error> {
+        let (entity, operation) = (self.entity, self.operation_text());
+        let Some(column) = entity.tenant().filter(|_| entity.has_tenant_topics()) else {
+            return Ok(topic_of(entity, &entity.label, operation, NO_TENANT));
+        };
+        let tenant = tenant.ok_or_else(|| unread_field_error(entity, column.field))?;
+        let segment = segment(nullable_text(tenant, "the tenant")?.as_deref());
+        let topic = topic_of(entity, &entity.label, operation, &segment);
+        check_length("the topic with the row's tenant", topic)
     }
 
     /// Renders the entity's ordering key template for this change. Returns `None` if the entity has
@@ -162,43 +190,83 @@ pub(super) fn column_text(
 ) -> Result<Option<String>, Error> {
     let row = row.ok_or_else(|| unread_field_error(entity, column.field))?;
     let value = row.checked_value(column)?;
-    if value == value.as_null() {
-        return Ok(None);
-    }
-    value_text(&value, format_args!("the column `{}`", column.field)).map(Some)
+    nullable_text(&value, format_args!("the column `{}`", column.field))
+}
+
+/// Like [`value_text`], but returns `None` for NULL.
+pub(crate) fn nullable_text(value: &Value, what: impl Display) -> Result<Option<String>, Error> {
+    (*value != value.as_null())
+        .then(|| value_text(value, what))
+        .transpose()
 }
 
 fn unread_field_error(entity: &AnyEntity, field: &str) -> Error {
     Error::cannot(
-        format!("compute an ordering key of `{}`", entity.label),
+        format!("route an event of `{}`", entity.label),
         format!("the field `{field}` was not read; this is a bug in hare-seaorm"),
     )
 }
 
-/// Renders the entity's topic template. `operation` is the text for `{operation}`, such as
-/// `updated`.
-pub(crate) fn topic_of(entity: &AnyEntity, operation: &str) -> String {
-    topic_for_label(entity, &entity.label, operation)
-}
-
-/// Renders the entity's topic template as if the entity's label were `label`.
-fn topic_for_label(entity: &AnyEntity, label: &str, operation: &str) -> String {
-    let topic = entity
-        .topic
-        .iter()
-        .filter_map(|piece| piece_text(entity, label, operation, piece))
-        .collect();
-    shorten(topic)
-}
-
-/// Returns the insert, update, delete and snapshot topics that the entity would have if its label
-/// were `label`. Returns `None` if a function computes its topics.
-pub(crate) fn topics_for_label(entity: &AnyEntity, label: &str) -> Option<Vec<String>> {
-    if entity.topic_with.is_some() {
-        return None;
+/// Renders the entity's topic template as if its label were `label`. Returns the text before
+/// `{tenant}` and the text after it, or the whole topic and `None` if it has no tenant.
+pub(crate) fn topic_parts(
+    entity: &AnyEntity,
+    label: &str,
+    operation: &str,
+) -> (String, Option<String>) {
+    let text = |piece| piece_text(entity, label, operation, piece);
+    let parts = entity.topic.split(|piece| *piece == Piece::Tenant);
+    let mut parts = parts.map(|pieces| pieces.iter().filter_map(text).collect::<String>());
+    match (parts.next().unwrap_or_default(), parts.next()) {
+        (topic, None) => (shorten(topic), None),
+        around_tenant => around_tenant,
     }
-    let topics = OPERATION_TEXTS.map(|operation| topic_for_label(entity, label, operation));
-    Some(topics.into())
+}
+
+/// Renders the entity's topic template as if its label were `label`. `operation` and `tenant` are
+/// the texts of their placeholders, such as `updated` and `7`.
+pub(crate) fn topic_of(entity: &AnyEntity, label: &str, operation: &str, tenant: &str) -> String {
+    match topic_parts(entity, label, operation) {
+        (start, Some(end)) => format!("{start}{tenant}{end}"),
+        (topic, None) => topic,
+    }
+}
+
+/// Returns the insert, update, delete and snapshot topics of [`topic_of`], or `None` if a function
+/// computes the entity's topics.
+pub(crate) fn topics_for_label(
+    entity: &AnyEntity,
+    label: &str,
+    tenant: &str,
+) -> Option<[String; 4]> {
+    let topics = OPERATION_TEXTS.map(|operation| topic_of(entity, label, operation, tenant));
+    (!entity.computes_topics()).then_some(topics)
+}
+
+/// Returns patterns that match all of the entity's topics, for all tenants and former labels.
+pub(crate) fn topic_patterns(entity: &AnyEntity) -> Vec<TopicPattern> {
+    if entity.computes_topics() {
+        return vec![TopicPattern::Prefix(String::new())];
+    }
+    let pattern = |(label, operation): (&String, _)| match topic_parts(entity, label, operation) {
+        (start, Some(_)) => TopicPattern::Prefix(start),
+        (topic, None) => TopicPattern::Name(topic),
+    };
+    let topics = entity
+        .labels()
+        .flat_map(|it| OPERATION_TEXTS.map(|op| (it, op)));
+    topics.map(pattern).dedup().collect()
+}
+
+/// Returns the text of `{tenant}` in `topic`, if that is one of the entity's tenant topics.
+pub(crate) fn tenant_in<'t>(entity: &AnyEntity, topic: &'t str) -> Option<&'t str> {
+    let labels = entity.labels().filter(|_| entity.has_tenant_topics());
+    let mut topics = labels.flat_map(|label| OPERATION_TEXTS.map(|op| (label, op)));
+    topics.find_map(|(label, operation)| {
+        let (start, end) = topic_parts(entity, label, operation);
+        let tenant = topic.strip_prefix(&start)?.strip_suffix(&end?)?;
+        (!tenant.contains(is_separator)).then_some(tenant)
+    })
 }
 
 /// Returns the ordering key that `history` searches for to find the events of one row.
@@ -246,7 +314,7 @@ pub(crate) fn piece_text(
         Piece::Table => Some(entity.table.table.clone()),
         Piece::Operation => Some(operation.to_owned()),
         Piece::Label => Some(label.to_owned()),
-        Piece::PrimaryKey | Piece::Column(_) => None,
+        Piece::Tenant | Piece::PrimaryKey | Piece::Column(_) => None,
     }
 }
 
@@ -338,7 +406,8 @@ mod tests {
         assert_eq!(key.unwrap().as_deref(), Some("old/borrowing/7"));
         let topics = ["inserted", "updated", "deleted", "snapshot"];
         let topics = topics.map(|operation| format!("library.lending.{operation}"));
-        assert_eq!(topics_for_label(entity, "library.Lending").unwrap(), topics);
+        let former = topics_for_label(entity, "library.Lending", NO_TENANT);
+        assert_eq!(former.unwrap(), topics);
     }
 
     #[test]

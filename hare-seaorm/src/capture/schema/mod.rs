@@ -16,3 +16,4 @@ pub(crate) mod labels;
 pub(crate) mod lookup;
 pub(crate) mod registration;
 pub(crate) mod registry;
+pub(crate) mod tenant_topics;

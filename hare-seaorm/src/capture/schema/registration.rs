@@ -1,9 +1,11 @@
-//! Collects the captured entities that are linked into the program.
+//! Collects the captured entities and the custom outboxes that are linked into the program.
 //!
-//! For each entity, the derive submits a [`Registered`] to [`inventory`].
+//! The macros submit a [`Registered`] or a [`RegisteredOutbox`] for each to [`inventory`].
 
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::declaration::CapturedEntity;
+use crate::outbox::OutboxEntity;
 
 /// An entry in the list of captured entities. It builds its entity on first use, never before
 /// `main`.
@@ -18,6 +20,24 @@ impl Registered {
 }
 
 inventory::collect!(Registered);
+
+/// An entry in the list of custom outboxes.
+#[derive(Debug)]
+pub struct RegisteredOutbox(fn() -> AnyOutbox);
+
+impl RegisteredOutbox {
+    /// Creates the entry for `O`.
+    pub const fn of<O: OutboxEntity>() -> Self {
+        Self(AnyOutbox::of::<O>)
+    }
+}
+
+inventory::collect!(RegisteredOutbox);
+
+/// Returns every custom outbox that is linked into this program, in no particular order.
+pub(crate) fn custom_outboxes() -> impl Iterator<Item = AnyOutbox> {
+    inventory::iter::<RegisteredOutbox>().map(|entry| entry.0())
+}
 
 /// Returns every captured entity that is linked into this program, in no particular order.
 pub(crate) fn all() -> impl Iterator<Item = &'static AnyEntity> {

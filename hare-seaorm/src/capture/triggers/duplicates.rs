@@ -13,7 +13,7 @@ use super::session::ORIGIN_HEADER;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{Delete, Insert, Update};
 use crate::capture::data::options::EnvelopeForm;
-use crate::capture::event::routing::topic_of;
+use crate::capture::event::routing::topic_parts;
 use crate::capture::schema::registry;
 use crate::capture::sql::{literal, quoted_table};
 use crate::connection::Conn;
@@ -123,11 +123,13 @@ async fn recent_events(conn: Conn<'_>, entity: &AnyEntity) -> Result<Vec<Event>,
         "SELECT id, created_at, strpos(CAST(headers AS text), '\"{ORIGIN_HEADER}\"') > 0, \
          CAST(payload AS text) \
          FROM (SELECT * FROM {} ORDER BY sequence DESC LIMIT {MAX_SCANNED_EVENTS}) AS latest \
-         WHERE topic IN ($1, $2, $3) AND created_at > now() - interval '1 day' \
+         WHERE (starts_with(topic, $1) OR starts_with(topic, $2) OR starts_with(topic, $3)) \
+         AND created_at > now() - interval '1 day' \
          AND octet_length(CAST(payload AS text)) <= {MAX_PAYLOAD_BYTES} ORDER BY sequence DESC",
         outbox.name
     );
-    let topics = [Insert, Update, Delete].map(|op| topic_of(entity, op.past_tense()).into());
+    let operations = [Insert, Update, Delete];
+    let topics = operations.map(|it| topic_parts(entity, &entity.label, it.past_tense()).0.into());
     let query = Statement::from_sql_and_values(DbBackend::Postgres, sql, topics);
     let mut events = Vec::new();
     for row in conn.query_all_raw(query).await? {

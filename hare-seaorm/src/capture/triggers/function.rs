@@ -186,7 +186,7 @@ pub(super) fn check_declaration(entity: &AnyEntity) -> Result<(), String> {
     let rust_only = images
         .chain(entity.key())
         .chain(entity.tracked_columns())
-        .chain(entity.ordering_columns())
+        .chain(entity.routing_columns())
         .find(|column| !is_encodable(column))
         .or_else(|| entity.key().chain(copied).find(is_json));
     let reason = if entity.has_callbacks() {

@@ -125,6 +125,14 @@ pub(crate) struct TopicFilter {
 }
 
 impl TopicFilter {
+    /// Creates a filter for the topics that match one of `patterns`.
+    pub(crate) fn including(patterns: Vec<TopicPattern>) -> Self {
+        Self {
+            included: Some(patterns),
+            ..Self::default()
+        }
+    }
+
     /// Returns true if the filter selects `topic`.
     pub(crate) fn includes(&self, topic: &str) -> bool {
         let matches_any =

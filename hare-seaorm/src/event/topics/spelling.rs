@@ -1,8 +1,7 @@
 //! Finds the topic patterns that are probably misspelled.
 //!
 //! Custom events and other services can have any topic, so an unknown topic alone is no mistake. A
-//! pattern is reported only if it also resembles a known topic that its consumer does not get, or
-//! if it lacks the tenant that the events of its entity have in their topics.
+//! pattern is reported only if it also resembles a known topic that its consumer does not get.
 
 use std::collections::BTreeSet;
 
@@ -24,11 +23,6 @@ pub(crate) struct KnownTopics {
     topics: BTreeSet<String>,
     /// Each topic and each of its prefixes up to a dot, with its [`normalize`]d form.
     suggestions: Vec<(TopicPattern, String)>,
-    /// The prefixes, such as `shop.invoice.`, of the entities that may have tenant topics. Only
-    /// events show whether they do, because a function computes their topics.
-    tenant_prefixes: Vec<String>,
-    /// Whether `topics` includes those of recent events. Until then, a mistake is only a suspicion.
-    has_events: bool,
 }
 
 impl FromIterator<String> for KnownTopics {
@@ -48,22 +42,14 @@ impl FromIterator<String> for KnownTopics {
         Self {
             topics,
             suggestions,
-            ..Self::default()
         }
     }
 }
 
 impl KnownTopics {
-    /// Sets the prefixes of the entities that may have tenant topics.
-    pub(crate) fn with_tenant_prefixes(mut self, prefixes: Vec<String>) -> Self {
-        self.tenant_prefixes = prefixes;
-        self
-    }
-
     /// Adds the topics of recent events, which are never suggested.
     pub(crate) fn accepting(mut self, topics: impl IntoIterator<Item = String>) -> Self {
         self.topics.extend(topics);
-        self.has_events = true;
         self
     }
 
@@ -79,47 +65,9 @@ impl KnownTopics {
         };
         patterns
             .iter()
-            .filter_map(|pattern| {
-                self.missing_tenant(pattern, patterns)
-                    .or_else(|| misspelling(pattern))
-            })
+            .filter_map(misspelling)
             .take(MAX_NAMED)
             .collect()
-    }
-
-    /// Returns a message if `pattern`, one of `all` of a consumer, is like `shop.invoice.updated`,
-    /// while the entity's topics are like `shop.invoice.7.updated`.
-    pub(crate) fn missing_tenant(
-        &self,
-        pattern: &TopicPattern,
-        all: &[TopicPattern],
-    ) -> Option<String> {
-        let (TopicPattern::Name(text) | TopicPattern::Prefix(text)) = pattern;
-        let prefix = self
-            .tenant_prefixes
-            .iter()
-            .find(|prefix| text.strip_prefix(*prefix).is_some_and(is_operation))?;
-        let has_tenant = |topic: &String| {
-            let parts = topic
-                .strip_prefix(prefix)
-                .and_then(|rest| rest.split_once('.'));
-            parts.is_some_and(|(_, operation)| is_operation(operation))
-        };
-        let lacks_tenant = |topic: &String| topic.strip_prefix(prefix).is_some_and(is_operation);
-        let every_tenant = TopicPattern::Prefix(prefix.clone());
-        let is_served =
-            |own: &TopicPattern| own.covers(&every_tenant) || has_tenant(&own.to_string());
-        let is_mistake = (!self.has_events || self.topics.iter().any(has_tenant))
-            && !self.topics.iter().any(lacks_tenant)
-            && !all.iter().any(is_served);
-        is_mistake.then(|| {
-            format!(
-                "no known topic matches {}, because the entity's topics contain a tenant; use {} \
-                 for all tenants, or `tenant_topics` for one",
-                quote(&pattern.to_string()),
-                quote(&every_tenant.to_string())
-            )
-        })
     }
 
     fn suggestion(&self, pattern: &TopicPattern, all: &[TopicPattern]) -> Option<&TopicPattern> {
@@ -136,13 +84,6 @@ impl KnownTopics {
         let (closest, _) = similar.min_by_key(|(_, other)| *other != text)?;
         (!all.iter().any(|own| own.covers(closest))).then_some(closest)
     }
-}
-
-/// Returns whether `word` ends the topic of a captured event, or is one of its [`SYNONYMS`].
-fn is_operation(word: &str) -> bool {
-    let matches =
-        |(operation, words): &(&str, &[&str])| word == *operation || words.contains(&word);
-    word == "snapshot" || SYNONYMS.iter().any(matches)
 }
 
 /// Removes the differences in case, in separators and between [`SYNONYMS`].
@@ -197,29 +138,6 @@ mod tests {
             ("Mail", "mail"),
         ] {
             assert_eq!(suggestion(&[pattern]).as_deref(), Some(meant), "{pattern}");
-        }
-    }
-
-    #[test]
-    fn a_tenant_is_missing_only_if_events_show_it() {
-        for (patterns, topics, expected) in [
-            ("a.b.updated", "a.b.7.inserted", true),
-            ("a.b.created", "a.b.acme.snapshot a.b.paid", true),
-            ("a.b.updated", "", false),
-            ("a.b.updated", "a.b.7.paid a.c.7.updated", false),
-            ("a.b.updated", "a.b.7.updated a.b.inserted", false),
-            ("a.b.paid", "a.b.7.updated", false),
-            ("a.b.8.updated", "a.b.7.updated", false),
-            ("a.c.updated", "a.c.7.updated", false),
-            ("a.b.updated a.*", "a.b.7.updated", false),
-            ("a.b.updated a.b.8.updated", "a.b.7.updated", false),
-        ] {
-            let known = KnownTopics::default()
-                .with_tenant_prefixes(vec!["a.b.".to_owned()])
-                .accepting(topics.split(' ').map(str::to_owned));
-            let all = Vec::from_iter(patterns.split(' ').flat_map(TopicPattern::parse));
-            let message = known.missing_tenant(&all[0], &all);
-            assert_eq!(message.is_some(), expected, "{patterns} with {topics}");
         }
     }
 

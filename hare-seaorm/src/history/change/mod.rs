@@ -24,7 +24,7 @@ use self::image::{Image, parse_object, to_json_text};
 use self::recorded::RecordedRow;
 use crate::capture::event::envelope::PREVIOUS_PK;
 use crate::capture::triggers::ORIGIN_HEADER;
-use crate::capture::{self, AnyEntity, EXACT, Operation, TableName, topics_for_label};
+use crate::capture::{self, AnyEntity, EXACT, Operation, TableName, topic_patterns};
 use crate::error::Error;
 use crate::event::{transaction, undo};
 use crate::inbox::ReceivedChange;
@@ -154,6 +154,7 @@ impl Change {
                 written_at: envelope.occurred_at,
                 // A captured event never has an idempotency key.
                 is_received: event.idempotency_key.is_some(),
+                has_listed_snapshots: false,
             },
         };
         if let Some(entity) = change.entity() {
@@ -333,10 +334,7 @@ impl Change {
 
 /// Returns true if `topic` has the manual's prefix for received events, and is not the entity's.
 fn is_received(entity: &AnyEntity, topic: &str) -> bool {
-    let lacks_it = |label: &String| {
-        topics_for_label(entity, label).is_some_and(|own| own.iter().all(|it| it != topic))
-    };
-    topic.starts_with("received.") && entity.labels().all(lacks_it)
+    topic.starts_with("received.") && !topic_patterns(entity).iter().any(|it| it.matches(topic))
 }
 
 /// The table that holds a change's event, and the event's position in it.
@@ -354,6 +352,9 @@ pub(super) struct EventLocation {
     /// Whether the application has enqueued the event, as it does with another service's changes.
     /// A family omits it. Other searches must not, because an erasure relies on them.
     pub(super) is_received: bool,
+    /// Whether the search that found the change has also returned its row's snapshots that
+    /// `hare_history` omits.
+    pub(super) has_listed_snapshots: bool,
 }
 
 /// Omits the ordering key, which may contain column values.

@@ -4,7 +4,7 @@
 //! Tested in `tests/history/column_erasure.rs`.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 use futures_util::FutureExt;
 use itertools::Itertools;
@@ -26,7 +26,7 @@ use crate::history::scanner::Scanner;
 use crate::history::source::{check_erasable, check_readable, check_source, table_names};
 use crate::store::catalog::table_exists;
 use crate::store::history::{
-    self as store, Direction, ErasedEvent, EventFilter, EventSearch, ReadMode, StoredEvent,
+    self as store, Direction, ErasedEvent, EventFilter, EventSearch, StoredEvent,
 };
 use crate::store::queue::attempts;
 use crate::store::queue::publish::EventRef;
@@ -56,8 +56,9 @@ pub struct ColumnErasureReport {
     pub remaining_headers: BTreeSet<String>,
     /// The envelope keys that an `extend` function added to those events.
     pub remaining_extensions: BTreeSet<String>,
-    /// The custom columns of the entity's outbox, `topic` if the entity uses `topic_with`, and
-    /// `ordering_key` if it uses `ordering_key_with` or has the column in its `ordering_key`.
+    /// The custom columns of the entity's outbox, `topic` if the entity uses `topic_with` or
+    /// `{tenant}`, and `ordering_key` if it uses `ordering_key_with` or has the column in its
+    /// `ordering_key`.
     ///
     /// It follows the entity's current options, so it omits places that only former options used.
     pub remaining_columns: BTreeSet<String>,
@@ -238,11 +239,10 @@ async fn erase_in_table(
     let mut scanner = Scanner::new(conn, table, search, store::MAX_LOCKED_EVENTS);
     while let Some(found) = scanner.next_events().await.map_err(erase_error)? {
         let (mut events, erased) = with_column(found, column, report);
-        if target.is_outbox && !events.is_empty() {
-            keep_delivered(conn, &target, &mut events, report)
-                .await
-                .map_err(erase_error)?;
-        }
+        let awaited = target.keep_delivered(conn, &mut events).await;
+        let (undelivered, dead_letters) = awaited.map_err(erase_error)?;
+        report.undelivered += undelivered;
+        report.dead_letters += dead_letters;
         attempts::remove(conn, &erased).await.map_err(erase_error)?;
         if events.is_empty() {
             continue;
@@ -290,34 +290,6 @@ fn with_column(
         }
     }
     (found, erased)
-}
-
-/// Removes the events that a consumer may still receive from `events`, and counts them in `report`.
-async fn keep_delivered(
-    conn: Conn<'_>,
-    target: &ErasedTable,
-    events: &mut Vec<EventRef>,
-    report: &mut ColumnErasureReport,
-) -> Result<(), DbErr> {
-    let names = &target.names;
-    // A dispatch or a copy adds its rows before it ends, so those rows must be read last.
-    let mut unpublished = store::unpublished(conn, names, events).await?;
-    let mut is_dead_by_id: HashMap<Uuid, bool> = HashMap::new();
-    if deliveries::copying_subscription(conn, names)
-        .await?
-        .is_some()
-    {
-        is_dead_by_id.extend(events.iter().map(|event| (event.id, false)));
-    }
-    unpublished.extend(deliveries::unpublished(conn, names, events, ReadMode::Snapshot).await?);
-    for event in unpublished {
-        *is_dead_by_id.entry(event.id).or_default() |= event.is_dead;
-    }
-    let dead_letters = is_dead_by_id.values().filter(|is_dead| **is_dead).count();
-    report.dead_letters += dead_letters;
-    report.undelivered += is_dead_by_id.len() - dead_letters;
-    events.retain(|event| !is_dead_by_id.contains_key(&event.id));
-    Ok(())
 }
 
 /// The numbers of events that [`rewrite`] has changed, and has left because they are queued again.

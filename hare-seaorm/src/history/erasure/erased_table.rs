@@ -7,7 +7,7 @@
 //! Invariant: an erasure changes no event that a consumer awaits. Tested in
 //! `tests/history/erasure_races.rs`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 use futures_util::future::BoxFuture;
 use sea_orm::DbErr;
@@ -63,6 +63,30 @@ impl ErasedTable {
             ));
         }
         Ok(())
+    }
+
+    /// Removes the events that a consumer may still receive from `events`, which has at most
+    /// [`store::MAX_LOCKED_EVENTS`]. Returns how many of them are pending, and how many are dead
+    /// letters. Takes no locks.
+    pub(super) async fn keep_delivered(
+        &self,
+        conn: Conn<'_>,
+        events: &mut Vec<EventRef>,
+    ) -> Result<(usize, usize), DbErr> {
+        if !self.is_outbox || events.is_empty() {
+            return Ok((0, 0));
+        }
+        // A dispatch or a copy adds its rows before it ends, so those rows must be read last.
+        let mut awaited = deliveries::needed(conn, &self.names, events).await?;
+        let mode = ReadMode::Snapshot;
+        awaited.extend(deliveries::unpublished(conn, &self.names, events, mode).await?);
+        let mut is_dead_by_id: HashMap<Uuid, bool> = HashMap::new();
+        for event in awaited {
+            *is_dead_by_id.entry(event.id).or_default() |= event.is_dead;
+        }
+        events.retain(|event| !is_dead_by_id.contains_key(&event.id));
+        let dead_letters = is_dead_by_id.values().filter(|is_dead| **is_dead).count();
+        Ok((is_dead_by_id.len() - dead_letters, dead_letters))
     }
 
     /// Runs `work` in the caller's transaction, or in a new one on a pool.

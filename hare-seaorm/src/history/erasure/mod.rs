@@ -1,7 +1,8 @@
 //! Removes personal data from stored events, for erasure requests (GDPR).
 //!
 //! This file erases the values of given changes. `column.rs` removes one column from all events of
-//! an entity. Both rewrite events under the locks of [`erased_table`].
+//! an entity, and `tenant.rs` all events of a tenant. Each rewrites events under the locks of
+//! [`erased_table`].
 
 pub(super) mod column;
 mod erased_column;
@@ -9,6 +10,8 @@ mod erased_table;
 mod failures;
 pub(super) mod options;
 mod subscriptions;
+pub(super) mod tenant;
+pub(super) mod tenant_selector;
 
 use std::collections::{HashMap, HashSet};
 
@@ -48,8 +51,8 @@ use crate::store::subscriptions::erasure as deliveries;
 /// added. It also removes the events' recorded delivery errors, which may quote the values. The
 /// keys, headers and custom outbox columns remain. Use [`erase_with`] to remove those too.
 ///
-/// To erase a person's data, find the changes of each row that holds it with
-/// [`with_key`](super::with_key). Erased changes cannot be undone, and a replay skips them.
+/// To erase a person's data, find the changes of the rows that hold it with
+/// [`with_keys`](super::with_keys). Erased changes cannot be undone, and a replay skips them.
 ///
 /// With `capture(history)`, both copies of each event are erased. So are the snapshots of the same
 /// rows from a [subscription's backfill](crate::Start::Backfill), which `hare_history` omits.
@@ -83,7 +86,7 @@ use crate::store::subscriptions::erasure as deliveries;
 )]
 pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), Error> {
     let copies_values = |it: &&AnyEntity| {
-        !it.copied_columns.is_empty() || it.ordering_key_needs_row() || it.topic_with.is_some()
+        !it.copied_columns.is_empty() || it.ordering_key_needs_row() || has_values_in_topic(it)
     };
     if let Some(entity) = entities_of(changes).find(copies_values) {
         return Err(Error::cannot(
@@ -403,8 +406,12 @@ pub(super) fn remaining_columns(entity: &AnyEntity, options: &EraseOptions) -> V
         Column::iter().all(|built_in| built_in.as_str() != name)
             && overwritten.iter().all(|value| value.column != name)
     });
-    columns.extend(entity.topic_with.is_some().then_some("topic"));
+    columns.extend(has_values_in_topic(entity).then_some("topic"));
     columns
+}
+
+fn has_values_in_topic(entity: &AnyEntity) -> bool {
+    entity.topic_with.is_some() || entity.has_tenant_topics()
 }
 
 fn entities_of(changes: &[Change]) -> impl Iterator<Item = &'static AnyEntity> {

@@ -91,7 +91,7 @@ pub struct ErasureReport {
     /// The names of the remaining headers.
     pub remaining_headers: BTreeSet<String>,
     /// The custom columns of the entities' outboxes that this call did not overwrite everywhere,
-    /// and `topic` if an entity uses `topic_with`.
+    /// and `topic` if an entity uses `topic_with` or `{tenant}`.
     pub remaining_columns: BTreeSet<String>,
     /// Whether this call left the primary keys and ordering keys in place.
     pub has_remaining_keys: bool,

@@ -50,13 +50,15 @@ pub(super) async fn check_received(
 /// Returns the snapshots that the backfills of subscriptions have taken of the rows of `changes`.
 ///
 /// These events are not copied to `hare_history`, so a history that is read from there omits them.
-/// Entities without such copies are skipped, because their history includes the snapshots.
+/// Entities without such copies are skipped, because their history includes the snapshots. So are
+/// the results of `with_keys`.
 pub(super) async fn unlisted_snapshots(
     conn: Conn<'_>,
     changes: &[Change],
 ) -> Result<Vec<Change>, DbErr> {
     let entities = changes
         .iter()
+        .filter(|change| !change.location.has_listed_snapshots)
         .unique_by(|change| (&change.model, &change.location.outbox))
         .filter_map(Change::entity)
         .filter(|entity| entity.history.is_some())

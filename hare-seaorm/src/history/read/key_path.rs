@@ -320,6 +320,17 @@ impl<'c> KeyScan<'c> {
         })
     }
 
+    /// Returns a scan of the old key of `moved_by`, whose `changes` are loaded, oldest first.
+    pub(super) fn of_loaded(
+        entity: &'static AnyEntity,
+        moved_by: &KeyChange,
+        changes: Vec<Change>,
+    ) -> Result<Self, Error> {
+        let mut scan = Self::new(entity, &moved_by.old_key, Some(moved_by), None)?;
+        scan.fetched = changes;
+        Ok(scan)
+    }
+
     /// Passes the row's changes under the key to `visit`. The scan must run newest first.
     pub(super) async fn walk_back(
         &mut self,

@@ -1,29 +1,32 @@
-//! Finds the changes of a primary key by their payloads, whatever their ordering keys are.
+//! Finds the changes of primary keys by their payloads, whatever their ordering keys are.
 //!
-//! The database discards most events by a text search, and the remaining ones are compared here.
-//! Tested in `tests/history/erasure.rs`.
+//! The database discards most events in one scan, and the remaining ones are compared here. Tested
+//! in `tests/history/erasure.rs` and `tests/history/many_keys.rs`.
 
 use std::collections::{HashMap, HashSet};
 
 use futures_util::FutureExt;
-use itertools::{Itertools, izip};
-use sea_orm::sea_query::{Expr, IntoValueTuple, OptionEnum, Query, UnionType};
+use itertools::Itertools;
+use sea_orm::sea_query::{IntoValueTuple, OptionEnum};
 use sea_orm::{ConnectionTrait, PrimaryKeyTrait, Value};
 
+use super::key_index::{is_same_key, take_indexed};
 use super::key_path::{KeyChange, KeyScan, previous_key};
 use super::load::{check_undeclared_rename, keep_times_monotonic_per_row};
 use super::timeline::RowState;
+use crate::capture::event::envelope::PREVIOUS_PK;
 use crate::capture::{AnyEntity, CapturedEntity, Key, TableName};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::history::change::Change;
-use crate::history::change::keys::{is_respelling, key_from_pk, key_text};
+use crate::history::change::keys::{key_from_pk, key_text, key_text_from_pk};
 use crate::history::change::order::sort_changes;
 use crate::history::renames::oldest_events;
 use crate::history::scanner::Scanner;
-use crate::history::source::{check_readable, check_source, check_stored, read_error};
+use crate::history::source::{check_readable, check_source, check_stored, read_error, table_names};
 use crate::history::warnings::warn_incomplete;
-use crate::store::history::{Direction, EventFilter, EventSearch};
+use crate::json::write_value;
+use crate::store::history::{Direction, EventFilter, EventSearch, KeysSearch};
 
 const UNKNOWN_FORMER_KEY: &str = "an update set the primary key, and its event does not \
     show the former key; if the key changed, also pass the former one to `history::with_key`";
@@ -42,8 +45,9 @@ const MAX_WORDS: usize = 8;
 /// - The changes of **every row that has had the key**, from its insert until it gave up the key.
 ///   If your keys are reused, select the changes of the right row from the result.
 ///
-/// It scans the entity's outbox and its `hare_history`, once for the key and once for each earlier
-/// key of those rows. The result is unbounded.
+/// It scans the entity's outbox, so pass several keys to [`with_keys`] instead. It also scans
+/// `hare_history`, unless that table's index has the key's rows from their inserts on, and the key
+/// has only one spelling. Earlier keys of the rows take further scans. The result is unbounded.
 ///
 /// If the event of a key change is erased, or has neither `before` nor `hare_previous_pk`, the call
 /// cannot find the earlier key and logs `hare.history_incomplete`. Search for that key too. A
@@ -62,12 +66,53 @@ pub async fn with_key<E: CapturedEntity>(
     id: impl Into<<E::PrimaryKey as PrimaryKeyTrait>::ValueType>,
     db: &impl ConnectionTrait,
 ) -> Result<Vec<Change>, Error> {
-    let key = id.into().into_value_tuple().into_iter().collect();
-    load(Conn::new(db), E::captured(), key).boxed().await
+    with_keys::<E>([id], db).await
 }
 
-async fn load(conn: Conn<'_>, entity: &'static AnyEntity, key: Key) -> Result<Vec<Change>, Error> {
+/// Like [`with_key`], for any number of keys, at about the cost of one.
+///
+/// ```
+/// # use hare_seaorm::{Error, capture::CapturedEntity, history};
+/// # use sea_orm::{DatabaseConnection, PrimaryKeyTrait};
+/// # async fn erase<Loan>(db: DatabaseConnection) -> Result<(), Error>
+/// # where Loan: CapturedEntity<PrimaryKey: PrimaryKeyTrait<ValueType = i32>> {
+/// let changes = history::with_keys::<Loan>([7, 12, 40], &db).await?;
+/// history::erase(&changes, &db).await?;
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The scan returns all of the entity's events to this process, which is slower, in these cases:
+///
+/// - There are more than 4,096 keys.
+/// - More than 16 keys have text that is not ASCII, or that has a quote or a backslash.
+/// - No column of the key is an integer, a UUID, a string or an enum.
+///
+/// # Errors
+///
+/// Returns the same errors as [`with_key`].
+///
+/// # Cancel safety
+///
+/// This function is cancel safe. It only reads.
+pub async fn with_keys<E: CapturedEntity>(
+    ids: impl IntoIterator<Item: Into<<E::PrimaryKey as PrimaryKeyTrait>::ValueType>>,
+    db: &impl ConnectionTrait,
+) -> Result<Vec<Change>, Error> {
+    let mut keys = Vec::new();
+    for id in ids {
+        keys.push(id.into().into_value_tuple().into_iter().collect());
+    }
+    load(Conn::new(db), E::captured(), keys).boxed().await
+}
+
+async fn load(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    keys: Vec<Key>,
+) -> Result<Vec<Change>, Error> {
     check_stored(entity)?;
+    let keys = by_text(entity, keys)?;
     let mut changes = Vec::new();
     for outbox in entity.outboxes().collect_vec() {
         let table = &outbox.table;
@@ -78,16 +123,36 @@ async fn load(conn: Conn<'_>, entity: &'static AnyEntity, key: Key) -> Result<Ve
             entity,
             table,
         };
-        changes.extend(search.run(&key).await?);
+        changes.extend(search.run(keys.clone()).await?);
     }
     let mut changes = sort_changes(conn, changes).await.map_err(read_error)?;
     keep_times_monotonic_per_row(&mut changes);
-    if !changes.first().is_some_and(Change::creates_row) {
-        let earliest = changes.first().map_or(RowState::Unknown, RowState::before);
+    let mut first_by_key = HashMap::new();
+    for change in &mut changes {
+        change.location.has_listed_snapshots = true;
+        let text = key_text_from_pk(entity, &change.pk).unwrap_or_default();
+        first_by_key.entry(text).or_insert(&*change);
+    }
+    let mut without_insert = Vec::new();
+    for (text, key) in keys {
+        match first_by_key.get(&text) {
+            Some(first) if first.creates_row() => {}
+            first => without_insert.push((
+                key,
+                first.map_or(RowState::Unknown, |it| RowState::before(it)),
+            )),
+        }
+    }
+    if !without_insert.is_empty() {
         let sample = oldest_events(conn, entity).await?;
-        check_undeclared_rename(conn, entity, &key, earliest, &sample).await?;
+        check_undeclared_rename(conn, entity, &without_insert, &sample).await?;
     }
     Ok(changes)
+}
+
+fn by_text(entity: &'static AnyEntity, keys: Vec<Key>) -> Result<HashMap<String, Key>, Error> {
+    let entry = |key: Key| Ok((key_text(entity, key.clone())?, key));
+    keys.into_iter().map(entry).collect()
 }
 
 /// A search for the changes of one entity in one table.
@@ -97,26 +162,37 @@ struct KeySearch<'c> {
     table: &'static TableName,
 }
 
-impl<'c> KeySearch<'c> {
+impl KeySearch<'_> {
     /// Returns the changes in any order.
-    async fn run(&self, key: &Key) -> Result<Vec<Change>, Error> {
-        let mut unvisited = self.changes_of(key).await?;
+    async fn run(&self, mut keys: HashMap<String, Key>) -> Result<Vec<Change>, Error> {
+        let entity = self.entity;
+        let mut unvisited = take_indexed(self.conn, entity, self.table, &mut keys).await?;
+        unvisited.extend(self.changes_of(&keys).await?);
         let mut visited = HashSet::new();
         let mut changes = Vec::new();
-        while let Some(change) = unvisited.pop() {
-            if !visited.insert(change.event_id) {
-                continue;
+        // Each round follows all key changes back by one key, with one scan.
+        while !unvisited.is_empty() {
+            let mut key_changes = Vec::new();
+            for change in unvisited.drain(..).filter(|it| visited.insert(it.event_id)) {
+                if let Some(key_change) = KeyChange::of(entity, &change) {
+                    key_changes.push(key_change);
+                } else if change.before.is_none() && self.sets_key(&change) {
+                    warn_incomplete(entity, UNKNOWN_FORMER_KEY);
+                }
+                changes.push(change);
             }
-            if let Some(key_change) = KeyChange::of(self.entity, &change) {
-                let old_key = &key_change.old_key;
-                let scanner = self.scan(old_key, key_change.sequence);
-                let mut scan =
-                    KeyScan::new(self.entity, old_key, Some(&key_change), Some(scanner))?;
-                scan.walk_back(|earlier| unvisited.push(earlier)).await?;
-            } else if change.before.is_none() && self.sets_key(&change) {
-                warn_incomplete(self.entity, UNKNOWN_FORMER_KEY);
+            let old_keys = by_text(
+                entity,
+                key_changes.iter().map(|it| it.old_key.clone()).collect(),
+            )?;
+            let earlier = (self.changes_of(&old_keys).await?.into_iter())
+                .into_group_map_by(|change| key_text_from_pk(entity, &change.pk));
+            for key_change in &key_changes {
+                let text = Some(key_text(entity, key_change.old_key.clone())?);
+                let loaded = earlier.get(&text).cloned().unwrap_or_default();
+                let mut scan = KeyScan::of_loaded(entity, key_change, loaded)?;
+                scan.walk_back(|change| unvisited.push(change)).await?;
             }
-            changes.push(change);
         }
         Ok(changes)
     }
@@ -126,71 +202,80 @@ impl<'c> KeySearch<'c> {
         fields.any(|field| self.entity.key().any(|column| column.field == field))
     }
 
-    /// Returns the changes whose row had `key` before or after the change.
-    async fn changes_of(&self, key: &Key) -> Result<Vec<Change>, Error> {
-        let mut spellings = HashMap::from([(key_text(self.entity, key.clone())?, true)]);
+    /// Returns the changes whose row had one of `keys` before or after the change, oldest first.
+    async fn changes_of(&self, keys: &HashMap<String, Key>) -> Result<Vec<Change>, Error> {
+        let (conn, entity) = (self.conn, self.entity);
         let mut changes = Vec::new();
-        let mut scanner = self.scan(key, i64::MAX);
+        if keys.is_empty() {
+            return Ok(changes);
+        }
+        let fold = |text: &str| text.replace(' ', "").to_lowercase();
+        let similar = keys
+            .iter()
+            .map(|(text, key)| (fold(text), key))
+            .into_group_map();
+        // Whether the table treats a key's text as one of `keys`.
+        let mut is_wanted: HashMap<_, _> = keys.keys().map(|text| (text.clone(), true)).collect();
+        let filter = keys_search(entity, keys).filter(&table_names(conn, self.table));
+        let search = EventSearch::all(filter, Direction::OldestFirst);
+        let mut scanner = Scanner::new(conn, self.table, search, usize::MAX);
         while let Some(found) = scanner.next_changes().await.map_err(read_error)? {
-            for change in found {
-                if change.model != self.entity.label {
-                    continue;
-                }
-                let keys = [
-                    key_from_pk(self.entity, &change.pk),
-                    previous_key(self.entity, &change),
-                ];
+            for change in found.into_iter().filter(|it| it.model == entity.label) {
                 let mut has_key = false;
-                for other in keys.into_iter().flatten() {
-                    has_key |= self.is_same_key(key, &other, &mut spellings).await?;
+                let own_keys = [
+                    key_from_pk(entity, &change.pk),
+                    previous_key(entity, &change),
+                ];
+                for other in own_keys.into_iter().flatten() {
+                    let text = key_text(entity, other.clone())?;
+                    if !is_wanted.contains_key(&text)
+                        && let Some(similar) = similar.get(&fold(&text))
+                    {
+                        let mut is_same = false;
+                        for key in similar {
+                            is_same |= is_same_key(conn, entity, key, &other).await?;
+                        }
+                        is_wanted.insert(text.clone(), is_same);
+                    }
+                    has_key |= is_wanted.get(&text) == Some(&true);
                 }
                 changes.extend(has_key.then_some(change));
             }
         }
         Ok(changes)
     }
+}
 
-    /// Starts a scan of the events below the sequence `before` that may mention `key`.
-    fn scan(&self, key: &Key, before: i64) -> Scanner<'c> {
-        let mut search = EventSearch::all(text_filter(self.entity, key), Direction::NewestFirst);
-        search.before = before;
-        Scanner::new(self.conn, self.table, search, usize::MAX)
-    }
-
-    /// Returns true if the entity's table treats `other` as equal to `key`. `spellings` caches the
-    /// database's answers by key text.
-    async fn is_same_key(
-        &self,
-        key: &Key,
-        other: &Key,
-        spellings: &mut HashMap<String, bool>,
-    ) -> Result<bool, Error> {
-        let text = key_text(self.entity, other.clone())?;
-        if let Some(&is_same) = spellings.get(&text) {
-            return Ok(is_same);
-        }
-        // The first branch of the union returns no rows. It only supplies the columns' collations.
-        let [mut union, mut first, mut second] = [(); 3].map(|()| Query::select());
-        for (column, a, b) in izip!(self.entity.key(), key.iter(), other.iter()) {
-            if is_respelling(a, b) {
-                union.expr(column.expr());
-                first.expr(column.value_expr(a.clone()));
-                second.expr(column.value_expr(b.clone()));
-            } else if a != b {
-                return Ok(false);
-            }
-        }
-        if key == other {
-            return Ok(true);
-        }
-        union
-            .from(self.entity.table_ref.clone())
-            .and_where(Expr::cust("1 = 0"))
-            .union(UnionType::Distinct, first)
-            .union(UnionType::Distinct, second);
-        let rows = self.conn.query_all(&union).await.map_err(read_error)?;
-        spellings.insert(text, rows.len() == 1);
-        Ok(rows.len() == 1)
+/// Returns a search by the column in which `keys` have the most tokens.
+fn keys_search(entity: &AnyEntity, keys: &HashMap<String, Key>) -> KeysSearch {
+    let token = |key: &Key, index: usize| {
+        let mut json = String::new();
+        stable_text(&key[index]).and(write_value(&mut json, &key[index]).ok())?;
+        KeysSearch::token(&json)
+    };
+    let tokens = |index| Vec::from_iter(keys.values().filter_map(|key| token(key, index)).unique());
+    let is_composite = entity.key().len() > 1;
+    let columns = entity.key().enumerate();
+    let column = columns
+        .filter(|(_, column)| !is_composite || column.former_fields.is_empty())
+        .max_by_key(|(index, _)| tokens(*index).len());
+    let index = column.map(|(index, _)| index);
+    let without_token = keys
+        .values()
+        .filter(|key| index.and_then(|it| token(key, it)).is_none());
+    // An event without `hare_previous_pk` can still list a field of the key in `changed`.
+    let fields = entity
+        .key()
+        .flat_map(|it| it.former_fields.iter().chain([&it.field]));
+    let listed = fields.flat_map(|field| [format!("\"{field}\","), format!("\"{field}\"]")]);
+    KeysSearch {
+        labels: entity.labels().cloned().collect(),
+        field: column
+            .filter(|_| is_composite)
+            .map(|(_, column)| column.field),
+        tokens: index.map(tokens).unwrap_or_default(),
+        words: without_token.map(words).collect(),
+        key_changes: listed.chain([format!("\"{PREVIOUS_PK}\":")]).collect(),
     }
 }
 
@@ -198,25 +283,31 @@ impl<'c> KeySearch<'c> {
 pub(super) fn text_filter(entity: &AnyEntity, key: &Key) -> EventFilter {
     EventFilter::Text {
         labels: entity.labels().cloned().collect(),
-        words: key.iter().flat_map(words).take(MAX_WORDS).collect(),
+        words: words(key),
     }
 }
 
-/// Returns lower-case ASCII words that the JSON of `value` contains, however it is escaped. The
-/// result is empty for types whose text can vary.
-fn words(value: &Value) -> Vec<String> {
-    let text = match value {
+/// Returns lower-case ASCII words that the JSON of `key` contains, however it is escaped.
+fn words(key: &Key) -> Vec<String> {
+    let text = key.iter().filter_map(stable_text).join(" ");
+    text.split(|character: char| !character.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty())
+        .map(str::to_ascii_lowercase)
+        .take(MAX_WORDS)
+        .collect()
+}
+
+/// Returns the text of `value`, or `None` for a type whose text can vary.
+fn stable_text(value: &Value) -> Option<String> {
+    Some(match value {
         Value::String(Some(text)) => text.clone(),
         Value::Enum(OptionEnum::Some(variant)) => variant.value.to_string(),
         Value::Uuid(Some(id)) => id.to_string(),
+        Value::SmallInt(Some(number)) => number.to_string(),
         Value::Int(Some(number)) => number.to_string(),
         Value::BigInt(Some(number)) => number.to_string(),
         Value::Unsigned(Some(number)) => number.to_string(),
         Value::BigUnsigned(Some(number)) => number.to_string(),
-        _ => return Vec::new(),
-    };
-    text.split(|character: char| !character.is_ascii_alphanumeric())
-        .filter(|word| !word.is_empty())
-        .map(str::to_ascii_lowercase)
-        .collect()
+        _ => return None,
+    })
 }

@@ -16,7 +16,7 @@ use super::key_path::load_row_changes;
 use super::timeline::{History, RowState};
 use crate::capture::{
     self, AnyEntity, CapturedEntity, Code, Key, Row, TableName, matches_keys, resolve_stored_keys,
-    select_rows,
+    select_rows, topic_patterns,
 };
 use crate::connection::{Conn, Kind};
 use crate::error::Error;
@@ -25,9 +25,7 @@ use crate::history::change::image::{json_eq, parse_object};
 use crate::history::change::keys::key_text;
 use crate::history::change::order::sort_changes;
 use crate::history::change::recorded::RecordedRow;
-use crate::history::renames::{
-    find_undeclared_label, has_former_template, oldest_events, topics_of,
-};
+use crate::history::renames::{find_undeclared_label, has_former_template, oldest_events};
 use crate::history::source::{
     check_readable, check_source, check_sources, check_visible, history_table, read_error,
     table_names,
@@ -313,23 +311,22 @@ pub(super) async fn check_earlier_events(
         warn_incomplete(entity, FORMER_TEMPLATE);
     }
     let earliest = first.map_or_else(|| current.clone(), RowState::before);
-    check_undeclared_rename(conn, entity, key, earliest, &sample).await
+    check_undeclared_rename(conn, entity, &[(key.clone(), earliest)], &sample).await
 }
 
-/// Fails if the row seems to have earlier events under a label that the entity does not declare.
-/// `earliest` is the row's earliest known state.
+/// Fails if a row seems to have earlier events under a label that the entity does not declare.
+/// `rows` has the key and the earliest known state of each.
 pub(super) async fn check_undeclared_rename(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
-    key: &Key,
-    earliest: RowState,
+    rows: &[(Key, RowState)],
     sample: &[EventKey],
 ) -> Result<(), Error> {
-    let earliest = match &earliest {
-        RowState::Present(recorded) => Some(recorded),
-        _ => None,
-    };
-    let Some(label) = find_undeclared_label(conn, entity, key, earliest, sample).await? else {
+    let rows = Vec::from_iter(rows.iter().map(|(key, earliest)| match earliest {
+        RowState::Present(recorded) => (key, Some(recorded)),
+        _ => (key, None),
+    }));
+    let Some(label) = find_undeclared_label(conn, entity, &rows, sample).await? else {
         return Ok(());
     };
     Err(Error::cannot(
@@ -346,12 +343,8 @@ pub(super) async fn load_horizon(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
 ) -> Result<Horizon, Error> {
-    // Horizons are recorded per topic, so list the entity's topics. `topics` is `None` if a
-    // function chooses them at run time. `horizon::read` then returns the latest horizon of any
-    // topic.
-    let topics = topics_of(entity);
     let names = table_names(conn, history_table(entity));
-    horizon::read(conn, &names, topics.as_deref())
+    horizon::read(conn, &names, topic_patterns(entity))
         .await
         .map_err(read_error)
 }

@@ -7,6 +7,7 @@
 //! - [`timeline`] reconstructs a row at a given time, or reports a gap.
 
 pub(super) mod family;
+mod key_index;
 mod key_path;
 pub(super) mod key_search;
 pub(super) mod load;

@@ -9,12 +9,12 @@ use sea_orm::ConnectionTrait;
 use uuid::Uuid;
 
 use super::load::{event_tables, search_header};
-use crate::capture::{self, Code, TableName};
+use crate::capture::{self, Code, TableName, topic_patterns};
 use crate::connection::Conn;
 use crate::error::Error;
+use crate::event::topics::TopicPattern;
 use crate::event::transaction::TRANSACTION_ID_HEADER;
 use crate::history::change::Change;
-use crate::history::renames::topics_of;
 use crate::history::source::{history_table, read_error, table_names};
 use crate::json::JsonText;
 use crate::store::history::horizon::{self, Horizon};
@@ -58,7 +58,7 @@ async fn load(conn: Conn<'_>, id: Uuid) -> Result<Vec<Change>, Error> {
     // A cleanup raises the horizon before it deletes, so the horizon is read after the events.
     for table in tables {
         let (names, topics) = (table_names(conn, table), topics_in(table));
-        let horizon = horizon::read(conn, &names, topics.as_deref()).await;
+        let horizon = horizon::read(conn, &names, topics).await;
         if let Horizon::At(deleted_until) = horizon.map_err(read_error)?
             && first_at - deleted_until <= MAX_LEAD
         {
@@ -75,14 +75,10 @@ async fn load(conn: Conn<'_>, id: Uuid) -> Result<Vec<Change>, Error> {
     Ok(changes)
 }
 
-/// Returns the topics of the entities whose history is in `table`, or `None` if a function chooses
-/// some of them.
-fn topics_in(table: &TableName) -> Option<Vec<String>> {
-    let mut topics = Vec::new();
-    for entity in capture::all_captured() {
-        if entity.code != Code::Sink && history_table(entity) == table {
-            topics.extend(topics_of(entity)?);
-        }
-    }
-    Some(topics)
+/// Returns the topics of the entities whose history is in `table`.
+fn topics_in(table: &TableName) -> Vec<TopicPattern> {
+    capture::all_captured()
+        .filter(|entity| entity.code != Code::Sink && history_table(entity) == table)
+        .flat_map(topic_patterns)
+        .collect()
 }

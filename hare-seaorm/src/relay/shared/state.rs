@@ -116,8 +116,6 @@ pub(in crate::relay) struct SubscriptionStates {
     pub(in crate::relay) registration: tokio::sync::Mutex<Registration>,
     /// The topics without a subscription that the relay has logged.
     pub(in crate::relay) unsubscribed_topics: KeyedWarningLatch<String, MAX_UNSUBSCRIBED_TOPICS>,
-    /// The number of dispatches that had events.
-    pub(in crate::relay) dispatches: AtomicUsize,
     pub(in crate::relay) dispatching: Mutex<PollStatus>,
     /// The position of the subscription with which `poll_once` starts, so that they take turns.
     pub(in crate::relay) first_to_poll: AtomicUsize,

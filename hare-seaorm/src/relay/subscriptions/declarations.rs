@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::subscription::{Definition, Subscription};
 use crate::capture::{TableName, subscription_backfill};
+use crate::check::deploys::Writers;
 use crate::error::{ConfigError, Error, panic_message};
 use crate::event::subscription::{
     Start, StoredSubscription, SubscriptionSet, abandoned_problems, about_subscription,
@@ -72,7 +73,7 @@ impl<M: OutboxEvent> Declarations<M> {
                     .to_owned(),
             );
         }
-        let mut discarded = Vec::new();
+        let (writers, mut discarded) = (Writers::of(outbox), Vec::new());
         for definition in &self.fixed {
             let own = definition.options(options);
             if own.discards_dead_letters {
@@ -80,6 +81,10 @@ impl<M: OutboxEvent> Declarations<M> {
                     problems.push(about_subscription(&definition.name, DISCARDED_TWICE));
                 }
                 discarded.extend(own.topics.failure_patterns());
+            }
+            let patterns = own.topics.filter().included.unwrap_or_default();
+            if let Some(problem) = writers.missing_tenant(&patterns) {
+                problems.push(about_subscription(&definition.name, &problem));
             }
             if definition.start == Some(Start::Backfill)
                 && let Ok(topics) = own.topics.parse()

@@ -2,7 +2,6 @@
 
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use derive_where::derive_where;
@@ -13,7 +12,7 @@ use super::declarations::Declarations;
 use super::registration::Registrar;
 use super::subscription::Definition;
 use crate::capture::TableName;
-use crate::check::deploys::{Writers, missing_tenant};
+use crate::check::deploys::Writers;
 use crate::error::{ConfigError, Error};
 use crate::event::failure::unknown_names;
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
@@ -102,27 +101,7 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
         state.has_backlog = dispatched.continues_after.is_some();
         drop(state);
         self.log_unsubscribed(&dispatched.unsubscribed_topics);
-        if dispatched.events > 0 {
-            let dispatches = self.states.dispatches.fetch_add(1, Ordering::Relaxed) + 1;
-            if dispatches.is_power_of_two() {
-                self.warn_of_missing_tenants().boxed().await;
-            }
-        }
         Ok(dispatched)
-    }
-
-    /// Checks again for topics that lack a tenant. Only events reveal that mistake, and there may
-    /// have been none at the start. A suspicion costs a query, so the checks get ever rarer.
-    async fn warn_of_missing_tenants(&self) {
-        let set = self.set();
-        let writers = Writers::of(&TableName::of::<E>());
-        warn_of_topics(self.context, &writers, |topics| {
-            let local = set.list.iter().filter(|stored| self.is_local(stored.id));
-            local
-                .filter_map(|stored| missing_tenant(stored, topics))
-                .collect()
-        })
-        .await;
     }
 
     fn log_unsubscribed(&self, topics: &[String]) {

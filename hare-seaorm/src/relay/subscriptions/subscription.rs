@@ -6,7 +6,7 @@ use std::time::Duration;
 use derive_where::derive_where;
 use itertools::Itertools;
 
-use crate::capture::{AnyEntity, topics_for_label};
+use crate::capture::topic_patterns;
 use crate::delivery::{OutboxDelivery, Receiver};
 use crate::event::failure::{FAILURE_TOPIC_PREFIX, selected_groups};
 use crate::event::subscription::{
@@ -340,7 +340,17 @@ impl<M: OutboxEvent> Subscription<M> {
             _ if handler.dead_letters.is_some() => Some(vec!["*".to_owned()]),
             Filter::All | Filter::Received => None,
             Filter::Custom(topic) => Some(vec![(*topic).to_owned()]),
-            Filter::Changes(changes) => Some(topic_patterns(changes.entity())),
+            Filter::Changes(changes) => {
+                let patterns = topic_patterns(changes.entity());
+                Some(
+                    patterns
+                        .iter()
+                        .map(ToString::to_string)
+                        .map(pattern_of)
+                        .unique()
+                        .collect(),
+                )
+            }
         }
     }
 
@@ -351,16 +361,6 @@ impl<M: OutboxEvent> Subscription<M> {
         self.overrides.push(Box::new(change));
         self
     }
-}
-
-/// Returns patterns that match every topic of the entity's events.
-fn topic_patterns(entity: &AnyEntity) -> Vec<String> {
-    entity
-        .labels()
-        .flat_map(|label| topics_for_label(entity, label).unwrap_or_else(|| vec!["*".to_owned()]))
-        .map(pattern_of)
-        .unique()
-        .collect()
 }
 
 /// Returns the narrowest pattern that matches `topic`.

@@ -9,10 +9,10 @@ use crate::connection::Conn;
 use crate::event::failure::FAILURE_TOPIC_PREFIX;
 use crate::event::topics::DISABLED_TOPIC;
 use crate::json::JsonText;
-use crate::store::queue::publish::{EventRef, RowFilter};
+use crate::store::queue::publish::EventRef;
 use crate::store::run::{all, model};
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, pad, padded, sql, statement, unindexed};
+use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, pad, padded, sql, statement};
 use crate::store::write::insert::ExtraValue;
 
 /// The optional envelope key that lists the fields that `history::erase_column` has removed, under
@@ -96,25 +96,6 @@ fn payloads_statement(names: &TableNames, ids: &[Uuid]) -> Statement {
 pub(crate) struct Unpublished {
     pub(crate) id: Uuid,
     pub(crate) is_dead: bool,
-}
-
-/// Returns those of `events` that are not published. Accepts 1 to [`MAX_LOCKED_EVENTS`] events.
-pub(crate) async fn unpublished(
-    conn: Conn<'_>,
-    names: &TableNames,
-    events: &[EventRef],
-) -> Result<Vec<Unpublished>, DbErr> {
-    all(&conn, unpublished_statement(names, events), model).await
-}
-
-fn unpublished_statement(names: &TableNames, events: &[EventRef]) -> Statement {
-    statement!(
-        names,
-        "SELECT o.id, o.dead_lettered_at IS NOT NULL AS is_dead FROM {table} AS o{by_primary}\
-         \nWHERE {is_listed} AND {is_unpublished}",
-        is_listed = RowFilter::ById(events).condition(names.backend, "o."),
-        is_unpublished = unindexed(names.backend, &Fragment::text("o.published_at IS NULL")),
-    )
 }
 
 /// The new contents of an event. `None` leaves a column unchanged.
@@ -279,7 +260,6 @@ mod tests {
         vec![
             payloads_statement(names, &[Uuid::nil(); 2]),
             lock_payloads_statement(names, &[erased[0].event]),
-            unpublished_statement(names, &[erased[0].event]),
             erase_statement(names, &erased, true),
             failures_statement(names),
             overwrite_statement(names.backend, outbox, &[Uuid::nil()], &[tenant]),

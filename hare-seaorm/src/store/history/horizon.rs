@@ -29,16 +29,14 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use crate::connection::Conn;
 use crate::error::{Error, is_denied, is_unknown_table};
-use crate::event::topics::TopicFilter;
+use crate::event::topics::{TopicFilter, TopicPattern};
 use crate::store::row_security::{self, Command, Table};
 use crate::store::run::Store;
 use crate::store::sql::clock::time_value;
 use crate::store::sql::conventions::future_horizon::is_ahead;
 use crate::store::sql::table::{TableNames, quoted, table_ref};
-use crate::store::sql::topics::and_topics;
-use crate::store::sql::{
-    Fragment, MAX_CHUNK_ROWS, in_sequences, max_list_len, padded, sql, statement,
-};
+use crate::store::sql::topics::{and_topics, and_topics_indexed};
+use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, in_sequences, max_list_len, sql, statement};
 
 const TABLE: &str = "hare_horizon";
 const DURING: &str = "accessing the horizon";
@@ -68,7 +66,7 @@ pub(crate) struct TopicHorizon {
 /// their rows in the same order and cannot deadlock.
 pub(crate) type TopicTimes = BTreeMap<String, DateTimeUtc>;
 
-/// Returns the latest horizon of these topics, or of all topics for `None`.
+/// Returns the latest horizon of the topics that match one of `patterns`.
 ///
 /// A caller that also reads events must read them before the horizon, unless both reads share a
 /// snapshot. In the opposite order, a cleanup between the two reads could delete events that the
@@ -76,12 +74,12 @@ pub(crate) type TopicTimes = BTreeMap<String, DateTimeUtc>;
 pub(crate) async fn read(
     conn: Conn<'_>,
     names: &TableNames,
-    topics: Option<&[String]>,
+    patterns: Vec<TopicPattern>,
 ) -> Result<Horizon, DbErr> {
-    if topics.is_some_and(<[String]>::is_empty) {
+    if patterns.is_empty() {
         return Ok(Horizon::None);
     }
-    let topics = and_named(topics);
+    let topics = and_topics_indexed(names.backend, "", &TopicFilter::including(patterns));
     Executor::Caller(conn)
         .read(names, &topics)
         .await
@@ -450,12 +448,6 @@ fn events_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     )
 }
 
-/// Returns the condition for these topics, or an empty fragment for `None`.
-fn and_named(topics: Option<&[String]>) -> Fragment {
-    let topics = topics.map(|topics| sql!(" AND topic IN ({topics})", topics = padded(topics)));
-    topics.unwrap_or_default()
-}
-
 fn and_older_than(names: &TableNames, age: Duration) -> Fragment {
     sql!(" AND deleted_until <= {time}", time = names.before(age))
 }
@@ -526,12 +518,16 @@ mod tests {
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         let backend = names.backend;
         let location = Location::new(backend, None, "hare_outbox");
-        let topics = ["loan".to_owned(), "mail".to_owned()];
+        let topics = TopicFilter::of_patterns(&["loan", "mail.*"], &[]);
         let time = DateTimeUtc::UNIX_EPOCH;
         let mut statements = vec![
             events_statement(names, &[1, 3]),
-            read_statement(backend, &location, &and_named(None)),
-            read_statement(backend, &location, &and_named(Some(topics.as_slice()))),
+            read_statement(backend, &location, &Fragment::default()),
+            read_statement(
+                backend,
+                &location,
+                &and_topics_indexed(backend, "", &topics),
+            ),
             read_statement(backend, &location, &and_older_than(names, Duration::ZERO)),
             recent_statement(names, &location, Duration::ZERO, Some(time)),
             raise_statement(

@@ -6,15 +6,18 @@
 mod catalog;
 mod erasure;
 pub(crate) mod horizon;
+mod key_search;
 mod parent_field;
 mod read;
 mod retention;
+mod tenant;
 
 pub(crate) use catalog::{check_constraints, defer_constraints, tenant_schemas};
 pub(crate) use erasure::{
     ERASED_FIELDS, ErasedEvent, MAX_LOCKED_EVENTS, StoredPayload, Unpublished, erase,
-    failure_events, lock_payloads, overwrite_columns, read_payloads, unpublished,
+    failure_events, lock_payloads, overwrite_columns, read_payloads,
 };
+pub(crate) use key_search::KeysSearch;
 pub(crate) use parent_field::ParentField;
 pub(crate) use read::{
     Direction, EventFilter, EventKey, EventSearch, EventSize, ReadMode, StoredEvent, event_sizes,
@@ -22,3 +25,4 @@ pub(crate) use read::{
 };
 pub(super) use read::{STORED_EVENT_COLUMNS, text_condition};
 pub(crate) use retention::{delete, event_ages};
+pub(crate) use tenant::{TenantSearch, overwrite_with_tombstones};

@@ -156,30 +156,57 @@ pub(in crate::store) fn text_condition(
     labels: &[String],
     words: &[String],
 ) -> Fragment {
-    let (has_label, and_has_word) = match backend {
-        // Under a Turkish collation, the lower case of `I` would not be `i`.
-        DbBackend::Postgres => (
-            "strpos(CAST(o.payload AS text), {json}) > 0",
-            " AND strpos(lower(CAST(o.payload AS text) COLLATE \"C\"), {word}) > 0",
-        ),
-        _ => (
-            "INSTR(o.payload, {json}) > 0",
-            " AND INSTR(LOWER(o.payload), {word}) > 0",
-        ),
-    };
+    Fragment::joined("", [has_label(backend, labels), and_words(backend, words)])
+}
+
+/// Returns the condition that the payload of the event `o` has one of `labels` as a JSON string.
+pub(super) fn has_label(backend: DbBackend, labels: &[String]) -> Fragment {
     let labels = labels.iter().map(|label| {
         let mut json = String::new();
         write_string(&mut json, label);
-        sql!(has_label, json)
+        payload_contains(backend, &json)
     });
+    sql!("({labels})", labels = Fragment::joined(" OR ", labels))
+}
+
+/// Returns an ` AND` condition for each of `words`, which the payload must contain in any case.
+pub(super) fn and_words(backend: DbBackend, words: &[String]) -> Fragment {
+    let template = match backend {
+        // Under a Turkish collation, the lower case of `I` would not be `i`.
+        DbBackend::Postgres => {
+            " AND strpos(lower(CAST(o.payload AS text) COLLATE \"C\"), {word}) > 0"
+        }
+        _ => " AND INSTR(LOWER(o.payload), {word}) > 0",
+    };
     let words = words
         .iter()
-        .map(|word| sql!(and_has_word, word = word.as_str()));
+        .map(|word| sql!(template, word = word.as_str()));
+    Fragment::joined("", words)
+}
+
+/// Returns the payload of the event `o` for text functions. On MySQL, they are several times as
+/// fast on bytes.
+pub(super) fn payload_text(backend: DbBackend) -> Fragment {
+    Fragment::text(match backend {
+        DbBackend::Postgres => "CAST(o.payload AS text)",
+        DbBackend::MySql => "CAST(o.payload AS BINARY)",
+        _ => "o.payload",
+    })
+}
+
+pub(super) fn payload_contains(backend: DbBackend, part: &str) -> Fragment {
     sql!(
-        "({labels}){words}",
-        labels = Fragment::joined(" OR ", labels),
-        words = Fragment::joined("", words),
+        "{position} > 0",
+        position = position(backend, payload_text(backend), part)
     )
+}
+
+/// Returns the position of `part` in `text`, counting from 1, or 0 if it does not occur.
+pub(super) fn position(backend: DbBackend, text: Fragment, part: &str) -> Fragment {
+    match backend {
+        DbBackend::Postgres => sql!("strpos({text}, {part})", text, part),
+        _ => sql!("INSTR({text}, {part})", text, part),
+    }
 }
 
 /// Returns `text` as a quoted and escaped PostgreSQL string literal.
@@ -226,7 +253,7 @@ pub(crate) enum EventFilter {
         labels: Vec<String>,
         words: Vec<String>,
     },
-    /// A search by a [`ParentField`](super::ParentField): the table `o` and a `WHERE` clause.
+    /// A search by a field of the payload: the table `o` and a `WHERE` clause.
     Field(Fragment),
 }
 

@@ -37,5 +37,5 @@ mod transaction;
 
 pub(crate) use cancel::Outcome;
 pub use key::Cancellation;
-pub(crate) use replace::{KeyRequest, Replaced, Started};
+pub(crate) use replace::{KeyRequest, Prepared, Replaced, Started};
 pub(crate) use transaction::{Attempt, Schedule};

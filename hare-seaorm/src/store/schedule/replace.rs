@@ -67,6 +67,14 @@ impl Prepared {
         Some(of_burst.map_or(own, |time| time.min(own)))
     }
 
+    /// Returns the id of each key's latest event that is pending, with the key's name.
+    pub(crate) fn pending_events(&self) -> impl Iterator<Item = (Uuid, &str)> {
+        self.keys.by_name.iter().filter_map(|(name, key)| {
+            let latest = key.latest.filter(|event| self.events.is_pending(*event))?;
+            Some((latest.id, name.as_str()))
+        })
+    }
+
     /// Limits the due time of `event` if it is debounced.
     pub(crate) fn limit_due_time(&self, event: &mut NewEvent, request: &KeyRequest) {
         if let (Some(due), Some(due_by)) = (&mut event.not_before, self.due_by(request)) {

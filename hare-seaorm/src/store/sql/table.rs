@@ -65,7 +65,7 @@ pub(in crate::store) const DELIVERY_COLUMNS: [&str; 16] = [
 ];
 
 /// Returns false for a custom column of an outbox.
-pub(in crate::store) fn is_library_column(name: &str) -> bool {
+pub(crate) fn is_library_column(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     DELIVERY_COLUMNS.contains(&&*name)
         || ["payload", "headers", "idempotency_key"].contains(&&*name)

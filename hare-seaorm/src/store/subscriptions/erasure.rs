@@ -5,6 +5,7 @@
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 use uuid::Uuid;
 
+use super::retention::{is_unneeded, nobody_is_copying};
 use crate::connection::Conn;
 use crate::store::history::{ReadMode, STORED_EVENT_COLUMNS, StoredEvent, Unpublished};
 use crate::store::queue::publish::{EventRef, RowFilter};
@@ -40,6 +41,29 @@ fn copying_statement(names: &TableNames) -> Statement {
         names,
         "SELECT s.name FROM {subscription_table} AS s\
          \nWHERE s.outbox = {outbox_key} AND s.start_mode = 'retained' AND NOT s.is_started LIMIT 1",
+    )
+}
+
+/// Returns those of `events` that a cleanup would keep for a current or later subscription, such as
+/// a reminder that is not due. Accepts 1 to [`MAX_CHUNK_ROWS`] events.
+pub(crate) async fn needed(
+    conn: Conn<'_>,
+    names: &TableNames,
+    events: &[EventRef],
+) -> Result<Vec<Unpublished>, DbErr> {
+    all(&conn, needed_statement(names, events), model).await
+}
+
+fn needed_statement(names: &TableNames, events: &[EventRef]) -> Statement {
+    statement!(
+        names,
+        "SELECT o.id, o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL AS is_dead\
+         \nFROM {table} AS o{by_primary}\
+         \nWHERE {is_listed} AND (o.published_at IS NOT NULL AND {is_unneeded}\
+         \n  AND {nobody_is_copying}) IS NOT TRUE",
+        is_listed = RowFilter::ById(events).condition(names.backend, "o."),
+        is_unneeded = is_unneeded(names),
+        nobody_is_copying = nobody_is_copying(names),
     )
 }
 
@@ -191,6 +215,7 @@ mod tests {
         let keys = ["library.Loan:7".to_owned()];
         vec![
             copying_statement(names),
+            needed_statement(names, &events),
             undelivered_statement(names, &events),
             unpublished_statement(names, &events, ReadMode::LatestCommitted),
             clear_statement(names, "last_error", &events),

@@ -8,11 +8,12 @@ use sea_orm::{
     ConnectionTrait, DbBackend, DbErr, EntityName, FromQueryResult, IdenStatic, QueryFilter,
     QueryTrait, Statement, Value,
 };
+use uuid::Uuid;
 
 use super::insert::{BIND_LIMIT, NewEvent};
 use crate::connection::{Conn, MysqlIndex};
 use crate::event::OutboxEntity;
-use crate::store::sql::{Fragment, number, sql};
+use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, number, pad, sql};
 
 /// One column of a key, with its value.
 pub(crate) struct KeyPart<C> {
@@ -68,6 +69,19 @@ pub(crate) async fn find<O: OutboxEntity>(
         for row in conn.query_all(&select).await? {
             found.push(O::Model::from_query_result(&row, "")?);
         }
+    }
+    Ok(found)
+}
+
+/// Returns the stored events that have these ids, in no particular order.
+pub(crate) async fn find_by_ids<O: OutboxEntity>(
+    conn: Conn<'_>,
+    ids: &[Uuid],
+) -> Result<Vec<O::Model>, DbErr> {
+    let mut found = Vec::with_capacity(ids.len());
+    for chunk in ids.chunks(MAX_CHUNK_ROWS) {
+        let is_listed = Expr::col("id").is_in(pad(chunk).copied());
+        found.extend(O::find().filter(is_listed).all(&conn).await?);
     }
     Ok(found)
 }

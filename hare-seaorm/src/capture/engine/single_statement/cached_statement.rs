@@ -16,7 +16,7 @@ use super::template::Template;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::mark;
 use crate::capture::engine::write::ResultMode;
-use crate::capture::event::routing::topic_of;
+use crate::capture::event::routing::topic_parts;
 use crate::capture::sql::quoted;
 
 /// The SQL for a write and its events, without bound values.
@@ -28,7 +28,8 @@ pub(super) struct CachedStatement {
     /// The conditions for the main query's `WHERE` clause, which set the [`mark`] and check the
     /// result of the write.
     pub(super) conditions: Vec<String>,
-    /// The topics of the events that the statement may emit.
+    /// The topics of the events that the statement may emit. Empty if they depend on the rows'
+    /// tenants, which signals any topic.
     pub(super) topics: Vec<String>,
     /// The columns that an upsert assigns in existing rows. Empty for other writes.
     pub(super) upserted_columns: Vec<String>,
@@ -89,7 +90,8 @@ impl CachedStatement {
 
         let topics = captured
             .iter()
-            .map(|event| topic_of(entity, event.operation.past_tense()))
+            .filter(|_| !entity.has_tenant_topics())
+            .map(|event| topic_parts(entity, &entity.label, event.operation.past_tense()).0)
             .collect();
         let mark = mark::condition(DbBackend::Postgres, [entity]);
         Some(Self {

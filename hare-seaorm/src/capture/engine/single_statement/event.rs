@@ -13,7 +13,7 @@
 //! ambiguity, every column reference is qualified, and every record's name starts with `hare_`.
 
 use super::key_change::key_json;
-use super::key_text::{ordering_key, primary_key_text};
+use super::key_text::{ordering_key, primary_key_text, topic};
 use super::returned::{ReturnedColumns, RowVersion};
 use super::target::Target;
 use super::template::Template;
@@ -26,7 +26,7 @@ use crate::capture::data::options::{EnvelopeForm, Payload};
 use crate::capture::event::cloud_events::{source_of, type_of};
 use crate::capture::event::envelope::{PREVIOUS_PK, write_list};
 use crate::capture::event::exact::EXACT;
-use crate::capture::event::routing::{ROW_KEY, topic_of};
+use crate::capture::event::routing::ROW_KEY;
 use crate::capture::sql::quoted;
 
 /// Describes the events that a write emits for one operation.
@@ -146,7 +146,6 @@ pub(super) fn select_events(
         event,
         sql: Template::default(),
     };
-    let topic = topic_of(entity, event.operation.past_tense());
     let is_cloud_event = entity.envelope == EnvelopeForm::CloudEvents;
     let has_exact = exact::is_possible(entity);
     let mut data = has_exact.then(envelope_with_optional_exact);
@@ -164,7 +163,7 @@ pub(super) fn select_events(
     } else {
         data.as_deref().unwrap_or(PLAIN_PAYLOAD)
     };
-    builder.push_select_list(target, &topic, payload)?;
+    builder.push_select_list(target, payload)?;
     builder.push_from_clause();
     builder.join_envelope()?;
     if has_exact {
@@ -172,7 +171,7 @@ pub(super) fn select_events(
     }
     if is_cloud_event {
         let data = data.as_deref().unwrap_or("\"hare_envelope\"");
-        builder.join_cloud_events(&topic, data)?;
+        builder.join_cloud_events(data)?;
     }
     Some(builder.sql)
 }
@@ -200,12 +199,12 @@ struct SelectBuilder<'a> {
 
 impl SelectBuilder<'_> {
     /// Appends `SELECT` and the columns of an outbox row. `payload` is SQL for the event's JSON.
-    fn push_select_list(&mut self, target: &Target, topic: &str, payload: &str) -> Option<()> {
+    fn push_select_list(&mut self, target: &Target, payload: &str) -> Option<()> {
         let entity = self.entity;
         let operation = self.event.operation;
         let sql = &mut self.sql;
         sql.push("SELECT \"hare_written\".\"event_id\", ");
-        sql.push_constant(topic);
+        sql.append(topic(entity, self.returned, operation, str::to_owned)?);
         sql.push(&format!(", {payload}, CAST("));
         sql.push_headers();
         sql.push(" AS json), ");
@@ -374,7 +373,7 @@ impl SelectBuilder<'_> {
 
     /// Joins two CloudEvent records: `hare_cloud_event`, whose subject is the primary key as text,
     /// and `hare_without_subject`. `data` is SQL for the envelope that both contain.
-    fn join_cloud_events(&mut self, topic: &str, data: &str) -> Option<()> {
+    fn join_cloud_events(&mut self, data: &str) -> Option<()> {
         let entity = self.entity;
         let sql = &mut self.sql;
         sql.push(" CROSS JOIN LATERAL (SELECT ");
@@ -390,7 +389,7 @@ impl SelectBuilder<'_> {
             );
             sql.push_constant(&source_of(entity.app, &entity.name));
             sql.push(" AS \"source\", ");
-            sql.push_constant(&type_of(topic));
+            sql.append(topic(entity, self.returned, self.event.operation, type_of)?);
             sql.push(&format!(" AS \"type\", {subject}"));
             sql.push_occurred_at("time");
             sql.push(&format!(

@@ -1,5 +1,5 @@
-//! SQL for the texts that contain values of a written row: the ordering key and the subject of a
-//! CloudEvent. They must match the texts that `capture/event/routing.rs` builds in Rust.
+//! SQL for the texts that contain values of a written row: the topic, the ordering key and the
+//! subject of a CloudEvent. They must match those that `capture/event/routing.rs` builds in Rust.
 
 use sea_orm::sea_query::ArrayType;
 
@@ -10,7 +10,10 @@ use crate::capture::data::column::Column;
 use crate::capture::data::operation::Operation;
 use crate::capture::data::options::Piece;
 use crate::capture::engine::postgres::json::{MAX_SHORT_VALUE_CHARS, is_short};
-use crate::capture::event::routing::{LONG_KEY_PREFIX_CHARS, ROW_KEY, piece_text, shorten};
+use crate::capture::event::routing::{
+    LONG_KEY_PREFIX_CHARS, ROW_KEY, piece_text, shorten, topic_parts,
+};
+use crate::capture::event::tenant::NO_TENANT;
 use crate::outbox::MAX_KEY_CHARS;
 
 /// A part of a text that is built for each row.
@@ -19,6 +22,60 @@ enum Segment<'e> {
     Literal(String),
     /// The values of these columns, joined by `:`.
     Columns(Vec<&'e Column>),
+}
+
+/// Returns SQL for the topic, whose constant parts pass through `spell`. Returns `None` if the
+/// tenant can only be formatted in Rust.
+pub(super) fn topic(
+    entity: &AnyEntity,
+    returned: &ReturnedColumns<'_>,
+    operation: Operation,
+    spell: impl Fn(&str) -> String,
+) -> Option<Template> {
+    let mut sql = Template::default();
+    let (start, end) = topic_parts(entity, &entity.label, operation.past_tense());
+    let Some(end) = end else {
+        sql.push_constant(&spell(&start));
+        return Some(sql);
+    };
+    sql.push("concat(");
+    sql.push_constant(&spell(&start));
+    sql.push(&format!(
+        ", {}, ",
+        tenant_segment(returned, entity.tenant()?)?
+    ));
+    sql.push_constant(&spell(&end));
+    sql.push(")");
+    Some(sql)
+}
+
+/// Returns SQL for the tenant's [segment](crate::capture::event::tenant::segment).
+fn tenant_segment(returned: &ReturnedColumns<'_>, column: &Column) -> Option<String> {
+    let (kind, value) = (
+        column.kind.as_ref()?,
+        returned.value(RowVersion::Written, column)?,
+    );
+    // A regular expression fails under a nondeterministic collation.
+    let text = format!(
+        "concat({}) COLLATE \"C\"",
+        key_column_text(returned, column)?
+    );
+    let encoding = if kind.is_integer() || kind.element == ArrayType::Uuid {
+        String::new()
+    } else {
+        let character = "\"hare_character\"";
+        format!(
+            "WHEN {text} ~ '[^A-Za-z0-9_-]' THEN (SELECT string_agg(\
+             CASE WHEN {character} ~ '[A-Za-z0-9_-]' THEN {character} \
+             ELSE regexp_replace(upper(encode(convert_to({character}, 'UTF8'), 'hex')), '..', \
+             '%' || chr(92) || '&', 'g') END, '' ORDER BY \"hare_place\") \
+             FROM unnest(string_to_array({text}, NULL)) \
+             WITH ORDINALITY AS \"hare_tenant\" ({character}, \"hare_place\")) "
+        )
+    };
+    Some(format!(
+        "CASE WHEN {value} IS NULL THEN '{NO_TENANT}' {encoding}ELSE {text} END"
+    ))
 }
 
 /// Returns SQL for the ordering key that consists of `pieces`, or for the row's own key if one of

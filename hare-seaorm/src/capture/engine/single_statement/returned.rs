@@ -36,7 +36,7 @@ impl<'e> ReturnedColumns<'e> {
     ///
     /// These are all columns if the caller wants rows. Otherwise they are the primary key and the
     /// columns of the before and after images, if events contain images. The sources of the
-    /// entity's `outbox_columns` and the columns of its ordering key are always included.
+    /// entity's `outbox_columns`, its tenant and the columns of its ordering key are always included.
     pub(super) fn new(entity: &'e AnyEntity, mode: ResultMode) -> Self {
         let mut written: Vec<&Column> = if mode == ResultMode::Rows {
             entity.columns.iter().collect()
@@ -48,7 +48,7 @@ impl<'e> ReturnedColumns<'e> {
             columns
         };
         let sources = entity.outbox_columns().map(|(_, source)| source);
-        add_missing(&mut written, sources.chain(entity.ordering_columns()));
+        add_missing(&mut written, sources.chain(entity.routing_columns()));
         Self {
             written,
             old: Vec::new(),

@@ -22,6 +22,13 @@ use crate::store::sql::{Fragment, inline_number, sql};
 /// The envelope keys that remain after erasure, in sorted order.
 pub(crate) const KEPT_KEYS: [&str; 5] = ["changed", "model", "occurred_at", "operation", "pk"];
 
+/// The payload of every event that `history::erase_tenant` has erased. It has the form of an erased
+/// envelope, so replays and copies skip a custom event too.
+pub(crate) const TOMBSTONE: &str = r#"{"changed":null,"model":"hare.Erased","occurred_at":"1970-01-01T00:00:00+00:00","operation":"delete","pk":null}"#;
+
+/// The label in a [`TOMBSTONE`]. No entity has it, so it leaves the other histories complete.
+pub(crate) const TOMBSTONE_LABEL: &str = "hare.Erased";
+
 /// The start of an erased envelope.
 const ENVELOPE_START: &str = r#"{"changed":"#;
 
@@ -113,6 +120,7 @@ mod tests {
     fn erased_envelopes_are_recognised() {
         for text in [
             ERASED.to_owned(),
+            TOMBSTONE.to_owned(),
             ERASED.replace(r#"["status"]"#, "null"),
             ERASED.replace(":7", r#":{"z": 1, "a": "b"}"#),
         ] {

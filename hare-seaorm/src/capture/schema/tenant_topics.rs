@@ -1,13 +1,108 @@
-//! The topics of one tenant's custom events.
+//! The topics of one tenant's changes and custom events.
 //!
 //! Invariant: no topic or pattern of one tenant matches a topic of another in the same namespace.
-//! Tested below.
+//! Tested below, and in `tests/capture/tenants.rs`.
 
+use itertools::Itertools;
 use sea_orm::Value;
 
-use super::tenant::{NO_TENANT, segment};
+use super::registration;
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::options::Code;
+use crate::capture::declaration::CapturedEntity;
+use crate::capture::event::routing::{nullable_text, topics_for_label};
+use crate::capture::event::tenant::segment;
 use crate::error::Error;
 use crate::event::topics::{TopicPattern, quote};
+
+/// Returns the topics of one tenant's changes of the entity `E`: those of inserts, updates, deletes
+/// and snapshots, also under its former labels.
+///
+/// Pass them to a subscription, a listener or a pull. They contain no wildcard, whatever `tenant`
+/// contains.
+///
+/// ```
+/// mod invoice {
+///     use hare_seaorm::ChangeCapture;
+///     use sea_orm::entity::prelude::*;
+///
+///     #[sea_orm::model]
+///     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+///     #[sea_orm(table_name = "invoice")]
+///     #[hare(capture(app = "shop"))]
+///     pub struct Model {
+///         #[sea_orm(primary_key)]
+///         pub id: i32,
+///         #[hare(tenant)]
+///         pub tenant_id: i32,
+///     }
+/// }
+///
+/// let topics = hare_seaorm::capture::tenant_topics::<invoice::Entity>(7)?;
+/// assert_eq!(topics[0], "shop.invoice.7.inserted");
+/// # Ok::<_, hare_seaorm::Error>(())
+/// ```
+///
+/// # Errors
+///
+/// Returns [`Error::Validation`] if `tenant` is NULL, or if the entity's topics have no `{tenant}`.
+/// Returns [`Error::Config`] if its capture options are invalid.
+#[doc(alias = "multi-tenant", alias = "multi-tenancy")]
+pub fn tenant_topics<E: CapturedEntity>(tenant: impl Into<Value>) -> Result<Vec<String>, Error> {
+    let entity = E::captured();
+    if let Some(error) = &entity.config_error {
+        return Err(error.clone().into());
+    }
+    required_topics(&[entity], &tenant.into(), &format!("`{}`", entity.label))
+}
+
+/// Returns the [`tenant_topics`] of every entity of this program whose topics have `{tenant}`.
+///
+/// A subscription stores its topics, so set them again after you add or rename an entity.
+///
+/// # Errors
+///
+/// Returns [`Error::Validation`] if `tenant` is NULL, or if there is no such entity.
+pub fn all_tenant_topics(tenant: impl Into<Value>) -> Result<Vec<String>, Error> {
+    let entities = registration::all().filter(|it| it.is_selected() && it.code != Code::Sink);
+    let entities = entities.sorted_by_key(|entity| &entity.label).collect_vec();
+    required_topics(&entities, &tenant.into(), "this program")
+}
+
+/// Fails if `entities` have no tenant topics, because a consumer without topics gets all events.
+fn required_topics(
+    entities: &[&AnyEntity],
+    tenant: &Value,
+    owner: &str,
+) -> Result<Vec<String>, Error> {
+    let topics = topics_of_tenant(entities, &tenant_text(tenant)?);
+    if topics.is_empty() {
+        return Err(Error::validation(
+            format!("the tenant topics of {owner}"),
+            "no topic contains a tenant; mark its field with `#[hare(tenant)]` or in the profile's \
+             `TENANT`, and use no `topic_with` and no template without `{tenant}`",
+        ));
+    }
+    Ok(topics)
+}
+
+/// Returns the topics that `entities` give the tenant with this [text](tenant_text).
+pub(crate) fn topics_of_tenant(entities: &[&AnyEntity], tenant: &str) -> Vec<String> {
+    let (segment, mut topics) = (segment(Some(tenant)), Vec::new());
+    // An invalid entity has no events, and its template may give it another tenant's topics.
+    for entity in (entities.iter()).filter(|it| it.has_tenant_topics() && it.config_error.is_none())
+    {
+        let labels = entity.labels();
+        topics.extend(labels.filter_map(|label| topics_for_label(entity, label, &segment)));
+    }
+    topics.into_iter().flatten().unique().collect()
+}
+
+/// Returns the text that identifies `tenant`, so that `7` and `"7"` are the same.
+pub(crate) fn tenant_text(tenant: &Value) -> Result<String, Error> {
+    nullable_text(tenant, "the tenant")?
+        .ok_or_else(|| Error::validation("the tenant", "it is NULL; pass its id"))
+}
 
 /// The topics `{namespace}.{tenant}.{event type}` of one tenant's custom events.
 ///
@@ -25,12 +120,12 @@ use crate::event::topics::{TopicPattern, quote};
 /// # Ok::<_, hare_seaorm::Error>(())
 /// ```
 ///
-/// For captured changes, use [`tenant_topics`](crate::capture::tenant_topics).
+/// For captured changes, use [`tenant_topics`].
 #[doc(alias = "multi-tenant", alias = "event type")]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TenantTopics {
     /// Ends with a dot.
-    prefix: String,
+    pub(crate) prefix: String,
 }
 
 impl TenantTopics {
@@ -44,14 +139,9 @@ impl TenantTopics {
     /// `*` or `?`.
     pub fn new(namespace: &str, tenant: impl Into<Value>) -> Result<Self, Error> {
         require_name("namespace", namespace)?;
-        match segment(&tenant.into())? {
-            tenant if tenant == NO_TENANT => {
-                Err(Error::validation("the tenant", "it is NULL; pass its id"))
-            }
-            tenant => Ok(Self {
-                prefix: format!("{namespace}.{tenant}."),
-            }),
-        }
+        let tenant = segment(Some(&tenant_text(&tenant.into())?));
+        let prefix = format!("{namespace}.{tenant}.");
+        Ok(Self { prefix })
     }
 
     /// Returns the topic of the tenant's events of one type, such as `invoice.paid`.
