@@ -112,7 +112,9 @@ mod template;
 /// In `{tenant}`, every character except ASCII letters, digits, `-` and `_` is percent-encoded, and
 /// NULL becomes `~none`. A template can have the placeholder once. Separate it from the other
 /// placeholders with a character that is encoded, such as `.` or `/`. A write fails if its topic
-/// would exceed 255 characters.
+/// would exceed 255 characters, on PostgreSQL with the database's own error.
+///
+/// A typed handler subscribes to the text before `{tenant}`, so put `{model}` before it.
 ///
 /// With `topic_with`, or a template without `{tenant}`, no subscription can select one tenant's
 /// changes. The events must then contain the field, so that handlers and erasure find the tenant.

@@ -9,7 +9,7 @@ pub use uuid::Uuid;
 #[cfg(feature = "dashboard")]
 pub use crate::admin::tenant_erasure::erase_tenant;
 pub use crate::capture::declaration::template::{
-    check_ordering_key, check_topic, ordering_key_pieces, topic_pieces,
+    check_ordering_key, check_tenant_topic, check_topic, ordering_key_pieces, topic_pieces,
 };
 pub use crate::capture::declaration::{
     json_form, name_of_module, ordering_key_of, outbox_column, topic_of,

@@ -96,6 +96,8 @@ tenant_entity!(
 );
 tenant_entity!(renamed, "saas_misfit", [profile = super::Renaming], i32);
 
+tenant_entity!(typo, "saas_typo", [profile = super::Misspelled], i32);
+
 /// An entity of the profile [`Tagged`] that all tenants share.
 mod plan {
     use sea_orm::entity::prelude::*;
@@ -130,6 +132,15 @@ impl ProfileFunctions<outbox::Entity> for Tagged {
         assert_eq!(change.tenant::<String>().is_err(), tenant.is_some());
         Ok(Some(Extension::new().header("tenant", &tenant)?))
     }
+}
+
+/// A profile whose `TENANT` is misspelled.
+pub struct Misspelled;
+
+impl CaptureProfile for Misspelled {
+    type Outbox = outbox::Entity;
+    type Functions = ();
+    const TENANT: Option<&'static str> = Some("tenantId");
 }
 
 /// A profile whose function drops the tenant from the topic.
@@ -626,6 +637,55 @@ async fn a_handler_gets_the_changes_of_all_tenants_and_no_other_events(t: TestDb
     assert_eq!(t.count("hare_delivery").await, 9);
 }
 
+#[on_backends(sqlite)]
+async fn a_handler_that_stored_all_topics_still_skips_the_other_events(t: TestDb) {
+    t.create_table(note::Entity).await;
+    // The subscription was created while a function computed the entity's topics.
+    let admin = OutboxAdmin::new(t.db.clone());
+    admin
+        .create_subscription("notes")
+        .topics(["*"])
+        .await
+        .unwrap();
+    let other = OutboxMessage::new("mail.sent", &1).unwrap();
+    outbox::enqueue(&t.db, other.ordering_key("saas.Note:1"))
+        .await
+        .unwrap();
+    let (id, tenant, total) = (Set(1), Set(Some("7".to_owned())), Set(0));
+    note::ActiveModel { id, tenant, total }
+        .insert(&t.db)
+        .await
+        .unwrap();
+
+    let seen = Arc::new(Mutex::new(Vec::new()));
+    let shared = seen.clone();
+    let notes = Subscription::typed("notes", move |change: EntityChange<note::Entity>| {
+        shared.lock().unwrap().push(*change.key());
+        async { Ok::<_, Error>(()) }
+    });
+    let relay = OutboxRelay::with_subscriptions(Connection::new(t.db.clone()));
+    relay.subscribe(notes).flush(10).await.unwrap();
+    assert_eq!(*seen.lock().unwrap(), [1]);
+    assert_eq!(t.count("hare_delivery WHERE published_at IS NULL").await, 0);
+}
+
+#[on_backends(sqlite)]
+async fn the_check_reports_a_tenant_that_no_entity_of_its_profile_has(t: TestDb) {
+    t.create_table(typo::Entity).await;
+    t.create_table(plan::Entity).await;
+    let selected = |label: &str| ["saas.Typo", "saas.Plan"].contains(&label);
+    let report = hare_seaorm::capture::check_only(&t.db, selected)
+        .await
+        .unwrap();
+    let [warning] = report.warnings() else {
+        panic!("{report}");
+    };
+    assert!(
+        warning.contains("`saas.Typo` has the `TENANT` `tenantId`"),
+        "{warning}"
+    );
+}
+
 #[on_backends(postgres)]
 async fn a_write_wakes_the_relay_of_its_tenant_beside_another_topic(t: TestDb) {
     t.create_table(note::Entity).await;
@@ -684,7 +744,7 @@ fn the_contract_has_the_tenant_as_a_parameter() {
 #[on_backends(sqlite)]
 async fn tenant_topics_need_a_tenant_and_an_entity_with_one(t: Saas) {
     let null = tenant_topics::<bill::Entity>(None::<String>);
-    assert_refused(null.map_err(DbErr::from), "the tenant is NULL");
+    assert_refused(null.map_err(DbErr::from), "it is NULL");
     let untenanted = tenant_topics::<hare_seaorm_tests::shop::customer::Entity>(1);
     assert_refused(untenanted.map_err(DbErr::from), "`#[hare(tenant)]`");
 

@@ -58,7 +58,12 @@ entity!(call, "crm_call", [payload = "keys", envelope = "cloudevents", topic = "
     pub firm: String,
 });
 
-/// An outbox that no entity writes to.
+entity!(letter, "crm_letter", [history, payload = "keys", outbox = super::mail_outbox::Entity, outbox_columns(firm)], {
+    #[sea_orm(primary_key, auto_increment = false)]
+    pub id: i32,
+    pub firm: Uuid,
+});
+
 mod mail_outbox {
     #[hare_seaorm::outbox_event(table_name = "crm_mail")]
     pub struct Model {
@@ -202,7 +207,7 @@ async fn it_erases_all_events_of_one_tenant_and_no_others(t: Crm) {
         assert_eq!((again.outbox_events, again.history_events), (0, 0));
     }
     for text in ["null", "~none"] {
-        assert_eq!(erase(&t, text).await, TenantErasureReport::default());
+        assert!(erase(&t, text).await.topics.is_empty());
     }
     let null = history::erase_tenant(None::<i32>, &[], &t.db).await;
     assert_error(null, &["it is NULL"]);
@@ -377,23 +382,40 @@ async fn a_custom_outbox_is_searched_by_its_tenants_column(t: Crm) {
         let message = message.set(mail_outbox::Column::Firm, firm);
         outbox::enqueue(&t.db, message).await.unwrap();
     }
+    // Only the outbox's column shows the tenant of these changes.
+    t.create_table(letter::Entity).await;
+    for (id, firm) in [(1, own), (2, other)] {
+        letter::ActiveModel {
+            id: Set(id),
+            firm: Set(firm),
+        }
+        .insert(&t.db)
+        .await
+        .unwrap();
+    }
     let erase = async || {
         history::erase_tenant(own, &["public"], &t.db)
             .await
             .unwrap()
     };
-    assert_eq!(erase().await.undelivered, 2);
+    let report = erase().await;
+    assert_eq!((report.undelivered, report.history_events), (3, 1));
+    let tombstones = stored(&t)
+        .await
+        .into_iter()
+        .map(|(_, it)| is_tombstone(&it));
+    assert_eq!(Vec::from_iter(tombstones), [true, false]);
     let relay =
         OutboxRelay::for_outbox::<mail_outbox::Entity>(t.db.clone(), MemoryDelivery::default());
     relay.flush(10).await.unwrap();
 
     let report = erase().await;
-    assert_eq!(report.outbox_events, 2);
+    assert_eq!(report.outbox_events, 3);
     assert_eq!(Vec::from_iter(report.remaining_columns), ["address"]);
     for event in mail_outbox::Entity::find().all(&t.db).await.unwrap() {
         assert_eq!(
-            event.payload.as_str().contains("secret"),
-            event.firm == other
+            event.payload.as_str().contains("hare.Erased"),
+            event.firm == own
         );
     }
 }
@@ -526,12 +548,61 @@ async fn a_killed_command_keeps_its_batches_and_a_second_one_finishes(t: Crm) {
         .iter()
         .filter(|(_, it)| is_tombstone(it))
         .count();
-    assert!((1..600).contains(&erased), "{erased}");
+    assert!((1..1_200).contains(&erased), "{erased}");
+    assert_eq!(t.count("hare_operation WHERE action = 'delete'").await, 1);
 
     let report = &objects(&t.url, &arguments).await[0];
+    let count = |name| report[name].as_u64().unwrap() as usize;
     assert_eq!(
-        [&report["outbox_events"], &report["history_events"]],
-        [600 - erased, 600]
+        count("outbox_events") + count("history_events"),
+        1_200 - erased
     );
     assert!(stored(&t).await.iter().all(|(_, it)| is_tombstone(it)));
+}
+
+#[on_backends(postgres, sqlite)]
+async fn the_row_decides_over_a_topic_and_undeclared_entities_are_reported(t: Crm) {
+    let change = |model, firm| {
+        json!({"model": model, "operation": "insert", "pk": 9, "changed": null, "before": null,
+            "after": {"id": 9, "firm": firm}, "occurred_at": "2026-12-01T12:00:00+00:00"})
+    };
+    // A former function put another id into the first topic.
+    let messages = [
+        ("crm.deal.1.inserted", "crm.Deal", "10"),
+        ("crm.gone.inserted", "crm.Gone", "1"),
+    ]
+    .map(|(topic, model, firm)| OutboxMessage::new(topic, &change(model, firm)).unwrap());
+    outbox::enqueue_many(&t.db, messages).await.unwrap();
+    publish_all(&t).await;
+    let report = erase(&t, "1").await;
+    assert_eq!(report.outbox_events, 0);
+    assert_eq!(
+        Vec::from_iter(report.skipped_topics),
+        ["crm.deal.1.inserted", "crm.gone.inserted"]
+    );
+    assert!(report.skipped_tables.contains("crm_mail"));
+}
+
+#[on_backends(postgres)]
+async fn schemas_that_share_an_outbox_or_have_their_own_history_are_refused(t: Crm) {
+    new_deal(1, Some("1")).insert(&t.db).await.unwrap();
+    publish_all(&t).await;
+    let before = stored(&t).await;
+    t.execute("CREATE SCHEMA us; CREATE TABLE us.crm_deal (LIKE crm_deal)")
+        .await;
+    let shared = history::erase_tenant("1", &[], &t.db).await;
+    assert_error(shared, &["exists in several schemas"]);
+
+    t.execute(
+        "CREATE TABLE us.hare_outbox (LIKE hare_outbox INCLUDING ALL);
+         CREATE TABLE us.hare_history (LIKE hare_history INCLUDING ALL)",
+    )
+    .await;
+    let arguments = [&COMMAND[..], &["--yes", "--table", "us.hare_outbox"]].concat();
+    let (code, _, errors) = run(&t.url, &arguments).await;
+    assert!(
+        code == 2 && errors.contains("select the schema in the URL"),
+        "{errors}"
+    );
+    assert_eq!(stored(&t).await, before);
 }

@@ -6,14 +6,17 @@ use super::OutboxAdmin;
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::event::topics::quote;
-use crate::history::{TenantErasure, TenantErasureReport, TenantSelector};
+use crate::history::{self, TenantErasure, TenantErasureReport, TenantSelector};
+use crate::store::catalog::table_exists;
 use crate::store::operate::operations::Action;
+use crate::store::sql::table::{TableNames, table_ref};
 use crate::store::verify::Needs;
 
-/// Like [`history::erase_tenant`](crate::history::erase_tenant), for the outbox of `admin` and for
+/// Like [`history::erase_tenant`], for the outbox of `admin` and for
 /// `hare_history`. `fields` are the names of the tenant in rows and in a custom outbox.
 ///
-/// Without `on_progress`, which gets the number of erased events, it only counts the events.
+/// Without `progress`, it only counts the events. `progress` has the number of events to record in
+/// the audit log, and a function that gets the number of erased ones.
 ///
 /// # Errors
 /// Returns the errors of `history::erase_tenant`, and fails if the action cannot be recorded.
@@ -22,24 +25,37 @@ pub async fn erase_tenant(
     tenant: &str,
     namespaces: &[&str],
     fields: &[&str],
-    on_progress: Option<&(dyn Fn(usize) + Sync)>,
+    progress: Option<(usize, &(dyn Fn(usize) + Sync))>,
 ) -> Result<TenantErasureReport, Error> {
     admin.require_table().await?;
     admin.outbox.verified_for_action(Needs::STATUS).await?;
+    let conn = Conn::new(&admin.db);
+    if let Some(schema) = &admin.table.schema {
+        let history = table_ref(Some(schema.clone()), "hare_history".to_owned());
+        let names = TableNames::of::<history::Entity>(conn.backend()).in_table(history);
+        let exists = table_exists(conn, &names).await;
+        if exists.map_err(|source| Error::database("finding the history", source))? {
+            let reason = "that schema has a `hare_history`, and only the connection's default one \
+                is erased; select the schema in the URL, and omit it from the table's name";
+            return Err(Error::cannot(
+                format!("erase a tenant in `{}`", admin.table),
+                reason,
+            ));
+        }
+    }
     let erasure = TenantErasure {
         selector: TenantSelector::of_fields(tenant, namespaces, fields)?,
         outboxes: BTreeMap::from([(admin.table.clone(), fields.to_vec())]),
-        is_dry_run: on_progress.is_none(),
-        on_progress: on_progress.unwrap_or(&|_| ()),
+        is_dry_run: progress.is_none(),
+        on_progress: progress.map_or(&|_| (), |(_, function)| function),
     };
-    let report = erasure.run(Conn::new(&admin.db)).await?;
-    let events = (report.outbox_events + report.history_events) as u64;
-    if on_progress.is_some() && events > 0 {
-        let description = format!("Erased the tenant {}", quote(tenant));
+    // The record comes first, because an interrupted erasure keeps its batches.
+    if let Some((events, _)) = progress {
+        let description = format!("Started to erase the tenant {}", quote(tenant));
         let outbox = &admin.outbox;
         outbox
-            .record_operation(Action::Delete, description, events)
+            .record_operation(Action::Delete, description, events as u64)
             .await?;
     }
-    Ok(report)
+    erasure.run(conn).await
 }

@@ -67,7 +67,12 @@ impl Writers {
                 let text = |piece| piece_text(entity, &entity.label, operation, piece);
                 TopicPattern::Name(template.iter().filter_map(text).collect())
             });
-            let named = patterns.iter().find(|pattern| topics.contains(pattern))?;
+            let is_shared = |topic| {
+                self.0
+                    .iter()
+                    .any(|it| !it.has_tenant_topics() && topic_patterns(it).contains(topic))
+            };
+            let named = (patterns.iter()).find(|it| topics.contains(it) && !is_shared(*it))?;
             let all = topic_patterns(entity).into_iter().next()?;
             let is_served = |pattern: &TopicPattern| match pattern {
                 TopicPattern::Name(topic) => tenant_in(entity, topic).is_some(),

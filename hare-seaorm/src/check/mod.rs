@@ -292,6 +292,7 @@ async fn check_entities(
         .await?;
     for entity in entities {
         checker.check_key_spelling(entity);
+        checker.check_tenant_spelling(entity);
         checker.check_view(entity, &keys).await?;
         checker.note_row_security(entity, &keys).await?;
     }

@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use sea_orm::{ColumnTrait, ColumnType, DbErr, IdenStatic, ModelTrait, Value};
+use sea_orm::{ColumnTrait, ColumnType, DbBackend, DbErr, IdenStatic, ModelTrait, Value};
 
 use crate::connection::Conn;
 use crate::error::Error;
@@ -36,7 +36,13 @@ pub(super) async fn check_replaced<E: OutboxEntity>(
         return Ok(());
     };
     let names: HashMap<_, _> = prepared.pending_events().collect();
-    let stored = find_by_ids::<E>(conn, &Vec::from_iter(names.keys().copied())).await?;
+    let mut ids = Vec::from_iter(names.keys().copied());
+    let mut stored = find_by_ids::<E>(conn, &ids, false).await?;
+    if conn.backend() == DbBackend::MySql {
+        // These were committed after the snapshot. The replacement locks them anyway.
+        ids.retain(|id| stored.iter().all(|event| event.id() != *id));
+        stored.extend(find_by_ids::<E>(conn, &ids, true).await?);
+    }
     let mut tenants: HashMap<&str, Value> = (stored.iter())
         .filter_map(|event| Some((*names.get(&event.id())?, event.get(column))))
         .collect();

@@ -52,7 +52,7 @@ impl Orgs {
 }
 
 fn message(org: Option<i32>) -> OutboxMessage<org_outbox::Entity> {
-    let message = OutboxMessage::for_outbox::<org_outbox::Entity>("welcome", &org).unwrap();
+    let message = OutboxMessage::for_outbox::<org_outbox::Entity>("welcome", &[org]).unwrap();
     match org {
         Some(org) => message.set(org_outbox::Column::Org, org),
         None => message,
@@ -135,4 +135,29 @@ async fn a_schedule_key_does_not_replace_the_event_of_another_tenant(t: Orgs) {
     assert_eq!(cancelled.unwrap(), outbox::Cancellation::Cancelled);
     outbox::enqueue(&t.db, reminder(10, "a")).await.unwrap();
     assert_eq!(orgs(&t).await, [Some(10)]);
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_schedule_key_that_was_taken_after_the_snapshot_is_not_replaced(t: Orgs) {
+    let reminder = |org| {
+        let message = message(Some(org)).schedule_key("a");
+        message.not_before(chrono::Utc::now() + Duration::from_hours(1))
+    };
+    let txn = t.another_pool(1).await.begin().await.unwrap();
+    assert!(
+        org_outbox::Entity::find()
+            .all(&txn)
+            .await
+            .unwrap()
+            .is_empty()
+    );
+    outbox::enqueue(&t.db, reminder(1)).await.unwrap();
+    match outbox::enqueue(&txn, reminder(10)).await {
+        Err(error) if error.is_retryable() => txn.rollback().await.unwrap(),
+        result => {
+            assert_conflict(result, "schedule");
+            txn.commit().await.unwrap();
+        }
+    }
+    assert_eq!(orgs(&t).await, [Some(1)]);
 }

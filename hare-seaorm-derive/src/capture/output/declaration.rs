@@ -64,7 +64,10 @@ impl CheckedEntity<'_> {
         let compared = self.compared();
         let ignored = self.ignored_columns.iter().map(|column| &column.field_name);
         let coverage = self.coverage();
-        let tenant = self.tenant();
+        let tenant = match self.tenant() {
+            Some(field) => quote!(::core::option::Option::Some(#field)),
+            None => quote!(::core::option::Option::None),
+        };
         let outbox_columns = self.outbox_columns();
         let sensitive = column_slice(
             self.stored_columns
@@ -232,15 +235,10 @@ impl CheckedEntity<'_> {
         }
     }
 
-    /// Generates an `Option` of the name of the tenant's field.
-    fn tenant(&self) -> TokenStream {
-        let private = &self.private;
+    /// Returns the name of the field that is marked `tenant`.
+    fn tenant(&self) -> Option<&str> {
         let marked = self.stored_columns.iter().find(|it| it.tenant.is_some());
-        match (marked.map(|it| &it.field_name), &self.attributes.profile) {
-            (Some(field), _) => quote!(::core::option::Option::Some(#field)),
-            (None, Some(profile)) => quote!(<#profile as #private::CaptureProfile>::TENANT),
-            (None, None) => quote!(::core::option::Option::None),
-        }
+        Some(&marked?.field_name)
     }
 
     /// Generates the `bool` for `triggers`.
@@ -310,7 +308,16 @@ impl CheckedEntity<'_> {
     fn profile_checks(&self) -> Option<TokenStream> {
         let private = &self.private;
         let profile = self.attributes.profile.as_ref()?;
+        let is_sink = matches!(self.attributes.handler, Some(ChangeHandler::Sink(_)));
+        let inherits_topic = self.attributes.topic.is_none() && !is_sink;
+        let tenant_check = self.tenant().filter(|_| inherits_topic).map(|_| {
+            let constants = quote!(<#profile as #private::CaptureProfile>);
+            quote_spanned! {profile.span()=>
+                const _: () = #private::check_tenant_topic(#constants::TOPIC, #constants::TENANT);
+            }
+        });
         Some(quote_spanned! {profile.span()=>
+            #tenant_check
             const _: () = #private::check_topic(<#profile as #private::CaptureProfile>::TOPIC);
             const _: () = #private::check_ordering_key(<#profile as #private::CaptureProfile>::ORDERING_KEY);
         })

@@ -51,7 +51,7 @@ pub(crate) async fn run(
             &options.tenant,
             &namespaces,
             &fields,
-            Some(&on_progress),
+            Some((expected, &on_progress)),
         );
         report = with_progress(&bar, erasure).await?;
     }
@@ -75,7 +75,7 @@ pub(crate) async fn run(
         &report.remaining_columns,
     );
     note(
-        "note: if these topics are the tenant's, pass their --namespace",
+        "note: if these topics are the tenant's, pass their --namespace or --field",
         &report.skipped_topics,
     );
     if report.is_complete() {

@@ -102,6 +102,7 @@ impl Entities {
 #[derive(Debug, Clone, Copy)]
 pub struct ProfileLists {
     pub(crate) entities: Entities,
+    pub(crate) tenant: Option<&'static str>,
     pub(crate) sensitive: &'static [ProfileColumn],
     pub(crate) uncaptured_columns: &'static [(ProfileEntity, &'static str)],
 }
@@ -110,6 +111,7 @@ impl ProfileLists {
     /// The lists of an entity without a profile.
     pub const EMPTY: Self = Self {
         entities: Entities::All,
+        tenant: None,
         sensitive: &[],
         uncaptured_columns: &[],
     };

@@ -71,7 +71,8 @@ impl AnyEntity {
             Some(compared) => Some(field_names(compared)),
             None => None,
         };
-        let tenant_index = columns.tenant_index(declaration.tenant);
+        let tenant_index =
+            columns.tenant_index(declaration.tenant.or(declaration.coverage.profile.tenant));
         let label = declaration.label();
         let mut outbox_columns = declaration.outbox_columns;
         if let Some(index) = tenant_index {

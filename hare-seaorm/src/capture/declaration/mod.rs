@@ -196,7 +196,7 @@ pub struct Declaration<E: EntityTrait> {
     pub sensitive: &'static [(&'static str, E::Column)],
     /// The profile's lists, which further restrict `operations` and `held`, and related options.
     pub coverage: Coverage,
-    /// The name of the field or column that holds the tenant. The entity may lack a profile's.
+    /// The field that is marked `tenant`.
     pub tenant: Option<&'static str>,
     /// The topic template.
     pub topic: Cow<'static, [Piece]>,

@@ -175,6 +175,7 @@ pub trait CaptureProfile {
     #[doc(hidden)]
     const LISTS: ProfileLists = ProfileLists {
         entities: Self::ENTITIES,
+        tenant: Self::TENANT,
         sensitive: Self::SENSITIVE,
         uncaptured_columns: Self::UNCAPTURED_COLUMNS,
     };

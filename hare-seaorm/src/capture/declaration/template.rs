@@ -18,6 +18,22 @@ pub const fn check_topic(template: &'static str) {
     check(template, TemplateKind::Topic);
 }
 
+/// Panics if an entity with `#[hare(tenant)]` would get topics without it from a profile that is
+/// not meant for tenants. `tenant` is that profile's `TENANT`.
+pub const fn check_tenant_topic(mut template: &'static str, tenant: Option<&str>) {
+    while tenant.is_none()
+        && !matches!(
+            take_piece(&mut template, TemplateKind::Topic),
+            Ok(Piece::Tenant)
+        )
+    {
+        assert!(
+            !template.is_empty(),
+            "the profile's `TOPIC` lacks `{{tenant}}`; add it, or set `topic` on this entity"
+        );
+    }
+}
+
 /// Panics if `template` is an invalid ordering key template. In a const context, this is a compile
 /// error. `None`, which means unordered, is valid.
 pub const fn check_ordering_key(template: Option<&'static str>) {

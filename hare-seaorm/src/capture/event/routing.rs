@@ -248,14 +248,23 @@ pub(crate) fn topic_patterns(entity: &AnyEntity) -> Vec<TopicPattern> {
     if entity.computes_topics() {
         return vec![TopicPattern::Prefix(String::new())];
     }
-    let pattern = |(label, operation): (&String, _)| match topic_parts(entity, label, operation) {
-        (start, Some(_)) => TopicPattern::Prefix(start),
-        (topic, None) => TopicPattern::Name(topic),
-    };
-    let topics = entity
+    let mut patterns = Vec::new();
+    for (label, operation) in entity
         .labels()
-        .flat_map(|it| OPERATION_TEXTS.map(|op| (it, op)));
-    topics.map(pattern).dedup().collect()
+        .flat_map(|it| OPERATION_TEXTS.map(|op| (it, op)))
+    {
+        match topic_parts(entity, label, operation) {
+            (start, Some(end)) => {
+                // The prefix does not cover this topic of the events from before the declaration.
+                let former = start.strip_suffix(is_separator).filter(|_| end.is_empty());
+                patterns.push(TopicPattern::Prefix(start.clone()));
+                patterns.extend(former.map(|topic| TopicPattern::Name(topic.to_owned())));
+            }
+            (topic, None) => patterns.push(TopicPattern::Name(topic)),
+        }
+    }
+    patterns.dedup();
+    patterns
 }
 
 /// Returns the text of `{tenant}` in `topic`, if that is one of the entity's tenant topics.

@@ -12,6 +12,7 @@ mod parent_keys;
 mod plain_connection;
 mod row_identity;
 mod server_writes;
+mod tenants;
 mod triggers;
 
 use itertools::Itertools;

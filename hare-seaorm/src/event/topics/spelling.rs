@@ -38,7 +38,9 @@ impl FromIterator<String> for KnownTopics {
         let prefixes = prefixes
             .into_iter()
             .map(|prefix| (TopicPattern::Prefix(prefix.to_owned()), normalize(prefix)));
-        let suggestions = names.chain(prefixes).collect();
+        // The topics of rows without a tenant, which have a `~`, resemble those of some tenants.
+        let suggestions = (names.chain(prefixes)).filter(|(it, _)| !it.to_string().contains('~'));
+        let suggestions = suggestions.collect();
         Self {
             topics,
             suggestions,

@@ -11,6 +11,7 @@ pub(super) mod recorded;
 
 use std::any::type_name;
 use std::fmt;
+use std::sync::Arc;
 
 use chrono::TimeDelta;
 use itertools::Itertools;
@@ -154,7 +155,7 @@ impl Change {
                 written_at: envelope.occurred_at,
                 // A captured event never has an idempotency key.
                 is_received: event.idempotency_key.is_some(),
-                has_listed_snapshots: false,
+                backfilled: None,
             },
         };
         if let Some(entity) = change.entity() {
@@ -352,9 +353,9 @@ pub(super) struct EventLocation {
     /// Whether the application has enqueued the event, as it does with another service's changes.
     /// A family omits it. Other searches must not, because an erasure relies on them.
     pub(super) is_received: bool,
-    /// Whether the search that found the change has also returned its row's snapshots that
-    /// `hare_history` omits.
-    pub(super) has_listed_snapshots: bool,
+    /// The snapshots of subscriptions' backfills that the same call of `with_keys` has found. They
+    /// save an erasure a scan of the outbox.
+    pub(super) backfilled: Option<Arc<[Change]>>,
 }
 
 /// Omits the ordering key, which may contain column values.

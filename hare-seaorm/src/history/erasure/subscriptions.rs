@@ -50,15 +50,13 @@ pub(super) async fn check_received(
 /// Returns the snapshots that the backfills of subscriptions have taken of the rows of `changes`.
 ///
 /// These events are not copied to `hare_history`, so a history that is read from there omits them.
-/// Entities without such copies are skipped, because their history includes the snapshots. So are
-/// the results of `with_keys`.
+/// Entities without such copies are skipped, because their history includes the snapshots.
 pub(super) async fn unlisted_snapshots(
     conn: Conn<'_>,
     changes: &[Change],
 ) -> Result<Vec<Change>, DbErr> {
     let entities = changes
         .iter()
-        .filter(|change| !change.location.has_listed_snapshots)
         .unique_by(|change| (&change.model, &change.location.outbox))
         .filter_map(Change::entity)
         .filter(|entity| entity.history.is_some())
@@ -85,6 +83,21 @@ async fn snapshots_of(
         .iter()
         .filter_map(|change| row_of(entity, change))
         .collect();
+    let is_wanted = |change: &Change| {
+        change.is_snapshot && row_of(entity, change).is_some_and(|row| rows.contains(&row))
+    };
+    let own = changes.iter().filter(|it| it.model == entity.label);
+    if let Some(lists) = own
+        .map(|it| it.location.backfilled.as_ref())
+        .collect::<Option<Vec<_>>>()
+    {
+        let lists = lists.into_iter().unique_by(|list| list.as_ptr().addr());
+        return Ok(lists
+            .flat_map(|list| list.iter())
+            .filter(|it| is_wanted(it))
+            .cloned()
+            .collect());
+    }
     let keys = ordering_keys(entity, changes)?;
     let searches: Vec<Option<&[String]>> = match &keys {
         Some(keys) => keys.chunks(MAX_SEARCHED_KEYS).map(Some).collect(),
@@ -98,10 +111,7 @@ async fn snapshots_of(
             let is_last = page.len() < BACKFILL_PAGE_SIZE;
             for event in page {
                 after = event.sequence;
-                snapshots.extend(Change::from_stored(outbox, event).filter(|change| {
-                    change.is_snapshot
-                        && row_of(entity, change).is_some_and(|row| rows.contains(&row))
-                }));
+                snapshots.extend(Change::from_stored(outbox, event).filter(is_wanted));
             }
             if is_last {
                 break;

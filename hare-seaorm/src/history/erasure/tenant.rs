@@ -13,19 +13,19 @@ use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Value};
 use serde::Serialize;
 
-use super::erase_error;
 use super::erased_table::ErasedTable;
-use super::tenant_selector::TenantSelector;
-use crate::capture::TableName;
+use super::tenant_selector::{Owner, TenantSelector, tenant_of};
+use super::{erase_error, reference};
 use crate::capture::schema::registration::custom_outboxes;
 use crate::capture::schema::tenant_topics::tenant_text;
 #[cfg(feature = "rbac")]
 use crate::capture::{Operation, check_permission, table_ref};
+use crate::capture::{TableName, all_captured};
 use crate::connection::{Conn, attribution};
 use crate::error::{ConfigError, Error, is_unknown_table};
 use crate::history::entity::Entity;
 use crate::history::scanner::Scanner;
-use crate::history::source::{check_erasable, table_names};
+use crate::history::source::{check_erasable, check_source, table_names};
 use crate::outbox;
 use crate::store::catalog::{column_names, table_exists};
 use crate::store::history::{self as store, Direction, EventSearch};
@@ -48,16 +48,21 @@ pub struct TenantErasureReport {
     /// The topics of the erased events.
     pub topics: BTreeSet<String>,
     /// The number of events that remain because they are pending or scheduled, in an outbox or in
-    /// any subscription. It excludes dead letters.
+    /// any subscription. It excludes dead letters. While a new subscription is to copy the retained
+    /// events, all events of its outbox count.
     pub undelivered: usize,
     /// The number of events that remain because they are dead letters.
     pub dead_letters: usize,
     /// The topics of the undelivered events and the dead letters.
     pub undelivered_topics: BTreeSet<String>,
-    /// Other topics that have the tenant's id between two dots, and whose events were left alone.
-    /// Review them for a forgotten namespace.
+    /// The topics of events that were left alone, although the topic has the tenant's id between
+    /// two dots, or the row has it in a field that is another entity's tenant. Review them for a
+    /// forgotten namespace or `#[hare(tenant)]`.
     pub skipped_topics: BTreeSet<String>,
-    /// The custom columns of the outboxes with erased events, except for the tenant's column.
+    /// The outboxes that the database lacks or, on MariaDB and MySQL, hides from the role.
+    pub skipped_tables: BTreeSet<String>,
+    /// The outboxes' custom columns, except for the tenant's. To clear one, update the events by
+    /// their topics or their tenant's column.
     pub remaining_columns: BTreeSet<String>,
 }
 
@@ -87,7 +92,7 @@ impl TenantErasureReport {
 /// [is complete](TenantErasureReport::is_complete).
 ///
 /// The call scans each table once, or twice if it has a tenant's column. On a pool, each
-/// transaction erases at most 256 events. It skips the tables that the database lacks.
+/// transaction erases at most 256 events.
 ///
 /// ```
 /// # use hare_seaorm::{Error, history};
@@ -103,8 +108,9 @@ impl TenantErasureReport {
 /// # Errors
 ///
 /// - [`Error::Validation`] if `tenant` is NULL, or if a namespace is invalid. Nothing is erased.
-/// - [`Error::Unsupported`] if no entity has a tenant and `namespaces` is empty, or in a PostgreSQL
-///   transaction above `READ COMMITTED`. Nothing is erased.
+/// - [`Error::Unsupported`] if no entity has a tenant and `namespaces` is empty, if several schemas
+///   share a table of events, or in a PostgreSQL transaction above `READ COMMITTED`. Nothing is
+///   erased.
 /// - [`Error::Config`] if the database has no outbox, or if row-level security hides rows from the
 ///   role. Nothing is erased.
 /// - [`Error::Database`] or [`Error::Retryable`] if a statement fails. Call it again.
@@ -150,81 +156,104 @@ impl TenantErasure<'_> {
         if conn.is_mock() {
             return Ok(report);
         }
-        self.outboxes.entry(TableName::of::<Entity>()).or_default();
+        let history = TableName::of::<Entity>();
+        self.outboxes.entry(history.clone()).or_default();
         attribution::as_library(async {
             // Check all tables before writing to any, so that a rejected call erases nothing.
             let mut tables = Vec::new();
             for table in self.outboxes.keys() {
                 if exists(conn, table).await.map_err(erase_error)? {
-                    #[cfg(feature = "rbac")]
-                    check_permission(conn, &table_ref(table), Operation::Update)
-                        .map_err(erase_error)?;
-                    check_erasable(conn, table).await?;
-                    ErasedTable::new(conn, table).check_snapshot(conn).await?;
+                    self.check(conn, table).await?;
                     tables.push(table);
+                } else {
+                    report.skipped_tables.insert(table.to_string());
                 }
             }
             if tables.is_empty() {
                 let problem = "the database has no outbox: check the URL, and run the migrations";
                 return Err(ConfigError::new(problem).into());
             }
+            let copies = tables
+                .contains(&&history)
+                .then(|| ErasedTable::new(conn, &history));
             for table in tables {
-                let erased = self.erase_in(conn, table, &mut report).await;
-                erased.map_err(erase_error)?;
+                let erased = self.erase_in(conn, table, copies.as_ref(), &mut report);
+                erased.await.map_err(erase_error)?;
             }
             Ok(report)
         })
         .await
     }
 
+    async fn check(&self, conn: Conn<'_>, table: &TableName) -> Result<(), Error> {
+        #[cfg(feature = "rbac")]
+        check_permission(conn, &table_ref(table), Operation::Update).map_err(erase_error)?;
+        let writers = all_captured().filter(|entity| {
+            let is_writer = entity.outboxes().any(|outbox| outbox.table == *table);
+            is_writer && tenant_of(entity).is_some() && !self.selector.is_for_any_entity
+        });
+        for entity in writers.collect_vec() {
+            check_source(conn, entity, table).await?;
+        }
+        check_erasable(conn, table).await?;
+        ErasedTable::new(conn, table).check_snapshot(conn).await
+    }
+
+    /// Erases the tenant's events in `table`. Those that only a custom column identifies are also
+    /// erased in `history`, which lacks that column.
     async fn erase_in(
         &self,
         conn: Conn<'_>,
         table: &TableName,
+        history: Option<&ErasedTable>,
         report: &mut TenantErasureReport,
     ) -> Result<(), DbErr> {
         let target = ErasedTable::new(conn, table);
-        let mut columns = column_names(conn, &target.names).await?;
-        columns.retain(|name| !is_library_column(name));
+        let columns = column_names(conn, &target.names).await?;
         let mut tenant_columns = self.outboxes[table].iter().copied();
         let column = tenant_columns.find(|name| columns.iter().any(|it| it == name));
-        columns.retain(|name| Some(name.as_str()) != column);
+        let remains = |name: &String| !is_library_column(name) && Some(name.as_str()) != column;
+        report
+            .remaining_columns
+            .extend(columns.into_iter().filter(remains));
 
         let (possible, certain) = self.selector.searches(&target.names, column);
         for (filter, is_certain) in [(Some(possible), false), (certain, true)] {
             let Some(filter) = filter else { continue };
             let search = EventSearch::all(filter, Direction::OldestFirst);
             let mut scanner = Scanner::new(conn, table, search, store::MAX_LOCKED_EVENTS);
-            while let Some(found) = scanner.next_events().await? {
+            while let Some(mut found) = scanner.next_events().await? {
+                found.retain(|event| event.payload.as_str() != TOMBSTONE);
                 let mut events = Vec::new();
-                for mut event in found
-                    .into_iter()
-                    .filter(|it| it.payload.as_str() != TOMBSTONE)
-                {
+                for mut event in found {
                     let (sequence, id) = (event.sequence, event.id);
                     let topic = event.topic.take().unwrap_or_default();
-                    if is_certain || self.selector.includes(table, &topic, event) {
-                        events.push((EventRef { sequence, id }, topic));
-                    } else if self.selector.is_mentioned_in(&topic) {
-                        report.skipped_topics.insert(topic);
+                    match (!is_certain).then(|| self.selector.owner(table, &topic, event)) {
+                        None | Some(Owner::Tenant) => {
+                            events.push((EventRef { sequence, id }, topic))
+                        }
+                        Some(Owner::Doubtful) => drop(report.skipped_topics.insert(topic)),
+                        Some(Owner::Other) => {}
                     }
                 }
-                if self.erase_batch(conn, &target, events, report).await? {
-                    report.remaining_columns.extend(columns.iter().cloned());
+                if let Some(history) = history.filter(|_| is_certain && !self.is_dry_run) {
+                    let copies = copies_of(conn, history, &events).await?;
+                    self.erase_batch(conn, history, copies, report).await?;
                 }
+                self.erase_batch(conn, &target, events, report).await?;
             }
         }
         Ok(())
     }
 
-    /// Erases those of `events` that are delivered, and returns true if there are any.
+    /// Erases those of `events` that are delivered.
     async fn erase_batch(
         &self,
         conn: Conn<'_>,
         target: &ErasedTable,
         events: Vec<(EventRef, String)>,
         report: &mut TenantErasureReport,
-    ) -> Result<bool, DbErr> {
+    ) -> Result<(), DbErr> {
         let mut delivered = events.iter().map(|(event, _)| *event).collect_vec();
         let (undelivered, dead_letters) = target.keep_delivered(conn, &mut delivered).await?;
         report.undelivered += undelivered + delivered.len();
@@ -250,23 +279,41 @@ impl TenantErasure<'_> {
             }
         }
         (self.on_progress)(report.outbox_events + report.history_events);
-        Ok(!delivered.is_empty())
+        Ok(())
     }
 }
 
-/// Also returns true for a table that MySQL's catalog [hides] from the role, so that the erasure
-/// fails instead of skipping it.
+/// Returns false if the catalog lacks `table`. MySQL's also [hides] the tables that the role has no
+/// privileges on, so a built-in table is read there, which then fails.
 ///
 /// [hides]: https://dev.mysql.com/doc/refman/8.4/en/information-schema-introduction.html
 async fn exists(conn: Conn<'_>, table: &TableName) -> Result<bool, DbErr> {
     let names = table_names(conn, table);
-    if conn.backend() != DbBackend::MySql {
+    let built_in = [TableName::of::<Entity>(), TableName::of::<outbox::Entity>()];
+    if conn.backend() != DbBackend::MySql || !built_in.contains(table) {
         return table_exists(conn, &names).await;
     }
     match store::oldest_keys(conn, &names, 0).await {
         Err(error) if is_unknown_table(&error) => Ok(false),
         result => result.map(|_| true),
     }
+}
+
+/// Returns the copies of `events` in `history` that are not erased yet.
+async fn copies_of(
+    conn: Conn<'_>,
+    history: &ErasedTable,
+    events: &[(EventRef, String)],
+) -> Result<Vec<(EventRef, String)>, DbErr> {
+    let ids = events.iter().map(|(event, _)| event.id).collect_vec();
+    let mut copies = store::read_payloads(conn, &history.names, &ids).await?;
+    copies.retain(|copy| copy.payload.as_str() != TOMBSTONE);
+    let with_topic = |copy| {
+        let copy = reference(copy);
+        let (_, topic) = events.iter().find(|(event, _)| event.id == copy.id)?;
+        Some((copy, topic.clone()))
+    };
+    Ok(copies.iter().filter_map(with_topic).collect())
 }
 
 /// Turns `events` into tombstones, in a transaction. Returns those that no consumer awaits.

@@ -1,14 +1,14 @@
 //! Decides which stored events belong to a tenant.
 //!
-//! The topic identifies most of them. The row in the payload identifies the changes from before the
-//! tenant was declared, and the snapshots of a backfill with its own topic.
+//! The row in a change decides, because the change may predate the tenant's declaration or have a
+//! backfill's topic. If the row lacks the tenant, and for a custom event, the topic decides.
 
 use itertools::Itertools;
 use serde_json::value::RawValue;
 
 use crate::capture::event::tenant::segment;
 use crate::capture::schema::tenant_topics::topics_of_tenant;
-use crate::capture::{self, OPERATION_TEXTS, TableName, TenantTopics};
+use crate::capture::{self, AnyEntity, Column, OPERATION_TEXTS, TableName, TenantTopics};
 use crate::error::Error;
 use crate::event::topics::{TopicFilter, TopicPattern};
 use crate::handler::label::label_of;
@@ -17,11 +17,22 @@ use crate::history::change::image::parse_object;
 use crate::store::history::{EventFilter, StoredEvent, TenantSearch};
 use crate::store::sql::table::TableNames;
 
+/// The member of a change that has the primary key.
+const PK: &str = "pk";
+
+/// The result of [`TenantSelector::owner`].
+pub(super) enum Owner {
+    Tenant,
+    /// The event mentions the tenant's id, but no namespace or entity assigns it to the tenant.
+    Doubtful,
+    Other,
+}
+
 /// Selects the events of one tenant, by the entities of this program or by the names of fields.
 pub(crate) struct TenantSelector {
     search: TenantSearch,
     /// Whether `search.fields` applies to every change, because the entities are unknown.
-    is_for_any_entity: bool,
+    pub(super) is_for_any_entity: bool,
 }
 
 impl TenantSelector {
@@ -30,9 +41,9 @@ impl TenantSelector {
         let entities = capture::all_captured().collect_vec();
         let mut fields = Vec::new();
         for entity in &entities {
-            if let Some(column) = entity.tenant() {
-                fields.extend(column.former_fields.iter().chain([&column.field]).copied());
-                fields.extend((column.is_key && entity.key().len() == 1).then_some("pk"));
+            if let Some(column) = tenant_of(entity) {
+                fields.push(member_name(entity, column));
+                fields.extend(column.former_fields);
             }
         }
         if fields.is_empty() && namespaces.is_empty() {
@@ -89,47 +100,59 @@ impl TenantSelector {
         self.search.filters(names, column)
     }
 
-    /// Returns true if the tenant is one of the dotted parts of `topic`.
-    pub(super) fn is_mentioned_in(&self, topic: &str) -> bool {
-        topic.contains(&self.search.infix)
+    pub(super) fn owner(&self, table: &TableName, topic: &str, event: StoredEvent) -> Owner {
+        let patterns = self.search.topics.included.iter().flatten();
+        let matching = patterns.filter(|it| it.matches(topic)).collect_vec();
+        if (matching.iter()).any(|it| matches!(it, TopicPattern::Prefix(_))) {
+            return Owner::Tenant;
+        }
+        let mut is_own = !matching.is_empty();
+        let mut is_mentioned = topic.contains(&self.search.infix);
+        // The entity may have had the default template when it wrote the event.
+        let label = label_of(event.payload.as_str()).unwrap_or_default();
+        let operation = topic.strip_prefix(&(label.to_lowercase() + &self.search.infix));
+        if let Some(change) = Change::from_stored(table, event) {
+            let declared = change
+                .entity()
+                .and_then(|entity| Some((entity, tenant_of(entity)?)));
+            let fields = match declared.filter(|_| !self.is_for_any_entity) {
+                Some((entity, column)) => vec![member_name(entity, column)],
+                None => self
+                    .search
+                    .fields
+                    .iter()
+                    .map(String::as_str)
+                    .filter(|it| *it != PK)
+                    .collect(),
+            };
+            let in_row = self.is_in_row(&change, &fields);
+            is_mentioned |= in_row == Some(true);
+            if declared.is_some() || self.is_for_any_entity {
+                let is_masked = declared.is_some_and(|(_, column)| column.json_with.is_some());
+                let by_topic = is_own || operation.is_some_and(|it| OPERATION_TEXTS.contains(&it));
+                is_own = in_row.filter(|_| !is_masked).unwrap_or(by_topic);
+            }
+        }
+        match (is_own, is_mentioned) {
+            (true, _) => Owner::Tenant,
+            (false, true) => Owner::Doubtful,
+            (false, false) => Owner::Other,
+        }
     }
 
-    pub(super) fn includes(&self, table: &TableName, topic: &str, event: StoredEvent) -> bool {
-        if self.search.topics.includes(topic) {
-            return true;
-        }
-        let label = label_of(event.payload.as_str()).unwrap_or_default();
-        let Some(change) = Change::from_stored(table, event) else {
-            return false;
-        };
-        let entity = change.entity().filter(|_| !self.is_for_any_entity);
-        let column = entity.and_then(|entity| entity.tenant());
-        if column.is_none() && !self.is_for_any_entity {
-            return false;
-        }
-        // The entity may have had the default template when it wrote the event.
-        let default_start = label.to_lowercase() + &self.search.infix;
-        let operation = topic.strip_prefix(&default_start);
-        if operation.is_some_and(|it| OPERATION_TEXTS.contains(&it)) {
-            return true;
-        }
-        let fields = match entity.zip(column) {
-            Some((entity, column)) if column.is_key && entity.key().len() == 1 => {
-                return (change.pk.parse::<Box<RawValue>>()).is_ok_and(|pk| self.is_tenant(&pk));
-            }
-            Some((_, column)) if column.json_with.is_some() => return false,
-            Some((_, column)) => vec![column.field],
-            None => self.search.fields.iter().map(String::as_str).collect(),
-        };
+    /// Returns whether one of `fields` has the tenant, or `None` if the change lacks them all.
+    fn is_in_row(&self, change: &Change, fields: &[&str]) -> Option<bool> {
         let objects = [
             change.before.as_ref(),
             change.after.as_ref(),
             Some(&change.pk),
         ];
-        objects.map(parse_object).iter().any(|object| {
-            let mut values = fields.iter().filter_map(|field| object.get(*field));
-            values.any(|value| self.is_tenant(value))
-        })
+        let members = objects.into_iter().flat_map(parse_object);
+        let key = change.pk.parse::<Option<Box<RawValue>>>().ok().flatten();
+        (members.chain(key.map(|key| (PK.to_owned(), key))))
+            .filter(|(name, _)| fields.contains(&name.as_str()))
+            .map(|(_, value)| self.is_tenant(&value))
+            .max()
     }
 
     fn is_tenant(&self, value: &RawValue) -> bool {
@@ -137,5 +160,25 @@ impl TenantSelector {
             Ok(text) => text.as_ref() == Some(&self.search.tenant),
             Err(_) => value.get() == self.search.tenant,
         }
+    }
+}
+
+/// Returns the entity's tenant, or else the column that it copies to its outbox's tenant.
+pub(super) fn tenant_of(entity: &AnyEntity) -> Option<&Column> {
+    entity.tenant().or_else(|| {
+        let (name, _) = entity.outbox.tenant.as_ref()?;
+        let copy = entity
+            .outbox_columns()
+            .find(|(target, _)| target.name == *name);
+        Some(copy?.1)
+    })
+}
+
+/// Returns the member of a change in which `column` is most certain to be.
+fn member_name(entity: &AnyEntity, column: &Column) -> &'static str {
+    if column.is_key && entity.key().len() == 1 {
+        PK
+    } else {
+        column.field
     }
 }

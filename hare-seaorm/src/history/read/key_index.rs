@@ -65,10 +65,14 @@ pub(super) async fn take_indexed(
     let Some(sample) = by_key.keys().next().map(|text| &keys[text]) else {
         return Ok(Vec::new());
     };
-    let existing = match existing_keys(conn, entity, sample, &open).await {
-        // The role may be unable to read the table. In a transaction, the next query would fail.
-        Err(_) if matches!(conn.kind(), Kind::Pool(_)) => None,
-        result => result?,
+    // The role may be unable to read the table, and that error would abort a transaction. The scan
+    // reports any other error.
+    let existing = match conn.kind() {
+        Kind::Pool(_) => existing_keys(conn, entity, sample, &open)
+            .await
+            .ok()
+            .flatten(),
+        _ => (!sample.iter().any(|it| matches!(it, Value::String(_)))).then(HashSet::new),
     };
     let Some(existing) = existing else {
         return Ok(Vec::new());
@@ -79,16 +83,14 @@ pub(super) async fn take_indexed(
 }
 
 /// Returns the texts of those of `keys` that have a row. Returns `None` if the table may treat
-/// another spelling of `sample` as equal, or if the RBAC user may not read it.
+/// another spelling of `sample` as equal.
 async fn existing_keys(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
     sample: &Key,
     keys: &[Key],
 ) -> Result<Option<HashSet<String>>, Error> {
-    if check_readable(conn, &entity.table).is_err() {
-        return Ok(None);
-    }
+    check_readable(conn, &entity.table)?;
     for (index, column) in entity.key().enumerate() {
         let with_text = |text: &str| {
             let value = |(at, value): (_, &Value)| {

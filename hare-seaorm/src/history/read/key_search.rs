@@ -4,6 +4,7 @@
 //! in `tests/history/erasure.rs` and `tests/history/many_keys.rs`.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 use futures_util::FutureExt;
 use itertools::Itertools;
@@ -27,6 +28,7 @@ use crate::history::source::{check_readable, check_source, check_stored, read_er
 use crate::history::warnings::warn_incomplete;
 use crate::json::write_value;
 use crate::store::history::{Direction, EventFilter, EventSearch, KeysSearch};
+use crate::store::sql::conventions::backfill::BACKFILL_HEADER;
 
 const UNKNOWN_FORMER_KEY: &str = "an update set the primary key, and its event does not \
     show the former key; if the key changed, also pass the former one to `history::with_key`";
@@ -51,7 +53,8 @@ const MAX_WORDS: usize = 8;
 ///
 /// If the event of a key change is erased, or has neither `before` nor `hare_previous_pk`, the call
 /// cannot find the earlier key and logs `hare.history_incomplete`. Search for that key too. A
-/// spelling with other accents is never found.
+/// spelling with other accents is never found. A row that gave up the key in its first stored
+/// change may be found only by its new key.
 ///
 /// # Errors
 ///
@@ -127,9 +130,12 @@ async fn load(
     }
     let mut changes = sort_changes(conn, changes).await.map_err(read_error)?;
     keep_times_monotonic_per_row(&mut changes);
+    let is_backfilled =
+        |it: &&Change| it.is_snapshot && it.headers.as_str().contains(BACKFILL_HEADER);
+    let backfilled: Arc<[Change]> = changes.iter().filter(is_backfilled).cloned().collect();
     let mut first_by_key = HashMap::new();
     for change in &mut changes {
-        change.location.has_listed_snapshots = true;
+        change.location.backfilled = Some(Arc::clone(&backfilled));
         let text = key_text_from_pk(entity, &change.pk).unwrap_or_default();
         first_by_key.entry(text).or_insert(&*change);
     }

@@ -83,7 +83,9 @@ impl<M: OutboxEvent> Declarations<M> {
                 discarded.extend(own.topics.failure_patterns());
             }
             let patterns = own.topics.filter().included.unwrap_or_default();
-            if let Some(problem) = writers.missing_tenant(&patterns) {
+            if definition.has_listed_topics
+                && let Some(problem) = writers.missing_tenant(&patterns)
+            {
                 problems.push(about_subscription(&definition.name, &problem));
             }
             if definition.start == Some(Start::Backfill)

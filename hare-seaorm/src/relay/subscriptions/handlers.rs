@@ -49,9 +49,9 @@ impl<M: OutboxEvent> Subscription<M> {
     /// An event that cannot be decoded counts as a failed attempt, without a call.
     ///
     /// A handler of changes skips custom events and the changes of other entities on its topics,
-    /// and is [`strict`](Self::strict). It has all topics if its entity uses `topic_with`. A
-    /// handler of `ReceivedEvent<T>` also decodes the [`topics`](Self::topics) that you list as
-    /// `T`.
+    /// and is [`strict`](Self::strict). It has all topics if its entity uses `topic_with`, and
+    /// with a tenant, those that start with the template's text before `{tenant}`. A handler of
+    /// `ReceivedEvent<T>` also decodes the [`topics`](Self::topics) that you list as `T`.
     #[doc(alias = "handler", alias = "worker")]
     pub fn typed<I: HandlerInput<M>>(
         name: impl Into<String>,

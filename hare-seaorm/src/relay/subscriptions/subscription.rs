@@ -383,6 +383,10 @@ pub(super) struct Definition<M> {
     /// Whether the handler's argument selects no topics, and the application has listed none.
     pub(super) lacks_topics: bool,
     pub(super) has_conditions: bool,
+    /// Whether the application has listed the topics, instead of a handler's argument.
+    pub(super) has_listed_topics: bool,
+    /// Whether the topics are those of an entity with a tenant.
+    is_for_all_tenants: bool,
     overrides: Vec<Override>,
     misplaced_option: Option<String>,
 }
@@ -395,6 +399,11 @@ impl<M: OutboxEvent> From<Subscription<M>> for Definition<M> {
                 subscription.handler.as_ref().map(|handler| &handler.filter),
                 Some(Filter::Changes(changes)) if changes.has_conditions()
             ),
+            has_listed_topics: subscription.topics.is_some(),
+            is_for_all_tenants: matches!(
+                subscription.handler.as_ref().map(|handler| &handler.filter),
+                Some(Filter::Changes(changes)) if changes.entity().has_tenant_topics()
+            ) && subscription.topics.is_none(),
             lacks_topics: subscription.handler.as_ref().is_some_and(|handler| {
                 matches!(handler.filter, Filter::Received) && !handler.has_listed_topics
             }),
@@ -459,6 +468,11 @@ impl<M: OutboxEvent> Definition<M> {
         relay: &RelayOptions,
     ) -> RelayOptions {
         let mut options = self.options(relay);
+        // The handler stored `*` while a function computed its entity's topics. It skips the other
+        // events, which would otherwise stay in its queue and block their keys.
+        if self.is_for_all_tenants && stored.topics.iter().any(TopicPattern::is_every_topic) {
+            options.topics.included = Some(vec!["*".to_owned()]);
+        }
         if self.topics.is_none() && stored.failure_patterns().next().is_some() {
             let named = stored.failure_patterns().map(ToString::to_string);
             // Version 0.1.11 has stored invalid patterns, which match no failure event.

@@ -67,7 +67,10 @@ impl TenantSearch {
     fn in_column(&self, backend: DbBackend, column: &str) -> Fragment {
         let template = match backend {
             DbBackend::Postgres => "convert_to(CAST(o.{column} AS text), 'UTF8') IN ({forms})",
-            DbBackend::MySql => "CAST(o.{column} AS BINARY) IN ({forms})",
+            DbBackend::MySql => {
+                "(CAST(o.{column} AS BINARY) IN ({forms})\
+                 \n  OR CAST(CONVERT(o.{column} USING utf8mb4) AS BINARY) IN ({forms}))"
+            }
             _ => "CAST(o.{column} AS BLOB) IN ({forms})",
         };
         let id = Uuid::try_parse(&self.tenant).ok();

@@ -6,7 +6,7 @@
 use sea_orm::sea_query::{Condition, Expr, ExprTrait, LockType, SelectStatement, SimpleExpr};
 use sea_orm::{
     ConnectionTrait, DbBackend, DbErr, EntityName, FromQueryResult, IdenStatic, QueryFilter,
-    QueryTrait, Statement, Value,
+    QuerySelect, QueryTrait, Statement, Value,
 };
 use uuid::Uuid;
 
@@ -73,15 +73,21 @@ pub(crate) async fn find<O: OutboxEntity>(
     Ok(found)
 }
 
-/// Returns the stored events that have these ids, in no particular order.
+/// Returns the stored events that have these ids, in no particular order. With `locks`, MySQL also
+/// finds those that were committed after the snapshot.
 pub(crate) async fn find_by_ids<O: OutboxEntity>(
     conn: Conn<'_>,
     ids: &[Uuid],
+    locks: bool,
 ) -> Result<Vec<O::Model>, DbErr> {
     let mut found = Vec::with_capacity(ids.len());
     for chunk in ids.chunks(MAX_CHUNK_ROWS) {
         let is_listed = Expr::col("id").is_in(pad(chunk).copied());
-        found.extend(O::find().filter(is_listed).all(&conn).await?);
+        let mut select = O::find().filter(is_listed);
+        if locks {
+            select = select.lock_exclusive();
+        }
+        found.extend(select.all(&conn).await?);
     }
     Ok(found)
 }

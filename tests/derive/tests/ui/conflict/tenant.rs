@@ -43,4 +43,29 @@ mod outbox {
     }
 }
 
+pub struct Flat;
+
+impl hare_seaorm::capture::CaptureProfile for Flat {
+    type Outbox = hare_seaorm::outbox::Entity;
+    type Functions = ();
+    const TOPIC: &'static str = "{app}.{model}.{operation}";
+}
+
+mod inheriting {
+    use sea_orm::entity::prelude::*;
+
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
+    #[sea_orm(table_name = "inheriting")]
+    #[hare(capture(app = "shop", profile = super::Flat))]
+    pub struct Model {
+        #[sea_orm(primary_key)]
+        pub id: i32,
+        #[hare(tenant)]
+        pub tenant_id: i32,
+    }
+
+    #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+    pub enum Relation {}
+}
+
 fn main() {}
