@@ -369,7 +369,10 @@ macro_rules! check_without_old_rows {
             tenant: Set(tenant.map(str::to_owned)),
             total: Set(total),
         };
-        let tenants = TENANTS.into_iter().chain(["", "a\\'\"%/ "]).map(Some);
+        let tenants = TENANTS
+            .into_iter()
+            .chain(["", "a\\'\"%/ ", "/09:@AOPZ[_`aopz{-,<"])
+            .map(Some);
         for (id, tenant) in (0..).zip(tenants.chain([None])) {
             let with_total = |total| $module::ActiveModel {
                 tenant: Unchanged(None),

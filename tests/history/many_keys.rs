@@ -32,7 +32,7 @@ macro_rules! entity {
 entity!(post, "many_post", [history], id: i32);
 entity!(entry, "many_entry", [outbox = hare_seaorm::history::Entity], id: i32);
 entity!(login, "many_login", [history, payload = "keys"], name: String);
-entity!(vote, "many_vote", [envelope = "cloudevents", unordered], org: i32, id: Uuid);
+entity!(vote, "many_vote", [envelope = "cloudevents", unordered], pk: i32, id: Uuid);
 
 /// Returns the number of statements that search the payloads of `table`.
 fn scans(statements: &[String], table: &str) -> usize {
@@ -203,7 +203,7 @@ async fn composite_keys_are_found_in_cloud_events(t: TestDb) {
     let keys =
         Vec::from_iter((0..30).map(|it: i32| (it % 3, Uuid::from_u128(0xA0 + (it / 3) as u128))));
     let votes = keys.iter().map(|(org, id)| vote::ActiveModel {
-        org: Set(*org),
+        pk: Set(*org),
         id: Set(*id),
         text: Set(String::new()),
     });
@@ -216,7 +216,7 @@ async fn composite_keys_are_found_in_cloud_events(t: TestDb) {
         let changes = history::with_keys::<vote::Entity>(wanted.clone(), &t.db).await;
         let key = |it: &Change| {
             let pk: serde_json::Value = it.pk.parse().unwrap();
-            serde_json::from_value(serde_json::json!([pk["org"], pk["id"]])).unwrap()
+            serde_json::from_value(serde_json::json!([pk["pk"], pk["id"]])).unwrap()
         };
         let found: BTreeSet<(i32, Uuid)> = changes.unwrap().iter().map(key).collect();
         assert_eq!(found, BTreeSet::from_iter(wanted));

@@ -15,7 +15,6 @@ use super::key_index::{is_same_key, take_indexed};
 use super::key_path::{KeyChange, KeyScan, previous_key};
 use super::load::{check_undeclared_rename, keep_times_monotonic_per_row};
 use super::timeline::RowState;
-use crate::capture::event::envelope::PREVIOUS_PK;
 use crate::capture::{AnyEntity, CapturedEntity, Key, TableName};
 use crate::connection::Conn;
 use crate::error::Error;
@@ -269,11 +268,9 @@ fn keys_search(entity: &AnyEntity, keys: &HashMap<String, Key>) -> KeysSearch {
     let without_token = keys
         .values()
         .filter(|key| index.and_then(|it| token(key, it)).is_none());
-    // An event without `hare_previous_pk` can still list a field of the key in `changed`.
     let fields = entity
         .key()
         .flat_map(|it| it.former_fields.iter().chain([&it.field]));
-    let listed = fields.flat_map(|field| [format!("\"{field}\","), format!("\"{field}\"]")]);
     KeysSearch {
         labels: entity.labels().cloned().collect(),
         field: column
@@ -281,7 +278,7 @@ fn keys_search(entity: &AnyEntity, keys: &HashMap<String, Key>) -> KeysSearch {
             .map(|(_, column)| column.field),
         tokens: index.map(tokens).unwrap_or_default(),
         words: without_token.map(words).collect(),
-        key_changes: listed.chain([format!("\"{PREVIOUS_PK}\":")]).collect(),
+        key_fields: fields.copied().collect(),
     }
 }
 

@@ -26,8 +26,8 @@ pub(crate) struct KeysSearch {
     pub(crate) tokens: Vec<String>,
     /// The words of each key that has no token, as in [`EventFilter::Text`].
     pub(crate) words: Vec<Vec<String>>,
-    /// Texts that mark an event whose row may have had another key before.
-    pub(crate) key_changes: Vec<String>,
+    /// The names of the key's fields. An event that has changed one may have had a wanted key.
+    pub(crate) key_fields: Vec<&'static str>,
 }
 
 impl KeysSearch {
@@ -50,9 +50,9 @@ impl KeysSearch {
                 |words: &Vec<_>| sql!("(TRUE{words})", words = and_words(backend, words));
             conditions.extend(self.words.iter().map(has_words));
             conditions.extend(
-                self.key_changes
+                self.key_fields
                     .iter()
-                    .map(|text| payload_contains(backend, text)),
+                    .map(|it| lists_as_changed(backend, it)),
             );
         }
         EventFilter::Field(table_sql!(
@@ -64,31 +64,27 @@ impl KeysSearch {
     }
 
     fn has_token(&self, backend: DbBackend) -> Fragment {
-        let after = |text: Fragment, member: &str, limit: Fragment| {
-            let name = format!("\"{member}\":");
-            let (start, length) = (
-                position(backend, text.clone(), &name),
-                inline_number(name.len()),
-            );
-            sql!(
-                "SUBSTR({text}, {start} + {length}{limit})",
-                text,
-                start,
-                length,
-                limit
-            )
+        let payload = payload_text(backend);
+        let text = match self.field {
+            // The brace distinguishes the key from a field of it that is also named `pk`.
+            Some(field) => after(
+                backend,
+                after(backend, payload, "\"pk\":{"),
+                &format!("\"{field}\":"),
+            ),
+            None => after(backend, payload, "\"pk\":"),
         };
-        let (text, limit) = (payload_text(backend), Fragment::text(format!(", {WINDOW}")));
-        let window = match self.field {
-            Some(field) => after(after(text, "pk", Fragment::default()), field, limit),
-            None => after(text, "pk", limit),
-        };
-        let first_value = match backend {
+        let window = sql!(
+            "SUBSTR({text}, 1, {length})",
+            text,
+            length = inline_number(WINDOW)
+        );
+        let comparable = match backend {
             // Under a Turkish collation, the lower case of `I` would not be `i`.
-            DbBackend::Postgres => "split_part({window}, ',', 1) COLLATE \"C\"",
+            DbBackend::Postgres => "{value} COLLATE \"C\"",
             // The window can end inside a character, and any bytes are valid in `latin1`.
-            DbBackend::MySql => "CONVERT(SUBSTRING_INDEX({window}, ',', 1) USING latin1)",
-            _ => "SUBSTR({window}, 1, INSTR({window} || ',', ',') - 1)",
+            DbBackend::MySql => "CONVERT({value} USING latin1)",
+            _ => "{value}",
         };
         // On PostgreSQL, a generic plan would compare a list of parameters one by one.
         let tokens = match backend {
@@ -100,11 +96,52 @@ impl KeysSearch {
         };
         sql!(
             "LOWER(REPLACE(REPLACE(REPLACE({value}, '\"', ''), '{brace}', ''), ' ', '')) IN ({tokens})",
-            value = sql!(first_value, window),
+            value = sql!(comparable, value = until(backend, window, ",")),
             brace = Fragment::text("}"),
             tokens,
         )
     }
+}
+
+/// Returns the condition that `changed` may list `field`.
+fn lists_as_changed(backend: DbBackend, field: &str) -> Fragment {
+    const START: &str = "\"changed\":[";
+    let list = until(backend, after(backend, payload_text(backend), START), "]");
+    let in_list = sql!(
+        "{found} > 0",
+        found = position(backend, list, &format!("\"{field}\""))
+    );
+    match backend {
+        DbBackend::Postgres => in_list,
+        _ => sql!(
+            "({has_list} AND {in_list})",
+            has_list = payload_contains(backend, START),
+            in_list
+        ),
+    }
+}
+
+/// Returns the part of `text` that follows the first `start`. On PostgreSQL, it ends at the second
+/// one, and is empty if there is none.
+fn after(backend: DbBackend, text: Fragment, start: &str) -> Fragment {
+    if backend == DbBackend::Postgres {
+        return sql!("split_part({text}, {start}, 2)", text, start);
+    }
+    let (found, length) = (
+        position(backend, text.clone(), start),
+        inline_number(start.len()),
+    );
+    sql!("SUBSTR({text}, {found} + {length})", text, found, length)
+}
+
+/// Returns the part of `text` before the first `end`, or all of it. `end` is inlined.
+fn until(backend: DbBackend, text: Fragment, end: &'static str) -> Fragment {
+    let template = match backend {
+        DbBackend::Postgres => "split_part({text}, '{end}', 1)",
+        DbBackend::MySql => "SUBSTRING_INDEX({text}, '{end}', 1)",
+        _ => "SUBSTR({text}, 1, INSTR({text} || '{end}', '{end}') - 1)",
+    };
+    sql!(template, text, end = Fragment::text(end))
 }
 
 #[cfg(test)]
@@ -137,7 +174,7 @@ mod tests {
                 field,
                 tokens: vec!["7".to_owned(), "8".to_owned()],
                 words: vec![vec!["zo".to_owned()]],
-                key_changes: vec!["\"id\"]".to_owned()],
+                key_fields: vec!["id"],
             };
             let search = EventSearch::all(search.filter(names), Direction::NewestFirst);
             event_sizes_statement(names, &search, 16)

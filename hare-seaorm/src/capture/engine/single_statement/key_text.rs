@@ -14,6 +14,7 @@ use crate::capture::event::routing::{
     LONG_KEY_PREFIX_CHARS, ROW_KEY, piece_text, shorten, topic_parts,
 };
 use crate::capture::event::tenant::NO_TENANT;
+use crate::capture::sql::literal;
 use crate::outbox::MAX_KEY_CHARS;
 
 /// A part of a text that is built for each row.
@@ -63,19 +64,31 @@ fn tenant_segment(returned: &ReturnedColumns<'_>, column: &Column) -> Option<Str
     let encoding = if kind.is_integer() || kind.element == ArrayType::Uuid {
         String::new()
     } else {
-        let character = "\"hare_character\"";
         format!(
-            "WHEN {text} ~ '[^A-Za-z0-9_-]' THEN (SELECT string_agg(\
-             CASE WHEN {character} ~ '[A-Za-z0-9_-]' THEN {character} \
-             ELSE regexp_replace(upper(encode(convert_to({character}, 'UTF8'), 'hex')), '..', \
-             '%' || chr(92) || '&', 'g') END, '' ORDER BY \"hare_place\") \
-             FROM unnest(string_to_array({text}, NULL)) \
-             WITH ORDINALITY AS \"hare_tenant\" ({character}, \"hare_place\")) "
+            "WHEN {text} ~ '[^A-Za-z0-9_-]' THEN {} ",
+            percent_encoded(&text)
         )
     };
     Some(format!(
         "CASE WHEN {value} IS NULL THEN '{NO_TENANT}' {encoding}ELSE {text} END"
     ))
+}
+
+/// Returns SQL that percent-encodes `text`, by rewriting the hex digits of its bytes. A subquery
+/// over its characters would be simpler, but would cost every write time to set up.
+fn percent_encoded(text: &str) -> String {
+    let replace = |sql: String, pattern: &str, with: &str| {
+        format!("regexp_replace({sql}, '{pattern}', {}, 'g')", literal(with))
+    };
+    let bytes = format!("upper(encode(convert_to({text}, 'UTF8'), 'hex'))");
+    // `61` and `2E`, for `a.`, become `61%2E`, and then `6125<2<E`.
+    let marked = replace(bytes, "..", r"%\&");
+    let marked = replace(marked, "%(2D|3[0-9]|5F|[46][1-9A-F]|[57][0-9A])", r"\1");
+    let mut sql = replace(marked, "%(.)(.)", r"25<\1<\2");
+    for letter in 'A'..='F' {
+        sql = format!("replace({sql}, '<{letter}', '{:X}')", u32::from(letter));
+    }
+    format!("convert_from(decode(replace({sql}, '<', '3'), 'hex'), 'UTF8')")
 }
 
 /// Returns SQL for the ordering key that consists of `pieces`, or for the row's own key if one of
