@@ -190,13 +190,15 @@ impl CheckedOutbox {
         let conflict_columns = &self.conflict_columns;
         let marked = self.extra_fields.iter().find(|it| it.tenant.is_some());
         let tenant_column = marked.and_then(|extra| {
-            let (ExtraFieldKind::Column { variant, .. }, ty) = (&extra.kind, &extra.field.ty) else {
+            let (ExtraFieldKind::Column { variant, .. }, ty) = (&extra.kind, &extra.field.ty)
+            else {
                 return None;
             };
             let sea_query = quote!(#private::sea_orm::sea_query);
+            let option = quote!(::core::option::Option);
             Some(quote! {
-                fn tenant_column() -> ::core::option::Option<(Self::Column, #sea_query::ArrayType)> {
-                    ::core::option::Option::Some((Column::#variant, #private::value_kind::<#ty>().element))
+                fn tenant_column() -> #option<(Self::Column, #sea_query::ArrayType)> {
+                    #option::Some((Column::#variant, #private::value_kind::<#ty>().element))
                 }
             })
         });

@@ -87,7 +87,7 @@ use crate::store::sql::layout::NeededIndex;
 /// - The oldest or newest 1,000 events of a table contain a field that their entity now omits (see
 ///   [`erase_column`](crate::history::erase_column)). The check loads at most 4 MiB of payloads
 ///   from each end, and cannot detect values from before a `json_with` mask.
-/// - A stored subscription's topic, or an entity's ordering key, looks misspelled.
+/// - A stored subscription's topic, an ordering key or a profile's `TENANT` looks misspelled.
 /// - Several entities capture one table, or recent events look like duplicates from a trigger.
 /// - A trigger or rule can skip a captured row, or MariaDB hides the actions of a foreign key.
 /// - Row-level security hides the library's rows from this role, or the library's tables are open

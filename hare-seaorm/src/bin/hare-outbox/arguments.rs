@@ -230,8 +230,8 @@ pub(crate) enum Command {
     /// Permanently erase a tenant's delivered events and its history
     ///
     /// It erases the changes that have the tenant in --field or in a topic of the default template,
-    /// and the custom events of each --namespace. They lose their payloads, headers, keys and failed
-    /// attempts. Run it for each outbox.
+    /// and the custom events of each --namespace. They lose their payloads, headers, keys and
+    /// failed attempts. Run it for each outbox.
     ///
     /// Undelivered events and dead letters are left as they are, and the exit status is then 1. The
     /// command can be interrupted and repeated.
@@ -265,10 +265,12 @@ pub(crate) struct EraseTenantOptions {
     #[arg(value_parser = parse_name, allow_negative_numbers = true)]
     pub(crate) tenant: String,
     /// Name of the tenant's field in entities, or of its column in a custom outbox; repeatable
-    #[arg(long = "field", required = true, value_name = "NAME", value_delimiter = ',', value_parser = parse_name)]
+    #[arg(long = "field", value_name = "NAME", required = true)]
+    #[arg(value_delimiter = ',', value_parser = parse_name)]
     pub(crate) fields: Vec<String>,
     /// Namespace of custom events, such as `public` for `public.7.invoice.paid`; repeatable
-    #[arg(long = "namespace", value_name = "NAME", value_delimiter = ',', value_parser = parse_name)]
+    #[arg(long = "namespace", value_name = "NAME")]
+    #[arg(value_delimiter = ',', value_parser = parse_name)]
     pub(crate) namespaces: Vec<String>,
     /// Count the events without erasing them
     #[arg(long)]

@@ -518,7 +518,8 @@ mod tests {
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         let backend = names.backend;
         let location = Location::new(backend, None, "hare_outbox");
-        let topics = TopicFilter::of_patterns(&["loan", "mail.*"], &[]);
+        let topics = ["loan".to_owned(), "mail".to_owned()];
+        let filter = TopicFilter::of_patterns(&["loan", "mail.*"], &[]);
         let time = DateTimeUtc::UNIX_EPOCH;
         let mut statements = vec![
             events_statement(names, &[1, 3]),
@@ -526,7 +527,7 @@ mod tests {
             read_statement(
                 backend,
                 &location,
-                &and_topics_indexed(backend, "", &topics),
+                &and_topics_indexed(backend, "", &filter),
             ),
             read_statement(backend, &location, &and_older_than(names, Duration::ZERO)),
             recent_statement(names, &location, Duration::ZERO, Some(time)),

@@ -36,7 +36,7 @@ impl<'e> ReturnedColumns<'e> {
     ///
     /// These are all columns if the caller wants rows. Otherwise they are the primary key and the
     /// columns of the before and after images, if events contain images. The sources of the
-    /// entity's `outbox_columns`, its tenant and the columns of its ordering key are always included.
+    /// entity's `outbox_columns`, its tenant and its ordering key are always included.
     pub(super) fn new(entity: &'e AnyEntity, mode: ResultMode) -> Self {
         let mut written: Vec<&Column> = if mode == ResultMode::Rows {
             entity.columns.iter().collect()

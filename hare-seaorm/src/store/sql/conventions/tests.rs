@@ -84,6 +84,9 @@ fn the_form_of_an_erased_event_is_frozen() {
         r#"SUBSTR(o.payload, 1, 11) IN ('{"changed":', '{"data":{"c')"#
     );
     assert_eq!(erased::NOT_ERASED_HEADER, "hare-outbox-not-erased");
+    assert_eq!(erased::TOMBSTONE_LABEL, "hare.Erased");
+    assert!(erased::TOMBSTONE.contains(r#""model":"hare.Erased""#));
+    assert!(erased::looks_erased(erased::TOMBSTONE));
 }
 
 #[test]
