@@ -593,11 +593,10 @@ async fn schemas_that_share_an_outbox_or_have_their_own_history_are_refused(t: C
     let shared = history::erase_tenant("1", &[], &t.db).await;
     assert_error(shared, &["exists in several schemas"]);
 
-    t.execute(
-        "CREATE TABLE us.hare_outbox (LIKE hare_outbox INCLUDING ALL);
-         CREATE TABLE us.hare_history (LIKE hare_history INCLUDING ALL)",
-    )
-    .await;
+    for table in ["outbox", "history", "subscription", "delivery"] {
+        let copy = format!("CREATE TABLE us.hare_{table} (LIKE hare_{table} INCLUDING ALL)");
+        t.execute(&copy).await;
+    }
     let arguments = [&COMMAND[..], &["--yes", "--table", "us.hare_outbox"]].concat();
     let (code, _, errors) = run(&t.url, &arguments).await;
     assert!(
