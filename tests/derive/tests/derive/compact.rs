@@ -162,6 +162,8 @@ fn every_key_and_every_default_is_declared() {
             Piece::Text("."),
             Piece::Model,
             Piece::Text("."),
+            Piece::Tenant,
+            Piece::Text("."),
             Piece::Operation
         ]
     );
