@@ -9,8 +9,8 @@ use hare_seaorm::relay::ReceiverState;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::bench::{
-    MINUTE, at, foreign_token, is_for, message, relay, write, write_and_wake, write_keys,
-    write_messages,
+    MINUTE, at, execute_after, foreign_token, is_for, message, relay, write, write_and_wake,
+    write_keys, write_messages,
 };
 use hare_seaorm_tests::subscriptions::{
     admin, clean_up, empty_relay, flush, health_of, relay_for, status_of, taken, taken_by_key,
@@ -110,6 +110,28 @@ async fn a_copy_whose_last_page_is_lost_repeats_it(t: TestDb) {
     let relay = retained_relay(&t.db, "mail", &mail);
     flush(&relay).await;
     assert_eq!(t.count("losses WHERE is_called").await, 1);
+    flush(&relay).await;
+    assert_eq!(taken(&mail), written);
+}
+
+/// The start is undone between a dispatch and the claim, as by a failover to a lagging replica.
+#[on_every_backend]
+async fn a_relay_delivers_no_new_event_before_a_lost_start_is_repeated(t: TestDb) {
+    let t = Arc::new(t);
+    let mut written = write_history(&t).await;
+    let mail = MemoryDelivery::new();
+    flush(&retained_relay(&t.db, "mail", &mail)).await;
+    assert_eq!(taken(&mail), written);
+
+    written.push(write(&t, "mail", Some("k")).await);
+    let mut db = t.another_pool(2).await;
+    let lose_start = "DELETE FROM hare_delivery WHERE published_at IS NOT NULL; \
+        UPDATE hare_subscription SET is_started = FALSE, lease_until = NULL, revision = 1";
+    let label = "checking for pending events";
+    execute_after(&mut db, &t, label, lose_start.to_owned());
+    let relay = retained_relay(&db, "mail", &mail);
+    relay.poll_once().await.unwrap();
+    assert!(!status_of(&t, "mail").await.is_started);
     flush(&relay).await;
     assert_eq!(taken(&mail), written);
 }

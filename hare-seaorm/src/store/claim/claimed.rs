@@ -38,7 +38,7 @@ pub(crate) enum Ownership {
     /// They are from an outbox that has a subscription, or in which row-level security may hide
     /// one.
     Contested,
-    /// Their subscription has been removed or renamed, is switching back or has a pending copy.
+    /// Their subscription has been removed or renamed, or is no longer claimable.
     Withdrawn,
 }
 

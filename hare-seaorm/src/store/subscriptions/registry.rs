@@ -185,6 +185,7 @@ pub(in crate::store) fn claim_columns(
         names,
         "COALESCE((SELECT s.revision FROM {subscription_table} AS s\
          \n    WHERE s.id = {id} AND s.name = {name} AND {is_not_switching_back}\
+         \n      AND (s.is_started OR s.start_mode <> 'retained')\
          \n      AND s.pending_copy IS NULL AND s.discard_before IS NULL AND s.missed_since IS NULL), 0) AS hare_revision,\
          \n  (SELECT COALESCE({started_at}, {now})\
          \n    FROM {subscription_table} AS s WHERE s.id = {id}) AS hare_started_at,\
