@@ -680,12 +680,12 @@ async fn the_check_reports_a_tenant_that_no_entity_of_its_profile_has(t: TestDb)
     let report = hare_seaorm::capture::check_only(&t.db, selected)
         .await
         .unwrap();
-    let [warning] = report.warnings() else {
+    let ([problem], []) = (report.problems(), report.warnings()) else {
         panic!("{report}");
     };
     assert!(
-        warning.contains("`saas.Typo` has the `TENANT` `tenantId`"),
-        "{warning}"
+        problem.contains("`saas.Typo` has the `TENANT` `tenantId`"),
+        "{problem}"
     );
 }
 

@@ -62,6 +62,7 @@ use crate::store::sql::layout::NeededIndex;
 /// - Each [`Finding`]: a setup that loses, duplicates or reorders events without an error.
 /// - An entity's table or one of its columns is missing, or its options are invalid.
 /// - A profile's `Except` or `SENSITIVE` lists an entity that does not use the profile.
+/// - A profile's `TENANT` names a field that none of its entities has.
 /// - Entities of different tables write to one outbox under the same label.
 /// - An outbox table is missing, lacks a column or a default, or is more than one format ahead of
 ///   this version of the library. `hare_history` counts as an outbox if an entity uses it.
@@ -87,7 +88,7 @@ use crate::store::sql::layout::NeededIndex;
 /// - The oldest or newest 1,000 events of a table contain a field that their entity now omits (see
 ///   [`erase_column`](crate::history::erase_column)). The check loads at most 4 MiB of payloads
 ///   from each end, and cannot detect values from before a `json_with` mask.
-/// - A stored subscription's topic, an ordering key or a profile's `TENANT` looks misspelled.
+/// - A stored subscription's topic, or an entity's ordering key, looks misspelled.
 /// - Several entities capture one table, or recent events look like duplicates from a trigger.
 /// - A trigger or rule can skip a captured row, or MariaDB hides the actions of a foreign key.
 /// - Row-level security hides the library's rows from this role, or the library's tables are open

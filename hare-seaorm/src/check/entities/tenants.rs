@@ -7,7 +7,7 @@ use crate::check::checker::Checker;
 use crate::check::report::Level;
 
 impl Checker<'_> {
-    /// Warns if the entity's profile names a tenant that no entity has.
+    /// Reports a problem if the entity's profile names a tenant that no entity has.
     pub(in crate::check) fn check_tenant_spelling(&mut self, entity: &AnyEntity) {
         let name = entity.coverage.profile.tenant;
         let has_it =
@@ -19,7 +19,7 @@ impl Checker<'_> {
                 entity.label
             );
             self.add_case(
-                Level::Warning,
+                Level::Problem,
                 "misspelled tenant",
                 Case::of(&entity.label),
                 message,
