@@ -23,6 +23,8 @@ pub use crate::capture::{
     builders, hooks, links, refused, value_kind, write,
 };
 pub use crate::connection::wrapper::{ConnectionWrapper, Wrapped};
+use crate::event::topics::TopicPattern;
+use crate::event::topics::spelling::KnownTopics;
 pub use crate::history::Entity as HistoryEntity;
 pub use crate::json::JsonText;
 pub use crate::logs::{error_chain, redaction::redact};
@@ -30,6 +32,7 @@ pub use crate::outbox::{OutboxEntity, OutboxEvent};
 pub use crate::store::sql::conventions::last_error::is_deferral;
 #[cfg(feature = "dashboard")]
 pub use crate::store::sql::conventions::last_error::is_outage;
+pub use crate::text::{format_duration, format_time, pluralize, truncate};
 pub use crate::wakeup::OutboxWakeup;
 
 /// Detects at compile time whether the entity `E` is an outbox.
@@ -61,32 +64,36 @@ pub async fn require_table(admin: &crate::admin::OutboxAdmin) -> Result<(), crat
     admin.require_table().await
 }
 
-/// Returns a handle for each subscription of `admin`'s outbox, ordered by name.
+/// Returns whether the outbox of `admin` has a subscription.
 ///
 /// # Errors
 /// Returns an error if a topic pattern is invalid or a query fails.
 #[cfg(feature = "dashboard")]
-pub async fn each_subscription(
-    admin: &crate::admin::OutboxAdmin,
-) -> Result<Vec<crate::admin::OutboxAdmin>, crate::Error> {
-    admin.each_subscription().await
+pub async fn has_subscriptions(admin: &crate::admin::OutboxAdmin) -> Result<bool, crate::Error> {
+    Ok(!admin.each_subscription().await?.is_empty())
 }
 
-/// Like `AllSubscriptions::retry_waiting`, but also returns whether the retry has been recorded, so
-/// that relays probe their unavailable receivers.
+/// Like `OutboxAdmin::retry_waiting`, but also returns whether the retry has been recorded, so that
+/// relays probe their unavailable receivers.
 ///
 /// # Errors
 /// Returns an error if a topic pattern is invalid or a statement fails.
 #[cfg(feature = "dashboard")]
 pub async fn retry_and_probe(
-    queues: &crate::admin::AllSubscriptions,
+    admin: &crate::admin::OutboxAdmin,
 ) -> Result<(u64, bool), crate::Error> {
-    let retried = queues.retry_and_probe().await?;
+    let retried = admin.retry_and_probe().await?;
     Ok((retried.events, retried.is_recorded))
 }
 
-/// Returns whether a relay has dispatched the event to subscriptions, instead of delivering it.
-#[cfg(feature = "dashboard")]
-pub fn is_dispatched(event: &crate::outbox::Model) -> bool {
-    crate::store::sql::conventions::dispatched::is_dispatched(event.leased_by.as_deref())
+/// Returns whether `topic` matches one of the valid `patterns`.
+pub fn matches_any(patterns: &[impl AsRef<str>], topic: &str) -> bool {
+    let parse = |text| TopicPattern::parse_stored(AsRef::<str>::as_ref(text));
+    patterns.iter().flat_map(parse).any(|it| it.matches(topic))
+}
+
+/// Returns the topic or prefix pattern of the `known` topics that is probably meant by `typed`.
+pub fn correct_topic(typed: &str, known: impl IntoIterator<Item = String>) -> Option<String> {
+    let known = KnownTopics::from_iter(known);
+    known.correction(typed).map(ToString::to_string)
 }

@@ -188,6 +188,7 @@ pub mod telemetry {
 }
 #[cfg(feature = "testing")]
 pub mod testing;
+mod text;
 mod transaction;
 pub mod wakeup;
 

@@ -40,7 +40,7 @@ async fn repair(width: u32) {
         .start()
         .await
         .unwrap();
-    let all = OutboxAdmin::new(t.db.clone()).all_subscriptions();
+    let all = OutboxAdmin::new(t.db.clone());
     eventually(async || {
         let status = all.status().await.unwrap();
         status.total.dead_lettered == 4 && !status.outages.is_empty()

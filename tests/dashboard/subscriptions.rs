@@ -651,11 +651,7 @@ async fn the_audit_log_names_the_topics_of_the_handle(t: TestDb) {
         .operator("ada")
         .topics(["order.*"]);
     let all = hare_seaorm::relay::DeadLetterFilter::all();
-    admin
-        .all_subscriptions()
-        .remove_dead_letters(&all)
-        .await
-        .unwrap();
+    admin.dead_letters().remove(&all).await.unwrap();
     assert_contains(
         &site(&t)
             .await

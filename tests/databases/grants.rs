@@ -190,7 +190,7 @@ async fn subscriptions_and_their_operator_work_with_their_grants(t: TestDb) {
     let relay = subscriber(&serving.db, &mail).clock(clock.clone());
     relay.register_subscriptions().await.unwrap();
     let admin = OutboxAdmin::new(operator.db.clone()).operator("ada");
-    let (queues, all) = (admin.all_subscriptions(), DeadLetterFilter::all());
+    let all = DeadLetterFilter::all();
 
     admin.pause("*").await.unwrap();
     let new = loan::ActiveModel {
@@ -202,9 +202,9 @@ async fn subscriptions_and_their_operator_work_with_their_grants(t: TestDb) {
     admin.resume("*").await.unwrap();
     mail.fail_next(1);
     assert_eq!(flush(&relay).await.failed, 1);
-    assert_eq!(queues.retrying().dead_letter(&all).await.unwrap(), 1);
+    assert_eq!(admin.retrying().dead_letter(&all).await.unwrap(), 1);
     assert_eq!(flush(&relay).await.delivered, 1, "the failure event");
-    assert_eq!(queues.retry_dead_letters(&all).await.unwrap(), 1);
+    assert_eq!(admin.retry_dead_letters(&all).await.unwrap(), 1);
     assert_eq!(flush(&relay).await.delivered, 1);
 
     let id = mail.take()[0].id;
@@ -234,7 +234,7 @@ async fn subscriptions_and_their_operator_work_with_their_grants(t: TestDb) {
         2
     );
     assert_eq!(reading.status().await.unwrap().total.dead_lettered, 1);
-    assert_eq!(queues.remove_dead_letters(&all).await.unwrap(), 1);
+    assert_eq!(admin.dead_letters().remove(&all).await.unwrap(), 1);
 
     let history = history::of_id::<loan::Entity>(1, &t.db).await.unwrap();
     history::erase(&history.changes, &operator.db)

@@ -251,7 +251,7 @@ async fn undelivered_events_stay_whole_until_they_are_delivered_or_removed(t: Cr
     assert_eq!(stored(&t).await, before);
 
     hook.recover();
-    let all = admin(&t).all_subscriptions();
+    let all = admin(&t);
     all.retry_waiting().await.unwrap();
     all.retry_dead_letters(&DeadLetterFilter::all())
         .await

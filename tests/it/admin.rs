@@ -292,7 +292,7 @@ async fn a_custom_outbox_is_selected_by_its_table_name(t: TestDb) {
         .await
         .unwrap();
     assert_eq!(
-        letters.show(listed[0].id).await.unwrap().unwrap().id,
+        letters.show(listed[0].id).await.unwrap()[0].event.id,
         listed[0].id
     );
     assert_eq!(

@@ -30,7 +30,7 @@ async fn a_dead_letter_is_inspected_and_retried() -> Result<(), Box<dyn std::err
         .observer(Alarm);
     assert_eq!(relay.poll_once().await?.dead_lettered, 1);
 
-    let admin = OutboxAdmin::new(db).all_subscriptions();
+    let admin = OutboxAdmin::new(db);
     let status = admin.status().await?;
     println!(
         "{} pending, {} blocked",

@@ -335,11 +335,11 @@ async fn topics_and_ids_combine_within_the_handles_own_topics(t: TestDb) {
             "{none:?}"
         );
     }
-    assert_eq!(admin.dead_letters().show(secret_id).await.unwrap(), None);
-    assert_eq!(admin.dead_letters().show(pending_id).await.unwrap(), None);
+    assert_eq!(admin.dead_letters().show(secret_id).await.unwrap(), []);
+    assert_eq!(admin.dead_letters().show(pending_id).await.unwrap(), []);
     assert_eq!(
-        admin.dead_letters().show(two_id).await.unwrap(),
-        Some(row(&t, two).await)
+        admin.dead_letters().show(two_id).await.unwrap()[0].event,
+        row(&t, two).await
     );
 
     assert_eq!(

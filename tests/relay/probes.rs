@@ -47,7 +47,7 @@ async fn a_retry_makes_each_relay_probe_once_and_then_deliver_the_backlog(t: Tes
             assert!(claimed(relay).await > 0);
             assert_eq!(claimed(relay).await, 0);
         }
-        let admin = OutboxAdmin::new(t.db.clone()).all_subscriptions();
+        let admin = OutboxAdmin::new(t.db.clone());
         let status = admin.status().await.unwrap();
         assert_eq!((status.outages.len(), status.total.held_back), (1, 1));
 

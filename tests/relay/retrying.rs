@@ -187,7 +187,7 @@ async fn only_unleased_retrying_events_become_dead_letters(t: TestDb) {
 
 #[on_backends(postgres, mysql, sqlite, matrix(mariadb))]
 async fn parked_followers_wait_until_the_dead_letter_is_retried_or_deleted(t: TestDb) {
-    let admin = OutboxAdmin::new(t.db.clone()).all_subscriptions();
+    let admin = OutboxAdmin::new(t.db.clone());
     for mode in Mode::ALL {
         let queue = mode.queue(&t).await;
         let events = queue.write([0, 0, 1, 1]).await;
@@ -201,7 +201,7 @@ async fn parked_followers_wait_until_the_dead_letter_is_retried_or_deleted(t: Te
         assert_eq!(admin.retry_dead_letters(&first).await.unwrap(), 1);
         assert_eq!(deliver(&queue).await, events[..2]);
         let rest = DeadLetterFilter::all();
-        assert_eq!(admin.remove_dead_letters(&rest).await.unwrap(), 1);
+        assert_eq!(admin.dead_letters().remove(&rest).await.unwrap(), 1);
         assert_eq!(deliver(&queue).await, events[3..]);
     }
 }

@@ -289,16 +289,7 @@ async fn a_poll_shares_its_limit_and_the_subscriptions_take_turns(t: TestDb) {
     };
     assert_eq!(relay.poll_once().await.unwrap().delivered, 6);
     assert_eq!(received(), [2; 3]);
-    assert_eq!(
-        admin(&t)
-            .all_subscriptions()
-            .status()
-            .await
-            .unwrap()
-            .total
-            .pending,
-        6
-    );
+    assert_eq!(admin(&t).status().await.unwrap().total.pending, 6);
     for _ in 0..3 {
         assert_eq!(relay.flush(1).await.unwrap().delivered, 1);
     }

@@ -99,7 +99,7 @@ async fn each_subscription_has_its_own_dead_letters_and_policy(t: TestDb) {
 
     let all = DeadLetterFilter::all();
     let handle = admin(&t).subscription("blocking").await.unwrap();
-    let shown = handle.dead_letters().show(id).await.unwrap().unwrap();
+    let shown = &handle.dead_letters().show(id).await.unwrap()[0].event;
     assert_eq!((shown.attempts, shown.payload.as_str()), (1, r#""body""#));
     assert_eq!(handle.dead_letters().retry(&all).await.unwrap(), 1);
     assert_eq!(flush(&relay).await.claimed, 2);

@@ -6,7 +6,7 @@
     reason = "tests may panic and print measurements"
 )]
 
-mod all_subscriptions;
+mod admin_scope;
 mod backfill;
 mod backfill_again;
 mod backup;

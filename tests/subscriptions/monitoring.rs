@@ -131,10 +131,10 @@ async fn the_admin_the_observer_and_the_log_show_each_subscription(t: TestDb) {
             "{status:?}"
         );
     }
-    let backlog = admin.all_subscriptions().status().await.unwrap().total;
+    let backlog = admin.status().await.unwrap().total;
     assert_eq!((backlog.pending, backlog.dead_lettered), (3, 1));
     assert_eq!(
-        admin.status().await.unwrap().total.pending,
+        admin.status().await.unwrap().undispatched.pending,
         0,
         "both events have been dispatched"
     );

@@ -157,8 +157,7 @@ pub(crate) async fn run(cases: &[Case]) {
         "start" => relay.run_until(HANDLED.notified()).await.unwrap(),
         "flush" => {
             relay.register_subscriptions().await.unwrap();
-            let admin = hare_seaorm::admin::OutboxAdmin::new(db.clone());
-            admin.all_subscriptions().retry_waiting().await.unwrap();
+            OutboxAdmin::new(db.clone()).retry_waiting().await.unwrap();
             relay.flush(10_000).await.unwrap();
         }
         "catch-up" => {

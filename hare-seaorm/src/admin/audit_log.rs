@@ -3,15 +3,18 @@
 
 use std::collections::BTreeMap;
 
+use serde::Serialize;
+
 use super::{OutboxAdmin, RecordedChanges};
 use crate::error::Error;
 use crate::store::verify::Needs;
 
 /// A summary of an audit log, returned by [`OutboxAdmin::audit_log_status`].
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct AuditLogStatus {
     /// The changes of all topics together.
+    #[serde(flatten)]
     pub total: RecordedChanges,
     /// The changes of each topic that has any.
     pub topics: BTreeMap<String, RecordedChanges>,

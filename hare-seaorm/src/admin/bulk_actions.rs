@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 
 use super::OutboxAdmin;
+use super::queue_actions::Retried;
 use crate::error::Error;
 use crate::event::subscription::SubscriptionRef;
-use crate::relay::{Retried, Scope};
+use crate::relay::Scope;
 use crate::store::inspect::search::{QueuedEvent, SearchFilter, SearchScope, State};
 use crate::store::operate::dead_letters::{FailedEventFilter, FailureState};
 use crate::store::operate::operations::Action;
@@ -104,12 +105,6 @@ impl OutboxAdmin {
             Some(subscription) => self.with_scope(Scope::Subscription(subscription.clone())),
             None => self.clone(),
         }
-    }
-
-    /// Like [`retry_waiting`](Self::retry_waiting), but also returns whether relays can see the
-    /// request to probe their receiver.
-    pub(crate) async fn request_probe(&self) -> Result<Retried, Error> {
-        self.outbox.retry_waiting().await
     }
 
     /// Applies `action` to the events of `queues`.

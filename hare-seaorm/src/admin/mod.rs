@@ -13,45 +13,59 @@
 //!
 //! let outbox = OutboxAdmin::new(db).table("billing_outbox").topics(["billing.*"]);
 //! outbox.check().await?.into_result()?;
-//! let all = outbox.all_subscriptions();
-//! let status = all.status().await?;
+//! let status = outbox.status().await?;
 //! println!("{} pending, {} dead letters", status.total.pending, status.total.dead_lettered);
-//! all.retry_dead_letters(&DeadLetterFilter::all()).await?;
+//! outbox.dead_letters().retry(&DeadLetterFilter::all()).await?;
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! # Subscriptions
+//!
+//! A handle covers the outbox table and all its subscriptions, until
+//! [`subscription`](OutboxAdmin::subscription) narrows it to one. An event counts once for each
+//! subscription. A call looks up the current subscriptions and changes them in turn, so it is not
+//! atomic.
+//!
+//! # JSON
+//!
+//! The statuses and events implement `Serialize`, with the fields that `hare-outbox --json` prints.
+//! Times are RFC 3339 with milliseconds, and errors have no credentials. Payloads and headers stay
+//! unchanged, which requires one of serde_json's serialisers.
 //!
 //! # Methods and commands
 //!
 //! | `hare-outbox` command | Method |
 //! |---|---|
-//! | `status` | [`AllSubscriptions::status`], [`OutboxAdmin::audit_log_status`] |
+//! | `status` | [`OutboxAdmin::status`], [`OutboxAdmin::audit_log_status`] |
 //! | `show`, `tail` | [`OutboxAdmin::show`], [`OutboxAdmin::tail`] |
-//! | `retry` | [`AllSubscriptions::retry_waiting`] |
+//! | `retry` | [`OutboxAdmin::retry_waiting`] |
 //! | `retrying list` | [`RetryingEvents::list`] |
 //! | `retrying dead-letter` | [`RetryingEvents::dead_letter`] |
-//! | `dead list` | [`AllSubscriptions::list_dead_letters`] |
-//! | `dead show` | [`AllSubscriptions::show_dead_letter`] |
-//! | `dead retry` | [`AllSubscriptions::retry_dead_letters`] |
-//! | `dead delete` | [`AllSubscriptions::remove_dead_letters`] |
+//! | `dead list` | [`DeadLetters::list`] |
+//! | `dead show` | [`DeadLetters::show`] |
+//! | `dead retry` | [`DeadLetters::retry`] |
+//! | `dead delete` | [`DeadLetters::remove`] |
 //! | `resend` | [`OutboxAdmin::resend`] |
 //! | `cancel` | [`OutboxAdmin::cancel_scheduled`] |
 //! | `pause`, `resume` | [`OutboxAdmin::pause`], [`OutboxAdmin::resume`] |
-//! | `paused` | [`AllSubscriptions::pauses`] |
+//! | `paused` | [`OutboxAdmin::pauses`] |
 //! | `replay` | [`OutboxAdmin::relay_to`] |
 //! | `subscriptions list` | [`OutboxAdmin::subscriptions`] |
 //! | `cleanup` | [`OutboxAdmin::cleanup_published`], [`OutboxAdmin::cleanup_dead_lettered`] |
 //! | `erase-tenant` | [`history::erase_tenant`](crate::history::erase_tenant) |
 //! | `check` | [`OutboxAdmin::check`] |
 
-mod all_subscriptions;
 mod audit_log;
 mod backfill;
 #[cfg(feature = "dashboard")]
 pub(crate) mod bulk_actions;
 mod catch_up;
+mod cleanup;
+mod dead_letters;
 mod in_transaction;
 mod pauses;
+mod queue_actions;
 mod queues;
 mod receiver;
 mod resend;
@@ -60,6 +74,7 @@ mod schedule;
 #[cfg(feature = "dashboard")]
 pub(crate) mod search;
 mod shown;
+mod status;
 mod subscription_changes;
 mod subscription_creation;
 mod subscriptions;
@@ -68,9 +83,7 @@ mod tail;
 pub(crate) mod tenant_erasure;
 mod wait;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use sea_orm::DatabaseConnection;
 
@@ -81,9 +94,8 @@ use crate::connection::AnyPool;
 use crate::delivery::OutboxDelivery;
 use crate::error::Error;
 use crate::outbox;
-use crate::relay::{Cleanup, DeadLetters, OutboxHandle, OutboxRelay, Scope};
+use crate::relay::{OutboxHandle, OutboxRelay, Scope};
 use crate::store::Store;
-use crate::store::operate::cleanup::FinalState;
 use crate::store::sql::table::table_ref;
 use crate::store::verify::Needs;
 use crate::wakeup::OutboxWakeup;
@@ -91,26 +103,30 @@ use crate::wakeup::OutboxWakeup;
 pub use crate::event::RecordedChanges;
 pub use crate::event::disabling::{DisableReason, Disabled, MissedEvents, RecentError};
 pub use crate::event::outage::Outage;
+pub use crate::event::pause::TopicPause;
 pub use crate::event::retrying::RetryingEvent;
 pub use crate::event::subscription::EventInSubscription;
+pub use crate::event::waits_for::WaitsFor;
 pub use crate::outbox::backlog::Counts;
 pub use crate::outbox::listed::ListedEvent;
 pub use crate::store::queue::attempts::FailedAttempt;
 pub use crate::store::subscriptions::{CaughtUp, Resend};
-pub use all_subscriptions::{AllSubscriptions, CombinedStatus};
 pub use audit_log::AuditLogStatus;
 pub use catch_up::CatchUp;
+pub use cleanup::Cleanup;
+pub use dead_letters::DeadLetters;
 pub use in_transaction::InTransaction;
-pub use pauses::{Pause, TopicPause};
+pub use pauses::Pause;
 pub use receiver::receiver;
 pub use retrying::RetryingEvents;
-pub use shown::{ShownEvent, WaitsFor};
+pub use shown::{ShownDeadLetter, ShownEvent, Stage};
+pub use status::{OutboxStatus, SubscriptionCounts};
 pub use subscription_creation::CreateSubscription;
-pub use subscriptions::SubscriptionStatus;
+pub use subscriptions::{SubscriptionState, SubscriptionStatus};
 pub use tail::Tail;
 pub use wait::WaitOutcome;
 
-/// A handle for inspecting and managing one outbox.
+/// A handle for inspecting and managing one outbox and its subscriptions.
 ///
 /// See the [module documentation](crate::admin) for an example.
 ///
@@ -129,18 +145,6 @@ pub struct OutboxAdmin {
     db: DatabaseConnection,
     table: TableName,
     outbox: OutboxHandle,
-}
-
-/// A snapshot of an outbox's undelivered events, returned by [`OutboxAdmin::status`].
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct OutboxStatus {
-    /// The counts for all topics together.
-    pub total: Counts,
-    /// The counts for each topic that has pending events or dead letters.
-    pub topics: BTreeMap<String, Counts>,
-    /// The receivers that are unavailable.
-    pub outages: Vec<Outage>,
 }
 
 impl OutboxAdmin {
@@ -208,126 +212,6 @@ impl OutboxAdmin {
     pub fn clock(mut self, clock: crate::store::sql::clock::TestClock) -> Self {
         self.outbox.clock = clock.into();
         self
-    }
-
-    /// Counts the pending events and dead letters, in total and per topic.
-    ///
-    /// This reads every undelivered event, so its cost grows with the backlog. For `hare_history`,
-    /// use [`audit_log_status`](Self::audit_log_status).
-    ///
-    /// If the outbox has subscriptions, use [`all_subscriptions`](Self::all_subscriptions) or
-    /// [select one](Self::subscription). Otherwise only the undispatched events are covered, and
-    /// the handle logs the warning `hare.subscriptions_not_covered` once.
-    ///
-    /// # Errors
-    /// Returns [`Error::Config`] if a topic pattern is invalid, and [`Error::Database`] if the
-    /// query fails.
-    ///
-    /// # Cancel safety
-    /// This method is cancel safe. It only reads.
-    #[doc(alias = "lag", alias = "queue depth", alias = "health check")]
-    pub async fn status(&self) -> Result<OutboxStatus, Error> {
-        let (store, topics) = self.outbox.checked_store()?;
-        store.verify(Needs::STATUS).await?;
-        store.require_queue(&[]).await?;
-        let backlogs = store.backlog_by_topic(&topics).await?;
-        self.outbox.warn_about_subscriptions().await;
-        let mut status = OutboxStatus::default();
-        for (topic, counts) in backlogs {
-            status.total.add(&counts);
-            status.topics.insert(topic, counts);
-        }
-        if status.total.retrying + status.total.retry_due > 0 {
-            status.outages = store.find_outages(&topics, None).await?;
-        }
-        Ok(status)
-    }
-
-    /// Returns a handle for listing, retrying and deleting dead letters.
-    ///
-    /// If the outbox has subscriptions, use [`all_subscriptions`](Self::all_subscriptions) or
-    /// [select one](Self::subscription). Otherwise only the undispatched events are covered, and
-    /// the handle logs the warning `hare.subscriptions_not_covered` once.
-    #[doc(alias = "DLQ", alias = "dead letter queue")]
-    pub fn dead_letters(&self) -> DeadLetters<'_, outbox::Entity> {
-        self.outbox.dead_letters()
-    }
-
-    /// Skips the backoff of all events that are waiting for a retry, and returns their number.
-    ///
-    /// Call this method after you have fixed the cause of the failures, because the next attempt
-    /// may be hours away. It does not reset attempt counts. It wakes the relays that share this
-    /// handle's [`wakeup`](Self::wakeup).
-    ///
-    /// Every relay also probes its unavailable receivers of this handle's [`topics`](Self::topics)
-    /// within a poll, even before their `Retry-After` has ended. Relays learn of the retry from
-    /// `hare_operation`. The events of an outage are due already, so the result does not count
-    /// them.
-    ///
-    /// If the outbox has subscriptions, use [`all_subscriptions`](Self::all_subscriptions) or
-    /// [select one](Self::subscription). Otherwise only the undispatched events are covered, and
-    /// the handle logs the warning `hare.subscriptions_not_covered` once.
-    ///
-    /// ```no_run
-    /// # use hare_seaorm::admin::OutboxAdmin;
-    /// # async fn retry(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
-    /// let retried = OutboxAdmin::new(db).topics(["billing.*"]).retry_waiting().await?;
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// Returns [`Error::Config`] if a topic pattern or the wakeup is invalid.
-    ///
-    /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. Some events may
-    /// already be due. Call the method again to process the rest.
-    ///
-    /// # Cancel safety
-    /// If cancelled, some events may already be due. Relays find them at their next poll.
-    #[doc(alias = "retry now", alias = "skip backoff")]
-    pub async fn retry_waiting(&self) -> Result<u64, Error> {
-        Ok(self.outbox.retry_waiting().await?.events)
-    }
-
-    /// Returns a cleanup that deletes the events published more than `older_than` ago.
-    ///
-    /// Awaiting it returns their number. It applies only to this handle's [`topics`](Self::topics)
-    /// and uses the database's clock. After an event is deleted, its idempotency key can be used
-    /// again. To delete old events automatically, set [`OutboxRelay::retention`].
-    ///
-    /// Events are deleted in batches, and each batch commits on its own. The cleanup does not wait
-    /// for writers, except on MySQL if a writer has locked a row that is to be deleted.
-    ///
-    /// ```no_run
-    /// # use std::time::Duration;
-    /// # use hare_seaorm::admin::OutboxAdmin;
-    /// # async fn clean(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
-    /// const WEEK: Duration = Duration::from_hours(7 * 24);
-    /// let admin = OutboxAdmin::new(db);
-    /// let deleted = admin.cleanup_published(WEEK).await?;
-    /// let deleted_in_small_batches = admin.cleanup_published(WEEK).batch_size(100).await?;
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// The cleanup returns [`Error::Config`] if a topic pattern or the batch size is invalid, or if
-    /// this handle is for one [subscription](Self::subscription).
-    ///
-    /// It returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. Some events may
-    /// already be deleted. Run the cleanup again to delete the rest.
-    #[doc(alias = "purge", alias = "prune")]
-    pub fn cleanup_published(&self, older_than: Duration) -> Cleanup<'_, outbox::Entity> {
-        self.outbox.cleanup(FinalState::Published, older_than)
-    }
-
-    /// Returns a cleanup that deletes the events dead-lettered more than `older_than` ago.
-    ///
-    /// It works like [`cleanup_published`](Self::cleanup_published), but also accepts a handle for
-    /// one subscription. It unblocks the later events of the affected ordering keys, and wakes
-    /// relays to deliver them. It keeps a dead letter until its failure handlers have run.
-    pub fn cleanup_dead_lettered(&self, older_than: Duration) -> Cleanup<'_, outbox::Entity> {
-        self.outbox.cleanup(FinalState::DeadLettered, older_than)
     }
 
     /// Creates a relay that sends this handle's table and topics to `delivery`.

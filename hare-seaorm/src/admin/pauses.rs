@@ -7,42 +7,14 @@ use std::time::Duration;
 
 use derive_where::derive_where;
 use futures_util::future::BoxFuture;
-use sea_orm::prelude::DateTimeUtc;
 
-use super::OutboxAdmin;
+use super::{OutboxAdmin, TopicPause};
 use crate::error::{ConfigError, Error};
 use crate::outbox::topics::{MAX_TOPIC_CHARS, TopicPattern};
 use crate::relay::require_outbox_name;
 use crate::store::operate::operations::{Action, Hold, NewHold};
 use crate::store::row_security::{Command, Table};
 use crate::store::verify::Needs;
-
-/// An active pause, returned by [`OutboxAdmin::pauses`].
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct TopicPause {
-    /// The paused topic, or a prefix pattern such as `mail.*`.
-    pub topic: String,
-    /// When the pause started.
-    pub since: DateTimeUtc,
-    /// When the pause expires, or `None` if it lasts until the topic is resumed.
-    pub until: Option<DateTimeUtc>,
-    /// The operator who paused the topic. For a replay, this is the name of its relay.
-    pub operator: Option<String>,
-    /// The reason that the operator gave.
-    pub reason: Option<String>,
-    /// Whether the pause belongs to a [replay](crate::OutboxRelay::replay), and ends with it.
-    pub is_replay: bool,
-    /// The subscription that is paused, or `None` if the pause applies to the whole outbox.
-    pub subscription: Option<String>,
-}
-
-impl TopicPause {
-    /// Returns `true` if the pause applies to `topic`.
-    pub fn includes(&self, topic: &str) -> bool {
-        TopicPattern::parse_stored(&self.topic).is_ok_and(|pattern| pattern.matches(topic))
-    }
-}
 
 impl From<Hold> for TopicPause {
     fn from(hold: Hold) -> Self {
@@ -98,10 +70,10 @@ impl OutboxAdmin {
 
     /// Ends every pause of `topic`, and returns `true` if there was one.
     ///
-    /// `topic` must be exactly the name or pattern that was passed to [`pause`](Self::pause).
-    /// Pauses that belong to a replay are not affected. Relays are notified through the
-    /// [wakeup](Self::wakeup). A relay that misses the notification resumes delivery at its next
-    /// poll.
+    /// `topic` must be exactly the name or pattern that was passed to [`pause`](Self::pause), and
+    /// the handle must have selected the same subscription, or none. Pauses that belong to a replay
+    /// are not affected. Relays are notified through the [wakeup](Self::wakeup). A relay that
+    /// misses the notification resumes delivery at its next poll.
     ///
     /// # Errors
     /// Returns [`Error::Database`] if a statement fails.
@@ -133,10 +105,8 @@ impl OutboxAdmin {
 
     /// Returns the active pauses, oldest first.
     ///
-    /// The [`topics`](Self::topics) filter does not apply. For a
-    /// [subscription](Self::subscription), the list also has the pauses of the whole outbox.
-    /// Otherwise it has only those, and the handle warns once if the outbox has subscriptions. To
-    /// include their pauses, use [`all_subscriptions`](Self::all_subscriptions).
+    /// The list has the pauses of the whole outbox, and those of the handle's subscriptions. The
+    /// [`topics`](Self::topics) filter does not apply.
     ///
     /// # Errors
     /// Returns [`Error::Database`] if a query fails.
@@ -145,13 +115,15 @@ impl OutboxAdmin {
     /// This method is cancel safe. It only reads.
     pub async fn pauses(&self) -> Result<Vec<TopicPause>, Error> {
         self.require_table().await?;
-        let pauses = self.stored_pauses().await?;
-        self.outbox.warn_about_subscriptions().await;
-        Ok(pauses)
+        // A store for subscriptions also lists the pauses of the whole outbox.
+        match self.check_selected().await? {
+            true => self.stored_pauses().await,
+            false => self.across_subscriptions().stored_pauses().await,
+        }
     }
 
-    /// Like [`pauses`](Self::pauses), but does not check the columns of the outbox table, and
-    /// does not warn.
+    /// Returns the pauses that apply to this handle's own queue. It does not check the columns of
+    /// the outbox table.
     pub(crate) async fn stored_pauses(&self) -> Result<Vec<TopicPause>, Error> {
         let store = self.verified(Needs::PAUSES).await?;
         store
@@ -209,6 +181,7 @@ impl Pause<'_> {
         ConfigError::check(problems)?;
         let store = self.admin.store()?;
         self.admin.require_table().await?;
+        self.admin.check_selected().await?;
         let outbox_name = require_outbox_name(&store).await?;
         let new_hold = NewHold {
             action: Action::Pause,

@@ -4,6 +4,7 @@ use uuid::Uuid;
 
 use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
+use crate::outbox::Model;
 use crate::store::operate::operations::{Action, SINGLE_EVENT_PREFIX};
 use crate::store::queue::publish::EventRef;
 use crate::store::row_security::Command;
@@ -32,24 +33,24 @@ impl OutboxAdmin {
     /// deduplicates. A [backfill](Self::backfill_subscription) has new ids.
     ///
     /// # Errors
-    /// Returns [`Error::Config`] if no subscription is selected or it is disabled, and
-    /// [`Error::Database`] or [`Error::Retryable`] if a statement fails.
+    /// Returns [`Error::Config`] if no subscription is selected, or if it is disabled or has been
+    /// removed. Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails.
     ///
     /// # Cancel safety
     /// If cancelled, the event may still be queued, without an audit log entry.
     #[doc(alias = "redeliver")]
     pub async fn resend(&self, id: Uuid) -> Result<Resend, Error> {
-        let Some(name) = self.subscription_name() else {
+        if self.subscription_name().is_none() {
             let problem = "an event is resent to one subscription: select it with `subscription`";
             return Err(ConfigError::new(problem).into());
-        };
+        }
         let (store, topics) = self.outbox.checked_store()?;
         store.verify(Needs::RETRY | Needs::SHOW).await?;
         store.require_queue(&[Command::Update]).await?;
         let set = store.subscriptions().await?;
-        set.known_as(name)
+        self.selected_in(&set)?
             .map_or(Ok(()), |it| it.require_enabled())?;
-        let event = self.show(id).await?.map(|shown| shown.event);
+        let event = store.find_event::<Model>(id).await?.map(|(event, _)| event);
         let Some(event) = event.filter(|event| topics.includes(&event.topic)) else {
             return Ok(Resend::NotFound);
         };

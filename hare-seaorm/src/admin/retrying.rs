@@ -1,11 +1,14 @@
-//! Lists retrying events, and turns them into dead letters.
+//! Lists retrying events, skips their backoff, and turns them into dead letters.
 
 use super::OutboxAdmin;
+use super::queue_actions::{Retried, describe_selection};
 use super::queues::limit_page;
 use crate::error::Error;
+use crate::event::DeadLetterFilter;
 use crate::event::retrying::RetryingEvent;
-use crate::relay::DeadLetterFilter;
-use crate::store::operate::dead_letters::FailureState;
+use crate::store::operate::dead_letters::FailureState::{AwaitingRetry, Retrying};
+use crate::store::operate::operations::Action;
+use crate::store::verify::Needs;
 
 /// Manages the pending events that have failed, were deferred or found their receiver unavailable.
 /// Get it from [`OutboxAdmin::retrying`].
@@ -32,11 +35,54 @@ pub struct RetryingEvents<'a> {
 
 impl OutboxAdmin {
     /// Returns a handle for listing retrying events and turning them into dead letters.
-    ///
-    /// It covers the outbox table and all subscriptions, unless you have
-    /// [selected one](Self::subscription).
     pub fn retrying(&self) -> RetryingEvents<'_> {
         RetryingEvents { admin: self }
+    }
+
+    /// Skips the backoff of all events that are waiting for a retry, and returns their number.
+    ///
+    /// Call this method after you have fixed the cause of the failures, because the next attempt
+    /// may be hours away. It does not reset attempt counts. It wakes the relays that share this
+    /// handle's [`wakeup`](Self::wakeup).
+    ///
+    /// Every relay also probes its unavailable receivers of this handle's [`topics`](Self::topics)
+    /// within a poll, even before their `Retry-After` has ended. Relays learn of the retry from
+    /// `hare_operation`. The events of an outage are due already, so the result does not count
+    /// them.
+    ///
+    /// ```no_run
+    /// # use hare_seaorm::admin::OutboxAdmin;
+    /// # async fn retry(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
+    /// let retried = OutboxAdmin::new(db).topics(["billing.*"]).retry_waiting().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if a topic pattern or the wakeup is invalid.
+    ///
+    /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. Some events may
+    /// already be due. Call the method again to process the rest.
+    ///
+    /// # Cancel safety
+    /// If cancelled, some events may already be due. Relays find them at their next poll.
+    #[doc(alias = "retry now", alias = "skip backoff")]
+    pub async fn retry_waiting(&self) -> Result<u64, Error> {
+        Ok(self.retry_and_probe().await?.events)
+    }
+
+    /// Like [`retry_waiting`](Self::retry_waiting), but also returns whether relays will probe.
+    pub(crate) async fn retry_and_probe(&self) -> Result<Retried, Error> {
+        let selection = self.selection(AwaitingRetry, &DeadLetterFilter::all(), None)?;
+        self.outbox.check_retry().await?;
+        let mut total = Retried::default();
+        for queue in self.queues().await? {
+            let description = describe_selection(&queue.store(), &selection).await?;
+            let retried = queue.retry(selection.clone(), description).await?;
+            total.events += retried.events;
+            total.is_recorded |= retried.is_recorded;
+        }
+        Ok(total)
     }
 }
 
@@ -60,12 +106,13 @@ impl RetryingEvents<'_> {
         limit: u64,
         after: Option<i64>,
     ) -> Result<Vec<RetryingEvent>, Error> {
-        let mut page: Vec<RetryingEvent> = Vec::new();
-        for reader in self.admin.readers().await? {
-            page.extend(reader.outbox.list_retrying(filter, limit, after).await?);
+        let selection = self.admin.selection(Retrying, filter, Some(limit))?;
+        let after = after.unwrap_or(i64::MIN);
+        let mut page = Vec::new();
+        for store in self.admin.readers().await? {
+            page.extend(store.list_retrying(&selection, after, limit).await?);
         }
-        page.sort_by(|one, other| one.subscription.cmp(&other.subscription));
-        limit_page(&mut page, limit, |event| event.sequence);
+        limit_page(&mut page, limit, |it| (it.sequence, &it.subscription));
         Ok(page)
     }
 
@@ -92,14 +139,19 @@ impl RetryingEvents<'_> {
     /// If cancelled, some events may already have been processed, without an audit log entry.
     #[doc(alias = "cancel", alias = "give up", alias = "poison")]
     pub async fn dead_letter(&self, filter: &DeadLetterFilter) -> Result<u64, Error> {
-        let mut dead_lettered = 0;
-        for queue in self
-            .admin
-            .queues_with(FailureState::Retrying, filter)
-            .await?
-        {
-            dead_lettered += queue.outbox.dead_letter_retrying(filter).await?;
+        let selection = self.admin.selection(Retrying, filter, None)?;
+        self.admin.verified(Needs::RETRY).await?;
+        let mut total = 0;
+        for queue in self.admin.queues_with(&selection).await? {
+            let description = describe_selection(&queue.store(), &selection).await?;
+            let mut count = 0;
+            let result = queue
+                .dead_letter_failed(selection.clone(), &mut count)
+                .await;
+            let recorded = queue.record_operation(Action::DeadLetter, description, count);
+            result.and(recorded.await)?;
+            total += count;
         }
-        Ok(dead_lettered)
+        Ok(total)
     }
 }

@@ -1,16 +1,21 @@
 //! Loads a single event and determines why it has not been delivered.
 
 use sea_orm::prelude::DateTimeUtc;
+use serde::ser::SerializeMap;
+use serde::{Serialize, Serializer};
 use uuid::Uuid;
 
-use super::{OutboxAdmin, TopicPause};
+use super::{OutboxAdmin, TopicPause, WaitsFor};
 use crate::error::Error;
 use crate::event::subscription::EventInSubscription;
+use crate::logs::redaction::redact;
 use crate::outbox::listed::ListedEvent;
 use crate::outbox::{self, Status};
 use crate::store::queue::attempts::FailedAttempt;
+use crate::store::sql::conventions::dispatched::is_dispatched;
 use crate::store::sql::conventions::parked::is_parked_until;
 use crate::store::verify::Needs;
+use crate::text::format_time;
 
 /// An event with its delivery state, returned by [`OutboxAdmin::show`].
 #[derive(Debug, Clone, PartialEq)]
@@ -20,56 +25,100 @@ pub struct ShownEvent {
     pub event: outbox::Model,
     /// Whether the event is pending, published or a dead letter.
     pub status: Status,
-    /// The reason why the event has not been delivered, or `None` if it has been.
-    ///
-    /// The field is always `None` in an [audit log](OutboxAdmin::is_audit_log), whose events are
-    /// never delivered.
+    /// Whether `status` refers to the event's delivery, or to its dispatch to subscriptions.
+    pub stage: Stage,
+    /// The reason why the event is undelivered. It is `None` if the event has been delivered or
+    /// dispatched, and in an [audit log](OutboxAdmin::is_audit_log).
     pub waits_for: Option<WaitsFor>,
     /// The event's failed delivery attempts, oldest first.
     ///
     /// Attempts are kept for 30 days, or until their event is deleted.
     pub failed_attempts: Vec<FailedAttempt>,
+    /// The [selected subscription](OutboxAdmin::subscription), to which the fields above refer.
+    pub subscription: Option<String>,
     /// The event's state in each subscription to which it has been dispatched, ordered by name.
-    ///
-    /// For an outbox with subscriptions, the status `Published` means only that the event has been
-    /// dispatched. To learn why it waits in one of them, call `show` on
-    /// [that subscription](OutboxAdmin::subscription).
     pub subscriptions: Vec<EventInSubscription>,
 }
 
-/// The reason why an event has not been delivered.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// The step of delivery that a [`ShownEvent`] describes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum WaitsFor {
-    /// The event is due, and is waiting for a relay that serves its topic to claim it.
-    Relay,
-    /// The event is in flight: a relay holds its lease.
-    ///
-    /// If that relay has crashed, another relay delivers the event after the lease expires.
-    Outcome {
-        /// The name of the relay that holds the lease.
-        relay: String,
-        /// When the lease expires, unless the relay renews it.
-        lease_until: DateTimeUtc,
-    },
-    /// The event is not due yet: it is scheduled for later, or is waiting for a retry.
-    Time {
-        /// When the event becomes due.
-        due_at: DateTimeUtc,
-    },
-    /// The event's topic is [paused](OutboxAdmin::pause).
-    Paused(TopicPause),
-    /// The event is a dead letter, which an operator must retry or delete.
-    ///
-    /// See [`OutboxAdmin::dead_letters`].
-    Decision,
-    /// The event is blocked by an earlier event with the same ordering key.
-    Earlier {
-        /// The blocking event, without its payload.
-        event: Box<ListedEvent>,
-        /// The reason why the blocking event has not been delivered.
-        waits_for: Box<Self>,
-    },
+pub enum Stage {
+    /// The status is that of the delivery, by a direct relay or to the selected subscription.
+    Delivery,
+    /// The outbox has subscriptions, and no relay has dispatched the event yet.
+    Undispatched,
+    /// The event has been dispatched. Each subscription has its own status.
+    Dispatched,
+    /// The event is in an [audit log](OutboxAdmin::is_audit_log), and is never delivered.
+    Recorded,
+}
+
+impl Stage {
+    /// Returns the field `status` in the JSON of an event that has `status` at this stage.
+    pub fn describe(self, status: Status) -> String {
+        match self {
+            Self::Delivery | Self::Undispatched => status.to_string(),
+            Self::Dispatched => "dispatched".to_owned(),
+            Self::Recorded => "recorded".to_owned(),
+        }
+    }
+}
+
+/// A complete dead letter, returned by [`DeadLetters::show`](super::DeadLetters::show).
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub struct ShownDeadLetter {
+    /// The subscription in which the event is a dead letter, or `None` for the outbox table.
+    pub subscription: Option<String>,
+    /// The event's row, with its delivery state in that subscription.
+    pub event: outbox::Model,
+}
+
+impl Serialize for ShownEvent {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let mut map = serialize_row(&self.event, self.subscription.as_deref(), to)?;
+        map.serialize_entry("status", &self.stage.describe(self.status))?;
+        map.serialize_entry("published_at", &self.event.published_at.map(format_time))?;
+        map.serialize_entry("waits_for", &self.waits_for)?;
+        map.serialize_entry("failed_attempts", &self.failed_attempts)?;
+        if self.stage == Stage::Dispatched {
+            map.serialize_entry("subscriptions", &self.subscriptions)?;
+        }
+        map.end()
+    }
+}
+
+impl Serialize for ShownDeadLetter {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let mut map = serialize_row(&self.event, self.subscription.as_deref(), to)?;
+        map.serialize_entry("releases_key", &self.event.releases_key)?;
+        map.end()
+    }
+}
+
+/// Begins an object with the columns of `event` that operators see.
+fn serialize_row<S: Serializer>(
+    event: &outbox::Model,
+    subscription: Option<&str>,
+    to: S,
+) -> Result<S::SerializeMap, S::Error> {
+    let mut map = to.serialize_map(None)?;
+    if let Some(name) = subscription {
+        map.serialize_entry("subscription", name)?;
+    }
+    map.serialize_entry("sequence", &event.sequence)?;
+    map.serialize_entry("id", &event.id)?;
+    map.serialize_entry("topic", &event.topic)?;
+    map.serialize_entry("ordering_key", &event.ordering_key)?;
+    map.serialize_entry("created_at", &format_time(event.created_at))?;
+    map.serialize_entry("dead_lettered_at", &event.dead_lettered_at.map(format_time))?;
+    map.serialize_entry("attempts", &event.attempts)?;
+    map.serialize_entry("last_error", &event.last_error.as_deref().map(redact))?;
+    map.serialize_entry("idempotency_key", &event.idempotency_key)?;
+    map.serialize_entry("headers", &event.headers)?;
+    map.serialize_entry("payload", &event.payload)?;
+    Ok(map)
 }
 
 impl WaitsFor {
@@ -98,7 +147,8 @@ impl WaitsFor {
 impl OutboxAdmin {
     /// Returns the event with this id, its failed attempts and the reason why it is undelivered.
     ///
-    /// Returns `None` if the outbox has no such event.
+    /// A dispatched event has a reason for each subscription that awaits it. Returns `None` if the
+    /// outbox, or the selected subscription, has no such event.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if a topic pattern is invalid. Returns [`Error::Database`] if a
@@ -108,6 +158,33 @@ impl OutboxAdmin {
     /// This method is cancel safe. It only reads.
     #[doc(alias = "describe", alias = "inspect", alias = "stuck")]
     pub async fn show(&self, id: Uuid) -> Result<Option<ShownEvent>, Error> {
+        let is_selected = self.check_selected().await?;
+        let Some(mut shown) = self.show_in_queue(id).await? else {
+            return Ok(None);
+        };
+        if shown.stage == Stage::Dispatched {
+            for queue in self.each_subscription().await? {
+                let awaits = |state: &&mut EventInSubscription| {
+                    state.status != Status::Published
+                        && queue.subscription_name() == Some(&state.subscription)
+                };
+                if let Some(state) = shown.subscriptions.iter_mut().find(awaits) {
+                    state.waits_for = queue.show_in_queue(id).await?.and_then(|it| it.waits_for);
+                }
+            }
+        } else if !is_selected
+            && (shown.stage, shown.status) == (Stage::Delivery, Status::Pending)
+            && self.store()?.has_subscriptions().await?
+        {
+            // Pauses, delays and earlier events do not hold up a dispatch.
+            (shown.stage, shown.waits_for) = (Stage::Undispatched, Some(WaitsFor::Relay));
+        }
+        Ok(Some(shown))
+    }
+
+    /// Like [`show`](Self::show), but explains the event only in this handle's own queue, so the
+    /// number of queries does not grow with the subscriptions.
+    pub(crate) async fn show_in_queue(&self, id: Uuid) -> Result<Option<ShownEvent>, Error> {
         let store = self.verified(Needs::SHOW).await?;
         store.require_queue(&[]).await?;
         let Some((event, now)) = store.find_event::<outbox::Model>(id).await? else {
@@ -133,9 +210,19 @@ impl OutboxAdmin {
             })
         };
         let subscriptions = store.subscriptions_of_event(id).await?;
+        let subscription = self.subscription_name().map(str::to_owned);
+        // A new subscription can also get a retained event that was delivered directly.
+        let is_dispatched = is_dispatched(event.leased_by.as_deref()) || !subscriptions.is_empty();
+        let stage = match status {
+            _ if self.is_audit_log() => Stage::Recorded,
+            Status::Published if subscription.is_none() && is_dispatched => Stage::Dispatched,
+            _ => Stage::Delivery,
+        };
         Ok(Some(ShownEvent {
             event,
             status,
+            stage,
+            subscription,
             waits_for,
             failed_attempts,
             subscriptions,

@@ -3,43 +3,57 @@
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
+use serde::{Serialize, Serializer};
+use serde_json::{Value, json};
 
 use super::OutboxAdmin;
 use crate::capture::Report;
 use crate::check::deploys::Writers;
 use crate::error::Error;
 use crate::event::disabling::{Disabled, RecentError};
+use crate::event::serialize;
 use crate::event::subscription::{Start, StoredSubscription, SubscriptionSet};
+use crate::logs::redaction::redact;
 use crate::relay::Scope;
 use crate::store::Store;
 use crate::store::check::survey::Survey;
 use crate::store::row_security::READ_SUBSCRIPTIONS;
 use crate::store::verify::Needs;
+use crate::text::format_time;
 
 /// A stored subscription and its backlog, returned by [`OutboxAdmin::subscriptions`].
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct SubscriptionStatus {
     /// The subscription's name.
     pub name: String,
     /// The names that it had before it was [renamed](OutboxAdmin::rename_subscription).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub former_names: Vec<String>,
+    /// Whether relays serve it.
+    pub state: SubscriptionState,
     /// The patterns of its topics.
     pub topics: Vec<String>,
     /// How it was started. It is [`Start::Backfill`] once a backfill has been requested.
+    #[serde(rename = "start_at")]
     pub start: Start,
     /// Whether it has got all its retained, missed and scheduled events, and its whole backfill.
+    #[serde(skip)]
     pub is_started: bool,
     /// When it was stored.
+    #[serde(serialize_with = "serialize::time")]
     pub created_at: DateTimeUtc,
     /// When a relay last recorded that it serves the subscription. A running relay does so every
     /// 20 s.
+    #[serde(serialize_with = "serialize::optional_time")]
     pub served_at: Option<DateTimeUtc>,
     /// Whether the subscription is enabled, and no relay has served it for a minute.
+    #[serde(skip)]
     pub is_unserved: bool,
     /// The number of dispatched events that it has still to receive, excluding dead letters.
     pub pending: u64,
     /// The longest time that a pending event has been due. It is `None` if no event is pending.
+    #[serde(rename = "lag_seconds", serialize_with = "serialize::seconds")]
     pub lag: Option<Duration>,
     /// The number of its dead letters.
     pub dead_lettered: u64,
@@ -47,10 +61,55 @@ pub struct SubscriptionStatus {
     pub disabled: Option<Disabled>,
     /// When it last delivered an event, which can be up to a minute out of date. Relays record this
     /// only for a subscription with `disable_after`.
+    #[serde(serialize_with = "serialize::optional_time")]
     pub last_success_at: Option<DateTimeUtc>,
     /// Up to five distinct errors since that success or since it was enabled, newest first. Relays
     /// record these only for a subscription with `disable_after`.
+    #[serde(serialize_with = "serialize_errors")]
     pub last_errors: Vec<RecentError>,
+}
+
+/// Returns the printed form of `errors`. Their own `Serialize` gives the stored form.
+pub(super) fn printed_errors(errors: &[RecentError]) -> Value {
+    let print = |it: &RecentError| {
+        let (failed_at, error) = (format_time(it.failed_at), redact(&it.error));
+        json!({"failed_at": failed_at, "error": error})
+    };
+    errors.iter().map(print).collect()
+}
+
+fn serialize_errors<S: Serializer>(errors: &[RecentError], to: S) -> Result<S::Ok, S::Error> {
+    printed_errors(errors).serialize(to)
+}
+
+/// Whether relays serve a subscription. The first variant that applies is its state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(into = "&'static str")]
+#[non_exhaustive]
+pub enum SubscriptionState {
+    /// It has been [disabled](crate::Subscription::disable_after).
+    Disabled,
+    /// No relay has served it for a minute.
+    Unserved,
+    /// No relay has served it yet.
+    New,
+    /// It is still to get its retained, missed or scheduled events, or its backfill.
+    Starting,
+    /// A relay serves it.
+    Served,
+}
+
+/// Returns the name in lower case, such as `served`.
+impl From<SubscriptionState> for &'static str {
+    fn from(state: SubscriptionState) -> Self {
+        match state {
+            SubscriptionState::Disabled => "disabled",
+            SubscriptionState::Unserved => "unserved",
+            SubscriptionState::New => "new",
+            SubscriptionState::Starting => "starting",
+            SubscriptionState::Served => "served",
+        }
+    }
 }
 
 impl OutboxAdmin {
@@ -74,13 +133,25 @@ impl OutboxAdmin {
     pub(super) async fn read_subscriptions(
         &self,
     ) -> Result<(SubscriptionSet, Vec<SubscriptionStatus>), Error> {
-        let store = self.verified(Needs::STATUS).await?;
+        let store = self.verified(Needs::STATUS).await?.for_outbox();
         let set = store.subscriptions().await?;
         let backlogs = store.subscription_backlogs().await?;
         store.require_rows(&READ_SUBSCRIPTIONS).await?;
         let status = |stored: &StoredSubscription| {
             let backlog = backlogs.get(&stored.id)?;
+            let state = if stored.disabled.is_some() {
+                SubscriptionState::Disabled
+            } else if backlog.is_unserved {
+                SubscriptionState::Unserved
+            } else if backlog.served_at.is_none() {
+                SubscriptionState::New
+            } else if !stored.has_initial_events() {
+                SubscriptionState::Starting
+            } else {
+                SubscriptionState::Served
+            };
             Some(SubscriptionStatus {
+                state,
                 name: stored.name.to_string(),
                 former_names: stored.former_names.clone(),
                 topics: stored.patterns(),
@@ -107,7 +178,8 @@ impl OutboxAdmin {
     /// Its [`status`](Self::status), [`show`](Self::show), [`dead_letters`](Self::dead_letters),
     /// [`retrying`](Self::retrying), [`retry_waiting`](Self::retry_waiting), [pauses](Self::pause)
     /// and [replays](Self::relay_to) apply to that subscription only. A pause of the whole outbox
-    /// applies to every subscription.
+    /// applies to every subscription. Once the subscription has been removed, these methods return
+    /// [`Error::Config`].
     ///
     /// ```no_run
     /// # async fn example(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {

@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+use serde::Serialize;
+
+use super::serialize;
+
 /// The subset of [`Counts`] that metrics export.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Backlog {
@@ -14,7 +18,7 @@ pub(crate) struct Backlog {
 }
 
 /// The numbers of undelivered events in an outbox or a topic, by state.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Counts {
     /// The number of events still to be delivered, excluding dead letters.
@@ -40,6 +44,10 @@ pub struct Counts {
     /// The age is measured from when the event was written or, for a delayed event, from its
     /// scheduled time. It is `None` if no event is pending, and zero if all pending events are
     /// scheduled for the future.
+    #[serde(
+        rename = "oldest_pending_age_seconds",
+        serialize_with = "serialize::seconds"
+    )]
     pub oldest_pending_age: Option<Duration>,
     /// The number of dead letters.
     pub dead_lettered: u64,

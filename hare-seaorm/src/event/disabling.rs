@@ -6,6 +6,8 @@ use sea_orm::prelude::DateTimeUtc;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::serialize;
+
 const MAX_ERRORS: usize = 5;
 const MAX_ERROR_CHARS: usize = 500;
 
@@ -53,10 +55,11 @@ impl DisableReason {
 }
 
 /// When and why a subscription was [disabled](crate::Subscription::disable_after).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Disabled {
     /// When it was disabled.
+    #[serde(serialize_with = "serialize::time")]
     pub at: DateTimeUtc,
     /// Why it was disabled.
     pub reason: DisableReason,

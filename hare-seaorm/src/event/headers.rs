@@ -96,11 +96,5 @@ impl std::fmt::Debug for Headers {
 
 /// Shortens `text` to 40 characters for an error message, adding `...` if it was longer.
 pub(crate) fn abbreviate(text: &str) -> String {
-    const MAX_CHARS: usize = 40;
-    let start: String = text.chars().take(MAX_CHARS).collect();
-    if start.len() < text.len() {
-        format!("{start}...")
-    } else {
-        start
-    }
+    crate::text::truncate(text, 40)
 }

@@ -22,7 +22,8 @@ use super::model::{OutboxEntity, OutboxEvent};
 ///     Entity::find().filter(Status::DeadLettered.condition::<Entity>()).all(db).await
 /// }
 /// ```
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Status {
     /// The event is still to be delivered.
     Pending,

@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use sea_orm::prelude::DateTimeUtc;
+use serde::Serialize;
 
 use super::disabling::{Disabled, RecentAttempts};
+use super::serialize;
 use super::topics::{
     MAX_TOPIC_CHARS, TopicFilter, TopicPattern, parse_patterns, quote, quote_list,
 };
+use super::waits_for::WaitsFor;
 use super::{Status, abbreviate};
 use crate::error::ConfigError;
 
@@ -35,7 +38,8 @@ pub(crate) const STILL_STARTING: &str = "it is still getting its initial events:
 /// effect. To run a backfill later, call
 /// [`backfill_subscription`](crate::admin::OutboxAdmin::backfill_subscription).
 #[doc(alias = "offset reset", alias = "initial position")]
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum Start {
     /// The subscription receives the events that commit after it has been stored.
@@ -77,21 +81,28 @@ impl Start {
 
 /// The state of one event in one subscription, as listed in
 /// [`ShownEvent::subscriptions`](crate::admin::ShownEvent::subscriptions).
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct EventInSubscription {
     /// The subscription's name.
+    #[serde(rename = "name")]
     pub subscription: String,
     /// Whether the event is pending, published or a dead letter in this subscription.
     pub status: Status,
     /// The number of failed attempts.
     pub attempts: i32,
     /// The error message of the last failed attempt, deferral or outage.
+    #[serde(serialize_with = "serialize::optional_error")]
     pub last_error: Option<String>,
     /// When the event was delivered to this subscription.
+    #[serde(serialize_with = "serialize::optional_time")]
     pub published_at: Option<DateTimeUtc>,
     /// When the event became a dead letter in this subscription.
+    #[serde(serialize_with = "serialize::optional_time")]
     pub dead_lettered_at: Option<DateTimeUtc>,
+    /// The reason why this subscription has not received the event. A handle that has selected a
+    /// subscription leaves it `None`.
+    pub waits_for: Option<WaitsFor>,
 }
 
 /// Identifies a stored subscription. Its id is never used again, but its name can be.

@@ -41,11 +41,6 @@ impl WarningLatch {
     pub(crate) fn allows(&self) -> bool {
         !self.0.swap(true, Ordering::Relaxed)
     }
-
-    /// Returns true if no warning is allowed, so that the caller can skip an expensive check.
-    pub(crate) fn is_closed(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
-    }
 }
 
 /// Limits a warning to one per key, for the first `MAX_KEYS` keys. Later keys get none.
@@ -112,9 +107,7 @@ mod tests {
     #[test]
     fn a_latch_allows_one_warning() {
         let latch = WarningLatch::default();
-        assert!(!latch.is_closed());
         assert_eq!([latch.allows(), latch.allows()], [true, false]);
-        assert!(latch.is_closed());
     }
 
     #[test]

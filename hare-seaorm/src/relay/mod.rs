@@ -28,8 +28,8 @@ mod limits;
 pub(crate) mod listen;
 mod mode;
 mod observer;
-mod operations;
 mod options;
+mod outbox_handle;
 mod pipeline;
 mod planner;
 mod replay;
@@ -56,6 +56,7 @@ use crate::event::subscription::about_subscription;
 use crate::outbox::{self, OutboxEntity};
 use crate::wakeup::OutboxWakeup;
 
+pub use crate::event::DeadLetterFilter;
 pub use crate::event::cause::{CAUSE_DEPTH_HEADER, CAUSE_ID_HEADER};
 pub use crate::event::subscription::Start;
 pub use batch::marks::{PREVIOUS_HEADER, REPLAY_HEADER};
@@ -63,12 +64,10 @@ use mode::Mode;
 pub use observer::{
     DeadLettered, Delivered, Failed, LeasesLost, PollFailed, RelayObserver, Released,
 };
-pub use operations::cleanup::Cleanup;
-pub use operations::dead_letters::{DeadLetterFilter, DeadLetters};
-pub(crate) use operations::outbox_handle::{OutboxHandle, Scope};
-pub(crate) use operations::retry::Retried;
+pub(crate) use options::check as check_range;
 pub use options::policy::DeadLetterPolicy;
 pub use options::retention::Retention;
+pub(crate) use outbox_handle::{OutboxHandle, Scope};
 pub(crate) use pipeline::is_inside_delivery;
 pub(crate) use replay::hold::{require_outbox_name, while_held};
 pub use replay::{Progress, Replay};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::mode::Mode;
-use super::operations::outbox_handle::{OutboxHandle, Scope};
+use super::outbox_handle::{OutboxHandle, Scope};
 use super::run::loops::{self, Loops};
 use super::shared::state::RelayState;
 use super::subscriptions::{Declarations, Subscription, Subscriptions, register};
@@ -144,7 +144,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     }
 
     fn for_subscriptions(db: AnyPool, loops: Loops<E>) -> Self {
-        let outbox = OutboxHandle::new(db, Scope::AllSubscriptions);
+        let outbox = OutboxHandle::new(db, Scope::Outbox);
         Self::from_parts(outbox, Mode::Subscriptions(Subscriptions::default()), loops)
     }
 

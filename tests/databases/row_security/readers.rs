@@ -24,7 +24,6 @@ async fn operators_and_feeds_do_not_see_an_empty_outbox(t: Payroll) {
     let all = DeadLetterFilter::all();
     for result in [
         admin.status().await.map(drop),
-        admin.all_subscriptions().status().await.map(drop),
         admin.audit_log_status().await.map(drop),
         admin.show(Uuid::nil()).await.map(drop),
         admin.tail(10).next().await.map(drop),

@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hare_seaorm::__private::{each_subscription, require_table, retry_and_probe};
-use hare_seaorm::admin::{AllSubscriptions, OutboxAdmin, TopicPause};
-use hare_seaorm::outbox::{self, Cancellation};
-use hare_seaorm::relay::{Cleanup, DeadLetterFilter};
+use hare_seaorm::__private::{correct_topic, has_subscriptions, require_table, retry_and_probe};
+use hare_seaorm::admin::{Cleanup, OutboxAdmin, TopicPause};
+use hare_seaorm::outbox::Cancellation;
+use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{Error, ListenNotifyWakeup, OutboxWakeup};
 use sea_orm::{ConnectOptions, Database, DatabaseConnection, DbBackend};
 use uuid::Uuid;
@@ -21,7 +21,6 @@ use crate::arguments::{
 };
 use crate::erase_tenant;
 use crate::errors::{BoxError, error_chain};
-use crate::event_report::EventReport;
 use crate::json::RetryLine;
 use crate::operator::default_operator;
 use crate::outages::describe_retry;
@@ -39,7 +38,7 @@ use crate::text::{
     describe_pause, format_duration, format_time, pluralize, resume_command, sanitize,
     sanitize_error,
 };
-use crate::topics::{closest, unknown_topic_warning};
+use crate::topics::unknown_topic_warning;
 use crate::urls::{driver_url, explain_failure};
 
 /// How long `tail` sleeps after a query that found no new events.
@@ -186,11 +185,6 @@ impl Session {
         }
     }
 
-    /// Returns the selected subscription, or else the outbox table and all its subscriptions.
-    async fn queues(&self, topics: &[String]) -> Result<AllSubscriptions, Error> {
-        Ok(self.selected(topics).await?.all_subscriptions())
-    }
-
     /// Returns true if the outbox has subscriptions and the user has selected none.
     async fn covers_subscriptions(&self) -> Result<bool, Error> {
         Ok(self.subscription.is_none() && has_subscriptions(&self.admin()).await?)
@@ -297,7 +291,7 @@ impl Session {
 
     /// Prints the backlog. The text output also lists the active pauses.
     async fn status(&self, topics: &[String], by_topic: bool) -> Result<Outcome, BoxError> {
-        let status = self.queues(topics).await?.status().await?;
+        let status = self.selected(topics).await?.status().await?;
         self.output.print_status(&status, by_topic)?;
         if !self.output.json {
             for pause in self.pauses().await? {
@@ -327,7 +321,7 @@ impl Session {
 
     /// Prints an event and the reason why it has not been delivered.
     async fn show(&self, id: Uuid) -> Result<Outcome, BoxError> {
-        let Some(report) = EventReport::load(&self.selected(&[]).await?, id).await? else {
+        let Some(shown) = self.selected(&[]).await?.show(id).await? else {
             write_stderr(&match &self.subscription {
                 Some(name) => format!(
                     "error: event {id} not found in the subscription `{}`\n\
@@ -338,7 +332,7 @@ impl Session {
             });
             return Ok(Outcome::Unsuccessful);
         };
-        self.output.print_shown_event(&report)?;
+        self.output.print_shown_event(&shown)?;
         Ok(Outcome::Success)
     }
 
@@ -366,14 +360,15 @@ impl Session {
             if !is_dispatching && !events.is_empty() {
                 is_dispatching = has_subscriptions(&admin).await?;
             }
-            for event in &events {
+            let is_idle = events.is_empty();
+            for event in events {
                 self.output
                     .print_event(event, with_payload, is_dispatching)?;
             }
             if no_follow || self.output.is_stdout_closed.get() {
                 return Ok(Outcome::Success);
             }
-            if events.is_empty() {
+            if is_idle {
                 tokio::time::sleep(TAIL_POLL_INTERVAL).await;
             }
             events = tail.next().await?;
@@ -383,16 +378,17 @@ impl Session {
     /// Skips the backoff of the events that are waiting for a retry, and has relays probe.
     async fn retry(&self, topics: &[String]) -> Result<Outcome, BoxError> {
         // After the retry, a relay may already have delivered the events that show an outage.
-        let mut outages = self.queues(&[]).await?.outages().await?;
-        let retry = async |admin: OutboxAdmin| retry_and_probe(&admin.all_subscriptions()).await;
+        let mut outages = self.selected(&[]).await?.outages().await?;
+        let retry = async |admin: OutboxAdmin| retry_and_probe(&admin).await;
         let bar = spinner("Queueing failed events for retry");
         let (retried, is_recorded) = with_progress(&bar, self.with_wakeup(topics, retry)).await?;
         if !is_recorded {
             outages.clear();
         }
         let message = describe_retry(retried, topics, &outages);
+        let outages = &outages;
         self.output
-            .print_either(&RetryLine::new(retried, &outages), &message)?;
+            .print_either(&RetryLine { retried, outages }, &message)?;
         if retried == 0 {
             self.warn_about_unknown_topics(topics).await;
         }
@@ -502,11 +498,11 @@ impl Session {
             return Ok(Outcome::Success);
         }
         let resumable = pauses.iter().filter(|pause| !pause.is_replay);
-        let similar = closest(topic, resumable.clone().map(|pause| pause.topic.as_str()));
+        let similar = correct_topic(topic, resumable.clone().map(|pause| pause.topic.clone()));
         let covering = resumable.clone().find(|pause| pause.includes(topic));
         let similar = resumable
             .clone()
-            .find(|pause| Some(pause.topic.as_str()) == similar);
+            .find(|pause| Some(&pause.topic) == similar.as_ref());
         let hint = match covering.or(similar) {
             Some(pause) if pause.subscription == self.subscription => {
                 format!("did you mean `{}`?", sanitize(&pause.topic))
@@ -531,7 +527,7 @@ impl Session {
     }
 
     async fn pauses(&self) -> Result<Vec<TopicPause>, Error> {
-        self.queues(&[]).await?.pauses().await
+        self.selected(&[]).await?.pauses().await
     }
 
     async fn list_pauses(&self) -> Result<Outcome, BoxError> {
@@ -582,9 +578,10 @@ impl Session {
 
     /// Prints a page of the dead letters.
     async fn list_dead_letters(&self, page: &PageOptions) -> Result<Outcome, BoxError> {
-        let queues = self.queues(&page.filter.topics).await?;
-        let dead_letters = queues
-            .list_dead_letters(&DeadLetterFilter::all(), page.limit, page.after)
+        let admin = self.selected(&page.filter.topics).await?;
+        let dead_letters = admin
+            .dead_letters()
+            .list(&DeadLetterFilter::all(), page.limit, page.after)
             .await?;
         if dead_letters.is_empty() && !self.output.json {
             write_stderr("No dead letters found\n");
@@ -610,17 +607,16 @@ impl Session {
     }
 
     async fn show_dead_letter(&self, id: Uuid) -> Result<Outcome, BoxError> {
-        let found = self.queues(&[]).await?.show_dead_letter(id).await?;
+        let found = self.selected(&[]).await?.dead_letters().show(id).await?;
         if found.is_empty() {
             print_not_a_dead_letter(&id.to_string());
             return Ok(Outcome::Unsuccessful);
         }
-        for (index, (subscription, dead_letter)) in found.iter().enumerate() {
+        for (index, dead_letter) in found.iter().enumerate() {
             if index > 0 && !self.output.json {
                 self.output.print_line("")?;
             }
-            self.output
-                .print_dead_letter(dead_letter, subscription.as_deref())?;
+            self.output.print_dead_letter(dead_letter)?;
         }
         Ok(Outcome::Success)
     }
@@ -628,11 +624,10 @@ impl Session {
     /// Makes the selected dead letters pending again.
     async fn retry_dead_letters(&self, selection: &EventSelection) -> Result<Outcome, BoxError> {
         let retry = async |admin: OutboxAdmin| {
-            let queues = admin.all_subscriptions();
             // An event can be a dead letter in several subscriptions, so the total does not show
             // whether each id was found.
-            let found = count_dead_ids(&queues, selection).await?;
-            let retried = queues.retry_dead_letters(&selection.id_filter()).await?;
+            let found = count_dead_ids(&admin, selection).await?;
+            let retried = admin.retry_dead_letters(&selection.id_filter()).await?;
             Ok::<_, Error>((retried, found))
         };
         let bar = spinner("Queueing dead letters for retry");
@@ -706,7 +701,7 @@ impl Session {
         let dead_lettered = ages
             .dead_lettered
             .map(|age| admin.cleanup_dead_lettered(age));
-        let count_events = async |cleanup: &Option<Cleanup<'_, outbox::Entity>>| match cleanup {
+        let count_events = async |cleanup: &Option<Cleanup<'_>>| match cleanup {
             Some(cleanup) => cleanup.count().await.map(Some),
             None => Ok(None),
         };
@@ -804,22 +799,14 @@ fn warn_if_still_paused<'a>(pattern: &str, pauses: impl Iterator<Item = &'a Topi
     }
 }
 
-/// Returns whether the outbox of `admin` has a subscription.
-async fn has_subscriptions(admin: &OutboxAdmin) -> Result<bool, Error> {
-    Ok(!each_subscription(admin).await?.is_empty())
-}
-
-/// Counts the ids of `selection` that are a dead letter in at least one of `queues`.
-async fn count_dead_ids(
-    queues: &AllSubscriptions,
-    selection: &EventSelection,
-) -> Result<u64, Error> {
+/// Counts the ids of `selection` that are a dead letter in at least one queue of `admin`.
+async fn count_dead_ids(admin: &OutboxAdmin, selection: &EventSelection) -> Result<u64, Error> {
     const PAGE_SIZE: u64 = 10_000;
     let filter = selection.id_filter();
     let mut found: BTreeSet<Uuid> = BTreeSet::new();
     let mut after = None;
     while found.len() < selection.ids.len() {
-        let page = queues.list_dead_letters(&filter, PAGE_SIZE, after).await?;
+        let page = admin.dead_letters().list(&filter, PAGE_SIZE, after).await?;
         let Some(last) = page.last() else { break };
         after = Some(last.sequence);
         found.extend(page.iter().map(|letter| letter.id));
@@ -850,7 +837,7 @@ fn print_not_a_dead_letter(subject: &str) {
 
 /// Runs a cleanup with a progress bar of length `expected`, and returns the number of deleted
 /// events.
-async fn run_cleanup(cleanup: Cleanup<'_, outbox::Entity>, expected: u64) -> Result<u64, BoxError> {
+async fn run_cleanup(cleanup: Cleanup<'_>, expected: u64) -> Result<u64, BoxError> {
     let bar = counting_bar("Deleting events", "deleted", expected)?;
     let cleanup = cleanup.on_progress(|deleted| {
         bar.set_position(deleted);

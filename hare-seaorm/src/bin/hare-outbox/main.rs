@@ -4,7 +4,6 @@ mod arguments;
 mod commands;
 mod erase_tenant;
 mod errors;
-mod event_report;
 mod json;
 mod operator;
 mod outages;

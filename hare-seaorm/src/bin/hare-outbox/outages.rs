@@ -1,9 +1,9 @@
 //! Describes unavailable receivers, and what `retry` has done about them.
 
+use hare_seaorm::__private::matches_any;
 use hare_seaorm::admin::Outage;
 
 use crate::text::{format_time, pluralize, sanitize, sanitize_error, subscription_flag, truncate};
-use crate::topics::matches_any;
 
 /// Describes an outage on one line, with the command that ends its backoff.
 pub(crate) fn describe_outage(outage: &Outage) -> String {

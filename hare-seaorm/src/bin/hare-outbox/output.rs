@@ -5,32 +5,23 @@ use std::collections::{BTreeMap, HashSet};
 use std::io::{self, Write};
 
 use hare_seaorm::admin::{
-    AuditLogStatus, CombinedStatus, Counts, EventInSubscription, ListedEvent, Outage,
-    RecordedChanges, RetryingEvent, SubscriptionStatus, TopicPause, WaitsFor,
+    AuditLogStatus, Counts, EventInSubscription, ListedEvent, Outage, OutboxStatus,
+    RecordedChanges, RetryingEvent, ShownDeadLetter, ShownEvent, Stage, SubscriptionCounts,
+    SubscriptionState, SubscriptionStatus, TopicPause, WaitsFor,
 };
 use hare_seaorm::capture::Report;
 use hare_seaorm::outbox::{self, DeadLetter, Status};
 use serde::Serialize;
 use uuid::Uuid;
 
-use crate::event_report::{EventReport, Stage};
-use crate::json::{
-    AuditLogLine, DeadLetterLine, EventLine, PauseLine, RetryingLine, ShownEventLine, StatusLine,
-    SubscriptionLine,
-};
+use crate::json::{Breakdown, StatusLine, SubscriptionLine, TailLine};
 use crate::outages::{describe_outage, of_subscription};
 use crate::terminal::write_stderr;
 use crate::text::{
     describe_disabled, format_duration, format_time, pluralize, sanitize, sanitize_error,
-    sanitize_or_dash, subscription_state, truncate,
+    sanitize_or_dash, truncate,
 };
 use crate::waits::explain_wait;
-
-/// The status of every event in an audit log.
-const AUDIT_LOG_EVENT_STATUS: &str = "recorded";
-
-/// The status of an event that has been passed on to the subscriptions. It is stored as published.
-const DISPATCHED_STATUS: &str = "dispatched";
 
 /// Stands for the outbox table in a column of subscription names.
 const UNDISPATCHED: &str = "(undispatched)";
@@ -105,14 +96,22 @@ pub(crate) struct Output {
 impl Output {
     /// Prints an outbox's backlog: a row for each topic if `by_topic` is set, and then the total.
     /// If the outbox has subscriptions, a second table breaks the total down.
-    pub(crate) fn print_status(&self, status: &CombinedStatus, by_topic: bool) -> io::Result<()> {
+    pub(crate) fn print_status(&self, status: &OutboxStatus, by_topic: bool) -> io::Result<()> {
         let rows = status_rows(&status.topics, &status.total, by_topic);
         let breakdown = (!status.subscriptions.is_empty()).then_some(status);
         if self.json {
             for (topic, counts) in rows {
-                let breakdown = breakdown.filter(|_| topic.is_none());
-                let line = StatusLine::new(&self.table, topic, counts, &status.outages, breakdown);
-                self.print_json(&line)?;
+                let has_topic = |outage: &&Outage| {
+                    topic.is_none_or(|topic| outage.topics.iter().any(|known| known == topic))
+                };
+                self.print_json(&StatusLine {
+                    outbox: &self.table,
+                    topic,
+                    counts: *counts,
+                    outages: status.outages.iter().filter(has_topic).collect(),
+                    breakdown: breakdown.filter(|_| topic.is_none()).map(Breakdown::of),
+                    ..StatusLine::default()
+                })?;
             }
         } else {
             let mut table = vec![join_cells(["TOPIC"], COUNT_COLUMNS)];
@@ -133,7 +132,7 @@ impl Output {
             }
         }
         if let Some(breakdown) = breakdown {
-            warn_about_unserved(breakdown.subscriptions.iter().map(|(status, _)| status));
+            warn_about_unserved(breakdown.subscriptions.iter().map(|it| &it.subscription));
         }
         Ok(())
     }
@@ -152,19 +151,24 @@ impl Output {
         Ok(())
     }
 
-    fn print_breakdown(&self, breakdown: &CombinedStatus) -> io::Result<()> {
+    fn print_breakdown(&self, breakdown: &OutboxStatus) -> io::Result<()> {
         let mut table = vec![
             join_cells(["SUBSCRIPTION", "STATE"], COUNT_COLUMNS),
             join_cells([UNDISPATCHED, "-"], count_cells(&breakdown.undispatched)),
         ];
-        for (subscription, counts) in &breakdown.subscriptions {
+        for SubscriptionCounts {
+            subscription,
+            counts,
+            ..
+        } in &breakdown.subscriptions
+        {
             let name = sanitize(&subscription.name);
             let labels = [name.as_str(), state_cell(subscription, &breakdown.outages)];
             table.push(join_cells(labels, count_cells(counts)));
         }
         self.print_line("")?;
         self.print_rows(&table)?;
-        self.print_disabled(breakdown.subscriptions.iter().map(|(status, _)| status))?;
+        self.print_disabled(breakdown.subscriptions.iter().map(|it| &it.subscription))?;
         self.print_unsubscribed(&breakdown.unsubscribed_topics)
     }
 
@@ -198,7 +202,11 @@ impl Output {
     ) -> io::Result<()> {
         if self.json {
             for subscription in subscriptions {
-                self.print_json(&SubscriptionLine::new(subscription, outages))?;
+                let outages = of_subscription(outages, &subscription.name).collect();
+                self.print_json(&SubscriptionLine {
+                    subscription,
+                    outages,
+                })?;
             }
         } else {
             let header = [
@@ -242,7 +250,13 @@ impl Output {
         let rows = status_rows(&status.topics, &status.total, by_topic);
         if self.json {
             for (topic, changes) in rows {
-                self.print_json(&AuditLogLine::new(&self.table, topic, changes))?;
+                self.print_json(&StatusLine {
+                    outbox: &self.table,
+                    topic,
+                    audit_log: true,
+                    changes: Some(changes),
+                    ..StatusLine::default()
+                })?;
             }
             return Ok(());
         }
@@ -268,45 +282,32 @@ impl Output {
         )
     }
 
-    /// Returns the status as it is printed with `--json`.
-    fn json_status(&self, status: Status, is_dispatched: bool) -> String {
-        if self.is_audit_log || is_dispatched {
-            self.text_status(status, is_dispatched).to_owned()
-        } else {
-            status.to_string()
-        }
-    }
-
-    /// Returns the status as it is printed without `--json`.
-    fn text_status(&self, status: Status, is_dispatched: bool) -> &'static str {
-        match status {
-            _ if self.is_audit_log => AUDIT_LOG_EVENT_STATUS,
-            _ if is_dispatched => DISPATCHED_STATUS,
-            Status::Published => "delivered",
-            Status::DeadLettered => "dead letter",
-            Status::Pending => "pending",
-        }
-    }
-
     /// Prints one line of `tail`. `with_payload` affects only the JSON form. The text form includes
     /// the payload whenever `event` has one.
     pub(crate) fn print_event(
         &self,
-        event: &ListedEvent,
+        mut event: ListedEvent,
         with_payload: bool,
         has_subscriptions: bool,
     ) -> io::Result<()> {
-        let is_dispatched = has_subscriptions && event.status == Status::Published;
+        let stage = match event.status {
+            _ if self.is_audit_log => Stage::Recorded,
+            Status::Published if has_subscriptions => Stage::Dispatched,
+            _ => Stage::Delivery,
+        };
         if self.json {
-            let status = self.json_status(event.status, is_dispatched);
-            return self.print_json(&EventLine::new(event, status, with_payload));
+            let payload = with_payload.then_some(event.payload.take());
+            let status = stage.describe(event.status);
+            let mut event = serde_json::to_value(event)?;
+            event["status"] = status.into();
+            return self.print_json(&TailLine { event, payload });
         }
         let mut text = format!(
             "{} {:>8} {} {:11} {}",
             format_time(event.created_at),
             event.sequence,
             event.id,
-            self.text_status(event.status, is_dispatched),
+            text_status(stage, event.status),
             sanitize(&event.topic)
         );
         if let Some(key) = &event.ordering_key {
@@ -321,10 +322,7 @@ impl Output {
     /// Prints a list of dead letters, without their payloads.
     pub(crate) fn print_dead_letters(&self, dead_letters: &[DeadLetter]) -> io::Result<()> {
         if self.json {
-            for dead_letter in dead_letters {
-                self.print_json(&DeadLetterLine::without_body(dead_letter))?;
-            }
-            return Ok(());
+            return dead_letters.iter().try_for_each(|it| self.print_json(it));
         }
         let header = [
             "ID",
@@ -354,10 +352,7 @@ impl Output {
     /// Prints a row for each retrying event.
     pub(crate) fn print_retrying(&self, events: &[RetryingEvent]) -> io::Result<()> {
         if self.json {
-            for event in events {
-                self.print_json(&RetryingLine::new(event))?;
-            }
-            return Ok(());
+            return events.iter().try_for_each(|it| self.print_json(it));
         }
         let header = [
             "ID",
@@ -390,14 +385,11 @@ impl Output {
     }
 
     /// Prints one dead letter in full, including its payload.
-    pub(crate) fn print_dead_letter(
-        &self,
-        dead_letter: &outbox::Model,
-        subscription: Option<&str>,
-    ) -> io::Result<()> {
+    pub(crate) fn print_dead_letter(&self, shown: &ShownDeadLetter) -> io::Result<()> {
         if self.json {
-            return self.print_json(&DeadLetterLine::with_body(dead_letter, subscription));
+            return self.print_json(shown);
         }
+        let (dead_letter, subscription) = (&shown.event, shown.subscription.as_deref());
         let failed_at = dead_letter
             .dead_lettered_at
             .map_or_else(|| "-".to_owned(), format_time);
@@ -408,20 +400,14 @@ impl Output {
     }
 
     /// Prints one event in full, with its failed attempts and the reason why it is undelivered.
-    pub(crate) fn print_shown_event(&self, report: &EventReport) -> io::Result<()> {
-        let shown = &report.shown;
-        let is_dispatched = matches!(report.stage, Stage::Dispatched(_));
+    pub(crate) fn print_shown_event(&self, shown: &ShownEvent) -> io::Result<()> {
         if self.json {
-            let status = self.json_status(shown.status, is_dispatched);
-            return self.print_json(&ShownEventLine::new(report, status));
+            return self.print_json(shown);
         }
-        let event = &shown.event;
-        let subscription = report.subscription();
+        let is_dispatched = shown.stage == Stage::Dispatched;
+        let (event, subscription) = (&shown.event, shown.subscription.as_deref());
         let mut extra_fields = Vec::from_iter(subscription.map(subscription_field));
-        extra_fields.push((
-            "Status",
-            self.text_status(shown.status, is_dispatched).to_owned(),
-        ));
+        extra_fields.push(("Status", text_status(shown.stage, shown.status)));
         if let Some(published_at) = event.published_at {
             let label = if is_dispatched {
                 "Dispatched at"
@@ -430,12 +416,11 @@ impl Output {
             };
             extra_fields.push((label, format_time(published_at)));
         }
-        if let Stage::Dispatched(states) = &report.stage {
-            for (state, waits_for) in states {
-                let description = self.describe_state(event.id, state, waits_for.as_ref());
-                extra_fields.push(("Subscription", description));
+        if is_dispatched {
+            for state in &shown.subscriptions {
+                extra_fields.push(("Subscription", describe_state(event.id, state)));
             }
-            if states.is_empty() {
+            if shown.subscriptions.is_empty() {
                 extra_fields.push(("Subscriptions", "none".to_owned()));
             }
         }
@@ -443,7 +428,7 @@ impl Output {
             extra_fields.push(("Failed at", format_time(failed_at)));
             extra_fields.push(("Blocks key", describe_key_blocking(event)));
         }
-        if matches!(report.stage, Stage::Undispatched) {
+        if shown.stage == Stage::Undispatched {
             let reason = "waiting for a relay to dispatch it; if this lasts, check that a relay \
                           with subscriptions is running";
             extra_fields.push(("Reason", reason.to_owned()));
@@ -488,40 +473,9 @@ impl Output {
         self.print_event_fields(event, &extra_fields, !self.is_audit_log && !is_dispatched)
     }
 
-    /// Describes the state of the event `id` in one subscription, on one line.
-    fn describe_state(
-        &self,
-        id: Uuid,
-        state: &EventInSubscription,
-        waits_for: Option<&WaitsFor>,
-    ) -> String {
-        let name = sanitize(&state.subscription);
-        if let Some(published_at) = state.published_at {
-            return format!("{name}: delivered at {}", format_time(published_at));
-        }
-        let last_error = state.last_error.as_deref();
-        let subscription = Some(state.subscription.as_str());
-        let reason = match waits_for {
-            Some(waits_for) => {
-                explain_wait(waits_for, id, state.attempts, last_error, subscription)
-            }
-            None => self.text_status(state.status, false).to_owned(),
-        };
-        match last_error {
-            Some(error) => format!(
-                "{name}: {reason} (last error: {})",
-                truncate(&sanitize_error(error))
-            ),
-            None => format!("{name}: {reason}"),
-        }
-    }
-
     pub(crate) fn print_pauses(&self, pauses: &[TopicPause]) -> io::Result<()> {
         if self.json {
-            for pause in pauses {
-                self.print_json(&PauseLine::new(pause))?;
-            }
-            return Ok(());
+            return pauses.iter().try_for_each(|it| self.print_json(it));
         }
         let to_cells = |pause: &TopicPause| {
             let until = if pause.is_replay {
@@ -722,6 +676,36 @@ impl Output {
     }
 }
 
+/// Returns the status as it is printed without `--json`.
+fn text_status(stage: Stage, status: Status) -> String {
+    match (stage, status) {
+        (Stage::Delivery, Status::Published) => "delivered".to_owned(),
+        (Stage::Delivery, Status::DeadLettered) => "dead letter".to_owned(),
+        _ => stage.describe(status),
+    }
+}
+
+/// Describes the state of the event `id` in one subscription, on one line.
+fn describe_state(id: Uuid, state: &EventInSubscription) -> String {
+    let name = sanitize(&state.subscription);
+    if let Some(published_at) = state.published_at {
+        return format!("{name}: delivered at {}", format_time(published_at));
+    }
+    let last_error = state.last_error.as_deref();
+    let subscription = Some(state.subscription.as_str());
+    let reason = match &state.waits_for {
+        Some(waits_for) => explain_wait(waits_for, id, state.attempts, last_error, subscription),
+        None => text_status(Stage::Delivery, state.status),
+    };
+    match last_error {
+        Some(error) => format!(
+            "{name}: {reason} (last error: {})",
+            truncate(&sanitize_error(error))
+        ),
+        None => format!("{name}: {reason}"),
+    }
+}
+
 /// Returns a row with the cells of `first`, followed by those of `rest`.
 fn join_cells(
     first: impl IntoIterator<Item = impl Into<String>>,
@@ -737,9 +721,9 @@ fn state_cell(subscription: &SubscriptionStatus, outages: &[Outage]) -> &'static
     let has_outage = of_subscription(outages, &subscription.name)
         .next()
         .is_some();
-    match subscription_state(subscription) {
-        "served" if has_outage => "unavailable",
-        state => state,
+    match subscription.state {
+        SubscriptionState::Served if has_outage => "unavailable",
+        state => state.into(),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hare_seaorm::__private::require_table;
+use hare_seaorm::__private::{matches_any, require_table};
 use hare_seaorm::admin::{CaughtUp, MissedEvents, OutboxAdmin, OutboxStatus};
 use hare_seaorm::{Error, Start};
 use serde::Serialize;
@@ -14,7 +14,6 @@ use crate::output::Output;
 use crate::progress::{spinner, with_progress};
 use crate::terminal::{confirm_deletion, write_stderr};
 use crate::text::{pluralize, sanitize, truncate};
-use crate::topics::matches_any;
 
 /// The result of a command that changes subscriptions.
 ///
@@ -92,7 +91,7 @@ async fn list(admin: &OutboxAdmin, output: &Output) -> Result<Outcome, BoxError>
     if subscriptions.is_empty() && !output.json {
         write_stderr("No subscriptions found\n");
     } else {
-        let outages = admin.all_subscriptions().outages().await?;
+        let outages = admin.outages().await?;
         output.print_subscriptions(&subscriptions, &outages)?;
     }
     Ok(Outcome::Success)

@@ -1,42 +1,11 @@
 //! Formats values as human-readable text.
 
-use std::time::Duration;
-
-use chrono::SecondsFormat;
 use hare_seaorm::__private::redact;
+pub(crate) use hare_seaorm::__private::{format_duration, format_time, pluralize};
 use hare_seaorm::admin::{SubscriptionStatus, TopicPause};
-use sea_orm::prelude::DateTimeUtc;
 
 /// The number of characters that [`truncate`] keeps.
 const MAX_SUMMARY_CHARS: usize = 100;
-
-/// Formats a count with its noun, as in `1 event` or `2 events`.
-pub(crate) fn pluralize(count: u64, singular: &str, plural: &str) -> String {
-    let noun = if count == 1 { singular } else { plural };
-    format!("{count} {noun}")
-}
-
-/// Formats a time as RFC 3339 with milliseconds. The `--json` output uses this format too.
-pub(crate) fn format_time(time: DateTimeUtc) -> String {
-    time.to_rfc3339_opts(SecondsFormat::Millis, true)
-}
-
-/// Formats a duration with its two largest units, as in `3h 2m`. Smaller units are dropped.
-pub(crate) fn format_duration(duration: Duration) -> String {
-    let seconds = duration.as_secs();
-    let minutes = seconds / 60;
-    let hours = minutes / 60;
-    let days = hours / 24;
-    if days > 0 {
-        format!("{days}d {}h", hours % 24)
-    } else if hours > 0 {
-        format!("{hours}h {}m", minutes % 60)
-    } else if minutes > 0 {
-        format!("{minutes}m {}s", seconds % 60)
-    } else {
-        format!("{seconds}s")
-    }
-}
 
 /// Makes untrusted text safe for a terminal: line breaks and other control characters become
 /// spaces.
@@ -56,10 +25,7 @@ pub(crate) fn sanitize_or_dash(text: Option<&str>) -> String {
 
 /// Shortens `text` to [`MAX_SUMMARY_CHARS`] characters, and appends `...` if it was longer.
 pub(crate) fn truncate(text: &str) -> String {
-    match text.char_indices().nth(MAX_SUMMARY_CHARS) {
-        Some((end, _)) => format!("{}...", &text[..end]),
-        None => text.to_owned(),
-    }
+    hare_seaorm::__private::truncate(text, MAX_SUMMARY_CHARS)
 }
 
 /// Describes a pause on one line: `<topic> in subscription <name> since <time> until <time>, by
@@ -102,21 +68,6 @@ pub(crate) fn describe_disabled(subscription: &SubscriptionStatus) -> Option<Str
     Some(text)
 }
 
-/// Returns whether relays serve a subscription, as one word. The `--json` output has it too.
-pub(crate) fn subscription_state(subscription: &SubscriptionStatus) -> &'static str {
-    if subscription.disabled.is_some() {
-        "disabled"
-    } else if subscription.is_unserved {
-        "unserved"
-    } else if subscription.served_at.is_none() {
-        "new"
-    } else if !subscription.is_started {
-        "starting"
-    } else {
-        "served"
-    }
-}
-
 /// Returns the shell command that resumes `topic`, in `subscription` or in the whole outbox.
 pub(crate) fn resume_command(topic: &str, subscription: Option<&str>) -> String {
     let flag = subscription_flag(subscription);
@@ -140,13 +91,6 @@ fn quote(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_duration_is_formatted_with_its_two_largest_units() {
-        let text = |seconds| format_duration(Duration::from_secs(seconds));
-        assert_eq!([text(0), text(59), text(61)], ["0s", "59s", "1m 1s"]);
-        assert_eq!([text(3 * 3600 + 120), text(90_000)], ["3h 2m", "1d 1h"]);
-    }
 
     #[test]
     fn a_suggested_command_quotes_its_subscription() {

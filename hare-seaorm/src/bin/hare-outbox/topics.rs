@@ -1,38 +1,24 @@
-//! Matches topic patterns, and suggests corrections for mistyped ones.
+//! Warns of topic patterns that match nothing.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
+
+use hare_seaorm::__private::{correct_topic, matches_any};
 
 use crate::text::sanitize;
 
 /// The maximum number of topics that a hint lists.
 const MAX_LISTED_TOPICS: usize = 20;
 
-/// The maximum number of typos in a topic for which a correction is suggested.
-const MAX_TYPOS: usize = 2;
-
-/// Returns whether `topic` matches one of the `patterns`.
-pub(crate) fn matches_any(patterns: &[String], topic: &str) -> bool {
-    patterns.iter().any(|pattern| is_match(pattern, topic))
-}
-
-fn is_match(pattern: &str, topic: &str) -> bool {
-    match pattern.strip_suffix('*') {
-        Some(prefix) => topic.starts_with(prefix),
-        None => topic == pattern,
-    }
-}
-
 /// Returns a warning with a hint if `pattern` matches none of the `known` topics.
 pub(crate) fn unknown_topic_warning(pattern: &str, known: &BTreeSet<String>) -> Option<String> {
-    if known.iter().any(|topic| is_match(pattern, topic)) {
+    if known.iter().any(|topic| matches_any(&[pattern], topic)) {
         return None;
     }
     let mut warning = format!(
         "warning: `{}` matches no recently used topic\n",
         sanitize(pattern)
     );
-    if let Some(suggestion) = suggest(pattern, known) {
+    if let Some(suggestion) = correct_topic(pattern, known.iter().cloned()) {
         warning += &format!("hint: did you mean `{}`?\n", sanitize(&suggestion));
     } else if !known.is_empty() {
         let listed: Vec<_> = known
@@ -51,52 +37,6 @@ pub(crate) fn unknown_topic_warning(pattern: &str, known: &BTreeSet<String>) -> 
         );
     }
     Some(warning)
-}
-
-/// Returns a pattern that resembles `pattern` and matches a `known` topic.
-fn suggest(pattern: &str, known: &BTreeSet<String>) -> Option<String> {
-    let topics = known.iter().map(String::as_str);
-    let prefixes = topics.clone().flat_map(prefixes_of);
-    if let Some(prefix) = pattern.strip_suffix('*') {
-        return closest(prefix, prefixes).map(|prefix| format!("{prefix}*"));
-    }
-    if let Some(topic) = closest(pattern, topics) {
-        return Some(topic.to_owned());
-    }
-    // Try adding `.*`, in case the user typed `mail` but meant `mail.*`.
-    let dotted_prefixes = prefixes.filter(|prefix| prefix.ends_with('.'));
-    closest(&format!("{pattern}."), dotted_prefixes).map(|prefix| format!("{prefix}*"))
-}
-
-/// Returns every non-empty prefix of `topic`, including `topic` itself.
-fn prefixes_of(topic: &str) -> impl Iterator<Item = &str> {
-    topic
-        .char_indices()
-        .map(move |(start, character)| &topic[..start + character.len_utf8()])
-}
-
-/// Returns the candidate that is most similar to `text`, ignoring case, if any is similar enough. A
-/// tie goes to the longest candidate. For example, `mai.` is one typo away from both `mail` and
-/// `mail.`, and the result is `mail.`.
-pub(crate) fn closest<'a>(
-    text: &str,
-    candidates: impl Iterator<Item = &'a str>,
-) -> Option<&'a str> {
-    let lowercase = text.to_lowercase();
-    let length = lowercase.chars().count();
-    // Allow one typo per three characters, so that a short text does not match everything.
-    let max_typos = (length / 3).min(MAX_TYPOS);
-    candidates
-        .filter(|candidate| candidate.chars().count().abs_diff(length) <= max_typos)
-        .map(|candidate| {
-            (
-                strsim::osa_distance(&lowercase, &candidate.to_lowercase()),
-                candidate,
-            )
-        })
-        .filter(|(typos, _)| *typos <= max_typos)
-        .min_by_key(|(typos, candidate)| (*typos, Reverse(candidate.len())))
-        .map(|(_, candidate)| candidate)
 }
 
 #[cfg(test)]
@@ -122,11 +62,15 @@ mod tests {
             ("BÜCHER.*", "bücher.*"),
             ("mial.*", "mail.*"),
             ("orders.*", "order.*"),
-            ("ordr*", "order*"),
+            ("ordr*", "order.*"),
             ("mail.send", "mail.sent"),
             ("mail", "mail.*"),
         ] {
-            assert_eq!(suggest(typed, &known()).as_deref(), Some(meant), "{typed}");
+            assert_eq!(
+                correct_topic(typed, known()).as_deref(),
+                Some(meant),
+                "{typed}"
+            );
         }
     }
 

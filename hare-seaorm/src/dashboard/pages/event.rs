@@ -43,7 +43,7 @@ const TRANSACTION_MARGIN: i64 = 1_000;
 /// Renders the event whose id is in the `event` parameter, or a `404 Not Found` page.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let shown = match view.params.get_parsed::<Uuid>("event") {
-        Some(id) => view.admin.show(id).await?,
+        Some(id) => view.admin.show_in_queue(id).await?,
         None => None,
     };
     let Some(shown) = shown else {

@@ -45,7 +45,7 @@ async fn selection(view: &View<'_>) -> Result<Option<(outbox::Model, String)>, E
     let Some(id) = view.params.get_parsed::<Uuid>("event") else {
         return Ok(None);
     };
-    let Some(shown) = view.admin.show(id).await? else {
+    let Some(shown) = view.admin.show_in_queue(id).await? else {
         return Ok(None);
     };
     let key = schedule_key(view, &shown).await?;

@@ -27,7 +27,7 @@ pub(super) fn button(view: &View<'_>, shown: &ShownEvent) -> Option<Html> {
 /// Returns the page that asks the operator to confirm.
 pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
     let shown = match view.params.get_parsed::<Uuid>("event") {
-        Some(id) => view.admin.show(id).await?,
+        Some(id) => view.admin.show_in_queue(id).await?,
         None => None,
     };
     let Some(ShownEvent { event, .. }) = shown.filter(|shown| is_resendable(view, shown)) else {

@@ -39,7 +39,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let mut filter = parse_filter(view)?;
     let text = view.params.get("q").unwrap_or_default();
     if let Ok(id) = text.parse::<Uuid>()
-        && admin.show(id).await?.is_some()
+        && admin.show_in_queue(id).await?.is_some()
     {
         return Ok(Reply::Redirect(view.link([("event", text)])));
     }

@@ -171,6 +171,22 @@ impl TopicFilter {
     pub(crate) fn matches_nothing(&self) -> bool {
         self.included.as_ref().is_some_and(Vec::is_empty)
     }
+
+    /// Describes the included patterns for `hare_operation`.
+    pub(crate) fn describe(&self) -> String {
+        match &self.included {
+            Some(patterns) => format!("Topic: {}", patterns.iter().join(", ")),
+            None => "All topics".to_owned(),
+        }
+    }
+
+    /// Returns the value for `hare_operation.topic`, if the filter includes exactly one pattern.
+    pub(crate) fn only_pattern(&self) -> Option<String> {
+        let [pattern] = self.included.as_deref()? else {
+            return None;
+        };
+        Some(pattern.to_string()).filter(|text| text.chars().count() <= MAX_TOPIC_CHARS)
+    }
 }
 
 /// Returns the cause and the fix if `pattern` is a list or is padded, and would never match.
@@ -214,10 +230,7 @@ pub(crate) fn parse_patterns(
 
 /// Formats an untrusted topic or pattern for a message: shortened, escaped and in backticks.
 pub(crate) fn quote(topic: &str) -> String {
-    const MAX_CHARS: usize = 80;
-    let start: String = topic.chars().take(MAX_CHARS).collect();
-    let ellipsis = if start.len() < topic.len() { "..." } else { "" };
-    format!("`{}{ellipsis}`", start.escape_debug())
+    format!("`{}`", crate::text::truncate(topic, 80).escape_debug())
 }
 
 /// [Quotes](quote) the first of `topics`, and counts the others.

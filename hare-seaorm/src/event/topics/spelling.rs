@@ -17,6 +17,9 @@ const SYNONYMS: [(&str, &[&str]); 3] = [
 /// In a shorter topic, one different character is as likely to make another word.
 const MIN_LENGTH_FOR_TYPO: usize = 8;
 
+/// The most typos for which an operator gets a correction.
+const MAX_TYPOS: usize = 2;
+
 /// The topics that an outbox is known to have.
 #[derive(Debug, Default)]
 pub(crate) struct KnownTopics {
@@ -72,19 +75,38 @@ impl KnownTopics {
             .collect()
     }
 
-    fn suggestion(&self, pattern: &TopicPattern, all: &[TopicPattern]) -> Option<&TopicPattern> {
+    /// Returns whether `pattern` matches a known topic.
+    pub(crate) fn has(&self, pattern: &TopicPattern) -> bool {
         let (TopicPattern::Name(text) | TopicPattern::Prefix(text)) = pattern;
         let next = self.topics.range::<String, _>(text..).next();
-        if next.is_some_and(|topic| pattern.matches(topic)) {
+        next.is_some_and(|topic| pattern.matches(topic))
+    }
+
+    /// Returns what an operator may have meant by `typed`. It allows more typos than
+    /// [`misspellings`](Self::misspellings), because the caller knows that nothing has matched.
+    pub(crate) fn correction(&self, typed: &str) -> Option<&TopicPattern> {
+        self.closest(typed, |typed, other| {
+            // Allow one typo per three characters, so that a short text does not match everything.
+            let max_typos = (typed.chars().count() / 3).min(MAX_TYPOS);
+            typed.chars().count().abs_diff(other.chars().count()) <= max_typos
+                && strsim::osa_distance(typed, other) <= max_typos
+        })
+    }
+
+    fn suggestion(&self, pattern: &TopicPattern, all: &[TopicPattern]) -> Option<&TopicPattern> {
+        if self.has(pattern) {
             return None;
         }
-        let text = normalize(text);
-        let similar = self
-            .suggestions
-            .iter()
-            .filter(|(_, other)| resembles(&text, other));
-        let (closest, _) = similar.min_by_key(|(_, other)| *other != text)?;
+        let closest = self.closest(&pattern.to_string(), resembles)?;
         (!all.iter().any(|own| own.covers(closest))).then_some(closest)
+    }
+
+    /// Returns the suggestion with the fewest typos among those that are similar to `text`.
+    fn closest(&self, text: &str, is_similar: fn(&str, &str) -> bool) -> Option<&TopicPattern> {
+        let text = normalize(text);
+        let similar = (self.suggestions.iter()).filter(|(_, other)| is_similar(&text, other));
+        let (closest, _) = similar.min_by_key(|(_, other)| strsim::osa_distance(&text, other))?;
+        Some(closest)
     }
 }
 

@@ -13,10 +13,10 @@ use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::OutboxEntity;
 use crate::relay::listen::wake;
-use crate::relay::operations::cleanup::DEFAULT_BATCH_SIZE;
 use crate::relay::options::DAY;
 use crate::relay::shared::context::RunContext;
 use crate::store::Store;
+use crate::store::operate::cleanup::DEFAULT_BATCH_SIZE;
 use crate::store::operate::cleanup::{BatchStart, CleanupFilter, FinalState};
 use crate::wakeup::OutboxWakeup;
 

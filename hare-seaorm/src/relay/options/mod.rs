@@ -187,7 +187,7 @@ impl RelayOptions {
 }
 
 /// Returns an error message if `value` is outside `range`.
-pub(super) fn check<T: PartialOrd + Debug>(
+pub(crate) fn check<T: PartialOrd + Debug>(
     name: &str,
     value: T,
     range: RangeInclusive<T>,

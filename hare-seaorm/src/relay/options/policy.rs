@@ -16,7 +16,7 @@ pub enum DeadLetterPolicy {
     #[default]
     Block,
     /// Later events of the key are delivered without the dead letter. If you
-    /// [retry](crate::relay::DeadLetters::retry) the dead letter, it arrives out of order.
+    /// [retry](crate::admin::DeadLetters::retry) the dead letter, it arrives out of order.
     Skip,
 }
 

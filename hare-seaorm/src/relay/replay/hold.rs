@@ -7,7 +7,7 @@ use uuid::Uuid;
 use crate::error::{ConfigError, Error};
 use crate::outbox::OutboxEntity;
 use crate::relay::limits::pauses::MAX_CACHE_AGE;
-use crate::relay::operations::outbox_handle::OutboxHandle;
+use crate::relay::outbox_handle::OutboxHandle;
 use crate::relay::pipeline::is_inside_delivery;
 use crate::store::Store;
 use crate::store::operate::operations::{Action, NewHold, OutboxName};

@@ -22,7 +22,6 @@ use super::batch::marks::{PREVIOUS_HEADER, REPLAY_HEADER, set_header, set_previo
 use super::batch::splitter::Splitter;
 use super::limits::breaker::OutageMasking;
 use super::mode::Mode;
-use super::operations::descriptions::{describe_topics, only_pattern};
 use super::shared::queue::Consumer;
 use crate::capture::Operation;
 use crate::delivery::REPLAY_ID_HEADER;
@@ -254,7 +253,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
         let description = describe_replay(&topics, &self.filter);
         let mut result = self.deliver_batches(consumer, &mut progress).await;
         if progress.events > 0 {
-            let topic = only_pattern(&topics);
+            let topic = topics.only_pattern();
             let recorded = outbox.record(Action::Replay, topic, description, progress.events);
             result = result.and(recorded.await.map(drop));
         }
@@ -365,7 +364,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
 fn describe_replay(topics: &TopicFilter, filter: &DeliveredFilter) -> String {
     let key = filter.ordering_key.as_ref();
     let parts = [
-        Some(describe_topics(topics)),
+        Some(topics.describe()),
         key.map(|key| format!("ordering key {key}")),
         (filter.after > 0).then(|| format!("after sequence {}", filter.after)),
         (filter.last < i64::MAX).then(|| format!("up to sequence {}", filter.last)),

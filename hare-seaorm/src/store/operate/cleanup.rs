@@ -39,6 +39,9 @@ use crate::store::sql::{
 };
 use crate::store::subscriptions::{is_unneeded, nobody_is_copying};
 
+/// The default for the maximum number of events that one statement deletes.
+pub(crate) const DEFAULT_BATCH_SIZE: u64 = 1000;
+
 /// The most events that one dispatch publishes.
 const MAX_TIES: u64 = 1_000;
 

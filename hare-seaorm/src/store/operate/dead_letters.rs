@@ -73,8 +73,15 @@ impl Store {
         let columns = Fragment::text(DEAD_LETTER_COLUMNS);
         let limit = self.page_limit(limit).await?;
         let statement = page_statement(&self.names, &columns, filter, after, limit);
-        self.all("listing dead letters", statement, read_dead_letter)
-            .await
+        let mut page = self
+            .all("listing dead letters", statement, read_dead_letter)
+            .await?;
+        if let Some(name) = self.subscription_name() {
+            for letter in &mut page {
+                letter.subscription = Some(name.to_owned());
+            }
+        }
+        Ok(page)
     }
 
     /// Returns how many rows to list, so that the event of row number `limit` has all its rows.

@@ -9,10 +9,12 @@ use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+use serde::Serialize;
 use uuid::Uuid;
 
 use crate::connection::Conn;
 use crate::error::Error;
+use crate::event::serialize;
 use crate::store::row_security::{Command, Table};
 use crate::store::run::Store;
 use crate::store::sql::conventions::attempt::{relay_column, relay_name};
@@ -42,16 +44,18 @@ pub(crate) struct NewAttempt {
 
 /// A failed delivery attempt, as listed in
 /// [`ShownEvent::failed_attempts`](crate::admin::ShownEvent::failed_attempts).
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct FailedAttempt {
     /// The number of the attempt, starting at 1. The count restarts when a dead letter is retried.
     pub number: i32,
     /// The time of the failure.
+    #[serde(serialize_with = "serialize::time")]
     pub failed_at: DateTimeUtc,
     /// The name of the relay that made the attempt.
     pub relay: String,
     /// The error message of the delivery.
+    #[serde(serialize_with = "serialize::error")]
     pub error: String,
 }
 

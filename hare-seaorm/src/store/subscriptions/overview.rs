@@ -144,6 +144,7 @@ fn decode_state(row: &QueryResult) -> Result<EventInSubscription, DbErr> {
         last_error: row.try_get("", "last_error")?,
         published_at,
         dead_lettered_at,
+        waits_for: None,
     })
 }
 

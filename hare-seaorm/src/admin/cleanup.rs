@@ -4,48 +4,78 @@
 use std::pin::Pin;
 use std::time::Duration;
 
-use super::descriptions::{describe_age, describe_topics};
-use super::outbox_handle::OutboxHandle;
+use derive_where::derive_where;
+
+use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
-use crate::outbox::OutboxEntity;
-use crate::relay::options::check;
+use crate::relay::{OutboxHandle, check_range};
 use crate::store::Store;
-use crate::store::operate::cleanup::{BatchStart, CleanupFilter, FinalState};
+use crate::store::operate::cleanup::{BatchStart, CleanupFilter, DEFAULT_BATCH_SIZE, FinalState};
 use crate::store::operate::operations::Action;
 use crate::store::verify::Needs;
-
-/// The default for the maximum number of events that one statement deletes.
-pub(in crate::relay) const DEFAULT_BATCH_SIZE: u64 = 1000;
 
 type ProgressCallback<'r> = Box<dyn FnMut(u64) + Send + Sync + 'r>;
 
 /// A cleanup that deletes old events when it is awaited.
 ///
-/// Created by [`OutboxAdmin::cleanup_published`](crate::admin::OutboxAdmin::cleanup_published) and
-/// [`OutboxAdmin::cleanup_dead_lettered`](crate::admin::OutboxAdmin::cleanup_dead_lettered).
+/// Created by [`OutboxAdmin::cleanup_published`] and [`OutboxAdmin::cleanup_dead_lettered`].
+#[derive_where(Debug)]
 #[must_use = "a cleanup does nothing until it is awaited"]
-pub struct Cleanup<'r, E: OutboxEntity> {
-    outbox: &'r OutboxHandle<E>,
+pub struct Cleanup<'r> {
+    outbox: &'r OutboxHandle,
     state: FinalState,
     older_than: Duration,
     batch_size: u64,
+    #[derive_where(skip)]
     progress: Option<ProgressCallback<'r>>,
 }
 
-impl<E: OutboxEntity> std::fmt::Debug for Cleanup<'_, E> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Cleanup")
-            .field("over", &self.state)
-            .field("older_than", &self.older_than)
-            .field("batch_size", &self.batch_size)
-            .finish_non_exhaustive()
+impl OutboxAdmin {
+    /// Returns a cleanup that deletes the events published more than `older_than` ago.
+    ///
+    /// Awaiting it returns their number. It applies only to this handle's [`topics`](Self::topics)
+    /// and uses the database's clock. After an event is deleted, its idempotency key can be used
+    /// again. To delete old events automatically, set
+    /// [`OutboxRelay::retention`](crate::OutboxRelay::retention).
+    ///
+    /// Events are deleted in batches, and each batch commits on its own. The cleanup does not wait
+    /// for writers, except on MySQL if a writer has locked a row that is to be deleted.
+    ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use hare_seaorm::admin::OutboxAdmin;
+    /// # async fn clean(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
+    /// const WEEK: Duration = Duration::from_hours(7 * 24);
+    /// let admin = OutboxAdmin::new(db);
+    /// let deleted = admin.cleanup_published(WEEK).await?;
+    /// let deleted_in_small_batches = admin.cleanup_published(WEEK).batch_size(100).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// The cleanup returns [`Error::Config`] if a topic pattern or the batch size is invalid, or if
+    /// this handle is for one [subscription](Self::subscription).
+    ///
+    /// It returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. Some events may
+    /// already be deleted. Run the cleanup again to delete the rest.
+    #[doc(alias = "purge", alias = "prune")]
+    pub fn cleanup_published(&self, older_than: Duration) -> Cleanup<'_> {
+        self.cleanup(FinalState::Published, older_than)
     }
-}
 
-impl<E: OutboxEntity> OutboxHandle<E> {
-    pub(crate) fn cleanup(&self, state: FinalState, older_than: Duration) -> Cleanup<'_, E> {
+    /// Returns a cleanup that deletes the events dead-lettered more than `older_than` ago.
+    ///
+    /// It works like [`cleanup_published`](Self::cleanup_published), but also accepts a handle for
+    /// one subscription. It unblocks the later events of the affected ordering keys, and wakes
+    /// relays to deliver them. It keeps a dead letter until its failure handlers have run.
+    pub fn cleanup_dead_lettered(&self, older_than: Duration) -> Cleanup<'_> {
+        self.cleanup(FinalState::DeadLettered, older_than)
+    }
+
+    fn cleanup(&self, state: FinalState, older_than: Duration) -> Cleanup<'_> {
         Cleanup {
-            outbox: self,
+            outbox: &self.outbox,
             state,
             older_than,
             batch_size: DEFAULT_BATCH_SIZE,
@@ -54,7 +84,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     }
 }
 
-impl<'r, E: OutboxEntity> Cleanup<'r, E> {
+impl<'r> Cleanup<'r> {
     /// Sets the maximum number of events to delete with one statement.
     ///
     /// The default is 1,000. The range is 1 to 10,000.
@@ -92,25 +122,24 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
 
     /// Validates the options, and returns the filter for the events to delete.
     fn filter(&self) -> Result<CleanupFilter, ConfigError> {
-        let problem = check(
+        let problem = check_range(
             "the `batch_size` of the cleanup",
             self.batch_size,
             1..=10_000,
         );
-        let is_shared =
-            self.state == FinalState::Published && self.outbox.store().subscription().is_some();
+        let is_shared = self.state == FinalState::Published && self.outbox.subscription().is_some();
         let scope_problem = is_shared.then(|| {
             "delivered events cannot be deleted from one subscription, because all subscriptions \
              share them: clean up the whole outbox instead"
                 .to_owned()
         });
-        self.outbox
-            .options
-            .check(problem.into_iter().chain(scope_problem))?;
+        let topics = self
+            .outbox
+            .checked_topics(problem.into_iter().chain(scope_problem))?;
         Ok(CleanupFilter {
             state: self.state,
             older_than: self.older_than,
-            topics: vec![self.outbox.options.topics.filter()],
+            topics: vec![topics],
         })
     }
 
@@ -128,7 +157,7 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
             let description = format!(
                 "Dead letters older than {}. {}",
                 describe_age(self.older_than),
-                describe_topics(&outbox.options.topics.filter())
+                filter.topics[0].describe()
             );
             let recorded = outbox.record_operation(Action::Delete, description, deleted);
             result = result.and(recorded.await);
@@ -181,7 +210,7 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
     }
 }
 
-impl<'r, E: OutboxEntity> IntoFuture for Cleanup<'r, E> {
+impl<'r> IntoFuture for Cleanup<'r> {
     type Output = Result<u64, Error>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send + 'r>>;
 
@@ -193,4 +222,14 @@ impl<'r, E: OutboxEntity> IntoFuture for Cleanup<'r, E> {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.run())
     }
+}
+
+/// Formats `age` exactly, in the largest unit that divides it, as in `7d` or `90m`.
+fn describe_age(age: Duration) -> String {
+    let seconds = age.as_secs();
+    let (length, unit) = [(24 * 60 * 60, 'd'), (60 * 60, 'h'), (60, 'm')]
+        .into_iter()
+        .find(|&(length, _)| seconds > 0 && seconds.is_multiple_of(length))
+        .unwrap_or((1, 's'));
+    format!("{}{unit}", seconds / length)
 }

@@ -1,20 +1,18 @@
-//! An outbox as operators see it: its table, topics and wakeups, without a delivery.
+//! An outbox without a delivery: its table, topics and wakeups.
 //!
-//! Dead letters, cleanups, backlogs and the admin API work on this handle. A relay adds a
-//! [`Mode`](crate::relay::mode::Mode) to it.
+//! The admin API works on this handle. A relay adds a [`Mode`](crate::relay::mode::Mode) to it.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
 
 use derive_where::derive_where;
 use parking_lot::Mutex;
-use sea_orm::sea_query::{TableName, TableRef};
+use sea_orm::sea_query::TableRef;
 use uuid::Uuid;
 
 use crate::connection::{AnyPool, check_driver};
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionRef;
-use crate::logs::{Chain, WarningLatch};
 use crate::outbox::topics::TopicFilter;
 use crate::outbox::{self, OutboxEntity};
 use crate::relay::listen;
@@ -25,15 +23,11 @@ use crate::store::sql::clock::Clock;
 use crate::store::verify::Needs;
 use crate::wakeup::{InProcessWakeup, OutboxWakeup};
 
-/// The queues that a handle applies to.
+/// The rows that a handle's statements apply to.
 #[derive(Debug, Clone)]
 pub(crate) enum Scope {
-    /// The outbox table, for a caller that may be unaware of its subscriptions.
+    /// The outbox table.
     Outbox,
-    /// The outbox table, for a caller that covers its subscriptions separately.
-    Undispatched,
-    /// The outbox and all its subscriptions.
-    AllSubscriptions,
     /// The rows of all subscriptions, without the outbox table. They can only be read.
     AcrossSubscriptions,
     Subscription(SubscriptionRef),
@@ -66,9 +60,6 @@ pub(crate) struct OutboxHandle<E: OutboxEntity = outbox::Entity> {
     own_wakeup: Arc<dyn OutboxWakeup>,
     /// The name under which actions are [recorded](Self::record) in `hare_operation`.
     operator: Option<String>,
-    /// Closed once this handle or a clone has warned that it leaves out subscriptions.
-    #[derive_where(skip)]
-    subscriptions_warning: Arc<WarningLatch>,
     /// The needs that this handle or a clone has verified.
     #[derive_where(skip)]
     verified: Arc<Mutex<Needs>>,
@@ -87,7 +78,6 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             wakeup: SharedWakeup::OfOutbox,
             own_wakeup: Arc::new(InProcessWakeup::new()),
             operator: None,
-            subscriptions_warning: Arc::default(),
             verified: Arc::default(),
             entity: PhantomData,
         }
@@ -96,7 +86,6 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     /// Overrides the entity's table, for admin tools that know an outbox only by its name.
     pub(crate) fn set_table(&mut self, table: TableRef) {
         self.table = Some(table);
-        self.subscriptions_warning = Arc::default();
         self.verified = Arc::default();
     }
 
@@ -140,54 +129,19 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         self.operator.as_deref()
     }
 
-    /// Returns the name of the subscription that this handle is restricted to.
-    pub(crate) fn subscription_name(&self) -> Option<&str> {
+    /// Returns the subscription that this handle is restricted to.
+    pub(crate) fn subscription(&self) -> Option<&SubscriptionRef> {
         match &self.scope {
-            Scope::Subscription(subscription) => Some(&subscription.name),
-            Scope::Outbox
-            | Scope::Undispatched
-            | Scope::AllSubscriptions
-            | Scope::AcrossSubscriptions => None,
+            Scope::Subscription(subscription) => Some(subscription),
+            Scope::Outbox | Scope::AcrossSubscriptions => None,
         }
     }
 
-    /// Warns, once per handle, if a call has covered only the table of an outbox that has
-    /// subscriptions. That call has succeeded, so a failed check is only logged.
-    pub(crate) async fn warn_about_subscriptions(&self) {
-        if !matches!(self.scope, Scope::Outbox) || self.subscriptions_warning.is_closed() {
-            return;
-        }
-        let has_subscriptions = self.store().has_subscriptions().await;
-        if matches!(has_subscriptions, Ok(false)) || !self.subscriptions_warning.allows() {
-            return;
-        }
-        let outbox = self.table_name();
-        match has_subscriptions {
-            Ok(_) => tracing::warn!(
-                name: "hare.subscriptions_not_covered",
-                outbox,
-                "the outbox has subscriptions, but this call does not cover them; use \
-                 `OutboxAdmin::all_subscriptions` or `OutboxAdmin::subscription`"
-            ),
-            Err(error) => tracing::warn!(
-                name: "hare.subscriptions_not_checked",
-                outbox,
-                error = %Chain(&error),
-                "cannot determine whether the outbox has subscriptions; if it does, this call \
-                 does not cover them, so use `OutboxAdmin::all_subscriptions`"
-            ),
-        }
+    pub(crate) fn subscription_name(&self) -> Option<&str> {
+        self.subscription().map(|subscription| &*subscription.name)
     }
 
-    /// Returns the table's name without its schema, for log events.
-    fn table_name(&self) -> String {
-        match &self.table {
-            Some(TableRef::Table(TableName(_, name), _)) => name.to_string(),
-            _ => E::default().table_name().to_owned(),
-        }
-    }
-
-    pub(in crate::relay) fn store(&self) -> Store {
+    pub(crate) fn store(&self) -> Store {
         let store = Store::new::<E>(
             self.db.plain().clone(),
             self.table.clone(),
@@ -198,14 +152,22 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         match &self.scope {
             Scope::Subscription(subscription) => store.for_subscription(subscription.clone()),
             Scope::AcrossSubscriptions => store.across_subscriptions(),
-            Scope::Outbox | Scope::Undispatched | Scope::AllSubscriptions => store,
+            Scope::Outbox => store,
         }
+    }
+
+    /// Validates the options, and returns the topic filter. The error also lists `other_problems`.
+    pub(crate) fn checked_topics(
+        &self,
+        other_problems: impl IntoIterator<Item = String>,
+    ) -> Result<TopicFilter, ConfigError> {
+        self.options.check(other_problems)?;
+        Ok(self.options.topics.filter())
     }
 
     /// Validates the options, and returns the store and the topic filter.
     pub(crate) fn checked_store(&self) -> Result<(Store, TopicFilter), ConfigError> {
-        self.options.check([])?;
-        Ok((self.store(), self.options.topics.filter()))
+        Ok((self.store(), self.checked_topics([])?))
     }
 
     /// Returns the store, once it has [verified](Store::verify) `needs`.
@@ -237,7 +199,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     }
 
     /// Returns a message if the database's driver is missing, and one for each unusable wakeup.
-    pub(in crate::relay) fn wakeup_problems(&self) -> Vec<String> {
+    pub(crate) fn wakeup_problems(&self) -> Vec<String> {
         let backend = self.db.plain().get_database_backend();
         let mut checks = vec![check_driver(backend)];
         checks.extend(self.wakeups().iter().map(|wakeup| wakeup.check(backend)));
@@ -248,23 +210,6 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     /// Wakes this handle's relay and all relays that share its wakeup.
     pub(crate) async fn wake_relays(&self) {
         listen::wake(self.db.plain(), &self.wakeups()).await;
-    }
-
-    /// Unparks the events that deleted dead letters were blocking, and wakes relays.
-    ///
-    /// It unparks even if `deleted` is 0, because an earlier call may have deleted dead letters and
-    /// been interrupted before this step.
-    pub(in crate::relay) async fn unblock_keys(
-        &self,
-        store: &Store,
-        deleted: u64,
-    ) -> Result<(), Error> {
-        let unparked = store.unpark_all_heads().await;
-        if deleted > 0 || matches!(unparked, Ok(true)) {
-            // Wake all relays, because the unblocked events can have any topic.
-            self.wake_relays().await;
-        }
-        unparked.map(drop)
     }
 
     /// Records an operator's action on events in `hare_operation`, unless it has changed none.
