@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use hare_seaorm::admin::{MissedEvents, OutboxAdmin};
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{
-    CallableDelivery, Connection, OutboxMessage, OutboxRelay, Subscription, SubscriptionDisabled,
-    TenantTopics, Transaction, is_retryable, outbox,
+    CallableDelivery, Connection, DeadLetterFilter, OutboxMessage, OutboxRelay, Subscription,
+    SubscriptionDisabled, TenantTopics, Transaction, is_retryable, outbox,
 };
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, on_backends};
@@ -92,6 +92,18 @@ async fn repair(admin: &OutboxAdmin, txn: &Transaction, name: &str) -> Result<()
         "UPDATE endpoint SET down = 0, enabled = enabled + {enabled} WHERE name = '{name}'"
     );
     txn.execute_unprepared(&update).await.map(drop)
+}
+
+/// Retries the dead letters. An event may become one only because its relays were repeatedly
+/// killed while they had claimed it.
+async fn retry_dead_letters(admin: &OutboxAdmin) {
+    let (dead, all) = (admin.dead_letters(), DeadLetterFilter::all());
+    for letter in dead.list(&all, 10_000, None).await.unwrap() {
+        let error = letter.last_error.as_deref().unwrap_or_default();
+        assert!(error.starts_with("never settled"), "{letter:?}");
+        println!("retrying {letter:?}");
+        dead.retry(&all.clone().ids([letter.id])).await.unwrap();
+    }
 }
 
 /// Runs one transaction with a payment, which may also add, remove, break or repair an endpoint.
@@ -257,20 +269,29 @@ async fn exactly_the_committed_endpoints_get_their_events(t: TestDb) {
     let running = relay(&t.db).start().await.unwrap();
     let db = Connection::new(t.db.clone());
     let admin = OutboxAdmin::new(db.clone());
+    let mut report_at = Instant::now() + Duration::from_secs(30);
     eventually(async || {
         let is_dispatched = t.count("hare_outbox WHERE published_at IS NULL").await == 0;
-        let mut is_done = is_dispatched;
-        for status in admin.subscriptions().await.unwrap() {
+        let mut unfinished = admin.subscriptions().await.unwrap();
+        unfinished.retain(|status| {
             let reminders = u64::from(status.name != "notices");
-            is_done &= status.is_started && status.pending <= reminders;
+            let is_drained = status.pending <= reminders && status.dead_lettered == 0;
+            !(is_drained && status.is_started && status.disabled.is_none())
+        });
+        for status in &unfinished {
             if status.disabled.is_some() {
-                is_done = false;
                 let txn = db.begin().await.unwrap();
                 repair(&admin, &txn, &status.name).await.unwrap();
                 txn.commit().await.unwrap();
+            } else if status.dead_lettered > 0 {
+                retry_dead_letters(&admin).await;
             }
         }
-        is_done
+        if Instant::now() >= report_at {
+            report_at += Duration::from_secs(10);
+            println!("waiting for {unfinished:#?} in {:#?}", running.health());
+        }
+        is_dispatched && unfinished.is_empty()
     })
     .await;
     running.stop().await;
