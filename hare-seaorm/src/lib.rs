@@ -73,7 +73,7 @@
 //! | Define a custom outbox table with extra columns | [`outbox_event`], [`outbox::OutboxEntity`] |
 //! | Deliver events and route them by topic | [`OutboxRelay`], [`delivery`], [`TopicRouter`] |
 //! | Deliver each event to several consumers | [`Subscription`] |
-//! | Handle changes and custom events with typed functions | [`Subscription::typed`], [`Subscription::once`], [`EntityChange`], [`PartialChange`], [`ReceivedEvent`] |
+//! | Handle changes and custom events with typed functions | [`Subscription::typed`], [`Subscription::once`], [`handler`] |
 //! | Stream events to every process, for server-sent events and caches | [`LiveFeed`], [`feed`] |
 //! | Pull the changes since a position, for sync and exports | [`LiveFeed::pull`] |
 //! | Consume events: verify signatures, parse changes, deduplicate | [`inbox`] |
@@ -170,7 +170,7 @@ mod error;
 mod event;
 pub mod feed;
 mod forward;
-mod handler;
+pub mod handler;
 pub mod history;
 pub mod inbox;
 pub mod json;
@@ -217,9 +217,9 @@ pub use error::{Cause, ConfigError, Error, is_retryable};
 pub use event::disabling::SubscriptionDisabled;
 pub use event::transaction::enable_transaction_ids;
 pub use feed::LiveFeed;
+pub use handler::{EntityChange, FailedEvent, PartialChange, ReceivedEvent};
 #[cfg(feature = "macros")]
 pub use hare_seaorm_derive::{ChangeCapture, behavior, outbox_event};
-pub use inbox::{EntityChange, FailedEvent, PartialChange, ReceivedEvent};
 pub use outbox::after_commit::signal_after_commit;
 pub use outbox::{Cancellation, CustomEvent, OutboxMessage};
 pub use relay::{

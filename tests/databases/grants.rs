@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use hare_seaorm::admin::{OutboxAdmin, Resend};
-use hare_seaorm::inbox::FailedEvent;
+use hare_seaorm::handler::FailedEvent;
 use hare_seaorm::outbox::{self, Cancellation, enqueue};
 use hare_seaorm::relay::{DeadLetterFilter, Retention};
 use hare_seaorm::testing::TestClock;

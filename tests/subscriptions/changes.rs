@@ -4,7 +4,8 @@ use std::io;
 
 use hare_seaorm::capture::Operation;
 use hare_seaorm::delivery::DeliveryError;
-use hare_seaorm::inbox::{ChangeDelivery, EntityChange, ReceivedChange};
+use hare_seaorm::handler::{ChangeDelivery, EntityChange};
+use hare_seaorm::inbox::ReceivedChange;
 use hare_seaorm::{
     MemoryDelivery, OutboxDelivery, OutboxMessage, OutboxRelay, Start, Subscription, history,
     outbox,

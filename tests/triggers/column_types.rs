@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 
 use hare_seaorm::contract::Contract;
+use hare_seaorm::handler::EntityChange;
 use hare_seaorm::history::{self, Change};
-use hare_seaorm::inbox::EntityChange;
 use hare_seaorm::json::JsonText;
 use hare_seaorm::{Connection, MemoryDelivery, OutboxRelay, outbox};
 use hare_seaorm_tests::{TestDb, on_backends, within};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hare_seaorm::capture::triggers;
-use hare_seaorm::inbox::EntityChange;
+use hare_seaorm::handler::EntityChange;
 use hare_seaorm::wakeup::OutboxWakeup;
 use hare_seaorm::{ListenNotifyWakeup, MemoryDelivery, OutboxRelay, Subscription};
 use hare_seaorm_migration::OutboxTable;

@@ -42,8 +42,7 @@ macro_rules! cases {
         const CASES: &[program::Case] = &[$($case::$module::CASE),*];
 
         $(mod $case { pub(crate) mod $module {
-            use hare_seaorm::inbox::EntityChange;
-            use hare_seaorm::{ChangeCapture, Subscription};
+            use hare_seaorm::{ChangeCapture, EntityChange, Subscription};
             use sea_orm::Set;
             use sea_orm::entity::prelude::*;
 

@@ -91,7 +91,7 @@ mod sealed {
 /// # #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
 /// # pub enum Relation {}
 /// # }
-/// use hare_seaorm::inbox::{ChangeDelivery, EntityChange};
+/// use hare_seaorm::handler::{ChangeDelivery, EntityChange};
 ///
 /// let delivery = ChangeDelivery::new(|change: EntityChange<loan::Entity>| async move {
 ///     match change.after() {

@@ -1,6 +1,6 @@
 //! Reads the fields of a captured change, which another version of the application may have
-//! written. [`EntityChange`](crate::inbox::EntityChange),
-//! [`PartialChange`](crate::inbox::PartialChange) and conditions share this code, and differ only
+//! written. [`EntityChange`](super::EntityChange),
+//! [`PartialChange`](super::PartialChange) and conditions share this code, and differ only
 //! in how they treat an absent field.
 //!
 //! Invariant: no error contains a column value.

@@ -1,5 +1,5 @@
-//! Decodes a captured change for [`EntityChange`](crate::inbox::EntityChange) and
-//! [`PartialChange`](crate::inbox::PartialChange), which differ in how they treat absent values.
+//! Decodes a captured change for [`EntityChange`](super::EntityChange) and
+//! [`PartialChange`](super::PartialChange), which differ in how they treat absent values.
 
 use std::collections::HashMap;
 

@@ -17,7 +17,7 @@ use crate::outbox::OutboxEvent;
 /// A captured change of the entity `E`, with its rows decoded as `E::Model`.
 ///
 /// [Typed handlers](crate::Subscription::typed) and the handler of a
-/// [`ChangeDelivery`](crate::inbox::ChangeDelivery) receive it. It dereferences to
+/// [`ChangeDelivery`](super::ChangeDelivery) receive it. It dereferences to
 /// [`ReceivedChange`], which has the operation, the changed fields and the extensions. The model
 /// does not need `Deserialize`.
 ///
@@ -26,7 +26,7 @@ use crate::outbox::OutboxEvent;
 /// A model needs all its fields, so events must either contain the whole row or, with
 /// `payload = "keys"`, none of it. A relay does not start if the entity omits a field (`sensitive`,
 /// `exclude`, `fields`), uses `json_with` or has a vector column. For such an entity, use
-/// [`PartialChange`](crate::inbox::PartialChange).
+/// [`PartialChange`](super::PartialChange).
 ///
 /// # Schema changes
 ///

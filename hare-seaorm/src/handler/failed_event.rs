@@ -6,7 +6,7 @@ use crate::outbox::{self, OutboxEvent};
 
 /// An event that has become a dead letter of another subscription, with its error.
 ///
-/// `I` decodes the event, as the [argument](crate::inbox::HandlerInput) of a handler does. Select
+/// `I` decodes the event, as the [argument](super::HandlerInput) of a handler does. Select
 /// the failing subscriptions with [`failures_of`](crate::Subscription::failures_of).
 ///
 /// ```

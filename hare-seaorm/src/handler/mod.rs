@@ -1,6 +1,9 @@
 //! Typed handlers: the functions that a subscription calls, and the decoding of their arguments.
 //!
-//! Users reach the public types through [`inbox`](crate::inbox).
+//! Pass a [`TypedHandler`] to [`Subscription::typed`](crate::Subscription::typed) or
+//! [`Subscription::once`](crate::Subscription::once). Its last argument is a [`HandlerInput`], such
+//! as an [`EntityChange`] or a [`ReceivedEvent`]. To handle typed changes in a direct relay or a
+//! router, use [`ChangeDelivery`].
 
 pub(crate) mod batch_delivery;
 pub(crate) mod change_delivery;
@@ -22,3 +25,10 @@ mod received_change;
 pub(crate) mod subscription_inbox;
 mod substitutions;
 mod upcast;
+
+pub use change_delivery::{ChangeDelivery, ChangeHandler};
+pub use custom_event::ReceivedEvent;
+pub use entity_change::EntityChange;
+pub use failed_event::FailedEvent;
+pub use function::{HandlerInput, HandlerResult, TypedHandler};
+pub use partial_change::PartialChange;

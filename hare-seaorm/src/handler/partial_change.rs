@@ -17,7 +17,7 @@ use crate::outbox::OutboxEvent;
 
 /// A captured change of the entity `E`, with its rows decoded as `E::ActiveModel`.
 ///
-/// Unlike [`EntityChange`](crate::inbox::EntityChange), it works for an entity that omits fields
+/// Unlike [`EntityChange`](super::EntityChange), it works for an entity that omits fields
 /// from its events, such as a user with a `sensitive` password. It dereferences to
 /// [`ReceivedChange`].
 ///

@@ -8,7 +8,8 @@
 //!    through a broker do not need it.
 //! 2. [`ReceivedChange`] deserialises a captured change into the consumer's own type. For custom
 //!    events, use serde directly. A consumer that has the producer's entity can use
-//!    [`EntityChange`], [`PartialChange`] and [`ChangeDelivery`] instead.
+//!    [`EntityChange`](crate::EntityChange), [`PartialChange`](crate::PartialChange) and
+//!    [`ChangeDelivery`] instead.
 //! 3. [`Inbox::process_once`] runs your handler only for event ids that it has not seen. The id
 //!    commits together with the handler's writes, so neither a duplicate nor a crash can repeat or
 //!    lose them.
@@ -94,12 +95,7 @@ mod connection;
 pub(crate) mod once;
 mod webhook;
 
-pub use crate::handler::change_delivery::{ChangeDelivery, ChangeHandler};
-pub use crate::handler::custom_event::ReceivedEvent;
-pub use crate::handler::entity_change::EntityChange;
-pub use crate::handler::failed_event::FailedEvent;
-pub use crate::handler::function::{HandlerInput, HandlerResult, TypedHandler};
-pub use crate::handler::partial_change::PartialChange;
+pub use crate::handler::ChangeDelivery;
 pub use change::ReceivedChange;
 pub use connection::InboxConnection;
 pub use once::{Inbox, Processed};

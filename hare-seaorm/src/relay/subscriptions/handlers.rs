@@ -8,7 +8,7 @@ use crate::handler::batch_delivery::{Handle, batch_handler};
 use crate::handler::delivery::HandlerDelivery;
 use crate::handler::function::{Handled, call_handler};
 use crate::handler::subscription_inbox::SubscriptionInbox;
-use crate::inbox::{HandlerInput, TypedHandler};
+use crate::handler::{HandlerInput, TypedHandler};
 use crate::outbox::OutboxEvent;
 
 impl<M: OutboxEvent> Subscription<M> {
