@@ -17,12 +17,12 @@ use tokio::process::{Child, ChildStdout, Command};
 use crate::waiting::eventually;
 use crate::{chromium, within};
 
-/// A browser with one page, killed on drop.
+/// A browser, killed on drop.
 #[derive(Debug)]
 pub struct Browser {
     process: Child,
     responses: BufReader<ChildStdout>,
-    /// The page's session, once it is open.
+    /// The latest tab's session, once it is open.
     session: Option<Value>,
     _profile: TempDir,
 }
@@ -50,14 +50,18 @@ impl Browser {
             session: None,
             _profile: profile,
         };
-        let page = browser
-            .call("Target.createTarget", json!({"url": url}))
-            .await;
-        let target = json!({"targetId": page["result"]["targetId"], "flatten": true});
-        let attached = browser.call("Target.attachToTarget", target).await;
-        assert!(attached["result"]["sessionId"].is_string(), "{attached}");
-        browser.session = Some(attached["result"]["sessionId"].clone());
+        browser.open_tab(url).await;
         browser
+    }
+
+    /// Opens `url` in a new tab, which the other methods then use. Earlier tabs stay open.
+    pub async fn open_tab(&mut self, url: &str) {
+        self.session = None;
+        let page = self.call("Target.createTarget", json!({"url": url})).await;
+        let target = json!({"targetId": page["result"]["targetId"], "flatten": true});
+        let attached = self.call("Target.attachToTarget", target).await;
+        assert!(attached["result"]["sessionId"].is_string(), "{attached}");
+        self.session = Some(attached["result"]["sessionId"].clone());
     }
 
     /// Sends a command, and returns its response.
@@ -95,6 +99,13 @@ impl Browser {
         println!("waiting for {text:?} in {selector}");
         let script = format!("document.querySelector({}).textContent", json!(selector));
         eventually(async || self.evaluate(&script).await == text).await;
+    }
+
+    /// Waits until the JavaScript expression `condition` is truthy.
+    pub async fn wait_until(&mut self, condition: &str) {
+        println!("waiting until {condition}");
+        let script = format!("Boolean({condition})");
+        eventually(async || self.evaluate(&script).await == true).await;
     }
 
     /// Waits for an element that matches `selector`, and clicks it.
