@@ -6,6 +6,7 @@ mod browser;
 mod causes;
 mod changes;
 mod disabling;
+mod double_click;
 mod failures;
 mod freshness;
 mod incident;
