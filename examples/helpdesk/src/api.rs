@@ -20,7 +20,7 @@ type ApiResult<T> = Result<T, (StatusCode, &'static str)>;
 
 pub fn routes(db: Connection) -> Router {
     Router::new()
-        .route("/tickets", get(list))
+        .route("/tickets", get(list).post(create))
         .route("/tickets/{id}", put(save))
         .route("/tickets/{id}/history", get(history))
         .route("/search/{word}", get(find))
@@ -38,16 +38,34 @@ struct TicketForm {
     is_closed: bool,
 }
 
+impl TicketForm {
+    fn validate(&self) -> ApiResult<()> {
+        let length = self.subject.chars().count();
+        if !(1..=200).contains(&length) || self.subject.contains(char::is_control) {
+            let problem = "the subject must have 1 to 200 characters, and no control characters";
+            return Err((StatusCode::UNPROCESSABLE_ENTITY, problem));
+        }
+        Ok(())
+    }
+}
+
+async fn create(
+    State(db): State<Connection>,
+    Json(form): Json<TicketForm>,
+) -> ApiResult<(StatusCode, Json<ticket::Model>)> {
+    form.validate()?;
+    let ticket = ticket::create(&db, USER, &form.subject, form.is_closed)
+        .await
+        .map_err(internal_error)?;
+    Ok((StatusCode::CREATED, Json(ticket)))
+}
+
 async fn save(
     State(db): State<Connection>,
     Path(id): Path<i32>,
     Json(form): Json<TicketForm>,
 ) -> ApiResult<StatusCode> {
-    let length = form.subject.chars().count();
-    if !(1..=200).contains(&length) || form.subject.contains(char::is_control) {
-        let problem = "the subject must have 1 to 200 characters, and no control characters";
-        return Err((StatusCode::UNPROCESSABLE_ENTITY, problem));
-    }
+    form.validate()?;
     let ticket = ticket::new(id, &form.subject, form.is_closed, Utc::now());
     ticket::save(&db, USER, vec![ticket])
         .await

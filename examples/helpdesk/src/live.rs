@@ -2,7 +2,7 @@
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, header};
 use axum::response::sse::Event;
 use axum::response::{Html, Response};
 use axum::routing::get;
@@ -16,8 +16,10 @@ use crate::ticket;
 type Shutdown = Shared<BoxFuture<'static, ()>>;
 
 pub fn routes(feed: LiveFeed, shutdown: Shutdown) -> Router {
+    let javascript = [(header::CONTENT_TYPE, "text/javascript")];
     Router::new()
         .route("/", get(|| async { Html(include_str!("live.html")) }))
+        .route("/stream.js", get((javascript, include_str!("stream.js"))))
         .route("/events", get(events))
         .with_state((feed, shutdown))
 }

@@ -76,6 +76,9 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
     /// - `stale` and `current` report that the feed [cannot read](FeedItem::Stale), and that it has
     ///   caught up. A stream that resumes also sends `current` after the missed events.
     ///
+    /// Over HTTP/1.1, a browser opens at most six connections to a server, so six tabs with a
+    /// stream each block all other requests. Use HTTP/2, or share one stream in a `SharedWorker`.
+    ///
     /// If the listener cannot start, the error is logged as `hare.feed_sse_failed`. The status is
     /// 500 for an [`Error::Config`]. Otherwise it is 200 and the response ends at once, so that the
     /// browser retries after a second. Any other status would [close the `EventSource`][spec]

@@ -6,6 +6,7 @@
     reason = "a test may panic, and its output explains a failure"
 )]
 
+use futures_util::future::join_all;
 use hare_seaorm::outbox;
 use hare_seaorm_tests::browser::Browser;
 use hare_seaorm_tests::waiting::eventually;
@@ -170,7 +171,8 @@ async fn the_page_shows_changes_as_text_and_resumes_after_a_restart() {
 
     let subject = "<b>Zoë</b> &amp; \"Bob\"";
     let submit = format!(
-        "document.forms[0].elements.subject.value = {}; document.forms[0].requestSubmit()",
+        "document.forms[0].elements.number.value = 4;
+         document.forms[0].elements.subject.value = {}; document.forms[0].requestSubmit()",
         json!(subject)
     );
     browser.evaluate(&submit).await;
@@ -199,12 +201,56 @@ async fn the_page_shows_changes_as_text_and_resumes_after_a_restart() {
 }
 
 #[tokio::test]
+async fn tickets_saved_in_a_row_are_all_kept() {
+    let mut desk = Helpdesk::start(&[]).await;
+    let mut browser = Browser::open(&desk.url).await;
+    browser.wait_for_text("#status", "Live").await;
+    let submit = "for (const subject of ['Saved first', 'Saved second']) {
+        document.forms[0].elements.subject.value = subject;
+        document.forms[0].requestSubmit();
+    }";
+    browser.evaluate(submit).await;
+    browser
+        .wait_until("document.querySelectorAll('li').length === 2")
+        .await;
+    let tickets = desk.get("/tickets").await;
+    for subject in ["Saved first", "Saved second"] {
+        assert!(tickets.contains(subject), "{subject}: {tickets}");
+    }
+    desk.stop().await;
+}
+
+#[on_backends(postgres, mysql, sqlite)]
+async fn tickets_created_concurrently_get_distinct_ids(t: Empty) {
+    let mut desk = Helpdesk::start(&[("DATABASE_URL", t.url.as_str())]).await;
+    let statuses = join_all((0..5).map(|_| desk.create("Concurrent"))).await;
+    assert_eq!(statuses, [201; 5]);
+    assert_eq!(desk.get("/tickets").await.matches("Concurrent").count(), 5);
+    desk.stop().await;
+}
+
+/// Over HTTP/1.1, Chromium opens at most six connections to a server.
+#[tokio::test]
+async fn a_sixth_tab_loads_and_saves_tickets() {
+    let mut desk = Helpdesk::start(&[]).await;
+    let mut browser = Browser::open(&desk.url).await;
+    for _ in 2..=6 {
+        browser.wait_for_text("#status", "Live").await;
+        browser.open_tab(&desk.url).await;
+    }
+    browser.click("#ticket-2 button").await;
+    browser.wait_for_text("#ticket-2 button", "Reopen").await;
+    desk.stop().await;
+}
+
+#[tokio::test]
 async fn the_example_needs_no_setup_and_rejects_bad_input() {
     let mut desk = Helpdesk::start(&[]).await;
     assert!(desk.url.starts_with("http://127.0.0.1:"), "{}", desk.url);
     desk.wait_for("partner: down for 20s", 1).await;
     for subject in ["", "two\nlines", &"x".repeat(201)] {
         assert_eq!(desk.save(4, subject, false).await, 422, "{subject:?}");
+        assert_eq!(desk.create(subject).await, 422, "{subject:?}");
     }
     assert_eq!(desk.get_json("/tickets/4/history").await, json!([]));
     desk.stop().await;

@@ -94,6 +94,16 @@ impl Helpdesk {
         serde_json::from_str(&self.get(path).await).unwrap()
     }
 
+    /// Creates a ticket, and returns the response's status.
+    pub async fn create(&self, subject: &str) -> u16 {
+        let request = self
+            .client
+            .post(format!("{}/tickets", self.url))
+            .header("content-type", "application/json")
+            .body(json!({"subject": subject, "is_closed": false}).to_string());
+        within(request.send()).await.unwrap().status().as_u16()
+    }
+
     /// Saves a ticket, and returns the response's status.
     pub async fn save(&self, id: i32, subject: &str, is_closed: bool) -> u16 {
         let request = self

@@ -1,0 +1,33 @@
+// A shared worker that holds one stream of server-sent events for all tabs.
+//
+// Over HTTP/1.1, a browser opens at most six connections to a server. With a stream per tab, six
+// tabs would leave none for other requests.
+const tabs = new BroadcastChannel("tickets");
+let events;
+let status;
+
+function setStatus(next) {
+  status = next;
+  tabs.postMessage({ status });
+}
+
+// The browser reconnects by itself, and sends `Last-Event-ID`.
+function connect() {
+  status = "Connecting";
+  events = new EventSource("/events");
+  // A new stream does not resume, so the tabs that are already open may have missed changes.
+  events.addEventListener("position", () => tabs.postMessage({ reload: true }), { once: true });
+  events.addEventListener("position", () => setStatus("Live"));
+  events.addEventListener("reload", () => tabs.postMessage({ reload: true }));
+  events.onmessage = (event) => tabs.postMessage({ change: JSON.parse(event.data) });
+  events.onerror = () => {
+    const isClosed = events.readyState === EventSource.CLOSED;
+    setStatus(isClosed ? "Disconnected: reload the page" : "Reconnecting");
+  };
+}
+
+// Runs for each tab that opens or reloads the page.
+onconnect = () => {
+  if (!events || events.readyState === EventSource.CLOSED) connect();
+  tabs.postMessage({ status });
+};
