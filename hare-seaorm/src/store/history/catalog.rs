@@ -45,7 +45,7 @@ fn tenant_schemas_statement(table: &TableNames, outbox: &TableNames) -> Option<S
              \nORDER BY 1",
             is_qualified = outbox_schema.is_some(),
             outbox_name = outbox.name,
-            quoted_outbox = outbox.common("quoted_name")?,
+            quoted_outbox = table_sql!(outbox, "{quoted_name}"),
         )),
         (DbBackend::MySql, Some(outbox_schema)) => Some(statement!(
             table,

@@ -2,7 +2,8 @@
 //!
 //! | Module | Job |
 //! |---|---|
-//! | [`table`] | The quoted names of an outbox's tables, and the parts that its statements share |
+//! | [`table`] | The quoted names of an outbox's tables, and its select lists |
+//! | [`common`] | The placeholders that every template on those tables can use |
 //! | [`schema`], [`needs`] | The columns and the privileges that the statements rely on |
 //! | [`layout`] | The indexes that the statements rely on |
 //! | [`conventions`] | The values that give a column a second meaning |
@@ -24,6 +25,7 @@
 //! not a placeholder.
 
 pub(crate) mod clock;
+pub(super) mod common;
 pub(crate) mod conventions;
 pub(crate) mod floor;
 pub(crate) mod layout;
@@ -55,10 +57,13 @@ macro_rules! sql {
     ($($arguments:tt)*) => { $crate::store::sql::sql!(@with &[], &|_| None, $($arguments)*) };
 }
 
-/// Like `sql!`, but the template may also use the [common parts](table::TableNames::common)
-/// of the table `$names`, such as `{table}` and `{now}`.
+/// Like `sql!`, but the template may also use the [common parts](common::CommonPart) of the table
+/// `$names`, such as `{table}` and `{now}`.
 macro_rules! table_sql {
-    ($names:expr, $($arguments:tt)*) => { $crate::store::sql::sql!(@with $crate::store::sql::COMMON_PARTS, &|name| $names.common(name), $($arguments)*) };
+    ($names:expr, $($arguments:tt)*) => {{
+        use $crate::store::sql::common::CommonPart;
+        $crate::store::sql::sql!(@with CommonPart::NAMES, &|name| Some(CommonPart::named(name)?.sql(&$names)), $($arguments)*)
+    }};
 }
 
 /// Like `table_sql!`, but returns a [`sea_orm::Statement`] for the table's backend.
@@ -67,45 +72,6 @@ macro_rules! statement {
 }
 
 pub(super) use {sql, statement, table_sql};
-
-/// The names of the [common parts](table::TableNames::common).
-pub(super) const COMMON_PARTS: &[&str] = &[
-    "all_columns",
-    "by_key_is_safe",
-    "by_primary",
-    "by_state",
-    "changes_key",
-    "d_scope",
-    "delivery_by_state",
-    "delivery_table",
-    "e_holds_key",
-    "e_scope",
-    "each_subscription",
-    "event_join",
-    "f_scope",
-    "i_scope",
-    "in_lane",
-    "in_queue_order",
-    "lane_order",
-    "names_key",
-    "no_primary",
-    "now",
-    "o_scope",
-    "outbox_key",
-    "outbox_table",
-    "p_scope",
-    "parked",
-    "quoted_name",
-    "schedule_table",
-    "schema_name",
-    "scope",
-    "subscription_table",
-    "table",
-    "table_name",
-    "with_cached_plan",
-    "without_flush",
-    "without_scan",
-];
 
 /// Panics unless every placeholder of `template` is closed, and is named in `parts` or `common`.
 pub(super) const fn check_template(template: &str, parts: &[&str], common: &[&str]) {

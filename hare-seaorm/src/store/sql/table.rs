@@ -26,12 +26,8 @@ use sea_orm::sea_query::{
 use sea_orm::{ColumnTrait, DbBackend, IdenStatic, Iterable};
 
 use super::clock::{Clock, interval_value};
-use super::conventions::parked;
-use super::conventions::subscription::{CHANGES_SUFFIX, NAMES_SUFFIX};
 use super::floor::Floor;
-use super::{
-    COMMON_PARTS, Fragment, and_with_cached_plan, and_without_scan, number, sql, table_sql,
-};
+use super::{Fragment, number, sql, table_sql};
 use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
 
@@ -78,7 +74,7 @@ pub(crate) struct TableNames {
     pub(crate) backend: DbBackend,
     pub(in crate::store) clock: Clock,
     /// The quoted table name, qualified with the schema if there is one.
-    table: String,
+    pub(super) table: String,
     /// The subscription whose queue the statements use instead of the outbox table.
     pub(in crate::store) subscription: Option<SubscriptionRef>,
     /// Whether queries read the queues of all subscriptions. `subscription` is then `None`.
@@ -189,113 +185,6 @@ impl TableNames {
         self.floor.as_ref().map_or(&[], |floor| &floor.stragglers)
     }
 
-    /// Returns the SQL that replaces the placeholder `{name}` in a template, or `None` if this
-    /// backend has no *common part* of that name.
-    ///
-    /// Every `table_sql!` and `statement!` template can use these parts without passing them as
-    /// arguments. Some parts expect the table to have the alias `o` or `e`. A new part must also be
-    /// listed in [`COMMON_PARTS`].
-    pub(in crate::store) fn common(&self, name: &str) -> Option<Fragment> {
-        Some(match (name, self.backend) {
-            ("table", _) if self.has_delivery_rows() => self.sibling(DELIVERY_TABLE),
-            ("table" | "outbox_table", _) => Fragment::text(&self.table),
-            ("subscription_table", _) => self.sibling(SUBSCRIPTION_TABLE),
-            ("delivery_table", _) => self.sibling(DELIVERY_TABLE),
-            ("schedule_table", _) => self.sibling(SCHEDULE_TABLE),
-            ("outbox_key", _) => self.outbox_key(""),
-            // The keys of the records that `conventions::subscription` describes.
-            ("changes_key", _) => self.outbox_key(CHANGES_SUFFIX),
-            ("names_key", _) => self.outbox_key(NAMES_SUFFIX),
-            // A condition that ends with `AND`, to put directly after `WHERE`.
-            ("scope", _) => self.scope(""),
-            (name, _) if name.ends_with("_scope") && COMMON_PARTS.contains(&name) => {
-                self.scope(&name.replace("_scope", "."))
-            }
-            // The start of a `FROM` list, to put directly before `{table}`.
-            ("each_subscription", _) if !self.spans_subscriptions => Fragment::default(),
-            ("each_subscription", DbBackend::MySql) => {
-                table_sql!(self, "{subscription_table} AS s STRAIGHT_JOIN ")
-            }
-            ("each_subscription", _) => table_sql!(self, "{subscription_table} AS s CROSS JOIN "),
-            ("event_join", _) => self.event_join(),
-            ("all_columns", _) => self.columns(Some("o")),
-            ("now", backend) => self.clock.now_plus(backend, None),
-            ("parked", backend) => parked::time(backend),
-            // True if the row `e` blocks later events of its ordering key.
-            ("e_holds_key", _) => Fragment::text(
-                "e.published_at IS NULL AND (e.dead_lettered_at IS NULL OR NOT e.releases_key)",
-            ),
-
-            // The `ORDER BY` list for one key's pending events `e`. MySQL sorts the key's whole
-            // backlog unless the list starts with `e.ordering_key`. That column is in a versioned
-            // comment, which MySQL 8 executes and MariaDB skips:
-            // <https://mariadb.com/kb/en/comment-syntax/>.
-            ("lane_order", DbBackend::MySql) => {
-                Fragment::text("/*!80000 e.ordering_key, */ e.sequence")
-            }
-            ("lane_order", _) => Fragment::text("e.sequence"),
-            // A prefix for a multi-table `DELETE` by primary key. Under `sql_safe_updates`, MariaDB
-            // rejects such a `DELETE` if its keys cover most of the table. The prefix turns that
-            // setting off, in a comment that only MariaDB executes.
-            ("by_key_is_safe", DbBackend::MySql) => {
-                Fragment::text("/*M! SET STATEMENT sql_safe_updates = 0 FOR */ ")
-            }
-            ("with_cached_plan", backend) => and_with_cached_plan(backend),
-            ("without_scan", backend) => and_without_scan(backend, "o.sequence"),
-            // A last condition that makes PostgreSQL commit the statement without waiting for the
-            // WAL flush: <https://www.postgresql.org/docs/current/wal-async-commit.html>.
-            ("without_flush", DbBackend::Postgres) => Fragment::text(
-                "\n  AND (SELECT set_config('synchronous_commit', 'off', true)) = 'off'",
-            ),
-            ("without_flush", _) => Fragment::default(),
-            // Names as bound values, for queries on the system catalog.
-            ("quoted_name", _) => Fragment::value(self.table.as_str()),
-            ("schema_name", _) => Fragment::value(self.schema.clone()),
-            ("table_name", _) => Fragment::value(self.name.as_str()),
-
-            // The remaining parts are planner hints that go after the table name and its alias.
-            //
-            // For rows selected by sequence. On a small table MySQL would otherwise scan all rows,
-            // and wait for any that is locked.
-            ("by_primary", DbBackend::MySql) => Fragment::text(" FORCE INDEX (PRIMARY)"),
-            // For a lookup of one key's events. Tested in `tests/{relay,subscriptions}/cost.rs`.
-            ("in_lane", DbBackend::MySql) => self.force_lane_index(),
-            ("in_queue_order", DbBackend::MySql) if self.floor.is_some() => {
-                self.force_pending_index()
-            }
-            // For reading the rows of `{table}` in one state. `{no_primary}` still allows a table
-            // scan, which the planner chooses if it underestimates the table, or counts index
-            // entries that InnoDB has yet to purge. Tested in
-            // `tests/subscriptions/dashboard_cost.rs`.
-            ("by_state", DbBackend::MySql) => self.force_pending_index(),
-            // The same hint for `{delivery_table}`.
-            ("delivery_by_state", DbBackend::MySql) => {
-                self.across_subscriptions().force_pending_index()
-            }
-            ("by_state" | "delivery_by_state", _) => Fragment::default(),
-            // For reading undelivered events. Without the hint, MySQL might scan the primary key,
-            // and read all delivered events before it reaches the first pending one.
-            ("no_primary" | "in_queue_order", DbBackend::MySql) => {
-                Fragment::text(" IGNORE INDEX (PRIMARY)")
-            }
-            // For reading the start of the index of pending events. Statistics usually date from
-            // when nothing was pending, so PostgreSQL expects one row and would read the whole
-            // queue from the lane index and sort it. The joined `generate_series` returns one row,
-            // so the result is unchanged. PostgreSQL estimates it at 1,000 rows (`ROWS` in
-            // <https://www.postgresql.org/docs/current/sql-createfunction.html>), which makes the
-            // sort look expensive. Tested in `tests/relay/cost.rs`.
-            //
-            // The lane index needs the same hint. With a few entries in many pages it looks
-            // expensive, and PostgreSQL would sort a key's history from the index of previous
-            // events. Tested in `tests/subscriptions/plans.rs`.
-            ("in_queue_order" | "in_lane", DbBackend::Postgres) => {
-                Fragment::text(" CROSS JOIN generate_series(1, (SELECT 1)) AS once")
-            }
-            ("by_primary" | "no_primary" | "in_queue_order" | "in_lane", _) => Fragment::default(),
-            _ => return None,
-        })
-    }
-
     /// Returns the hint for the index of pending events. Without it, MariaDB scans that index from
     /// the first pending event, even if the search starts at a later sequence.
     pub(in crate::store) fn force_pending_index(&self) -> Fragment {
@@ -335,10 +224,6 @@ impl TableNames {
         )
     }
 
-    fn sibling(&self, table: &str) -> Fragment {
-        Fragment::text(self.sibling_name(table))
-    }
-
     /// Returns the condition that a row belongs to the subscription, followed by `AND`. It is empty
     /// for an outbox. `prefix` is a table alias with a dot, or empty.
     pub(in crate::store) fn scope(&self, prefix: &str) -> Fragment {
@@ -359,23 +244,6 @@ impl TableNames {
             _ => "{of}subscription_id = {id} AND ",
         };
         sql!(template, of = Fragment::text(prefix), id = subscription.id)
-    }
-
-    /// Joins the subscription's row `o` to its event `x`, whose columns are null if it has been
-    /// deleted. It is empty for an outbox.
-    fn event_join(&self) -> Fragment {
-        let template = match self.backend {
-            _ if !self.has_delivery_rows() => "",
-            // The limit keeps PostgreSQL from reading the whole outbox for a hash join.
-            DbBackend::Postgres => {
-                " LEFT JOIN LATERAL (SELECT * FROM {outbox} AS x WHERE x.sequence = o.sequence LIMIT 1) AS x ON x.id = o.id"
-            }
-            DbBackend::MySql => {
-                " LEFT JOIN {outbox} AS x FORCE INDEX (PRIMARY) ON x.sequence = o.sequence AND x.id = o.id"
-            }
-            _ => " LEFT JOIN {outbox} AS x ON x.sequence = o.sequence AND +x.id = o.id",
-        };
-        sql!(template, outbox = Fragment::text(&self.table))
     }
 
     fn aliases<'a>(&self, alias: Option<&'a str>) -> Aliases<'a> {
@@ -532,16 +400,6 @@ pub(crate) mod tests {
         assert_eq!(names.table, "`hare_outbox`");
         let names = names.in_table(("b`illing", "outbox").into_table_ref());
         assert_eq!(names.table, "`b``illing`.`outbox`");
-    }
-
-    #[test]
-    fn every_listed_common_part_exists() {
-        // Only MySQL has all of them.
-        let names = TableNames::of::<outbox::Entity>(DbBackend::MySql);
-        for name in COMMON_PARTS {
-            assert!(names.common(name).is_some(), "{name}");
-        }
-        assert_eq!(names.common("oo_scope"), None);
     }
 
     #[test]
