@@ -104,6 +104,51 @@ async fn a_reminder_that_has_just_become_due_does_not_hide_an_older_event(t: Tes
     assert_is_an_hour(status.total.oldest_pending_age, "the subscription's status");
 }
 
+#[on_every_backend]
+async fn each_subscription_has_the_lag_of_its_own_due_events(t: TestDb) {
+    for name in ["idle", "later", "prompt", "undue"] {
+        admin(&t).create_subscription(name).await.unwrap();
+    }
+    write_messages(&t, [message("first"), message("second")]).await;
+    let (hour_ago, minute_ago, tomorrow) = (at(&t, -3_600.0), at(&t, -60.0), at(&t, 86_400.0));
+    for (name, topic, created_at, due_at) in [
+        ("later", "first", &hour_ago, tomorrow.as_str()),
+        ("later", "second", &minute_ago, "NULL"),
+        ("prompt", "first", &minute_ago, "NULL"),
+        ("undue", "first", &hour_ago, tomorrow.as_str()),
+    ] {
+        t.execute(&format!(
+            "INSERT INTO hare_delivery \
+             (sequence, subscription_id, id, topic, created_at, next_attempt_at) \
+             SELECT o.sequence, s.id, o.id, o.topic, {created_at}, {due_at} \
+             FROM hare_outbox AS o JOIN hare_subscription AS s ON o.topic = '{topic}' \
+             AND s.outbox = 'hare_outbox' AND s.name = '{name}'"
+        ))
+        .await;
+    }
+    for (name, pending, minutes) in [
+        ("idle", 0, None),
+        ("later", 2, Some(1)),
+        ("prompt", 1, Some(1)),
+        ("undue", 1, Some(0)),
+    ] {
+        let rounded = |lag: Option<Duration>| lag.map(|lag| (lag.as_secs() + 10) / 60);
+        let listed = status_of(&t, name).await;
+        assert_eq!(
+            (listed.pending, rounded(listed.lag)),
+            (pending, minutes),
+            "{name}"
+        );
+        let subscription = admin(&t).subscription(name).await.unwrap();
+        let total = subscription.status().await.unwrap().total;
+        assert_eq!(
+            (total.pending, rounded(total.oldest_pending_age)),
+            (pending, minutes),
+            "{name}"
+        );
+    }
+}
+
 #[on_backends(sqlite)]
 async fn the_scheduled_wait_does_not_count_towards_max_unavailable(t: TestDb) {
     for error in [

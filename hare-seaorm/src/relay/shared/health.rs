@@ -208,7 +208,9 @@ fn receiver_health(pipeline: &PipelineState, now: Instant) -> ReceiverHealth {
         state,
         in_flight: status.in_flight,
         pending: status.backlog.map(|backlog| backlog.pending),
-        lag: status.backlog.map(|backlog| backlog.lag),
+        lag: status
+            .backlog
+            .map(|backlog| backlog.oldest_pending_age.unwrap_or_default()),
         dead_lettered: None,
     }
 }

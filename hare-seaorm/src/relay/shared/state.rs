@@ -13,6 +13,7 @@ use super::horizon::HorizonCache;
 use super::row_security::PolicyCheck;
 use crate::delivery::{ReceiverSpec, Receivers};
 use crate::error::ConfigError;
+use crate::event::backlog::Counts;
 use crate::event::subscription::{NewSubscription, SubscriptionSet};
 use crate::logs::{KeyedWarningLatch, WarningLimit};
 use crate::outbox::topics::TopicFilter;
@@ -25,7 +26,6 @@ use crate::relay::limits::breaker::{CircuitBreaker, OutageMasking};
 use crate::relay::limits::pauses::PauseCache;
 use crate::relay::planner::ClaimPlanner;
 use crate::store::claim::Checkpoints;
-use crate::store::queue::backlog::ReceiverBacklog;
 use crate::store::run::deadline::{LastRoundTrip, TimedOut};
 use crate::store::subscriptions::{ScheduledEvents, SubscriptionBacklog};
 
@@ -239,7 +239,7 @@ pub(in crate::relay) struct PipelineStatus {
     /// When the last batch ended with an error. `None` if it was settled.
     pub(in crate::relay) batch_failed_at: Option<Instant>,
     /// The last measurement.
-    pub(in crate::relay) backlog: Option<ReceiverBacklog>,
+    pub(in crate::relay) backlog: Option<Counts>,
 }
 
 /// The progress of a step that is repeated, which is a claim or a dispatch.

@@ -72,15 +72,10 @@ pub(in crate::store) fn has_been_due(names: &TableNames, alias: &str) -> Fragmen
 ///
 /// The time is `created_at`, or the row's [due time](due_time) if that is later.
 pub(in crate::store) fn due_since(names: &TableNames, alias: &str) -> Fragment {
-    if names.has_delivery_rows() {
-        return due_since_in_subscription(names, alias);
+    if !names.has_delivery_rows() {
+        return due_or_created_at(names, alias, &not_before::expression(names.backend, alias));
     }
-    due_or_created_at(names, alias, &not_before::expression(names.backend, alias))
-}
-
-/// Like [`due_since`], for a row of `hare_delivery`. A dispatch leaves the due time in the outbox
-/// unchanged, so the expression looks it up there if the row has none.
-pub(in crate::store) fn due_since_in_subscription(names: &TableNames, alias: &str) -> Fragment {
+    // A dispatch leaves the due time in the outbox unchanged, so look it up if the row has none.
     let of = Fragment::text(alias);
     let original = table_sql!(
         names,

@@ -1,5 +1,5 @@
-//! Reads the state of all subscriptions of an outbox. Each method runs one statement, however many
-//! subscriptions there are, and takes no locks. The exception is [`Store::mark_served`].
+//! Reads the state of all subscriptions of an outbox. The number of statements does not depend on
+//! the number of subscriptions, and none takes locks. The exception is [`Store::mark_served`].
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -11,13 +11,10 @@ use uuid::Uuid;
 use crate::error::Error;
 use crate::event::Status;
 use crate::event::subscription::{EventInSubscription, SubscriptionRef, SubscriptionSet};
-use crate::store::queue::backlog::{
-    earliest_due, is_dead, is_pending, oldest_pending_age, undelayed_since,
-};
-use crate::store::queue::waiting::{due_since_in_subscription, has_been_due};
-use crate::store::run::{Store, count};
+use crate::store::queue::backlog::{BacklogQuery, DURING_LAG, is_dead, is_pending};
+use crate::store::run::Store;
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{Fragment, in_sequences, max_list_len, padded, sql, statement, table_sql};
+use crate::store::sql::{Fragment, in_sequences, max_list_len, padded, sql, statement};
 
 /// How often a running relay records that it serves its subscriptions.
 pub(crate) const SERVED_INTERVAL: Duration = Duration::from_secs(20);
@@ -91,9 +88,18 @@ impl Store {
     pub(crate) async fn subscription_backlogs(
         &self,
     ) -> Result<HashMap<i64, SubscriptionBacklog>, Error> {
-        let statement = backlogs_statement(&self.names, &Fragment::default());
-        let rows = self.all("measuring the lag", statement, decode_backlog);
-        Ok(rows.await?.into_iter().collect())
+        let statement = serving_statement(&self.names);
+        let mut backlogs = self.all(DURING_LAG, statement, decode_serving).await?;
+        let query = BacklogQuery::by_subscription(&self.names);
+        let groups = self.count_backlog::<i64>(DURING_LAG, query).await?;
+        for (id, backlog) in &mut backlogs {
+            if let Some(counts) = groups.get(id) {
+                backlog.pending = counts.pending;
+                backlog.lag = counts.oldest_pending_age;
+                backlog.dead_lettered = counts.dead_lettered;
+            }
+        }
+        Ok(backlogs.into_iter().collect())
     }
 
     /// Records that a relay serves these subscriptions, except for those that are locked.
@@ -107,18 +113,17 @@ impl Store {
     }
 }
 
-pub(super) fn decode_backlog(row: &QueryResult) -> Result<(i64, SubscriptionBacklog), DbErr> {
+/// Decodes the id of a subscription, and its state without any events.
+fn decode_serving(row: &QueryResult) -> Result<(i64, SubscriptionBacklog), DbErr> {
     let served_at: Option<DateTimeUtc> = row.try_get("", "served_at")?;
     let since = served_at.unwrap_or(row.try_get("", "created_at")?);
     let now: DateTimeUtc = row.try_get("", "hare_now")?;
     let disabled_at: Option<DateTimeUtc> = row.try_get("", "disabled_at")?;
     let backlog = SubscriptionBacklog {
-        pending: count(row, "pending")?,
-        lag: oldest_pending_age(row)?,
-        dead_lettered: count(row, "dead_lettered")?,
         served_at,
         is_unserved: disabled_at.is_none() && since + UNSERVED_AFTER < now,
         is_enabled: disabled_at.is_none(),
+        ..SubscriptionBacklog::default()
     };
     Ok((row.try_get("", "id")?, backlog))
 }
@@ -196,34 +201,11 @@ fn of_event_statement(names: &TableNames, id: Uuid) -> Statement {
     )
 }
 
-/// Returns the `FROM` and `WHERE` clauses for the rows `o` of the subscription `s` in `state`.
-pub(super) fn from_subscription(names: &TableNames, state: &Fragment) -> Fragment {
-    table_sql!(
-        names,
-        "FROM {delivery_table} AS o{delivery_by_state}\
-         \n    WHERE o.subscription_id = s.id AND {state}",
-        state,
-    )
-}
-
-/// `filter` is empty, or a condition on the subscription `s` that starts with ` AND`.
-pub(super) fn backlogs_statement(names: &TableNames, filter: &Fragment) -> Statement {
-    let since = due_since_in_subscription(names, "o");
+fn serving_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT s.id, s.created_at, s.served_at, s.disabled_at, {now} AS hare_now,\
-         \n  (SELECT COUNT(*) {pending}) AS pending,\
-         \n  COALESCE(\
-         \n    (SELECT {undelayed} {pending} AND {is_due} ORDER BY o.sequence + 0 LIMIT 1),\
-         \n    (SELECT {earliest} {pending})) AS oldest,\
-         \n  (SELECT COUNT(*) {dead}) AS dead_lettered\
-         \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}{filter}",
-        filter,
-        pending = from_subscription(names, &is_pending("o.")),
-        dead = from_subscription(names, &is_dead("o.")),
-        is_due = has_been_due(names, "o"),
-        undelayed = undelayed_since(&since, "o"),
-        earliest = earliest_due(names, &since),
+        "SELECT s.id, s.created_at, s.served_at, s.disabled_at, {now} AS hare_now\
+         \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}",
     )
 }
 
@@ -245,7 +227,7 @@ mod tests {
             work_statement(names, minute, &[]),
             dead_letters_statement(names, minute),
             of_event_statement(names, Uuid::nil()),
-            backlogs_statement(names, &Fragment::default()),
+            serving_statement(names),
             served_statement(names, &[1, 3]),
         ]
     });
