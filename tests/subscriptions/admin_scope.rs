@@ -1,5 +1,7 @@
 //! An `OutboxAdmin` covers all subscriptions, or the one that it has selected.
 
+use std::time::Duration;
+
 use hare_seaorm::admin::{Stage, WaitsFor};
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
@@ -170,6 +172,8 @@ async fn a_handle_reports_that_its_subscription_has_been_removed(t: TestDb) {
         mail.status().await.map(drop),
         mail.show(id).await.map(drop),
         mail.pause("*").await,
+        mail.resume("*").await.map(drop),
+        mail.cleanup_dead_lettered(Duration::ZERO).await.map(drop),
         mail.pauses().await.map(drop),
         mail.retry_waiting().await.map(drop),
         mail.retrying().dead_letter(&all).await.map(drop),

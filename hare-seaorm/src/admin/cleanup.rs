@@ -8,7 +8,7 @@ use derive_where::derive_where;
 
 use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
-use crate::relay::{OutboxHandle, check_range};
+use crate::relay::check_range;
 use crate::store::Store;
 use crate::store::operate::cleanup::{BatchStart, CleanupFilter, DEFAULT_BATCH_SIZE, FinalState};
 use crate::store::operate::operations::Action;
@@ -22,7 +22,7 @@ type ProgressCallback<'r> = Box<dyn FnMut(u64) + Send + Sync + 'r>;
 #[derive_where(Debug)]
 #[must_use = "a cleanup does nothing until it is awaited"]
 pub struct Cleanup<'r> {
-    outbox: &'r OutboxHandle,
+    admin: &'r OutboxAdmin,
     state: FinalState,
     older_than: Duration,
     batch_size: u64,
@@ -75,7 +75,7 @@ impl OutboxAdmin {
 
     fn cleanup(&self, state: FinalState, older_than: Duration) -> Cleanup<'_> {
         Cleanup {
-            outbox: &self.outbox,
+            admin: self,
             state,
             older_than,
             batch_size: DEFAULT_BATCH_SIZE,
@@ -112,7 +112,8 @@ impl<'r> Cleanup<'r> {
     #[doc(alias = "dry run")]
     pub async fn count(&self) -> Result<u64, Error> {
         let filter = self.filter()?;
-        let store = self.outbox.verified(Needs::STATUS).await?;
+        let store = self.admin.outbox.verified(Needs::STATUS).await?;
+        self.admin.check_selected().await?;
         let mut old = store.count_old(&filter).await?;
         for subscription in store.subscriptions_to_clean(&filter).await? {
             old += subscription.count_old(&filter).await?;
@@ -127,13 +128,15 @@ impl<'r> Cleanup<'r> {
             self.batch_size,
             1..=10_000,
         );
-        let is_shared = self.state == FinalState::Published && self.outbox.subscription().is_some();
+        let is_shared =
+            self.state == FinalState::Published && self.admin.outbox.subscription().is_some();
         let scope_problem = is_shared.then(|| {
             "delivered events cannot be deleted from one subscription, because all subscriptions \
              share them: clean up the whole outbox instead"
                 .to_owned()
         });
         let topics = self
+            .admin
             .outbox
             .checked_topics(problem.into_iter().chain(scope_problem))?;
         Ok(CleanupFilter {
@@ -146,14 +149,17 @@ impl<'r> Cleanup<'r> {
     async fn run(mut self) -> Result<u64, Error> {
         let filter = self.filter()?;
         match self.state {
-            FinalState::Published => self.outbox.verified(Needs::CLEANUP).await?,
-            FinalState::DeadLettered => self.outbox.verified_for_action(Needs::DELETE).await?,
+            FinalState::Published => self.admin.outbox.verified(Needs::CLEANUP).await?,
+            FinalState::DeadLettered => {
+                self.admin.outbox.verified_for_action(Needs::DELETE).await?
+            }
         };
+        self.admin.check_selected().await?;
         let mut deleted = 0;
         let mut result = self.clean_all(&filter, &mut deleted).await;
         // Deleting published events is routine, and a cron job would flood the audit log.
         if matches!(self.state, FinalState::DeadLettered) {
-            let outbox = self.outbox;
+            let outbox = &self.admin.outbox;
             let description = format!(
                 "Dead letters older than {}. {}",
                 describe_age(self.older_than),
@@ -166,7 +172,7 @@ impl<'r> Cleanup<'r> {
     }
 
     async fn clean_all(&mut self, filter: &CleanupFilter, deleted: &mut u64) -> Result<(), Error> {
-        let store = self.outbox.store();
+        let store = self.admin.outbox.store();
         self.clean(&store, filter, deleted).await?;
         for subscription in store.subscriptions_to_clean(filter).await? {
             self.clean(&subscription, filter, deleted).await?;
@@ -183,7 +189,7 @@ impl<'r> Cleanup<'r> {
     ) -> Result<(), Error> {
         let result = self.delete(store, filter, deleted).await;
         if self.state == FinalState::DeadLettered {
-            let unblocked = self.outbox.unblock_keys(store, *deleted).await;
+            let unblocked = self.admin.outbox.unblock_keys(store, *deleted).await;
             return result.and(unblocked);
         }
         result

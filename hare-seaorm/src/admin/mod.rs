@@ -29,7 +29,7 @@
 //!
 //! # JSON
 //!
-//! The statuses and events implement `Serialize`, with the fields that `hare-outbox --json` prints.
+//! The statuses and events implement `Serialize`, with the field names of `hare-outbox --json`.
 //! Times are RFC 3339 with milliseconds, and errors have no credentials. Payloads and headers stay
 //! unchanged, which requires one of serde_json's serialisers.
 //!

@@ -70,10 +70,10 @@ impl OutboxAdmin {
 
     /// Ends every pause of `topic`, and returns `true` if there was one.
     ///
-    /// `topic` must be exactly the name or pattern that was passed to [`pause`](Self::pause), and
-    /// the handle must have selected the same subscription, or none. Pauses that belong to a replay
-    /// are not affected. Relays are notified through the [wakeup](Self::wakeup). A relay that
-    /// misses the notification resumes delivery at its next poll.
+    /// `topic` must be exactly the name or pattern that was passed to [`pause`](Self::pause). To
+    /// end the pause of one subscription, [select it](Self::subscription). Pauses that belong to a
+    /// replay are not affected. Relays are notified through the [wakeup](Self::wakeup). A relay
+    /// that misses the notification resumes delivery at its next poll.
     ///
     /// # Errors
     /// Returns [`Error::Database`] if a statement fails.
@@ -84,6 +84,7 @@ impl OutboxAdmin {
     pub async fn resume(&self, topic: &str) -> Result<bool, Error> {
         let store = self.store()?;
         self.require_table().await?;
+        self.check_selected().await?;
         let outbox_name = require_outbox_name(&store).await?;
         let holds = store.active_holds(&outbox_name).await?;
         let ids: Vec<_> = holds

@@ -6,7 +6,9 @@
 use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
 use crate::event::DeadLetterFilter;
-use crate::event::subscription::{StoredSubscription, SubscriptionSet, about_subscription};
+use crate::event::subscription::{
+    StoredSubscription, SubscriptionRef, SubscriptionSet, about_subscription,
+};
 use crate::event::topics::{TopicFilter, parse_patterns};
 use crate::relay::{OutboxHandle, Scope, check_range};
 use crate::store::Store;
@@ -29,18 +31,20 @@ impl OutboxAdmin {
         let Some(selected) = self.outbox.subscription() else {
             return Ok(None);
         };
-        let problem = "it has been removed since this handle selected it";
-        let removed = || ConfigError::new(about_subscription(&selected.name, problem));
-        set.get(selected.id).map(Some).ok_or_else(removed)
+        let stored = set.get(selected.id).ok_or_else(|| removed(selected))?;
+        Ok(Some(stored))
     }
 
     /// Returns whether a subscription is selected, and fails if it has been removed.
     pub(super) async fn check_selected(&self) -> Result<bool, Error> {
-        if self.outbox.subscription().is_none() {
+        let Some(selected) = self.outbox.subscription() else {
             return Ok(false);
+        };
+        let store = self.verified(Needs::STATUS).await?;
+        if !store.has_subscription(selected.id).await? {
+            return Err(removed(selected).into());
         }
-        let set = self.verified(Needs::STATUS).await?.subscriptions().await?;
-        Ok(self.selected_in(&set)?.is_some())
+        Ok(true)
     }
 
     /// Returns a handle for the selected subscription. If none is selected, returns one for the
@@ -117,6 +121,11 @@ impl OutboxAdmin {
             ids: filter.ids.clone(),
         })
     }
+}
+
+fn removed(selected: &SubscriptionRef) -> ConfigError {
+    let problem = "it has been removed since this handle selected it";
+    ConfigError::new(about_subscription(&selected.name, problem))
 }
 
 /// Sorts `page` by sequence and subscription, and keeps its first `limit` rows.

@@ -6,6 +6,7 @@ use super::queues::limit_page;
 use crate::error::Error;
 use crate::event::DeadLetterFilter;
 use crate::event::retrying::RetryingEvent;
+use crate::relay::OutboxHandle;
 use crate::store::operate::dead_letters::FailureState::{AwaitingRetry, Retrying};
 use crate::store::operate::operations::Action;
 use crate::store::verify::Needs;
@@ -73,10 +74,20 @@ impl OutboxAdmin {
 
     /// Like [`retry_waiting`](Self::retry_waiting), but also returns whether relays will probe.
     pub(crate) async fn retry_and_probe(&self) -> Result<Retried, Error> {
-        let selection = self.selection(AwaitingRetry, &DeadLetterFilter::all(), None)?;
         self.outbox.check_retry().await?;
+        self.retry_waiting_in(self.queues().await?).await
+    }
+
+    /// Like [`retry_and_probe`](Self::retry_and_probe), but only for this handle's own queue.
+    #[cfg(feature = "dashboard")]
+    pub(crate) async fn request_probe(&self) -> Result<Retried, Error> {
+        self.retry_waiting_in(vec![self.outbox.clone()]).await
+    }
+
+    async fn retry_waiting_in(&self, queues: Vec<OutboxHandle>) -> Result<Retried, Error> {
+        let selection = self.selection(AwaitingRetry, &DeadLetterFilter::all(), None)?;
         let mut total = Retried::default();
-        for queue in self.queues().await? {
+        for queue in queues {
             let description = describe_selection(&queue.store(), &selection).await?;
             let retried = queue.retry(selection.clone(), description).await?;
             total.events += retried.events;

@@ -147,8 +147,10 @@ impl WaitsFor {
 impl OutboxAdmin {
     /// Returns the event with this id, its failed attempts and the reason why it is undelivered.
     ///
-    /// A dispatched event has a reason for each subscription that awaits it. Returns `None` if the
-    /// outbox, or the selected subscription, has no such event.
+    /// Returns `None` if the outbox, or the selected subscription, has no such event.
+    ///
+    /// A dispatched event has a reason for each subscription that awaits it, which takes a few
+    /// queries each. If thousands can await an event, [select one](Self::subscription).
     ///
     /// # Errors
     /// Returns [`Error::Config`] if a topic pattern is invalid. Returns [`Error::Database`] if a
@@ -163,13 +165,13 @@ impl OutboxAdmin {
             return Ok(None);
         };
         if shown.stage == Stage::Dispatched {
-            for queue in self.each_subscription().await? {
-                let awaits = |state: &&mut EventInSubscription| {
-                    state.status != Status::Published
-                        && queue.subscription_name() == Some(&state.subscription)
-                };
-                if let Some(state) = shown.subscriptions.iter_mut().find(awaits) {
-                    state.waits_for = queue.show_in_queue(id).await?.and_then(|it| it.waits_for);
+            let queues = self.each_subscription().await?;
+            for state in &mut shown.subscriptions {
+                let name = Some(state.subscription.as_str());
+                let found = queues.binary_search_by_key(&name, |it| it.subscription_name());
+                if let (Ok(index), false) = (found, state.status == Status::Published) {
+                    let in_queue = queues[index].show_in_queue(id).await?;
+                    state.waits_for = in_queue.and_then(|shown| shown.waits_for);
                 }
             }
         } else if !is_selected

@@ -105,7 +105,8 @@ impl OutboxAdmin {
         // instead of not at all.
         let mut status = OutboxStatus::default();
         status.add_queue(&table, &topics).await?;
-        let (set, subscriptions) = self.read_subscriptions().await?;
+        let only = self.outbox.subscription().map(|selected| selected.id);
+        let (set, subscriptions) = self.read_subscriptions(only).await?;
         let selected = self.selected_in(&set)?;
         if let Some(selected) = selected {
             let undispatched = std::mem::take(&mut status).topics.into_iter();
@@ -118,9 +119,6 @@ impl OutboxAdmin {
         let by_name = BTreeMap::from_iter(set.list.iter().map(|stored| (&*stored.name, stored)));
         for subscription in subscriptions {
             let stored = by_name[subscription.name.as_str()];
-            if selected.is_some_and(|selected| selected.id != stored.id) {
-                continue;
-            }
             let mut counts = Counts::default();
             if subscription.pending + subscription.dead_lettered > 0 {
                 let queue = table.for_subscription(stored.reference());

@@ -125,17 +125,19 @@ impl OutboxAdmin {
     /// # Cancel safety
     /// This method is cancel safe. It only reads.
     pub async fn subscriptions(&self) -> Result<Vec<SubscriptionStatus>, Error> {
-        let (_stored, subscriptions) = self.read_subscriptions().await?;
+        let (_stored, subscriptions) = self.read_subscriptions(None).await?;
         Ok(subscriptions)
     }
 
-    /// Like [`subscriptions`](Self::subscriptions), but also returns them as they are stored.
+    /// Like [`subscriptions`](Self::subscriptions), but also returns all of them as they are
+    /// stored. With the id `only`, it measures just that subscription.
     pub(super) async fn read_subscriptions(
         &self,
+        only: Option<i64>,
     ) -> Result<(SubscriptionSet, Vec<SubscriptionStatus>), Error> {
         let store = self.verified(Needs::STATUS).await?.for_outbox();
         let set = store.subscriptions().await?;
-        let backlogs = store.subscription_backlogs().await?;
+        let backlogs = store.backlogs_of(only).await?;
         store.require_rows(&READ_SUBSCRIPTIONS).await?;
         let status = |stored: &StoredSubscription| {
             let backlog = backlogs.get(&stored.id)?;
@@ -178,8 +180,8 @@ impl OutboxAdmin {
     /// Its [`status`](Self::status), [`show`](Self::show), [`dead_letters`](Self::dead_letters),
     /// [`retrying`](Self::retrying), [`retry_waiting`](Self::retry_waiting), [pauses](Self::pause)
     /// and [replays](Self::relay_to) apply to that subscription only. A pause of the whole outbox
-    /// applies to every subscription. Once the subscription has been removed, these methods return
-    /// [`Error::Config`].
+    /// applies to every subscription. Once the subscription has been removed, all but replays
+    /// return [`Error::Config`].
     ///
     /// ```no_run
     /// # async fn example(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {

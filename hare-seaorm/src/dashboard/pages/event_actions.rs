@@ -41,7 +41,10 @@ async fn single_event(
         return Ok(None);
     };
     let queue = view.admin.for_queue(event.subscription.as_ref());
-    Ok(queue.show(event.id).await?.map(|shown| shown.event))
+    Ok(queue
+        .show_in_queue(event.id)
+        .await?
+        .map(|shown| shown.event))
 }
 
 /// Returns up to [`MAX_BLOCKED_EVENTS`] pending events with the ordering key of `dead_letter`. The

@@ -77,7 +77,7 @@ pub(super) fn confirm_probe(view: &View<'_>) -> Reply {
 
 /// Ends the backoff of the selected queue and its receiver, and redirects to the overview.
 pub(super) async fn probe(view: &View<'_>) -> Result<Reply, Error> {
-    let retried = view.admin.retry_and_probe().await?;
+    let retried = view.admin.request_probe().await?;
     let result = if retried.is_recorded {
         "probe"
     } else {

@@ -186,9 +186,10 @@ impl BacklogQuery {
         }
     }
 
-    /// Each key is the id of a subscription.
-    pub(in crate::store) fn by_subscription(names: &TableNames) -> Self {
+    /// Each key is the id of a subscription. `filter` has conditions on the subscription `s`.
+    pub(in crate::store) fn by_subscription(names: &TableNames, filter: Fragment) -> Self {
         Self {
+            filter,
             key: Fragment::text("s.id"),
             age: AgeSource::FirstPending,
             ..Self::total(&names.across_subscriptions(), &TopicFilter::default())
@@ -388,7 +389,7 @@ mod tests {
         use super::*;
 
         reviewed_sql!(|names| {
-            let query = || BacklogQuery::by_subscription(names);
+            let query = || BacklogQuery::by_subscription(names, Fragment::default());
             let delayed = || query().for_ages_of(&[1, 3]);
             vec![
                 query().statement(),

@@ -12,6 +12,7 @@ use crate::error::Error;
 use crate::event::Status;
 use crate::event::subscription::{EventInSubscription, SubscriptionRef, SubscriptionSet};
 use crate::store::queue::backlog::{BacklogQuery, DURING_LAG, is_dead, is_pending};
+use crate::store::row_security::READ_SUBSCRIPTIONS;
 use crate::store::run::Store;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, in_sequences, max_list_len, padded, sql, statement};
@@ -88,9 +89,18 @@ impl Store {
     pub(crate) async fn subscription_backlogs(
         &self,
     ) -> Result<HashMap<i64, SubscriptionBacklog>, Error> {
-        let statement = serving_statement(&self.names);
+        self.backlogs_of(None).await
+    }
+
+    /// Measures the subscription with the id `only`, or every subscription for `None`.
+    pub(crate) async fn backlogs_of(
+        &self,
+        only: Option<i64>,
+    ) -> Result<HashMap<i64, SubscriptionBacklog>, Error> {
+        let filter = only.map_or_else(Fragment::default, |id| sql!(" AND s.id = {id}", id));
+        let statement = serving_statement(&self.names, &filter);
         let mut backlogs = self.all(DURING_LAG, statement, decode_serving).await?;
-        let query = BacklogQuery::by_subscription(&self.names);
+        let query = BacklogQuery::by_subscription(&self.names, filter);
         let groups = self.count_backlog::<i64>(DURING_LAG, query).await?;
         for (id, backlog) in &mut backlogs {
             if let Some(counts) = groups.get(id) {
@@ -100,6 +110,16 @@ impl Store {
             }
         }
         Ok(backlogs.into_iter().collect())
+    }
+
+    /// Returns whether the subscription `id` still exists.
+    pub(crate) async fn has_subscription(&self, id: i64) -> Result<bool, Error> {
+        let statement = serving_statement(&self.names, &sql!(" AND s.id = {id}", id));
+        let exists = self.exists("looking for a subscription", statement).await?;
+        if !exists {
+            self.require_rows(&READ_SUBSCRIPTIONS).await?;
+        }
+        Ok(exists)
     }
 
     /// Records that a relay serves these subscriptions, except for those that are locked.
@@ -201,11 +221,13 @@ fn of_event_statement(names: &TableNames, id: Uuid) -> Statement {
     )
 }
 
-fn serving_statement(names: &TableNames) -> Statement {
+/// `filter` is empty, or a condition on the subscription `s` that starts with ` AND`.
+fn serving_statement(names: &TableNames, filter: &Fragment) -> Statement {
     statement!(
         names,
         "SELECT s.id, s.created_at, s.served_at, s.disabled_at, {now} AS hare_now\
-         \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}",
+         \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}{filter}",
+        filter,
     )
 }
 
@@ -227,7 +249,7 @@ mod tests {
             work_statement(names, minute, &[]),
             dead_letters_statement(names, minute),
             of_event_statement(names, Uuid::nil()),
-            serving_statement(names),
+            serving_statement(names, &Fragment::default()),
             served_statement(names, &[1, 3]),
         ]
     });

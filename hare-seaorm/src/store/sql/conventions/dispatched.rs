@@ -14,7 +14,6 @@ use crate::store::sql::{Fragment, sql};
 pub(crate) const MARKER: &str = "hare:dispatched";
 
 /// Returns whether an outbox row with this `leased_by` has been dispatched.
-#[cfg(feature = "dashboard")]
 pub(crate) fn is_dispatched(leased_by: Option<&str>) -> bool {
     leased_by == Some(MARKER)
 }
