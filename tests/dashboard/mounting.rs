@@ -29,13 +29,8 @@ async fn nest_service_serves_the_path_with_and_without_a_trailing_slash(t: TestD
             .await
             .unwrap();
         assert_eq!(response.url().path(), format!("/ops/outbox{slash}"));
-        assert!(
-            response
-                .text()
-                .await
-                .unwrap()
-                .contains("The topic was not paused")
-        );
+        assert_eq!(response.status(), StatusCode::OK);
+        assert_eq!(response.url().query(), Some("done=resume-0"));
     }
     assert_eq!(site.get("/other").await.status(), StatusCode::NOT_FOUND);
 }

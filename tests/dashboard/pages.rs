@@ -8,13 +8,13 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{ContextHeaders, with_context};
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::delivery::DeliveryError;
-use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
+use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Subscription, outbox};
 use hare_seaorm_tests::shop::widget;
 use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{EntityTrait, Set};
 
-use crate::site::{Site, assert_contains, between, deliver, write};
+use crate::site::{Site, assert_contains, between, deliver, picky_receiver, write};
 
 /// Sets these timestamp columns of all events to `ago` before now.
 async fn set_times(t: &TestDb, columns: &[outbox::Column], ago: TimeDelta) {
@@ -352,7 +352,7 @@ async fn a_change_shows_its_differences_user_and_reason(t: Shop) {
         &[
             "<th>Before</th>",
             "<td class=\"before\">Teapot</td><td class=\"after\">Samovar</td>",
-            "<dt>user</dt><dd>barbara</dd>",
+            ">barbara</a></dd>",
             "name <b>Teapot</b>",
         ],
     );
@@ -388,7 +388,7 @@ async fn a_change_without_a_before_image_has_no_before_column(t: Shop) {
 
 #[on_every_backend]
 async fn untrusted_text_is_escaped(t: TestDb) {
-    let hostile = "\"><script>alert(1)</script><img src=x onerror='alert(2)'>{}";
+    let hostile = "\"><script>alert(1)</script><img src=x onerror='alert(2)'>{}\u{202e}";
     let event = write(&t, hostile, hostile, &format!("gone {hostile}")).await;
     deliver(&t).await;
     t.execute("UPDATE hare_outbox SET last_error = topic").await;
@@ -411,7 +411,9 @@ async fn untrusted_text_is_escaped(t: TestDb) {
             "{link} does not show it: {page}"
         );
         assert!(
-            !page.contains("<script>") && !page.contains("<img src=x"),
+            !page.contains("<script>")
+                && !page.contains("<img src=x")
+                && !page.contains('\u{202e}'),
             "{link}: {page}"
         );
     }
@@ -633,4 +635,44 @@ async fn an_old_event_links_to_the_events_of_its_transaction(t: TestDb) {
     assert_contains(&list, &["Much newer events are not covered"]);
     let invalid = site.get("?show=events&transaction=7").await;
     assert_eq!(invalid.status(), StatusCode::BAD_REQUEST);
+}
+
+#[on_every_backend]
+async fn the_main_pages_work_with_and_without_subscriptions(t: TestDb) {
+    let dead = write(&t, "mail", "a", "gone").await.id;
+    write(&t, "mail", "a", "fine").await;
+    write(&t, "bank", "b", "busy").await;
+    write(&t, "order", "c", "fine").await;
+    OutboxAdmin::new(t.db.clone()).pause("sms").await.unwrap();
+    let event = format!("event={dead}");
+    let visit = async |scope: &str, pages: &[(&str, &str)]| {
+        let site = Site::of(Dashboard::new(t.db.clone())).await;
+        for (link, text) in pages {
+            assert_contains(&site.page(&format!("?{link}{scope}")).await, &[text]);
+        }
+    };
+    let common = [
+        ("", "<code>sms</code> was paused"),
+        ("show=events", ">order</a>"),
+        ("show=events&state=pending", ">bank</a>"),
+        ("show=topics", ">mail</a>"),
+        ("show=pauses", "<code>sms</code> was paused"),
+        ("show=operations", "Paused <code>sms</code>"),
+        (&event, "Timeline"),
+    ];
+    visit("", &common).await;
+
+    let relay = OutboxRelay::with_subscriptions(t.db.clone())
+        .retry_base(Duration::from_hours(1))
+        .subscribe(Subscription::new("picky", picky_receiver()));
+    relay.flush(10).await.unwrap();
+    let by_state = [
+        ("show=events&state=retrying", "the bank answered 503"),
+        ("show=events&state=dead", "no such address"),
+        ("show=events&state=delivered", ">order</a>"),
+    ];
+    for scope in ["", "&subscription=picky"] {
+        visit(scope, &[&common[..], &by_state].concat()).await;
+    }
+    visit("", &[("show=subscriptions", "Dead letters (1)")]).await;
 }

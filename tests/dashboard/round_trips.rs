@@ -7,7 +7,9 @@ use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, EntityTrait, QueryFilter};
 
-use crate::site::{Site, between, deliver, user_from_header, write};
+use crate::site::{
+    Site, between, deliver, encode, link, submit, unescape, user_from_header, write,
+};
 
 /// Returns names that would select each other if a character were lost or taken for a wildcard.
 fn names(t: &TestDb) -> Vec<&'static str> {
@@ -45,58 +47,6 @@ fn names(t: &TestDb) -> Vec<&'static str> {
 
 async fn site(t: &TestDb) -> Site {
     Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await
-}
-
-fn unescape(html: &str) -> String {
-    let entities = [
-        ("&quot;", "\""),
-        ("&#39;", "'"),
-        ("&lt;", "<"),
-        ("&gt;", ">"),
-        ("&amp;", "&"),
-    ];
-    entities
-        .iter()
-        .fold(html.to_owned(), |text, (entity, plain)| {
-            text.replace(entity, plain)
-        })
-}
-
-/// Returns the target of the first link with this label.
-fn link(page: &str, label: &str) -> String {
-    let (before, _) = page
-        .split_once(&format!("\">{label}"))
-        .unwrap_or_else(|| panic!("no {label} in {page}"));
-    unescape(before.rsplit_once("href=\"").unwrap().1)
-}
-
-/// Encodes the last form of a page as a browser does: text inputs lose their line breaks, and
-/// hidden inputs send them as CRLF.
-fn submit(page: &str) -> String {
-    let form = page.rsplit_once("<form").unwrap().1;
-    let fields = form.split("<input ").skip(1).filter_map(|input| {
-        let input = input.split_once('>')?.0;
-        let value = unescape(input.split_once("value=\"")?.1.split_once('"')?.0);
-        let line_break = if input.contains("type=\"hidden\"") {
-            "\r\n"
-        } else {
-            ""
-        };
-        let value = value
-            .replace("\r\n", "\n")
-            .replace(['\r', '\n'], line_break)
-            .replace('\0', "\u{fffd}");
-        Some(format!(
-            "{}={}",
-            between(input, "name=\"", "\""),
-            encode(&value)
-        ))
-    });
-    fields.collect::<Vec<_>>().join("&")
-}
-
-fn encode(value: &str) -> String {
-    value.bytes().map(|byte| format!("%{byte:02x}")).collect()
 }
 
 /// Opens a list of one dead letter, resubmits its search form, then follows `button` and confirms.

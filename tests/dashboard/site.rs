@@ -1,5 +1,7 @@
 //! A dashboard server with its client, and helpers that fill an outbox.
 
+use std::sync::Mutex;
+
 use axum::Router;
 use axum::http::request::Parts;
 use hare_seaorm::dashboard::Dashboard;
@@ -7,13 +9,15 @@ use hare_seaorm::delivery::{DeliveryError, OutboxDelivery};
 use hare_seaorm::{CallableDelivery, OutboxMessage, OutboxRelay, outbox};
 use hare_seaorm_tests::TestDb;
 use reqwest::redirect::Policy;
-use reqwest::{Client, Response, StatusCode};
+use reqwest::{Client, RequestBuilder, Response, StatusCode};
 use tokio::net::TcpListener;
 
 /// A server on a loopback port, which runs until the test's runtime shuts down.
 pub(crate) struct Site {
     pub(crate) address: String,
     client: Client,
+    /// The cookie that the server has last set, as `name=value`.
+    cookie: Mutex<String>,
 }
 
 /// Returns the operator's name from the `x-user` header. An application would use its login.
@@ -37,7 +41,21 @@ impl Site {
         // The transports enable TLS, and loading the system's root certificates is slow.
         let builder = builder.tls_certs_only([]);
         let client = builder.build().unwrap();
-        Self { address, client }
+        Self {
+            address,
+            client,
+            cookie: Mutex::default(),
+        }
+    }
+
+    async fn send(&self, request: RequestBuilder) -> Response {
+        let cookie = self.cookie.lock().unwrap().clone();
+        let response = request.header("cookie", cookie).send().await.unwrap();
+        if let Some(cookie) = response.headers().get("set-cookie") {
+            let cookie = cookie.to_str().unwrap().split(';').next().unwrap();
+            cookie.clone_into(&mut self.cookie.lock().unwrap());
+        }
+        response
     }
 
     fn url(&self, link: &str) -> String {
@@ -46,7 +64,7 @@ impl Site {
 
     pub(crate) async fn get(&self, link: &str) -> Response {
         let request = self.client.get(self.url(link)).header("x-user", "ada");
-        request.send().await.unwrap()
+        self.send(request).await
     }
 
     /// Follows `link`, asserts the status 200 and returns the page.
@@ -58,11 +76,21 @@ impl Site {
 
     /// Posts a form with these additional headers.
     pub(crate) async fn post(&self, form: &str, headers: &[(&str, &str)]) -> Response {
-        let mut request = self.client.post(self.url("")).body(form.to_owned());
+        self.post_to("", form, headers).await
+    }
+
+    /// Like [`post`](Self::post), from the page at `link`.
+    pub(crate) async fn post_to(
+        &self,
+        link: &str,
+        form: &str,
+        headers: &[(&str, &str)],
+    ) -> Response {
+        let mut request = self.client.post(self.url(link)).body(form.to_owned());
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        request.send().await.unwrap()
+        self.send(request).await
     }
 
     /// Posts a form as the user `ada`, and returns the target of the redirect.
@@ -137,4 +165,55 @@ pub(crate) fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
         .split_once(start)
         .unwrap_or_else(|| panic!("no {start} in {text}"));
     rest.split_once(end).unwrap().0
+}
+
+pub(crate) fn unescape(html: &str) -> String {
+    let entities = [
+        ("&quot;", "\""),
+        ("&lt;", "<"),
+        ("&gt;", ">"),
+        ("&amp;", "&"),
+    ];
+    entities
+        .iter()
+        .fold(html.to_owned(), |text, (entity, plain)| {
+            text.replace(entity, plain)
+        })
+}
+
+/// Returns the target of the first link with this label.
+pub(crate) fn link(page: &str, label: &str) -> String {
+    let (before, _) = page
+        .split_once(&format!("\">{label}"))
+        .unwrap_or_else(|| panic!("no {label} in {page}"));
+    unescape(before.rsplit_once("href=\"").unwrap().1)
+}
+
+/// Encodes the last form of a page as a browser does: text inputs lose their line breaks, and
+/// hidden inputs send them as CRLF.
+pub(crate) fn submit(page: &str) -> String {
+    let form = page.rsplit_once("<form").unwrap().1;
+    let fields = form.split("<input ").skip(1).filter_map(|input| {
+        let input = input.split_once('>')?.0;
+        let value = unescape(input.split_once("value=\"")?.1.split_once('"')?.0);
+        let line_break = if input.contains("type=\"hidden\"") {
+            "\r\n"
+        } else {
+            ""
+        };
+        let value = value
+            .replace("\r\n", "\n")
+            .replace(['\r', '\n'], line_break)
+            .replace('\0', "\u{fffd}");
+        Some(format!(
+            "{}={}",
+            between(input, "name=\"", "\""),
+            encode(&value)
+        ))
+    });
+    fields.collect::<Vec<_>>().join("&")
+}
+
+pub(crate) fn encode(value: &str) -> String {
+    value.bytes().map(|byte| format!("%{byte:02x}")).collect()
 }

@@ -10,10 +10,14 @@ use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use super::{ListedEvent, OutboxAdmin};
 use crate::delivery::header_filter::{has_library_prefix, parse_headers};
 use crate::error::Error;
+use crate::event::Status;
+use crate::event::subscription::{Start, StoredSubscription, SubscriptionSet};
+use crate::json::JsonText;
 use crate::store::Store;
 use crate::store::inspect::events::{DeliveredFilter, ListOptions};
 use crate::store::inspect::operations::Operation;
@@ -22,6 +26,7 @@ use crate::store::inspect::statistics::{
     CountsByMinute, FinishedCount, MAX_COUNTED_EVENTS, RetainedRange,
 };
 use crate::store::operate::cleanup::FinalState;
+use crate::store::sql::conventions::backfill::backfill_recipient;
 use crate::store::verify::Needs;
 
 /// After this time, a search starts no further query and returns a partial page.
@@ -301,12 +306,46 @@ async fn subscription_activity(store: &Store) -> Result<RecentActivity, Error> {
     Ok(activity)
 }
 
+/// Returns the subscriptions that should have an event of `topic`, judging by their current
+/// definitions. Deleting a dead letter leaves no row, so only this comparison reveals it.
+pub(crate) fn expected_subscriptions<'s>(
+    subscriptions: &'s SubscriptionSet,
+    id: Uuid,
+    topic: &str,
+    headers: &JsonText,
+    dispatched_at: DateTimeUtc,
+) -> Vec<&'s StoredSubscription> {
+    // The snapshots of a subscription's backfill go to no other subscription.
+    let recipient = backfill_recipient(headers.as_str(), id);
+    let is_expected = |stored: &&StoredSubscription| {
+        let has_retained = stored.start == Start::Retained && stored.has_initial_events();
+        (stored.created_at <= dispatched_at || has_retained)
+            && (stored.disabled).is_none_or(|disabled| disabled.at > dispatched_at)
+            && recipient.is_none_or(|recipient| recipient == stored.id)
+            && stored.matches(topic)
+    };
+    subscriptions.list.iter().filter(is_expected).collect()
+}
+
 /// Replaces the state of each dispatched event with its most urgent state in any subscription.
 async fn summarise_subscriptions(store: &Store, hits: &mut [SearchHit]) -> Result<(), Error> {
     let sequences: Vec<i64> = hits.iter().map(|hit| hit.event.sequence).collect();
     let states = store.shared_states(&sequences).await?;
+    let subscriptions = store.subscriptions().await?;
     for hit in hits {
         if let Some(state) = states.iter().find(|state| state.id == hit.event.id) {
+            if let (Status::Published, Some(headers), Some(dispatched_at)) =
+                (state.status, &hit.headers, hit.published_at)
+            {
+                let expected = expected_subscriptions(
+                    &subscriptions,
+                    hit.event.id,
+                    &hit.event.topic,
+                    headers,
+                    dispatched_at,
+                );
+                hit.is_partly_delivered = expected.len() as u64 > state.subscriptions.count;
+            }
             hit.is_dispatched = false;
             hit.event.status = state.status;
             hit.event.attempts = state.attempts;

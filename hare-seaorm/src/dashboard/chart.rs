@@ -6,12 +6,11 @@
 use std::time::Duration;
 
 use chrono::DateTime;
+use maud::{Html, html};
 
 use super::format::{format_duration, format_number};
-use super::html::{Html, html};
 use super::stats::MinuteStats;
 
-// The SVG templates in this file repeat `HEIGHT` and `MINUTE_WIDTH` as literals. Keep them in sync.
 const HEIGHT: u64 = 100;
 const MINUTE_WIDTH: usize = 10;
 
@@ -22,24 +21,21 @@ pub(super) fn throughput(minutes: &[MinuteStats]) -> Html {
         .map(|minute| minute.written.max(minute.delivered))
         .max()
         .unwrap_or(0);
-    let bars = minutes.iter().enumerate().map(|(index, minute)| {
-        let height = scale(minute.delivered, max);
-        html!(
-            "<rect class=\"bar\" x=\"{}\" y=\"{}\" width=\"8\" height=\"{}\"/>",
-            index * MINUTE_WIDTH + 1,
-            HEIGHT - height,
-            height
-        )
-    });
-    let written = minutes.iter().map(|minute| minute.written);
-    let plot = bars.chain([line(&step_path(written, max))]).collect();
+    let plot = html! {
+        @for (index, minute) in minutes.iter().enumerate() {
+            @let height = scale(minute.delivered, max);
+            rect.bar x=(index * MINUTE_WIDTH + 1) y=(HEIGHT - height) width=(MINUTE_WIDTH - 2)
+                height=(height) {}
+        }
+        path.line d={ "M" (step_path(minutes.iter().map(|minute| minute.written), max)) } {}
+    };
     let tooltip = |minute: &MinuteStats| {
         let written = format_number(minute.written);
         let delivered = format_number(minute.delivered);
         format!("{delivered} delivered, {written} written")
     };
     let title = "Events per minute";
-    let legend = html!("<i class=\"bars\"></i>delivered <i class=\"lines\"></i>written, ");
+    let legend = html! { i.bars {} "delivered " i.lines {} "written, " };
     figure_element(minutes, title, legend, &format_number(max), plot, tooltip)
 }
 
@@ -73,12 +69,10 @@ fn area_chart(
     let max = minutes.iter().map(value).max().unwrap_or(0);
     let path = step_path(minutes.iter().map(value), max);
     let width = minutes.len() * MINUTE_WIDTH;
-    let mut plot = html!(
-        "<path class=\"area\" d=\"M0 100L{}L{} 100Z\"/>",
-        path,
-        width
-    );
-    plot.push(line(&path));
+    let plot = html! {
+        path.area d={ "M0 " (HEIGHT) "L" (path) "L" (width) " " (HEIGHT) "Z" } {}
+        path.line d={ "M" (path) } {}
+    };
     let tooltip = |minute: &MinuteStats| format_value(value(minute)) + tooltip_suffix;
     figure_element(
         minutes,
@@ -88,11 +82,6 @@ fn area_chart(
         plot,
         tooltip,
     )
-}
-
-/// Renders a line along the result of [`step_path`].
-fn line(path: &str) -> Html {
-    html!("<path class=\"line\" d=\"M{}\"/>", path)
 }
 
 /// Returns SVG path data for a step line with one horizontal segment per value. The caller must
@@ -125,35 +114,28 @@ fn figure_element(
     plot: Html,
     tooltip: impl Fn(&MinuteStats) -> String,
 ) -> Html {
-    let hover_areas = minutes.iter().enumerate().map(|(index, minute)| {
-        html!(
-            "<rect class=\"point\" x=\"{}\" y=\"0\" width=\"10\" height=\"100\"><title>{}: {}</title></rect>",
-            index * MINUTE_WIDTH,
-            time_of_day(minute),
-            tooltip(minute)
-        )
-    });
     let middle = minutes.get(minutes.len() / 2).filter(|_| minutes.len() > 2);
-    let axis_labels: Html = [minutes.first(), middle, minutes.last()]
-        .into_iter()
-        .flatten()
-        .map(|minute| html!("<span>{}</span>", time_of_day(minute)))
-        .collect();
-    let current_value = minutes.last().map(&tooltip).unwrap_or_default();
-    html!(
-        "<figure><figcaption>{}<span class=\"soft\">{}max {}</span></figcaption>\
-         <svg viewBox=\"0 0 {} 100\" preserveAspectRatio=\"none\" role=\"img\" aria-label=\"{} in the last hour; now {}\">{}{}</svg>\
-         <div class=\"axis\" aria-hidden=\"true\">{}</div></figure>",
-        title,
-        legend,
-        max_label,
-        minutes.len() * MINUTE_WIDTH,
-        title,
-        current_value,
-        plot,
-        hover_areas.collect::<Html>(),
-        axis_labels
-    )
+    let current = minutes.last().map(&tooltip).unwrap_or_default();
+    html! {
+        figure {
+            figcaption { (title) span.soft { (legend) "max " (max_label) } }
+            svg viewBox={ "0 0 " (minutes.len() * MINUTE_WIDTH) " " (HEIGHT) }
+                preserveAspectRatio="none" role="img"
+                aria-label={ (title) " in the last hour; now " (current) } {
+                (plot)
+                @for (index, minute) in minutes.iter().enumerate() {
+                    rect.point x=(index * MINUTE_WIDTH) y="0" width=(MINUTE_WIDTH) height=(HEIGHT) {
+                        title { (time_of_day(minute)) ": " (tooltip(minute)) }
+                    }
+                }
+            }
+            div.axis aria-hidden="true" {
+                @for minute in [minutes.first(), middle, minutes.last()].into_iter().flatten() {
+                    span { (time_of_day(minute)) }
+                }
+            }
+        }
+    }
 }
 
 /// Formats the start of `minute` as `HH:MM` in UTC.

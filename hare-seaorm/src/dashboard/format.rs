@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use chrono::{SecondsFormat, TimeDelta};
+use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 
-use super::html::{Html, html};
 use crate::logs::redaction::redact;
 
 /// The maximum length of a value in a one-line summary, in characters.
@@ -117,12 +117,10 @@ pub(super) fn absolute_time(time: DateTimeUtc) -> Html {
 
 /// Renders a `<time>` element that shows `text`, with the exact time as its tooltip.
 fn time_element(time: DateTimeUtc, text: &str) -> Html {
-    html!(
-        "<time datetime=\"{}\" title=\"{} UTC\">{}</time>",
-        time.to_rfc3339_opts(SecondsFormat::Millis, true),
-        time.format("%Y-%m-%d %H:%M:%S%.3f").to_string(),
-        text
-    )
+    html! {
+        time datetime=(time.to_rfc3339_opts(SecondsFormat::Millis, true))
+            title=(time.format("%Y-%m-%d %H:%M:%S%.3f UTC")) { (text) }
+    }
 }
 
 /// Returns the start of `error` for a list or an alert, with credentials redacted.

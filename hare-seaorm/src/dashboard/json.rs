@@ -5,11 +5,11 @@
 
 use std::fmt;
 
+use maud::{Html, html};
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::html::{Html, html};
 use crate::json::{Token, tokens};
 
 const MAX_PRETTY_PRINTED_BYTES: usize = 200_000;
@@ -23,38 +23,36 @@ const MAX_INDENT_DEPTH: usize = 40;
 /// JSON.
 pub(super) fn pretty_print(json: &str) -> Html {
     let (json, omitted) = json.split_at(json.floor_char_boundary(MAX_PRETTY_PRINTED_BYTES));
-    let mut out = Html::default();
+    let mut parts = Vec::new();
     let mut depth = 0_usize;
     let mut tokens = tokens(json).peekable();
     while let Some(token) = tokens.next() {
-        match token {
-            Token::String(key) if tokens.peek() == Some(&Token::Char(':')) => {
-                out.push(html!("<b>{}</b>", key));
-            }
-            Token::String(string) => out.push(html!("<i>{}</i>", string)),
+        parts.push(match token {
+            Token::String(key) if tokens.peek() == Some(&Token::Char(':')) => html! { b { (key) } },
+            Token::String(string) => html! { i { (string) } },
             Token::Char(open @ ('{' | '[')) => {
                 let close = if open == '{' { '}' } else { ']' };
                 // An empty object or array stays on one line.
                 if tokens.next_if_eq(&Token::Char(close)).is_some() {
-                    out.push(format!("{open}{close}"));
+                    html! { (open) (close) }
                 } else {
                     depth += 1;
-                    out.push(format!("{open}{}", indented_newline(depth)));
+                    html! { (open) (indented_newline(depth)) }
                 }
             }
             Token::Char(close @ ('}' | ']')) => {
                 depth = depth.saturating_sub(1);
-                out.push(format!("{}{close}", indented_newline(depth)));
+                html! { (indented_newline(depth)) (close) }
             }
-            Token::Char(',') => out.push(format!(",{}", indented_newline(depth))),
-            Token::Char(':') => out.push(": "),
-            Token::Char(character) => out.push(character.to_string()),
-        }
+            Token::Char(',') => html! { "," (indented_newline(depth)) },
+            Token::Char(':') => html! { ": " },
+            Token::Char(character) => html! { (character) },
+        });
     }
-    if !omitted.is_empty() {
-        out.push(html!("\n\n({} more bytes not shown)", omitted.len()));
+    html! {
+        @for part in parts { (part) }
+        @if !omitted.is_empty() { "\n\n(" (omitted.len()) " more bytes not shown)" }
     }
-    out
 }
 
 fn indented_newline(depth: usize) -> String {

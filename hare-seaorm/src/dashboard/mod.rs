@@ -27,7 +27,7 @@
 //! | *Dead letters* | It has at least one dead letter |
 //! | *Lagging* | One of its events, or an undispatched one, has been due for a minute |
 //! | *Retrying* | A pending event has failed or was throttled |
-//! | *Paused* | Some or all of its topics are paused for this subscription |
+//! | *Paused* | Some or all of its topics are paused, for it or for the whole outbox |
 //! | *Starting* | It does not have all its retained events or its backfill yet |
 //!
 //! An outage counts no attempt, so its events are listed under *Pending*. They are under *Retrying*
@@ -40,6 +40,7 @@
 //! | *Search* | An event id, or part of a topic, ordering key or last error |
 //! | *Topic* | A topic name, or a prefix followed by `*` |
 //! | *Exact key* | One ordering key |
+//! | *Header* | One header with exactly this value, as in `user=barbara` |
 //! | *Payload or headers* | Part of the payload or headers |
 //!
 //! To filter any page by subscription, add `?subscription=NAME`. Without that filter, counts and
@@ -49,6 +50,14 @@
 //! A bulk action asks for confirmation, and skips a selected row whose status has changed since. In
 //! a script, a form without `subscription` affects only the outbox table. Add `select=all` to
 //! include the subscriptions.
+//!
+//! A form acts once, even if it is submitted twice or to two dashboard processes. That relies on
+//! its `token` field, so a script's form without one acts every time. The result is shown once,
+//! which needs a short-lived cookie, `hare_notice`.
+//!
+//! An event is *partly delivered* if a subscription has its topic but not the event. An operator
+//! may have deleted the dead letter, or the subscription was disabled or had other topics at the
+//! time.
 //!
 //! A pause of the whole outbox can be resumed only from the outbox's pages. A topic whose name
 //! contains `*` or `?` cannot be paused on its own, so the form suggests the narrowest pattern that
@@ -79,13 +88,14 @@ mod chart;
 mod csrf;
 mod format;
 mod hosts;
-mod html;
 mod json;
+mod notice;
 mod outbox;
 mod pages;
 mod params;
 mod payload;
 mod stats;
+mod submission;
 mod subscription_stats;
 mod view;
 mod widgets;
@@ -101,10 +111,11 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use sea_orm::DatabaseConnection;
+use tracing::Instrument;
 
 use crate::connection::AnyPool;
 use outbox::Outbox;
-use params::Params;
+use params::{Params, is_control};
 use view::{Reply, Scope, View};
 
 const MAX_FORM_BYTES: usize = 64 * 1024;
@@ -268,8 +279,8 @@ impl Dashboard {
         }
     }
 
-    /// Resolves the outbox of a request. If the `outbox` parameter is missing or unknown, the first
-    /// outbox is used. [`View::select_scope`] then resolves the subscription.
+    /// Resolves the outbox of a request. The default is the first one. [`View::select_scope`] then
+    /// rejects an unknown name, and resolves the subscription.
     fn view<'r>(&'r self, params: &'r Params, operator: Option<String>) -> View<'r> {
         let outbox = self
             .outboxes
@@ -288,6 +299,8 @@ impl Dashboard {
             admin,
             params,
             operator,
+            notice: None,
+            problem: None,
         }
     }
 }
@@ -302,11 +315,17 @@ async fn handle_get(State(dashboard): State<Arc<Dashboard>>, parts: Parts) -> Re
     if let Some(file) = params.get("file") {
         return serve_asset(file);
     }
-    to_response(pages::render(dashboard.view(&params, operator)).await)
+    let mut view = dashboard.view(&params, operator);
+    let result = (params.get("done")).filter(|result| notice::is_unseen(&parts.headers, result));
+    view.notice = result.and_then(notice::render);
+    let mut response = to_response(pages::render(view).await);
+    if let Some(cookie) = result.and_then(|_| notice::cookie(None)) {
+        response.headers_mut().insert(header::SET_COOKIE, cookie);
+    }
+    response
 }
 
-/// Handles a form submission. Checks the host, the origin, the outbox and the user's permission
-/// before it performs the action.
+/// Handles a form submission.
 async fn handle_post(
     State(dashboard): State<Arc<Dashboard>>,
     parts: Parts,
@@ -316,40 +335,68 @@ async fn handle_post(
         Ok(operator) => operator,
         Err(refusal) => return (StatusCode::FORBIDDEN, refusal).into_response(),
     };
-    // A form that is too large or unreadable is treated as empty. An empty form names no action, so
-    // the user gets an error page.
-    let form = to_bytes(body, MAX_FORM_BYTES).await.unwrap_or_default();
-    let params = Params::parse(&String::from_utf8_lossy(&form));
+    let form = to_bytes(body, MAX_FORM_BYTES).await.ok();
+    // A browser closes the connection at the second click of a double click, which drops this
+    // future. The action must finish anyway, because the second request waits for its result.
+    let task = async move { submit(&dashboard, &parts, form.as_deref(), operator).await };
+    let reply = match tokio::spawn(task.in_current_span()).await {
+        Ok(reply) => reply,
+        Err(error) => match error.try_into_panic() {
+            Ok(panic) => std::panic::resume_unwind(panic),
+            Err(_) => return StatusCode::SERVICE_UNAVAILABLE.into_response(),
+        },
+    };
+    let cookie = match &reply {
+        Reply::Redirect(link) => notice::cookie(Params::parse(&link[1..]).get("done")),
+        Reply::Html(..) => None,
+    };
+    let mut response = to_response(reply);
+    response
+        .headers_mut()
+        .extend(cookie.map(|cookie| (header::SET_COOKIE, cookie)));
+    response
+}
+
+/// Checks the origin and the user's permission, and performs the action. `form` is `None` if it is
+/// too large or unreadable.
+async fn submit(
+    dashboard: &Dashboard,
+    parts: &Parts,
+    form: Option<&[u8]>,
+    operator: Option<String>,
+) -> Reply {
+    // Forms are posted to the address of their page, so the query string can show that page again.
+    let params = match form {
+        Some(form) => Params::parse(&String::from_utf8_lossy(form)),
+        None => Params::parse(parts.uri.query().unwrap_or_default()),
+    };
     let view = dashboard.view(&params, operator);
     let authority = parts.uri.authority().map(|authority| authority.as_str());
-    let reply = if !csrf::is_allowed(&parts.headers, authority) {
+    if !csrf::is_allowed(&parts.headers, authority) {
         view.error_page(
             StatusCode::FORBIDDEN,
             "Cross-site request rejected",
             "No changes were made, because the form appears to come from another site. If you submitted \
              it from this dashboard, configure your reverse proxy to forward the original Host header.",
         )
-    } else if params
-        .get("outbox")
-        .is_some_and(|name| name != view.outbox.table)
-    {
-        view.error_page(
-            StatusCode::NOT_FOUND,
-            "Outbox not found",
-            "No changes were made, because this server's dashboard does not include the requested outbox.",
-        )
     } else if view.operator.is_none() {
         view.read_only_page()
+    } else if form.is_none() {
+        let problem = "No changes were made, because the form is larger than 64 KiB";
+        pages::render(view.with_problem(StatusCode::PAYLOAD_TOO_LARGE, problem)).await
     } else {
         pages::submit(view).await
-    };
-    to_response(reply)
+    }
 }
 
 /// Converts `reply` to an HTTP response with the security headers.
 ///
 /// The headers forbid resources from other servers and inline scripts and styles. They also forbid
 /// caching, because pages contain event data.
+///
+/// Every page passes through here, so this is where control characters are replaced. HTML does not
+/// allow them, and the bidirectional ones could make an event's text reorder the text around it.
+/// Links and forms are not affected, because [`params`] escapes such characters.
 fn to_response(reply: Reply) -> Response {
     const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; \
                           base-uri 'none'; frame-ancestors 'self'";
@@ -362,7 +409,10 @@ fn to_response(reply: Reply) -> Response {
     match reply {
         Reply::Html(status, page) => {
             let content_type = (header::CONTENT_TYPE, "text/html; charset=utf-8");
-            (status, headers, [content_type], page.into_string()).into_response()
+            let is_forbidden =
+                |character: char| is_control(character) && !character.is_whitespace();
+            let page = page.into_string().replace(is_forbidden, "\u{fffd}");
+            (status, headers, [content_type], page).into_response()
         }
         Reply::Redirect(link) => {
             (StatusCode::SEE_OTHER, headers, [(header::LOCATION, link)]).into_response()

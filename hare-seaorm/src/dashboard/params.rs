@@ -10,7 +10,8 @@
 
 use std::collections::HashSet;
 
-use super::html::is_control;
+use sha2::{Digest, Sha256};
+use uuid::Uuid;
 
 /// The name of the marker parameter. `quoted=q` means that the value of `q` is a JSON string. A
 /// request can have several markers.
@@ -63,6 +64,17 @@ impl Params {
     pub(super) fn get_parsed<T: std::str::FromStr>(&self, name: &str) -> Option<T> {
         self.get(name)?.parse().ok()
     }
+
+    /// Returns a hash of all parameters that is the same in every process.
+    pub(super) fn digest(&self) -> Uuid {
+        let hash = Sha256::digest(serde_json::json!(self.0).to_string());
+        Uuid::from_bytes(std::array::from_fn(|index| hash[index]))
+    }
+}
+
+/// Returns true for control characters, including those that reorder bidirectional text.
+pub(super) fn is_control(character: char) -> bool {
+    character.is_control() || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Returns true if `value` might be altered on its way through a form and [`Params::parse`].

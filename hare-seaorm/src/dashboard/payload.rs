@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use maud::{Html, html};
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
 use super::format::{preview, truncated};
-use super::html::{Html, html};
 use super::json::{JsonObject, display_value};
 use crate::capture::OperationFormat;
 
@@ -118,46 +118,35 @@ impl CapturedChange {
 
     /// Renders the first few fields of the row on one line.
     fn row_summary(&self) -> Html {
-        let mut line = Html::default();
-        if self.operation == "delete" {
-            line.push("deleted: ");
+        html! {
+            @if self.operation == "delete" { "deleted: " }
+            @for field in self.field_diffs().iter().take(MAX_SUMMARY_FIELDS) {
+                span.change { (preview(&field.name)) " " b { (preview(field.latest_value())) } } " "
+            }
         }
-        for field in self.field_diffs().iter().take(MAX_SUMMARY_FIELDS) {
-            let value = html!("<b>{}</b>", preview(field.latest_value()));
-            line.push(field_span(&field.name, value));
-        }
-        line
     }
 
     /// Renders the first few changed fields of an update on one line, with old and new values.
     fn update_summary(&self) -> Html {
         let mut fields = self.field_diffs();
         fields.retain(|field| field.is_changed);
-        if fields.is_empty() {
-            // Fall back to the names in `changed`. A payload may list changed fields without
-            // including their values.
-            return if self.changed.is_empty() {
-                html!("no changes")
-            } else {
-                html!("{}", truncated(&self.changed.join(", ")))
-            };
+        html! {
+            @for field in fields.iter().take(MAX_SUMMARY_CHANGES) {
+                span.change {
+                    (preview(&field.name)) " "
+                    @if let Some(before) = &field.before { del { (preview(before)) } " " }
+                    ins { (preview(field.after.as_deref().unwrap_or_default())) }
+                }
+                " "
+            }
+            @if fields.len() > MAX_SUMMARY_CHANGES {
+                "and " (fields.len() - MAX_SUMMARY_CHANGES) " more"
+            } @else if fields.is_empty() {
+                // A payload may list changed fields without including their values.
+                @if self.changed.is_empty() { "no changes" }
+                (truncated(&self.changed.join(", ")))
+            }
         }
-        let mut line = Html::default();
-        for field in fields.iter().take(MAX_SUMMARY_CHANGES) {
-            let before = field
-                .before
-                .as_deref()
-                .map(|before| html!("<del>{}</del> ", preview(before)));
-            let after = field.after.as_deref().map(preview);
-            line.push(field_span(
-                &field.name,
-                html!("{}<ins>{}</ins>", before, after),
-            ));
-        }
-        if fields.len() > MAX_SUMMARY_CHANGES {
-            line.push(html!("and {} more", fields.len() - MAX_SUMMARY_CHANGES));
-        }
-        line
     }
 }
 
@@ -166,24 +155,16 @@ fn parse_entry<T: DeserializeOwned>(envelope: &RawEnvelope, key: &str) -> Option
     serde_json::from_str(envelope.get(key)?.get()).ok()
 }
 
-fn field_span(name: &str, values: Html) -> Html {
-    html!(
-        "<span class=\"change\">{} {}</span> ",
-        preview(name),
-        values
-    )
-}
-
 /// Renders a payload on one line: a few fields of a captured change, or the start of any other
 /// payload. Pass `None` for a payload that was too large to load.
 pub(super) fn payload_summary(payload: Option<&str>) -> Html {
     let Some(payload) = payload else {
-        return html!("<span class=\"soft\">payload too large to preview</span>");
+        return html! { span.soft { "payload too large to preview" } };
     };
     match CapturedChange::parse(payload) {
         Some(change) if change.operation == "update" => change.update_summary(),
         Some(change) => change.row_summary(),
-        None => html!("<code>{}</code>", preview(payload)),
+        None => html! { code { (preview(payload)) } },
     }
 }
 

@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::event::Backlog;
 use crate::event::outage::Outage;
 use crate::event::subscription::StoredSubscription;
-use crate::event::topics::TopicFilter;
+use crate::event::topics::{TopicFilter, stored_patterns};
 use crate::store::check::survey::Survey;
 use crate::store::subscriptions::SubscriptionBacklog;
 use crate::store::subscriptions::summary::SubscriptionFailures;
@@ -31,7 +31,7 @@ pub(super) enum Condition {
     Lagging,
     /// A pending event has had a failed attempt or a deferral.
     Retrying,
-    /// It has a pause of its own, for some or all of its topics.
+    /// Some or all of its topics are paused, for it or for the whole outbox.
     Paused,
     /// It is still to get its retained events, its missed events or its backfill.
     Starting,
@@ -112,6 +112,9 @@ impl SubscriptionStats {
         let set = store.subscriptions().await?;
         let summaries = store.subscription_summaries().await?;
         let pauses = admin.across_subscriptions().stored_pauses().await?;
+        let of_outbox = pauses.iter().filter(|pause| pause.subscription.is_none());
+        let paused_topics =
+            stored_patterns(&Vec::from_iter(of_outbox.map(|pause| pause.topic.clone())));
         let paused = BTreeSet::from_iter(pauses.into_iter().filter_map(|pause| pause.subscription));
         let undispatched = store.backlog(&TopicFilter::default()).await?;
         let unsubscribed_topics = Survey::Store(&store).unsubscribed_topics(&set).await?;
@@ -123,7 +126,8 @@ impl SubscriptionStats {
             Some(SubscriptionState {
                 backlog,
                 failures: summary.failures,
-                is_paused: paused.contains(&*stored.name),
+                is_paused: paused.contains(&*stored.name)
+                    || stored.topic_filter().overlaps(&paused_topics),
                 outages: Vec::new(),
                 stored,
             })

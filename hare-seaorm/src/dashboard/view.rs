@@ -1,12 +1,12 @@
 //! The context of one request, and the layout, links and error pages that all pages share.
 
 use axum::http::StatusCode;
+use maud::{DOCTYPE, Html, html};
+use uuid::Uuid;
 
-use super::format::pluralize;
-use super::html::{Html, html};
 use super::outbox::Outbox;
 use super::params::{Params, needs_quotes, outgoing_params, query_link};
-use super::widgets::{hidden_input, link_button, nav_link, text_input};
+use super::widgets::{TextInput, link_button, nav_link};
 use crate::admin::OutboxAdmin;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionRef;
@@ -20,6 +20,9 @@ const SUBSCRIPTION: &str = "subscription";
 /// The id that the selected subscription must have. An action's form has it, because another
 /// subscription can take over the name while the page is open.
 const SUBSCRIPTION_ID: &str = "subscription_id";
+
+/// The random field that makes an action's form [act once](super::submission).
+pub(super) const TOKEN: &str = "token";
 
 /// With more subscriptions than this, their filter is a text input instead of a list.
 const MAX_SUBSCRIPTION_CHOICES: usize = 100;
@@ -45,7 +48,7 @@ pub(super) enum Tab {
 }
 
 /// The queue that a request's pages and actions apply to.
-#[derive(PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub(super) enum Scope {
     /// An outbox without subscriptions.
     DirectOutbox,
@@ -56,6 +59,7 @@ pub(super) enum Scope {
 }
 
 /// The context of one request: its parameters, its user, and the outbox that it selects.
+#[derive(Clone)]
 pub(super) struct View<'r> {
     /// All outboxes of the dashboard. Never empty.
     pub(super) outboxes: &'r [Outbox],
@@ -70,12 +74,23 @@ pub(super) struct View<'r> {
     pub(super) params: &'r Params,
     /// The user's name if they may make changes, or `None` for read-only access.
     pub(super) operator: Option<String>,
+    /// The message above the page's content.
+    pub(super) notice: Option<Html>,
+    /// The status of the response, if `notice` reports a problem with the request.
+    pub(super) problem: Option<StatusCode>,
 }
 
 impl View<'_> {
     /// Sets `scope` and `admin` from the `subscription` parameter and the outbox's subscriptions.
-    /// Returns an error page if the requested subscription does not exist, or if a query fails.
+    /// Returns an error page if the outbox or the subscription does not exist, or if a query fails.
     pub(super) async fn select_scope(&mut self) -> Option<Reply> {
+        if (self.params.get("outbox")).is_some_and(|name| name != self.outbox.table) {
+            return Some(self.error_page(
+                StatusCode::NOT_FOUND,
+                "Outbox not found",
+                "This dashboard does not include the requested outbox. No changes were made.",
+            ));
+        }
         match self.admin.verified(Needs::DASHBOARD).await {
             Ok(_) => {}
             Err(Error::Config(problem)) => return Some(self.unreadable_page(&problem)),
@@ -117,6 +132,32 @@ impl View<'_> {
             .subscription_names(MAX_SUBSCRIPTION_CHOICES + 1)
             .await?;
         Ok(())
+    }
+
+    /// Returns this view as if the request had selected `subscription`.
+    pub(super) fn in_subscription(&self, subscription: SubscriptionRef) -> Self {
+        Self {
+            admin: self.admin.for_queue(Some(&subscription)),
+            scope: Scope::Subscription(subscription),
+            ..self.clone()
+        }
+    }
+
+    /// Returns a view whose pages have this `status`, and show `problem` as a sentence above their
+    /// content.
+    pub(super) fn with_problem(&self, status: StatusCode, problem: &str) -> Self {
+        let (first, rest) = problem.split_at(problem.ceil_char_boundary(1));
+        let notice = html! { p.done.problem role="alert" { (first.to_uppercase()) (rest) "." } };
+        Self {
+            notice: Some(notice),
+            problem: Some(status),
+            ..self.clone()
+        }
+    }
+
+    /// Like [`with_problem`](Self::with_problem), for invalid input.
+    pub(super) fn with_invalid(&self, error: &ConfigError) -> Self {
+        self.with_problem(StatusCode::BAD_REQUEST, &error.problems.join("; "))
     }
 
     /// Returns the selected subscription, or `None` if the request is for the whole outbox.
@@ -189,20 +230,19 @@ impl View<'_> {
     }
 
     /// Renders a button that retries one event without confirmation. `state` is the event's current
-    /// state, `dead` or `retrying`. Returns `None` for a read-only user.
-    pub(super) fn retry_button(&self, label: &str, state: &str, id: &str) -> Option<Html> {
-        let fields = self.hidden_fields(&[("act", "retry"), ("state", state), ("event", id)]);
-        let button = html!(
-            "<form method=\"post\">{}<button>{}</button></form>",
-            fields,
-            label
-        );
-        self.operator.is_some().then_some(button)
+    /// state, `dead` or `retrying`. Renders nothing for a read-only user.
+    pub(super) fn retry_button(&self, label: &str, state: &str, id: &str) -> Html {
+        let fields = [("act", "retry"), ("state", state), ("event", id)];
+        html! {
+            @if self.operator.is_some() {
+                form method="post" { (self.hidden_fields(&fields)) button { (label) } }
+            }
+        }
     }
 
-    /// Renders a button that opens the confirmation page for the action in `pairs`. Returns `None`
+    /// Renders a button that opens the confirmation page for the action in `pairs`. Renders nothing
     /// for a read-only user.
-    pub(super) fn action_button(&self, label: &str, pairs: &[(&str, &str)]) -> Option<Html> {
+    pub(super) fn action_button(&self, label: &str, pairs: &[(&str, &str)]) -> Html {
         self.queue_action_button(None, label, pairs)
     }
 
@@ -213,224 +253,191 @@ impl View<'_> {
         name: Option<&str>,
         label: &str,
         pairs: &[(&str, &str)],
-    ) -> Option<Html> {
-        let button = link_button(label, &self.queue_link(name, pairs.iter().copied()));
-        self.operator.is_some().then_some(button)
+    ) -> Html {
+        match self.operator {
+            Some(_) => link_button(label, &self.queue_link(name, pairs.iter().copied())),
+            None => Html::default(),
+        }
     }
 
     /// Renders a form's hidden inputs for `fields` and for the selected outbox and subscription.
-    /// Omits empty values.
+    /// Omits empty values. The form of an action also gets a new [`TOKEN`].
     pub(super) fn hidden_fields(&self, fields: &[(&str, &str)]) -> Html {
-        self.hidden_fields_for(self.subscription(), fields)
+        let id = self.subscription().map(|selected| selected.id.to_string());
+        let token = Uuid::now_v7().to_string();
+        let mut fields = fields.to_vec();
+        fields.extend(self.subscription_param());
+        if fields.iter().any(|(name, _)| *name == "act") {
+            fields.extend(id.as_deref().map(|id| (SUBSCRIPTION_ID, id)));
+            fields.push((TOKEN, &token));
+        }
+        self.outbox_fields(&fields)
     }
 
-    /// Like [`hidden_fields`](Self::hidden_fields), but for `subscription` or the whole outbox.
-    pub(super) fn hidden_fields_for(
-        &self,
-        subscription: Option<&SubscriptionRef>,
-        fields: &[(&str, &str)],
-    ) -> Html {
-        let is_action = fields.iter().any(|(name, _)| *name == "act");
-        let id = subscription
-            .filter(|_| is_action)
-            .map(|found| found.id.to_string());
-        let mut fields = fields.to_vec();
-        fields.extend(self.outbox_param(self.outbox));
-        fields.extend(subscription.map(|found| (SUBSCRIPTION, &*found.name)));
-        fields.extend(id.as_deref().map(|id| (SUBSCRIPTION_ID, id)));
-        outgoing_params(fields)
-            .into_iter()
-            .map(|(name, value)| hidden_input(name, &value))
-            .collect()
+    /// Like [`hidden_fields`](Self::hidden_fields), but adds only the selected outbox.
+    fn outbox_fields(&self, fields: &[(&str, &str)]) -> Html {
+        let fields = fields.iter().copied().chain(self.outbox_param(self.outbox));
+        html! {
+            @for (name, value) in outgoing_params(fields) {
+                input type="hidden" name=(name) value=(value);
+            }
+        }
     }
 
     /// Renders the form that filters the page by subscription. `fields` are the page's other
-    /// parameters. Returns `None` if the outbox has no subscriptions.
-    pub(super) fn subscription_filter(&self, fields: &[(&str, &str)]) -> Option<Html> {
+    /// parameters. Renders nothing if the outbox has no subscriptions.
+    pub(super) fn subscription_filter(&self, fields: &[(&str, &str)]) -> Html {
         if self.scope == Scope::DirectOutbox {
-            return None;
+            return Html::default();
         }
         let selected = self.subscription().map(|selected| &*selected.name);
         let names = &self.subscription_names;
         // An option cannot carry the marker that a quoted value needs.
-        let input = if names.len() > MAX_SUBSCRIPTION_CHOICES
-            || names.iter().any(|name| needs_quotes(name))
-        {
-            let attributes = html!("placeholder=\"all\" size=\"24\" autocapitalize=\"none\"");
-            text_input(SUBSCRIPTION, selected, attributes)
-        } else {
-            let options = names.iter().map(|name| {
-                let is_selected = selected == Some(name.as_str());
-                html!(
-                    "<option value=\"{}\"{}>{}</option>",
-                    name,
-                    is_selected.then(|| html!(" selected")),
-                    name
-                )
-            });
-            html!(
-                "<select name=\"{}\"><option value=\"\">All</option>{}</select>",
-                SUBSCRIPTION,
-                options.collect::<Html>()
-            )
+        let is_list =
+            names.len() <= MAX_SUBSCRIPTION_CHOICES && !names.iter().any(|name| needs_quotes(name));
+        let input = TextInput {
+            name: SUBSCRIPTION,
+            placeholder: Some("all"),
+            size: Some(24),
+            ..TextInput::default()
         };
-        Some(html!(
-            "<form class=\"queue\" method=\"get\">{}<label>Subscription {}</label><button>Filter</button></form>",
-            self.hidden_fields_for(None, fields),
-            input
-        ))
+        html! {
+            form.queue method="get" {
+                (self.outbox_fields(fields))
+                label {
+                    "Subscription "
+                    @if is_list {
+                        select name=(SUBSCRIPTION) {
+                            option value="" { "All" }
+                            @for name in names {
+                                option value=(name) selected[selected == Some(&**name)] { (name) }
+                            }
+                        }
+                    } @else {
+                        (input.render(selected))
+                    }
+                }
+                button { "Filter" }
+            }
+        }
     }
 
-    /// Wraps `body` in the shared layout and returns it with `200 OK`.
+    /// Wraps `body` in the shared layout. The status is `200 OK`, unless the view has a problem.
     pub(super) fn page(&self, tab: Tab, title: &str, body: Html) -> Reply {
-        self.page_with_status(StatusCode::OK, tab, title, body)
+        let status = self.problem.unwrap_or(StatusCode::OK);
+        Reply::Html(status, self.layout(tab, title, body))
     }
 
-    /// Wraps `body` in the shared layout: the document head, the header and the navigation.
-    fn page_with_status(&self, status: StatusCode, tab: Tab, title: &str, body: Html) -> Reply {
+    /// Wraps `body` in the document head, the header and the navigation.
+    fn layout(&self, tab: Tab, title: &str, body: Html) -> Html {
         const VERSION: &str = env!("CARGO_PKG_VERSION");
-        let user = match &self.operator {
-            Some(name) => html!("<span class=\"who\">{}</span>", name),
-            None => html!("<span class=\"soft\">read-only</span>"),
-        };
         let subscription = self.subscription().map(|selected| &*selected.name);
-        let page = html!(
-            "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
-             <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
-             <meta name=\"color-scheme\" content=\"light dark\"><meta name=\"robots\" content=\"noindex\">\
-             <title>{} \u{b7} {}{}</title><link rel=\"icon\" href=\"?file=hare.svg\">\
-             <link rel=\"stylesheet\" href=\"?file=dashboard.css&amp;v={}\"><script src=\"?file=dashboard.js&amp;v={}\" defer></script></head>\n\
-             <body><a class=\"skip\" href=\"#main\">Skip to content</a>\
-             <header><div><a class=\"home\" href=\"{}\"><img src=\"?file=hare.svg\" alt=\"\" width=\"26\" height=\"26\"><span>Outbox</span></a>{}{}\
-             <span class=\"state\"><span id=\"live\" role=\"status\"></span>{}</span></div>\
-             <nav class=\"tabs\" aria-label=\"Pages\">{}</nav></header>\n<main id=\"main\">{}{}</main></body></html>\n",
-            title,
-            subscription.map(|name| html!("{} \u{b7} ", name)),
-            self.outbox.table,
-            VERSION,
-            VERSION,
-            self.outbox_link([]),
-            self.outbox_switcher(),
-            subscription
-                .map(|name| html!("<span class=\"scope\">Subscription <b>{}</b></span>", name)),
-            user,
-            self.tab_links(tab),
-            self.action_notice(),
-            body
-        );
-        Reply::Html(status, page)
+        html! {
+            (DOCTYPE)
+            html lang="en" {
+                head {
+                    meta charset="utf-8";
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    meta name="color-scheme" content="light dark";
+                    meta name="robots" content="noindex";
+                    title {
+                        (title) " \u{b7} "
+                        @if let Some(name) = subscription { (name) " \u{b7} " }
+                        (self.outbox.table)
+                    }
+                    link rel="icon" href="?file=hare.svg";
+                    link rel="stylesheet" href={ "?file=dashboard.css&v=" (VERSION) };
+                    script src={ "?file=dashboard.js&v=" (VERSION) } defer {}
+                }
+                body {
+                    a.skip href="#main" { "Skip to content" }
+                    header {
+                        div {
+                            a.home href=(self.outbox_link([])) {
+                                img src="?file=hare.svg" alt="" width="26" height="26";
+                                span { "Outbox" }
+                            }
+                            (self.outbox_switcher())
+                            @if let Some(name) = subscription {
+                                span.scope { "Subscription " b { (name) } }
+                            }
+                            span.state {
+                                span id="live" role="status" {}
+                                @match &self.operator {
+                                    Some(name) => span.who { (name) },
+                                    None => span.soft { "read-only" },
+                                }
+                            }
+                        }
+                        nav.tabs aria-label="Pages" { (self.tab_links(tab)) }
+                    }
+                    main id="main" {
+                        @if let Some(notice) = &self.notice { (notice) }
+                        (body)
+                    }
+                }
+            }
+        }
     }
 
     /// Renders the navigation tabs. The change history table, `hare_history`, gets only the
     /// Overview and Events tabs. The tab labelled "Audit log" is unrelated to that table: it lists
     /// operator actions. The Subscriptions tab appears only if the outbox has any.
     fn tab_links(&self, current: Tab) -> Html {
-        let tabs = [
-            (Tab::Overview, "Overview", ""),
-            (Tab::Events, "Events", "events"),
-            (Tab::Topics, "Topics", "topics"),
-            (Tab::Operations, "Audit log", "operations"),
-        ];
-        let is_audit_log = self.admin.is_audit_log();
-        let subscriptions = (self.scope != Scope::DirectOutbox).then(|| {
-            let link = self.outbox_link([("show", "subscriptions")]);
-            let aria_current = (current == Tab::Subscriptions).then_some("page");
-            nav_link("Subscriptions", &link, aria_current)
-        });
-        tabs.into_iter()
-            .filter(|(tab, ..)| !is_audit_log || matches!(tab, Tab::Overview | Tab::Events))
-            .map(|(tab, label, show)| {
-                let aria_current = (tab == current).then_some("page");
-                nav_link(label, &self.link([("show", show)]), aria_current)
-            })
-            .chain(subscriptions)
-            .collect()
+        let link =
+            |tab, label, link: String| nav_link(label, &link, (tab == current).then_some("page"));
+        html! {
+            (link(Tab::Overview, "Overview", self.link([])))
+            (link(Tab::Events, "Events", self.events_link([])))
+            @if !self.admin.is_audit_log() {
+                (link(Tab::Topics, "Topics", self.link([("show", "topics")])))
+                (link(Tab::Operations, "Audit log", self.link([("show", "operations")])))
+            }
+            @if self.scope != Scope::DirectOutbox {
+                @let list = self.outbox_link([("show", "subscriptions")]);
+                (link(Tab::Subscriptions, "Subscriptions", list))
+            }
+        }
     }
 
     /// Renders a link to each outbox, or just the table's name if there is only one.
     fn outbox_switcher(&self) -> Html {
         if let [only] = self.outboxes {
-            return html!("<span class=\"soft table\">{}</span>", only.table);
+            return html! { span.soft.table { (only.table) } };
         }
-        let links = self.outboxes.iter().map(|outbox| {
-            let aria_current = (outbox.table == self.outbox.table).then_some("true");
-            nav_link(
-                &outbox.table,
-                &query_link(self.outbox_param(outbox)),
-                aria_current,
-            )
-        });
-        html!(
-            "<nav aria-label=\"Outboxes\">{}</nav>",
-            links.collect::<Html>()
-        )
+        html! {
+            nav aria-label="Outboxes" {
+                @for outbox in self.outboxes {
+                    @let current = (outbox.table == self.outbox.table).then_some("true");
+                    (nav_link(&outbox.table, &query_link(self.outbox_param(outbox)), current))
+                }
+            }
+        }
     }
 
-    /// Renders the result of the action that redirected to this page, if any.
-    ///
-    /// The redirect passes the result in the `done` parameter as `<action>-<count>`, such as
-    /// `retry-3`.
-    fn action_notice(&self) -> Option<Html> {
-        let (action, count) = self.params.get("done")?.split_once('-')?;
-        let count: u64 = count.parse().ok()?;
-        let text = match action {
-            "retry" if count == 0 => {
-                "No events were retried: they are already due or no longer failed".to_owned()
+    /// Renders a paragraph that says which subscriptions an action affects, if the outbox has any.
+    pub(super) fn scope_note(&self) -> Html {
+        html! {
+            @match &self.scope {
+                Scope::DirectOutbox => {}
+                Scope::AllSubscriptions => p { "This affects " b { "all subscriptions" } "." },
+                Scope::Subscription(selected) => p {
+                    "This affects only the subscription " b { (selected.name) } "."
+                },
             }
-            "retry" => format!("Queued {} for retry", pluralize(count, "event", "events")),
-            "probe" if count == 0 => {
-                "Asked the relays to probe the receiver. No events were in backoff".to_owned()
-            }
-            "probe" => format!(
-                "Asked the relays to probe the receiver, and queued {} for retry",
-                pluralize(count, "event", "events")
-            ),
-            "unrecorded_probe" => format!(
-                "Queued {} for retry. No probe was requested, because the outage has ended",
-                pluralize(count, "event", "events")
-            ),
-            "dead_letter" if count == 0 => {
-                "No events were dead-lettered: they are in flight or no longer retrying".to_owned()
-            }
-            "dead_letter" => format!("Dead-lettered {}", pluralize(count, "event", "events")),
-            "delete" => format!(
-                "Deleted {}",
-                pluralize(count, "dead letter", "dead letters")
-            ),
-            "cancel" => "Scheduled event cancelled".to_owned(),
-            "resend" => "Event queued. A relay sends it again".to_owned(),
-            "pause" => "Topic paused. Relays stop claiming its events within a second".to_owned(),
-            "resume" if count == 0 => "The topic was not paused".to_owned(),
-            "resume" => "Topic resumed".to_owned(),
-            "enable" if count == 0 => "The subscription was not disabled".to_owned(),
-            "enable" => "Subscription enabled".to_owned(),
-            _ => return None,
-        };
-        Some(html!("<p class=\"done\" role=\"status\">{}.</p>", text))
-    }
-
-    /// Renders a paragraph that says which subscriptions an action affects. Returns `None` if the
-    /// outbox has none.
-    pub(super) fn scope_note(&self) -> Option<Html> {
-        match &self.scope {
-            Scope::DirectOutbox => None,
-            Scope::AllSubscriptions => Some(html!("<p>This affects <b>all subscriptions</b>.</p>")),
-            Scope::Subscription(selected) => Some(html!(
-                "<p>This affects only the subscription <b>{}</b>.</p>",
-                &*selected.name
-            )),
         }
     }
 
     /// Returns a page with an error message and a link back to the overview.
     pub(super) fn error_page(&self, status: StatusCode, title: &str, text: &str) -> Reply {
-        let body = html!(
-            "<section class=\"message\"><h1>{}</h1><p>{}</p><p><a href=\"{}\">Back to overview</a></p></section>",
-            title,
-            text,
-            self.link([])
-        );
-        self.page_with_status(status, Tab::None, title, body)
+        let body = html! {
+            section.message {
+                h1 { (title) }
+                p { (text) }
+                p { a href=(self.link([])) { "Back to overview" } }
+            }
+        };
+        Reply::Html(status, self.layout(Tab::None, title, body))
     }
 
     /// Returns the error page for a user who is not allowed to make changes.
@@ -457,8 +464,11 @@ impl View<'_> {
         if let Err(Error::Config(problem)) = self.admin.require_table().await {
             return self.unreadable_page(&problem);
         }
-        let text = Chain(error).to_string();
-        self.error_page(StatusCode::INTERNAL_SERVER_ERROR, "Database error", &text)
+        self.database_error_page(&Chain(error).to_string())
+    }
+
+    pub(super) fn database_error_page(&self, error: &str) -> Reply {
+        self.error_page(StatusCode::INTERNAL_SERVER_ERROR, "Database error", error)
     }
 
     fn unreadable_page(&self, problem: &ConfigError) -> Reply {

@@ -3,12 +3,12 @@
 
 use axum::http::StatusCode;
 use chrono::Utc;
+use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 
 use super::events::event_row;
 use crate::admin::RecordedChanges;
 use crate::dashboard::format::{absolute_time, format_capped_count, relative_time};
-use crate::dashboard::html::{Html, html};
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
@@ -31,28 +31,22 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         .search(&unfiltered, MAX_CHANGES_ON_OVERVIEW)
         .await?;
     let now = Utc::now();
-    let rows: Html = latest
-        .events
-        .iter()
-        .map(|hit| event_row(view, hit, now, None))
-        .collect();
-    let list = if recorded.count == 0 && rows.is_empty() {
-        html!("<p class=\"none\">No changes have been recorded.</p>")
-    } else {
-        html!(
-            "<section><h2>Latest changes</h2><div class=\"events\">{}</div>\
-             <p class=\"pages\">{}</p></section>",
-            rows,
-            link_button("View all changes", &view.events_link([]))
-        )
+    let body = html! {
+        h1.hidden { "Overview" }
+        div id="overview" data-live {
+            p.calm { "This table is an audit log. Its events are stored and never delivered." }
+            (tiles(view, &recorded, now))
+            @if recorded.count == 0 && latest.events.is_empty() {
+                p.none { "No changes have been recorded." }
+            } @else {
+                section {
+                    h2 { "Latest changes" }
+                    div.events { @for hit in &latest.events { (event_row(view, hit, now, false)) } }
+                    p.pages { (link_button("View all changes", &view.events_link([]))) }
+                }
+            }
+        }
     };
-    let body = html!(
-        "<h1 class=\"hidden\">Overview</h1><div id=\"overview\" data-live>\
-         <p class=\"calm\">This table is an audit log. Its events are stored and never delivered.</p>\
-         {}{}</div>",
-        tiles(view, &recorded, now),
-        list
-    );
     Ok(view.page(Tab::Overview, "Overview", body))
 }
 
@@ -68,26 +62,32 @@ pub(super) fn reject_action(view: &View<'_>) -> Reply {
 
 /// Renders the summary tiles: the number of changes, and the times of the oldest and the newest.
 fn tiles(view: &View<'_>, recorded: &RecordedChanges, now: DateTimeUtc) -> Html {
-    let time_tile = |label: &str, time: Option<DateTimeUtc>| {
-        html!(
-            "<div class=\"tile\"><span>{}</span><strong>{}</strong><small>{}</small></div>",
-            label,
-            time.map_or_else(|| html!("\u{2013}"), |time| relative_time(time, now)),
-            time.map(|time| html!("{} UTC", absolute_time(time)))
-        )
-    };
     let note = if recorded.count > MAX_COUNTED_EVENTS as u64 {
         "run hare-outbox status for the exact number"
     } else {
         "in all topics"
     };
-    html!(
-        "<section class=\"tiles three\" aria-label=\"Summary\"><a class=\"tile\" href=\"{}\">\
-         <span>Recorded changes</span><strong>{}</strong><small>{}</small></a>{}{}</section>",
-        view.events_link([]),
-        format_capped_count(recorded.count, MAX_COUNTED_EVENTS),
-        note,
-        time_tile("Oldest change", recorded.oldest_at),
-        time_tile("Newest change", recorded.newest_at)
-    )
+    let times = [
+        ("Oldest change", recorded.oldest_at),
+        ("Newest change", recorded.newest_at),
+    ];
+    html! {
+        section.tiles.three aria-label="Summary" {
+            a.tile href=(view.events_link([])) {
+                span { "Recorded changes" }
+                strong { (format_capped_count(recorded.count, MAX_COUNTED_EVENTS)) }
+                small { (note) }
+            }
+            @for (label, time) in times {
+                div.tile {
+                    span { (label) }
+                    @if let Some(time) = time {
+                        strong { (relative_time(time, now)) } small { (absolute_time(time)) " UTC" }
+                    } @else {
+                        strong { "\u{2013}" } small {}
+                    }
+                }
+            }
+        }
+    }
 }

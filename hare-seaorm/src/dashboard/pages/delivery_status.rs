@@ -1,12 +1,12 @@
 //! Explains why an event has not been delivered, and offers the actions that would unblock it.
 
+use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use super::outages::probe_button;
-use crate::admin::{TopicPause, WaitsFor};
+use crate::admin::{ListedEvent, TopicPause, WaitsFor};
 use crate::dashboard::format::{pluralize, relative_time, truncated};
-use crate::dashboard::html::{Html, html};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::view::{Scope, View};
 use crate::dashboard::widgets::link_button;
@@ -36,111 +36,128 @@ pub(super) fn explain_status(
 ) -> Html {
     let id = event.id.to_string();
     let attempts = u64::try_from(event.attempts).unwrap_or(0);
-    let render_error = |error: &str| html!("<p>Last error: <q>{}</q></p>", redact(error));
-    let error = event.last_error.map(render_error);
+    let error = last_error(event.last_error);
     let delete_params = [("act", "delete"), ("state", "dead"), ("event", &id)];
     let dead_letter_params = [
         ("act", "dead_letter"),
         ("state", "retrying"),
         ("event", &id),
     ];
-    let dead_letter_button = || view.action_button("Dead-letter\u{2026}", &dead_letter_params);
+    let dead_letter_button = view.action_button("Dead-letter\u{2026}", &dead_letter_params);
     // A retry that is already due has no backoff to skip, but can still become a dead letter.
     let is_due_retry = (attempts > 0 || event.is_deferred || event.has_outage)
         && matches!(event.waits_for, WaitsFor::Relay | WaitsFor::Paused(_));
-    let due_actions = dead_letter_button().filter(|_| is_due_retry).map(|button| {
-        let probe = probe_button(view, None).filter(|_| event.has_outage);
-        html!("<div class=\"acts\">{}{}</div>", probe, button)
-    });
-    let explanation = match event.waits_for {
-        WaitsFor::Decision => html!(
-            "{}<p>This event became a dead letter after {}. Fix the cause and retry it, or delete it to \
-             skip it.</p><div class=\"acts\">{}{}</div>",
-            error,
-            pluralize(attempts, "attempt", "attempts"),
-            view.retry_button("Retry", "dead", &id),
-            view.action_button("Delete\u{2026}", &delete_params)
-        ),
-        WaitsFor::Time { due_at } if event.is_deferred => html!(
-            "{}<p>The receiver cannot take this event yet. The next retry is {}.</p>\
-             <div class=\"acts\">{}{}</div>",
-            error,
-            relative_time(*due_at, now),
-            view.retry_button("Retry now", "retrying", &id),
-            dead_letter_button()
-        ),
-        WaitsFor::Time { due_at } if attempts > 0 => html!(
-            "{}<p>{} failed. The next retry is {}.</p><div class=\"acts\">{}{}</div>",
-            error,
-            pluralize(attempts, "attempt", "attempts"),
-            relative_time(*due_at, now),
-            view.retry_button("Retry now", "retrying", &id),
-            dead_letter_button()
-        ),
-        WaitsFor::Time { due_at } => {
-            html!(
-                "<p>This event is scheduled for delivery {}.</p>",
-                relative_time(*due_at, now)
-            )
+    let attempts_text = pluralize(attempts, "attempt", "attempts");
+    html! {
+        @match event.waits_for {
+            WaitsFor::Decision => {
+                (error)
+                p {
+                    "This event became a dead letter after " (attempts_text)
+                    ". Fix the cause and retry it, or delete it to skip it."
+                }
+                div.acts {
+                    (view.retry_button("Retry", "dead", &id))
+                    (view.action_button("Delete\u{2026}", &delete_params))
+                }
+            }
+            WaitsFor::Time { due_at } if event.is_deferred || attempts > 0 => {
+                (error)
+                p {
+                    @if event.is_deferred {
+                        "The receiver cannot take this event yet."
+                    } @else {
+                        (attempts_text) " failed."
+                    }
+                    " The next retry is " (relative_time(*due_at, now)) "."
+                }
+                div.acts { (view.retry_button("Retry now", "retrying", &id)) (dead_letter_button) }
+            }
+            WaitsFor::Time { due_at } => p {
+                "This event is scheduled for delivery " (relative_time(*due_at, now)) "."
+            },
+            WaitsFor::Outcome { relay, lease_until } => p {
+                "This event is in flight on relay " b { (relay) }
+                ". If that relay has crashed, another one takes over when the lease expires "
+                (relative_time(*lease_until, now)) "."
+            },
+            WaitsFor::Paused(pause) => {
+                p {
+                    "This event's topic is paused. "
+                    (describe_pause(pause, now)) (pause_scope_note(view, pause))
+                }
+                div.acts { (resume_button(view, pause)) }
+            }
+            WaitsFor::Earlier { event, waits_for } => {
+                (explain_blocked(view, event, waits_for, now))
+            }
+            WaitsFor::Relay if event.has_outage => {
+                (error)
+                p {
+                    "The receiver is unavailable. A running relay probes it, and delivers this \
+                     event once it has recovered."
+                }
+            }
+            WaitsFor::Relay => p { (explain_unclaimed(view)) },
         }
-        WaitsFor::Outcome { relay, lease_until } => html!(
-            "<p>This event is in flight on relay <b>{}</b>. If that relay has crashed, another one takes \
-             over when the lease expires {}.</p>",
-            relay,
-            relative_time(*lease_until, now)
-        ),
-        WaitsFor::Paused(pause) => html!(
-            "<p>This event's topic is paused. {}{}</p><div class=\"acts\">{}</div>",
-            describe_pause(pause, now),
-            pause_scope_note(view, pause),
-            resume_button(view, pause)
-        ),
-        WaitsFor::Earlier {
-            event: earlier,
-            waits_for,
-        } => {
-            let earlier_id = earlier.id.to_string();
-            let blocking_event = UndeliveredEvent {
-                id: earlier.id,
-                attempts: earlier.attempts,
-                is_deferred: is_deferral(earlier.last_error.as_deref()),
-                has_outage: is_outage(earlier.last_error.as_deref()),
-                last_error: None,
-                waits_for,
-            };
-            html!(
-                "<p>This event is blocked by <a href=\"{}\">an earlier event</a> with the same ordering \
-                 key. It stays pending until that event is delivered or deleted.</p>\
-                 <div class=\"earlier\"><h3>Blocking event: {}</h3>{}{}</div>",
-                view.link([("event", earlier_id.as_str())]),
-                earlier.topic,
-                earlier.last_error.as_deref().map(render_error),
-                explain_status(view, &blocking_event, now)
-            )
+        @if is_due_retry && view.operator.is_some() {
+            div.acts { @if event.has_outage { (probe_button(view, None)) } (dead_letter_button) }
         }
-        WaitsFor::Relay if event.has_outage => html!(
-            "{}<p>The receiver is unavailable. A running relay probes it, and delivers this event \
-             once it has recovered.</p>",
-            error
-        ),
-        WaitsFor::Relay => match view.scope {
-            Scope::DirectOutbox => html!(
-                "<p>This event is due and waiting for a relay to claim it. If it stays pending, check that a \
-                 relay is running and that its <code>topics</code> include this topic.</p>"
-            ),
-            Scope::AllSubscriptions => html!(
-                "<p>This event is waiting to be dispatched to its subscriptions. If it stays pending, \
-                 check that a relay with subscriptions is running.</p>"
-            ),
-            Scope::Subscription(_) => html!(
-                "<p>This event is due and waiting for a relay to claim it. If it stays pending, check \
-                 on the <a href=\"{}\">subscription's overview</a> that a relay serves it and that it \
-                 has started.</p>",
-                view.link([])
-            ),
-        },
+    }
+}
+
+fn last_error(error: Option<&str>) -> Html {
+    html! { @if let Some(error) = error { p { "Last error: " q { (redact(error)) } } } }
+}
+
+/// Renders that an event is blocked by `earlier`, and what that one `waits_for`.
+fn explain_blocked(
+    view: &View<'_>,
+    earlier: &ListedEvent,
+    waits_for: &WaitsFor,
+    now: DateTimeUtc,
+) -> Html {
+    let error = earlier.last_error.as_deref();
+    let blocking_event = UndeliveredEvent {
+        id: earlier.id,
+        attempts: earlier.attempts,
+        is_deferred: is_deferral(error),
+        has_outage: is_outage(error),
+        last_error: None,
+        waits_for,
     };
-    html!("{}{}", explanation, due_actions)
+    let link = view.link([("event", earlier.id.to_string().as_str())]);
+    html! {
+        p {
+            "This event is blocked by " a href=(link) { "an earlier event" }
+            " with the same ordering key. It stays pending until that event is delivered or \
+             deleted."
+        }
+        div.earlier {
+            h3 { "Blocking event: " (earlier.topic) }
+            (last_error(error))
+            (explain_status(view, &blocking_event, now))
+        }
+    }
+}
+
+/// Renders what to check if no relay claims a due event.
+fn explain_unclaimed(view: &View<'_>) -> Html {
+    const DUE: &str = "This event is due and waiting for a relay to claim it. If it stays pending,";
+    match view.scope {
+        Scope::DirectOutbox => html! {
+            (DUE) " check that a relay is running and that its " code { "topics" }
+            " include this topic."
+        },
+        Scope::AllSubscriptions => html! {
+            "This event is waiting to be dispatched to its subscriptions. If it stays pending, \
+             check that a relay with subscriptions is running."
+        },
+        Scope::Subscription(_) => html! {
+            (DUE) " check on the " a href=(view.link([])) { "subscription's overview" }
+            " that a relay serves it and that it has started."
+        },
+    }
 }
 
 /// Returns true if a subscription is selected and `pause` is that of the whole outbox.
@@ -149,53 +166,43 @@ pub(super) fn is_inherited(view: &View<'_>, pause: &TopicPause) -> bool {
 }
 
 /// Returns a sentence to follow [`describe_pause`] if the pause applies to all subscriptions.
-pub(super) fn pause_scope_note(view: &View<'_>, pause: &TopicPause) -> Option<&'static str> {
+pub(super) fn pause_scope_note(view: &View<'_>, pause: &TopicPause) -> &'static str {
     if is_inherited(view, pause) {
-        return Some(" The pause applies to the whole outbox, so it cannot be resumed here.");
+        " The pause applies to the whole outbox, so it cannot be resumed here."
+    } else if view.covers_subscriptions() && pause.subscription.is_none() {
+        " The pause applies to all subscriptions."
+    } else {
+        ""
     }
-    (view.covers_subscriptions() && pause.subscription.is_none())
-        .then_some(" The pause applies to all subscriptions.")
 }
 
 /// Renders a sentence that says when the topic was paused, by whom, until when and why.
 pub(super) fn describe_pause(pause: &TopicPause, now: DateTimeUtc) -> Html {
-    let by = pause
-        .operator
-        .as_deref()
-        .map(|name| html!(" by <b>{}</b>", name));
-    let until = if pause.is_replay {
-        Some(html!(" for a replay"))
-    } else {
-        pause
-            .until
-            .map(|until| html!(" and resumes {}", relative_time(until, now)))
-    };
-    let reason = match &pause.reason {
-        Some(reason) if !pause.is_replay => {
-            Some(html!(" Reason: \u{201c}{}\u{201d}.", truncated(reason)))
+    html! {
+        code { (quote_if_needed(&pause.topic)) } " was paused " (relative_time(pause.since, now))
+        @if let Some(name) = &pause.operator { " by " b { (name) } }
+        @if pause.is_replay {
+            " for a replay."
+        } @else {
+            @if let Some(until) = pause.until { " and resumes " (relative_time(until, now)) }
+            "."
+            @if let Some(reason) = &pause.reason {
+                " Reason: \u{201c}" (truncated(reason)) "\u{201d}."
+            }
         }
-        _ => None,
-    };
-    html!(
-        "<code>{}</code> was paused {}{}{}.{}",
-        quote_if_needed(&pause.topic),
-        relative_time(pause.since, now),
-        by,
-        until,
-        reason
-    )
+    }
 }
 
-/// Renders the button that opens the confirmation page for resuming a topic. Returns `None` for a
+/// Renders the button that opens the confirmation page for resuming a topic. Renders nothing for a
 /// read-only user, or if the pause belongs to a replay. An [inherited](is_inherited) pause gets a
 /// link to the outbox's pauses instead.
-pub(super) fn resume_button(view: &View<'_>, pause: &TopicPause) -> Option<Html> {
+pub(super) fn resume_button(view: &View<'_>, pause: &TopicPause) -> Html {
     if pause.is_replay {
-        return None;
+        return Html::default();
     }
     if is_inherited(view, pause) {
         let link = view.outbox_link([("show", "pauses")]);
-        return Some(link_button("View outbox pauses", &link));
+        return link_button("View outbox pauses", &link);
     }
     let params = [("act", "resume"), ("topic", pause.topic.as_str())];
     view.queue_action_button(pause.subscription.as_deref(), "Resume\u{2026}", &params)

@@ -3,23 +3,24 @@
 
 use axum::http::StatusCode;
 use chrono::Utc;
+use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use super::delivery_status::{UndeliveredEvent, explain_status};
 use super::event_cancellation;
 use super::events::{dispatched_chip, event_row, status_chip};
-use super::filters::TRANSACTION;
+use super::filters::{HEADER, TRANSACTION, header_filter};
 use super::{event_cause, event_resend, event_subscriptions};
 use crate::admin::{ShownEvent, WaitsFor};
 use crate::dashboard::format::{
     absolute_time, format_latency, pluralize, preview, relative_time, truncated,
 };
-use crate::dashboard::html::{Html, html};
-use crate::dashboard::json::{JsonObject, pretty_print};
+use crate::dashboard::json::{JsonObject, display_value, pretty_print};
 use crate::dashboard::payload::{CapturedChange, FieldDiff};
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
+use crate::event::subscription::SubscriptionSet;
 use crate::event::transaction;
 use crate::logs::redaction::redact;
 use crate::outbox::{self, Status};
@@ -35,6 +36,9 @@ const MAX_ATTEMPTS_SHOWN: usize = 50;
 
 /// The maximum number of rows in a table of fields or headers.
 const MAX_FIELDS_SHOWN: usize = 200;
+
+/// The maximum number of subscriptions whose delivery status is explained.
+const MAX_EXPLAINED_SUBSCRIPTIONS: usize = 3;
 
 /// How many sequences after an event the search for its transaction starts. The first query of a
 /// search then covers as many on either side of the event.
@@ -62,34 +66,46 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let cause = event_cause::section(view, event).await;
     let transaction = transaction_section(view, event).await?;
     let schedule = event_cancellation::section(view, &shown).await?;
-    let chip = if is_dispatched(event.leased_by.as_deref()) {
-        dispatched_chip()
+    let subscriptions = if view.covers_subscriptions() {
+        view.admin.store()?.subscriptions().await?
     } else {
-        status_chip(view, shown.status, is_retrying(&shown))
+        SubscriptionSet::default()
     };
+    let statuses = subscription_statuses(view, &shown, &subscriptions, now).await?;
     let is_undelivered = shown.waits_for.is_some()
         || shown
             .subscriptions
             .iter()
             .any(|state| state.status != Status::Published);
-    let body = html!(
-        "<div id=\"event\"{}><div class=\"title\"><h1>{}</h1>{}</div>{}{}{}{}<div class=\"sides\"><div>{}</div><div>{}{}{}{}</div></div>{}</div>",
+    let body = html! {
         // `data-live` makes the page refresh itself. Set it only for an undelivered event, whose
         // status can still change.
-        is_undelivered.then(|| html!(" data-live")),
-        event.topic,
-        chip,
-        status_section(view, &shown, now),
-        schedule,
-        event_resend::button(view, &shown),
-        event_subscriptions::section(view, &shown, now),
-        payload_section(event),
-        timeline_section(&shown, now),
-        cause,
-        transaction,
-        metadata_sections(event),
-        same_key_events
-    );
+        div id="event" data-live[is_undelivered] {
+            div.title {
+                h1 { (event.topic) }
+                @if is_dispatched(event.leased_by.as_deref()) {
+                    (dispatched_chip())
+                } @else {
+                    (status_chip(view, shown.status, is_retrying(&shown)))
+                }
+            }
+            (status_section(view, "Delivery status", &shown, now))
+            @for status in statuses { (status) }
+            (schedule)
+            (event_resend::button(view, &shown))
+            (event_subscriptions::section(view, &shown, &subscriptions, now))
+            div.sides {
+                div { (payload_section(event)) }
+                div {
+                    (timeline_section(&shown, now))
+                    (cause)
+                    (transaction)
+                    (metadata_sections(view, event))
+                }
+            }
+            (same_key_events)
+        }
+    };
     Ok(view.page(Tab::None, &event.topic, body))
 }
 
@@ -116,37 +132,27 @@ async fn same_key_section(
         page = view.admin.search(&filter, MAX_SAME_KEY_EVENTS).await?;
     }
     let key_link = view.events_link([("key", key.as_str())]);
-    let link = page.next.map(|_| &key_link);
-    let rows = page.events.iter().map(|hit| {
-        let class = (hit.event.id == event.id).then_some("here");
-        html!(
-            "<div class=\"{}\">{}</div>",
-            class,
-            event_row(view, hit, now, None)
-        )
-    });
-    Ok(html!(
-        "<section><h2>Events with ordering key <a href=\"{}\"><code>{}</code></a></h2><div class=\"events of-key\">{}</div>{}</section>",
-        key_link,
-        key,
-        rows.collect::<Html>(),
-        link.map(|link| html!(
-            "<p><a href=\"{}\">View all events with this ordering key</a></p>",
-            link
-        ))
-    ))
+    Ok(html! {
+        section {
+            h2 { "Events with ordering key " a href=(key_link) { code { (key) } } }
+            div.events.of-key {
+                @for hit in &page.events {
+                    div.here[hit.event.id == event.id] { (event_row(view, hit, now, false)) }
+                }
+            }
+            @if page.next.is_some() {
+                p { a href=(key_link) { "View all events with this ordering key" } }
+            }
+        }
+    })
 }
 
-/// Renders a link to the events of the same transaction. Returns `None` if the event has no
-/// transaction id.
+/// Renders a link to the events of the same transaction, if the event has a transaction id.
 ///
 /// No index covers headers, so a search from the newest event might not reach an old transaction.
-async fn transaction_section(
-    view: &View<'_>,
-    event: &outbox::Model,
-) -> Result<Option<Html>, Error> {
+async fn transaction_section(view: &View<'_>, event: &outbox::Model) -> Result<Html, Error> {
     let Some(id) = transaction::read(&event.headers) else {
-        return Ok(None);
+        return Ok(Html::default());
     };
     let (_, newest) = view.admin.store()?.sequence_range().await?;
     let start = event.sequence.saturating_add(TRANSACTION_MARGIN);
@@ -161,16 +167,44 @@ async fn transaction_section(
         (TRANSACTION, id.as_str()),
         ("below", below.as_str()),
     ];
-    Ok(Some(html!(
-        "<section><h2>Transaction</h2><p><a href=\"{}\">View the events of this transaction</a></p></section>",
-        view.outbox_link(params)
-    )))
+    Ok(html! {
+        section {
+            h2 { "Transaction" }
+            p { a href=(view.outbox_link(params)) { "View the events of this transaction" } }
+        }
+    })
 }
 
-/// Renders why the event has not been delivered. Returns `None` for a delivered event, and for an
+/// Renders the [`status_section`] of the most urgent subscriptions that lack the event.
+async fn subscription_statuses(
+    view: &View<'_>,
+    shown: &ShownEvent,
+    subscriptions: &SubscriptionSet,
+    now: DateTimeUtc,
+) -> Result<Vec<Html>, Error> {
+    let mut states = event_subscriptions::by_urgency(shown);
+    states.retain(|state| state.status != Status::Published);
+    states.truncate(MAX_EXPLAINED_SUBSCRIPTIONS);
+    let mut sections = Vec::new();
+    for state in states {
+        let Some(stored) = subscriptions.named(&state.subscription) else {
+            continue;
+        };
+        let view = view.in_subscription(stored.reference());
+        if let Some(shown) = view.admin.show(shown.event.id).await? {
+            let heading = format!("Delivery status in {}", stored.name);
+            sections.push(status_section(&view, &heading, &shown, now));
+        }
+    }
+    Ok(sections)
+}
+
+/// Renders why the event has not been delivered. Renders nothing for a delivered event, and for an
 /// event in an audit log table.
-fn status_section(view: &View<'_>, shown: &ShownEvent, now: DateTimeUtc) -> Option<Html> {
-    let waits_for = shown.waits_for.as_ref()?;
+fn status_section(view: &View<'_>, heading: &str, shown: &ShownEvent, now: DateTimeUtc) -> Html {
+    let Some(waits_for) = &shown.waits_for else {
+        return Html::default();
+    };
     let event = UndeliveredEvent {
         id: shown.event.id,
         attempts: shown.event.attempts,
@@ -179,22 +213,18 @@ fn status_section(view: &View<'_>, shown: &ShownEvent, now: DateTimeUtc) -> Opti
         last_error: shown.event.last_error.as_deref(),
         waits_for,
     };
-    let class = match waits_for {
-        WaitsFor::Decision | WaitsFor::Earlier { .. } => "why bad",
-        _ => "why",
-    };
-    let may_reorder = shown.status == Status::DeadLettered && shown.event.releases_key;
-    let order_warning = may_reorder.then(|| {
-        html!(
-            "<p>This dead letter does not block its ordering key, so a retry may deliver it out of order.</p>"
-        )
-    });
-    Some(html!(
-        "<section class=\"{}\"><h2>Delivery status</h2>{}{}</section>",
-        class,
-        order_warning,
-        explain_status(view, &event, now)
-    ))
+    html! {
+        section.why.bad[matches!(waits_for, WaitsFor::Decision | WaitsFor::Earlier { .. })] {
+            h2 { (heading) }
+            @if shown.status == Status::DeadLettered && shown.event.releases_key {
+                p {
+                    "This dead letter does not block its ordering key, so a retry may deliver it \
+                     out of order."
+                }
+            }
+            (explain_status(view, &event, now))
+        }
+    }
 }
 
 /// An entry in an event's timeline.
@@ -217,31 +247,14 @@ impl TimelineStep {
     }
 
     fn with_note(mut self, text: &str) -> Self {
-        self.detail = Some(html!("<p class=\"soft\">{}</p>", text));
+        self.detail = Some(html! { p.soft { (text) } });
         self
     }
 
     /// Shows `error`, if any, below the step, with credentials redacted.
     fn with_error(mut self, error: Option<&str>) -> Self {
-        self.detail = error.map(|error| html!("<p class=\"error\">{}</p>", redact(error)));
+        self.detail = error.map(|error| html! { p.error { (redact(error)) } });
         self
-    }
-
-    fn to_html(&self, now: DateTimeUtc) -> Html {
-        let time = self.time.map(|time| {
-            html!(
-                "{} <span class=\"soft\">{}</span>",
-                absolute_time(time),
-                relative_time(time, now)
-            )
-        });
-        html!(
-            "<li class=\"{}\"><b>{}</b> {}{}</li>",
-            self.class,
-            self.label,
-            time,
-            self.detail
-        )
     }
 }
 
@@ -275,11 +288,22 @@ fn timeline_section(shown: &ShownEvent, now: DateTimeUtc) -> Html {
         );
     }
     steps.extend(next_step(shown));
-    let items: Html = steps.iter().map(|step| step.to_html(now)).collect();
-    html!(
-        "<section><h2>Timeline</h2><ol class=\"way\">{}</ol></section>",
-        items
-    )
+    html! {
+        section {
+            h2 { "Timeline" }
+            ol.way {
+                @for step in steps {
+                    li.(step.class) {
+                        b { (step.label) } " "
+                        @if let Some(time) = step.time {
+                            (absolute_time(time)) " " span.soft { (relative_time(time, now)) }
+                        }
+                        (step.detail.unwrap_or_default())
+                    }
+                }
+            }
+        }
+    }
 }
 
 /// Returns the timeline steps for the event's latest failed attempts, oldest first.
@@ -352,10 +376,11 @@ fn is_retrying(shown: &ShownEvent) -> bool {
     has_been_postponed(shown.event.attempts, shown.event.last_error.as_deref())
 }
 
-/// Returns a note if a table of `total` fields or headers is truncated.
-fn truncation_note(total: usize) -> Option<Html> {
-    let omitted = total.saturating_sub(MAX_FIELDS_SHOWN);
-    (omitted > 0).then(|| html!("<p class=\"soft\">{} more not shown.</p>", omitted))
+/// Renders a note if a table of `total` fields or headers is truncated.
+fn truncation_note(total: usize) -> Html {
+    html! {
+        @if total > MAX_FIELDS_SHOWN { p.soft { (total - MAX_FIELDS_SHOWN) " more not shown." } }
+    }
 }
 
 /// Renders the fields of a captured change. If only some fields changed, the unchanged fields are
@@ -365,117 +390,121 @@ fn change_section(change: &CapturedChange) -> Html {
         .field_diffs()
         .into_iter()
         .partition(|field| field.is_changed);
-    let tables = match (changed.is_empty(), unchanged.is_empty()) {
-        (false, false) => html!(
-            "{}<details><summary>{}</summary>{}</details>",
-            fields_table(change, &changed),
-            pluralize(
-                unchanged.len() as u64,
-                "unchanged field",
-                "unchanged fields"
-            ),
-            fields_table(change, &unchanged)
-        ),
-        (false, true) => fields_table(change, &changed),
-        (true, false) => fields_table(change, &unchanged),
-        (true, true) => Html::default(),
-    };
     let operation = match change.operation.as_str() {
         "insert" => "inserted",
         "update" => "updated",
         "delete" => "deleted",
         _ => "snapshot",
     };
-    html!(
-        "<section><h2>{} {}</h2><div class=\"scroll\">{}</div></section>",
-        preview(&change.model),
-        operation,
-        tables
-    )
+    let summary = pluralize(
+        unchanged.len() as u64,
+        "unchanged field",
+        "unchanged fields",
+    );
+    html! {
+        section {
+            h2 { (preview(&change.model)) " " (operation) }
+            div.scroll {
+                (fields_table(change, &changed))
+                @if changed.is_empty() {
+                    (fields_table(change, &unchanged))
+                } @else if !unchanged.is_empty() {
+                    details { summary { (summary) } (fields_table(change, &unchanged)) }
+                }
+            }
+        }
+    }
 }
 
 /// Renders `fields` of `change` as a table. An update has a header row, and a column for the old
 /// values if the old row was captured.
 fn fields_table(change: &CapturedChange, fields: &[FieldDiff]) -> Html {
+    if fields.is_empty() {
+        return Html::default();
+    }
     let is_update = change.operation == "update";
     // Omit the "Before" column if the old row was not captured. Empty cells would look like empty
     // strings.
     let has_before_column = is_update && change.before.is_some();
-    let header = is_update.then(|| {
-        html!(
-            "<thead><tr><th>Field</th>{}<th>After</th></tr></thead>",
-            has_before_column.then(|| html!("<th>Before</th>"))
-        )
-    });
-    let rows = fields.iter().take(MAX_FIELDS_SHOWN).map(|field| {
-        let before = field.before.as_deref().map(truncated);
-        // Avoid `latest_value` for an update. If `field.after` is `None`, it returns the old value,
-        // which must not appear under "After".
-        let value = if is_update {
-            field.after.as_deref()
-        } else {
-            Some(field.latest_value())
-        };
-        html!(
-            "<tr><th scope=\"row\">{}</th>{}<td class=\"after\">{}</td></tr>",
-            truncated(&field.name),
-            has_before_column.then(|| html!("<td class=\"before\">{}</td>", before)),
-            value.map(truncated)
-        )
-    });
-    html!(
-        "<table class=\"fields\">{}{}</table>{}",
-        header,
-        rows.collect::<Html>(),
-        truncation_note(fields.len())
-    )
+    let text = |value: &Option<String>| truncated(value.as_deref().unwrap_or_default());
+    html! {
+        table.fields {
+            @if is_update {
+                thead {
+                    tr { th { "Field" } @if has_before_column { th { "Before" } } th { "After" } }
+                }
+            }
+            @for field in fields.iter().take(MAX_FIELDS_SHOWN) {
+                tr {
+                    th scope="row" { (truncated(&field.name)) }
+                    @if has_before_column { td.before { (text(&field.before)) } }
+                    // `latest_value` can be the old value, which must not appear under "After".
+                    td.after {
+                        @if is_update {
+                            (text(&field.after))
+                        } @else {
+                            (truncated(field.latest_value()))
+                        }
+                    }
+                }
+            }
+        }
+        (truncation_note(fields.len()))
+    }
 }
 
 /// Renders the payload as indented JSON. A captured change is shown as a table of fields, with the
 /// JSON collapsed below it.
 fn payload_section(event: &outbox::Model) -> Html {
-    let json = html!(
-        "<pre tabindex=\"0\">{}</pre>",
-        pretty_print(event.payload.as_str())
-    );
-    match CapturedChange::parse(event.payload.as_str()) {
-        Some(change) => html!(
-            "{}<details><summary>Raw payload</summary>{}</details>",
-            change_section(&change),
-            json
-        ),
-        None => html!("<section><h2>Payload</h2>{}</section>", json),
+    let json = html! { pre tabindex="0" { (pretty_print(event.payload.as_str())) } };
+    html! {
+        @if let Some(change) = CapturedChange::parse(event.payload.as_str()) {
+            (change_section(&change))
+            details { summary { "Raw payload" } (json) }
+        } @else {
+            section { h2 { "Payload" } (json) }
+        }
     }
 }
 
 /// Renders a section with the event's headers, and one with its id, sequence and keys.
-fn metadata_sections(event: &outbox::Model) -> Html {
+fn metadata_sections(view: &View<'_>, event: &outbox::Model) -> Html {
     let headers = JsonObject::parse(event.headers.as_str());
-    let items: Html = headers
-        .display_entries()
-        .take(MAX_FIELDS_SHOWN)
-        .map(|(name, value)| html!("<dt>{}</dt><dd>{}</dd>", truncated(name), truncated(&value)))
-        .collect();
-    let header_list = if items.is_empty() {
-        html!(
-            "<p class=\"soft\">No headers. Use <code>with_context</code> to record a user or reason.</p>"
-        )
-    } else {
-        html!(
-            "<dl>{}</dl>{}",
-            items,
-            truncation_note(headers.entries().count())
-        )
-    };
-    let identifier = |name: &str, value: Option<&str>| {
-        value.map(|value| html!("<dt>{}</dt><dd><code>{}</code></dd>", name, value))
-    };
-    html!(
-        "<section><h2>Headers</h2>{}</section><section><h2>Identifiers</h2><dl>{}{}{}{}</dl></section>",
-        header_list,
-        identifier("ID", Some(&event.id.to_string())),
-        identifier("Sequence", Some(&event.sequence.to_string())),
-        identifier("Ordering key", event.ordering_key.as_deref()),
-        identifier("Idempotency key", event.idempotency_key.as_deref())
-    )
+    let count = headers.entries().count();
+    html! {
+        section {
+            h2 { "Headers" }
+            @if count == 0 {
+                p.soft { "No headers. Use " code { "with_context" } " to record a user or reason." }
+            } @else {
+                dl {
+                    @for (name, value) in headers.entries().take(MAX_FIELDS_SHOWN) {
+                        @let text = truncated(&display_value(value));
+                        dt { (truncated(name)) }
+                        dd {
+                            @if let Some(filter) = header_filter(name, value) {
+                                a href=(view.events_link([(HEADER, filter.as_str())])) { (text) }
+                            } @else {
+                                (text)
+                            }
+                        }
+                    }
+                }
+                (truncation_note(count))
+            }
+        }
+        section {
+            h2 { "Identifiers" }
+            dl {
+                dt { "ID" } dd { code { (event.id) } }
+                dt { "Sequence" } dd { code { (event.sequence) } }
+                @if let Some(key) = &event.ordering_key {
+                    dt { "Ordering key" } dd { code { (key) } }
+                }
+                @if let Some(key) = &event.idempotency_key {
+                    dt { "Idempotency key" } dd { code { (key) } }
+                }
+            }
+        }
+    }
 }

@@ -5,22 +5,22 @@
 
 use axum::http::StatusCode;
 use itertools::Itertools;
+use maud::{Html, html};
 
-use super::event_selection::{EventSelection, Mode, ROW, SELECT, row_value};
-use super::filters::{EXACT_TOPIC, TRANSACTION, filter_params};
-use crate::admin::OutboxAdmin;
+use super::event_selection::{EventSelection, Mode, ROW, SELECT, SELECT_ROWS, row_value};
+use super::filters::{EXACT_TOPIC, HEADER, TRANSACTION, filter_params};
+use super::{cancel_button, events};
 use crate::admin::bulk_actions::{
     BulkAction, BulkOutcome, MAX_EVENTS_PER_ACTION, QueueSelection, by_queue,
 };
-use crate::admin::search::SearchPage;
 use crate::dashboard::format::{error_preview, format_number, pluralize};
-use crate::dashboard::html::{Html, html};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::payload::payload_summary;
+use crate::dashboard::submission::Outcome;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
 use crate::outbox;
-use crate::store::inspect::search::{SearchFilter, State};
+use crate::store::inspect::search::State;
 use crate::store::operate::operations::SINGLE_EVENT_PREFIX;
 
 /// The maximum number of subscriptions or events that an entry of the audit log names.
@@ -47,39 +47,41 @@ async fn single_event(
         .map(|shown| shown.event))
 }
 
-/// Returns up to [`MAX_BLOCKED_EVENTS`] pending events with the ordering key of `dead_letter`. The
-/// page is empty if the dead letter has no ordering key, or does not block its key.
-async fn blocked_events(
-    queue: &OutboxAdmin,
-    dead_letter: &outbox::Model,
-) -> Result<SearchPage, Error> {
-    if dead_letter.ordering_key.is_none() || dead_letter.releases_key {
-        return Ok(SearchPage::default());
+/// Counts the events that the selected dead letters block. It stops above [`MAX_BLOCKED_EVENTS`].
+async fn count_blocked(view: &View<'_>, queues: &[QueueSelection]) -> Result<usize, Error> {
+    let mut blocked = 0;
+    for queue in queues {
+        let store = view.admin.for_queue(queue.subscription.as_ref()).store()?;
+        blocked += store
+            .count_blocked(&queue.ids, MAX_BLOCKED_EVENTS + 1)
+            .await?;
+        if blocked > MAX_BLOCKED_EVENTS {
+            break;
+        }
     }
-    let filter = SearchFilter {
-        state: Some(State::Pending),
-        ordering_key: dead_letter.ordering_key.clone(),
-        ..SearchFilter::default()
-    };
-    queue.search(&filter, MAX_BLOCKED_EVENTS).await
+    Ok(blocked)
 }
 
 /// Returns the page that asks the operator to confirm the requested action.
 pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
+    if view.params.get(SELECT) == Some(SELECT_ROWS) && view.params.get(ROW).is_none() {
+        let problem = "No events are selected. Select at least one row first";
+        return events::page(&view.with_problem(StatusCode::BAD_REQUEST, problem)).await;
+    }
     let selection = EventSelection::load(view).await?;
     confirmation_page(view, &selection, None).await
 }
 
-/// Applies the action to the selected events, and redirects to a page that reports how many were
-/// affected. If the selection fails [`EventSelection::is_confirmed`], changes nothing and shows the
-/// confirmation page again.
+/// Applies the action to the selected events. If the selection fails
+/// [`EventSelection::is_confirmed`], changes nothing and shows the confirmation page again.
 ///
 /// `action_name` is the form's `act` parameter: `retry`, `dead_letter` or `delete`.
-pub(super) async fn perform(view: &View<'_>, action_name: &str) -> Result<Reply, Error> {
+pub(super) async fn perform(view: &View<'_>, action_name: &str) -> Result<Outcome, Error> {
     let selection = EventSelection::load(view).await?;
     if !selection.is_confirmed(view) {
         let note = "The matching events have changed, so no changes were made. Confirm again.";
-        return confirmation_page(view, &selection, Some(note)).await;
+        let page = confirmation_page(view, &selection, Some(note)).await?;
+        return Ok(Outcome::Refused(page));
     }
     let queues = by_queue(&selection.events);
     let mut description = match single_event(view, &selection).await? {
@@ -95,11 +97,10 @@ pub(super) async fn perform(view: &View<'_>, action_name: &str) -> Result<Reply,
         .admin
         .apply_bulk_action(selection.action, selection.state, queues, description)
         .await?;
-    let done = match outcome {
+    Ok(Outcome::Done(match outcome {
         BulkOutcome::Changed(count) => format!("{action_name}-{count}"),
         BulkOutcome::ProbeRequested => "probe-0".to_owned(),
-    };
-    Ok(Reply::Redirect(return_link(view, Some(&done))))
+    }))
 }
 
 /// Renders the confirmation page for `selection`, with `note` below the heading. Returns a
@@ -123,10 +124,10 @@ async fn confirmation_page(
         State::Dead => pluralize(count, "dead letter", "dead letters"),
         _ => pluralize(count, "failed event", "failed events"),
     };
-    let (action_name, button_class) = match selection.action {
-        BulkAction::Delete => ("delete", "danger"),
-        BulkAction::Retry => ("retry", ""),
-        BulkAction::DeadLetter => ("dead_letter", "danger"),
+    let action_name = match selection.action {
+        BulkAction::Delete => "delete",
+        BulkAction::Retry => "retry",
+        BulkAction::DeadLetter => "dead_letter",
     };
     let (title, consequences) = match (selection.action, selection.state) {
         (BulkAction::Delete, _) => (
@@ -149,72 +150,74 @@ async fn confirmation_page(
             "Retried events skip the rest of their backoff and become due immediately.",
         ),
     };
-    let truncation_note = selection.is_truncated.then(|| {
-        html!(
-            "<p>More than {} events match. Only the newest are selected. Repeat the action for the rest.</p>",
-            format_number(MAX_EVENTS_PER_ACTION as u64)
-        )
-    });
     let event = single_event(view, selection).await?;
-    let summary = match &event {
-        Some(event) => event_summary(event),
-        None if selection.mode == Mode::Rows => html!("<p>This applies to the selected rows.</p>"),
-        None => filter_summary(view),
+    let queues = by_queue(&selection.events);
+    let blocked = match selection.action {
+        BulkAction::Delete => count_blocked(view, &queues).await?,
+        BulkAction::Retry | BulkAction::DeadLetter => 0,
     };
-    let warning = match &event {
-        Some(event) if selection.action == BulkAction::Delete => {
-            blocked_events_warning(view, selection, event).await?
+    let body = html! {
+        section.message {
+            h1 { (title) "?" }
+            @if let Some(note) = note { p.done { (note) } }
+            @match &event {
+                Some(event) => (event_summary(event)),
+                None if selection.mode == Mode::Rows => p { "This applies to the selected rows." },
+                None => (filter_summary(view)),
+            }
+            @if selection.is_truncated {
+                p {
+                    "More than " (format_number(MAX_EVENTS_PER_ACTION as u64))
+                    " events match. Only the newest are selected. Repeat the action for the rest."
+                }
+            }
+            @if blocked > 0 { (blocked_events_warning(view, selection, blocked)) }
+            p { (consequences) }
+            (affected_subscriptions(view, selection.action, &queues))
+            form method="post" {
+                (confirmed_fields(view, selection, action_name))
+                button.danger[selection.action != BulkAction::Retry] { (title) }
+                (cancel_button(view))
+            }
         }
-        _ => None,
     };
-    let count = count.to_string();
-    let checksum = selection.checksum();
-    let mut rows: Vec<String> = Vec::new();
-    let mut fields: Vec<_> = selection_params(view).collect();
-    fields.push(("act", action_name));
-    if selection.mode == Mode::Rows {
-        let events = selection.events.iter();
-        rows.extend(events.map(|event| row_value(event.id, event.subscription.as_ref())));
-        fields.extend(rows.iter().map(|row| (ROW, row.as_str())));
-    } else {
-        fields.extend([("number", count.as_str()), ("mark", checksum.as_str())]);
-    }
-    let body = html!(
-        "<section class=\"message\"><h1>{}?</h1>{}{}{}{}<p>{}</p>{}<form method=\"post\">{}<button class=\"{}\">{}</button>\
-         <a class=\"button\" href=\"{}\">Cancel</a></form></section>",
-        title,
-        note.map(|note| html!("<p class=\"done\">{}</p>", note)),
-        summary,
-        truncation_note,
-        warning,
-        consequences,
-        affected_subscriptions(view, selection),
-        view.hidden_fields(&fields),
-        button_class,
-        title,
-        return_link(view, None)
-    );
     Ok(view.page(Tab::None, &title, body))
 }
 
-/// Renders which subscriptions the action affects. Returns `None` if the outbox has none.
-fn affected_subscriptions(view: &View<'_>, selection: &EventSelection) -> Option<Html> {
+/// Renders the hidden inputs of a form that applies `action` to `selection`.
+fn confirmed_fields(view: &View<'_>, selection: &EventSelection, action: &str) -> Html {
+    let mut confirmed = Vec::new();
+    if selection.mode == Mode::Rows {
+        let events = selection.events.iter();
+        confirmed
+            .extend(events.map(|event| (ROW, row_value(event.id, event.subscription.as_ref()))));
+    } else {
+        confirmed.push(("number", selection.events.len().to_string()));
+        confirmed.push(("mark", selection.checksum()));
+    }
+    let mut fields: Vec<_> = selection_params(view).collect();
+    fields.push(("act", action));
+    fields.extend(
+        confirmed
+            .iter()
+            .map(|(name, value)| (*name, value.as_str())),
+    );
+    view.hidden_fields(&fields)
+}
+
+/// Renders which subscriptions the action affects, if the outbox has any.
+fn affected_subscriptions(view: &View<'_>, action: BulkAction, queues: &[QueueSelection]) -> Html {
     if !view.covers_subscriptions() {
         return view.scope_note();
     }
-    let queues = by_queue(&selection.events);
-    let items = queues
-        .iter()
-        .map(|queue| html!("<li>{}</li>", describe_queue(queue)));
-    // Relays learn of a retry from its one audit entry, which then applies to the whole outbox.
-    let probe_note = (selection.action == BulkAction::Retry && queues.len() > 1).then(|| {
-        html!("<p class=\"soft\">Relays also probe the unavailable receivers of all subscriptions.</p>")
-    });
-    Some(html!(
-        "<p>Affected subscriptions:</p><ul class=\"affected\">{}</ul>{}",
-        items.collect::<Html>(),
-        probe_note
-    ))
+    html! {
+        p { "Affected subscriptions:" }
+        ul.affected { @for queue in queues { li { (describe_queue(queue)) } } }
+        // Relays learn of a retry from its one audit entry, which then applies to the whole outbox.
+        @if action == BulkAction::Retry && queues.len() > 1 {
+            p.soft { "Relays also probe the unavailable receivers of all subscriptions." }
+        }
+    }
 }
 
 /// Names a queue of an outbox with subscriptions, with its number of selected events.
@@ -241,62 +244,56 @@ fn describe_rows(selection: &EventSelection) -> String {
 
 /// Renders the one selected event for the confirmation page.
 fn event_summary(event: &outbox::Model) -> Html {
-    let error = event.last_error.as_deref();
-    html!(
-        "<div><b>{}</b> <span class=\"soft\">{}</span><br>{}<br><span class=\"error\">{}</span></div>",
-        event.topic,
-        event.ordering_key,
-        payload_summary(Some(event.payload.as_str())),
-        error.map(error_preview)
-    )
+    html! {
+        div {
+            b { (event.topic) } " "
+            span.soft { (event.ordering_key.as_deref().unwrap_or_default()) }
+            br;
+            (payload_summary(Some(event.payload.as_str())))
+            br;
+            span.error { (error_preview(event.last_error.as_deref().unwrap_or_default())) }
+        }
+    }
 }
 
 /// Renders the request's filters for the confirmation page, or a note that there are none.
 fn filter_summary(view: &View<'_>) -> Html {
-    let items: Html = selection_params(view)
-        .filter_map(|(name, value)| {
-            let label = param_label(name)?;
-            Some(html!(
-                "<dt>{}</dt><dd><code>{}</code></dd>",
-                label,
-                quote_if_needed(value)
-            ))
-        })
+    let filters: Vec<_> = selection_params(view)
+        .filter_map(|(name, value)| Some((param_label(name)?, quote_if_needed(value))))
         .collect();
-    if items.is_empty() {
-        html!("<p>No filter is set, so this applies to all topics.</p>")
-    } else {
-        html!("<dl>{}</dl>", items)
+    html! {
+        @if filters.is_empty() {
+            p { "No filter is set, so this applies to all topics." }
+        } @else {
+            dl { @for (label, value) in filters { dt { (label) } dd { code { (value) } } } }
+        }
     }
 }
 
-/// Renders a warning that the dead letter to be deleted blocks other events, with a button to retry
-/// it instead. Returns `None` if it blocks none. `selection` must consist of `dead_letter`.
-async fn blocked_events_warning(
-    view: &View<'_>,
-    selection: &EventSelection,
-    dead_letter: &outbox::Model,
-) -> Result<Option<Html>, Error> {
-    let subscription = selection.events[0].subscription.as_ref();
-    let blocked = blocked_events(&view.admin.for_queue(subscription), dead_letter).await?;
-    if blocked.events.is_empty() {
-        return Ok(None);
+/// Renders a warning that the dead letters to be deleted block other events, with a button to retry
+/// them instead.
+fn blocked_events_warning(view: &View<'_>, selection: &EventSelection, blocked: usize) -> Html {
+    let (cause, pronoun) = match selection.events.len() {
+        1 => ("this dead letter", "it"),
+        _ => ("these dead letters", "them"),
+    };
+    let counted = blocked.min(MAX_BLOCKED_EVENTS) as u64;
+    html! {
+        p {
+            b {
+                @if blocked > MAX_BLOCKED_EVENTS { "More than " }
+                (pluralize(counted, "event is", "events are")) " blocked by " (cause) "."
+            }
+            " If you delete " (pronoun) ", consumers receive the later events without " (pronoun)
+            ". If the cause is fixed, retry " (pronoun) " instead."
+        }
+        div.acts {
+            form method="post" {
+                (confirmed_fields(view, selection, "retry"))
+                button { "Retry instead" }
+            }
+        }
     }
-    let id = dead_letter.id.to_string();
-    let queue = subscription.or(view.subscription());
-    let retry = [("act", "retry"), ("state", "dead"), ("event", id.as_str())];
-    Ok(Some(html!(
-        "<p><b>{}{} by this dead letter.</b> If you delete it, consumers receive the later events \
-         without it. If the cause is fixed, retry it instead.</p><div class=\"acts\">\
-         <form method=\"post\">{}<button>Retry instead</button></form></div>",
-        blocked.next.map(|_| "More than "),
-        pluralize(
-            blocked.events.len() as u64,
-            "event is blocked",
-            "events are blocked"
-        ),
-        view.hidden_fields_for(queue, &retry)
-    )))
 }
 
 /// Returns the request's parameters that select events: the filters, `event` and `select`.
@@ -317,6 +314,7 @@ fn param_label(name: &str) -> Option<&str> {
         EXACT_TOPIC => "Exact topic",
         "event" => "Event",
         TRANSACTION => "Transaction",
+        HEADER => "Header",
         "body" => "Payload or headers",
         _ => return None,
     })
@@ -340,10 +338,9 @@ fn describe_event(event: &outbox::Model) -> String {
 fn describe_filters(view: &View<'_>) -> String {
     let filters: Vec<String> = selection_params(view)
         .filter_map(|(name, value)| {
-            // Do not record the text of a payload search. The text matched the selected events, so
-            // it reveals part of their payloads or headers. That data must not be stored outside
-            // the events.
-            let value = if name == "body" {
+            // Do not record the text of a payload or header search. It reveals part of the selected
+            // events, and that data must not be stored outside them.
+            let value = if matches!(name, "body" | HEADER) {
                 "(not recorded)"
             } else {
                 value
@@ -359,21 +356,5 @@ fn describe_filters(view: &View<'_>) -> String {
         "All topics".to_owned()
     } else {
         filters.join(", ")
-    }
-}
-
-/// Returns the link that leaves the confirmation page.
-///
-/// If the request names one event, the link leads to that event's page. After a deletion or a bulk
-/// action, the link leads to the list of events with the same filters.
-///
-/// `done` is the result to report on the target page, as `<action>-<count>`, or `None` for the
-/// Cancel button.
-fn return_link(view: &View<'_>, done: Option<&str>) -> String {
-    let was_deleted = done.is_some() && view.params.get("act") == Some("delete");
-    let done_param = ("done", done.unwrap_or_default());
-    match view.params.get("event") {
-        Some(id) if !was_deleted => view.link([("event", id), done_param]),
-        _ => view.events_link([done_param].into_iter().chain(filter_params(view))),
     }
 }

@@ -1,12 +1,14 @@
 //! Cancelling a scheduled event: its section of the event page, the confirmation and the action.
 
 use axum::http::StatusCode;
+use maud::{Html, html};
 use uuid::Uuid;
 
 use crate::admin::ShownEvent;
-use crate::dashboard::html::{Html, html};
 use crate::dashboard::payload::payload_summary;
+use crate::dashboard::submission::Outcome;
 use crate::dashboard::view::{Reply, Tab, View};
+use crate::dashboard::widgets::link_button;
 use crate::error::Error;
 use crate::outbox::{self, Status};
 use crate::store::queue::publish::EventRef;
@@ -27,17 +29,23 @@ async fn schedule_key(view: &View<'_>, shown: &ShownEvent) -> Result<Option<Stri
 }
 
 /// Renders the event's schedule key, with a button to cancel it.
-pub(super) async fn section(view: &View<'_>, shown: &ShownEvent) -> Result<Option<Html>, Error> {
+pub(super) async fn section(view: &View<'_>, shown: &ShownEvent) -> Result<Html, Error> {
+    let Some(key) = schedule_key(view, shown).await? else {
+        return Ok(Html::default());
+    };
     let id = shown.event.id.to_string();
-    Ok(schedule_key(view, shown).await?.map(|key| {
-        html!(
-            "<section class=\"why\"><h2>Schedule</h2><p>This event has the schedule key \
-             <code>{}</code>. It can be cancelled until a relay claims it.</p>\
-             <div class=\"acts\">{}</div></section>",
-            key,
-            view.action_button("Cancel event\u{2026}", &[("act", "cancel"), ("event", &id)])
-        )
-    }))
+    Ok(html! {
+        section.why {
+            h2 { "Schedule" }
+            p {
+                "This event has the schedule key " code { (key) }
+                ". It can be cancelled until a relay claims it."
+            }
+            div.acts {
+                (view.action_button("Cancel event\u{2026}", &[("act", "cancel"), ("event", &id)]))
+            }
+        }
+    })
 }
 
 /// Returns the event in the `event` parameter and its schedule key, if it may be cancellable.
@@ -58,30 +66,37 @@ pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
         return Ok(not_cancelled(view));
     };
     let id = event.id.to_string();
-    let body = html!(
-        "<section class=\"message\"><h1>Cancel this scheduled event?</h1>\
-         <div><b>{}</b> <span class=\"soft\">{}</span><br>{}</div>\
-         <p>This cannot be undone. The event is deleted, also from every subscription, and is never \
-         delivered.</p><form method=\"post\">{}<button class=\"danger\">Cancel event</button>\
-         <a class=\"button\" href=\"{}\">Keep event</a></form></section>",
-        event.topic,
-        key,
-        payload_summary(Some(event.payload.as_str())),
-        view.hidden_fields(&[("act", "cancel"), ("event", &id)]),
-        view.link([("event", id.as_str())])
-    );
+    let body = html! {
+        section.message {
+            h1 { "Cancel this scheduled event?" }
+            div {
+                b { (event.topic) } " " span.soft { (key) }
+                br;
+                (payload_summary(Some(event.payload.as_str())))
+            }
+            p {
+                "This cannot be undone. The event is deleted, also from every subscription, and is \
+                 never delivered."
+            }
+            form method="post" {
+                (view.hidden_fields(&[("act", "cancel"), ("event", &id)]))
+                button.danger { "Cancel event" }
+                (link_button("Keep event", &view.link([("event", id.as_str())])))
+            }
+        }
+    };
     Ok(view.page(Tab::None, "Cancel a scheduled event", body))
 }
 
-/// Cancels the event, and redirects to the list of events.
-pub(super) async fn perform(view: &View<'_>) -> Result<Reply, Error> {
+/// Cancels the event.
+pub(super) async fn perform(view: &View<'_>) -> Result<Outcome, Error> {
     if let Some((event, key)) = selection(view).await? {
         let result = view.admin.cancel_event(&key, event.id, Some(&event.topic));
         if result.await?.has_deleted {
-            return Ok(Reply::Redirect(view.events_link([("done", "cancel-1")])));
+            return Ok(Outcome::Done("cancel-1".to_owned()));
         }
     }
-    Ok(not_cancelled(view))
+    Ok(Outcome::Refused(not_cancelled(view)))
 }
 
 fn not_cancelled(view: &View<'_>) -> Reply {

@@ -1,9 +1,9 @@
 //! The section of an event's page that links to the event whose handler wrote it.
 
+use maud::{Html, html};
 use uuid::Uuid;
 
 use crate::admin::OutboxAdmin;
-use crate::dashboard::html::{Html, html};
 use crate::dashboard::outbox::Outbox;
 use crate::dashboard::params::query_link;
 use crate::dashboard::view::View;
@@ -12,11 +12,13 @@ use crate::event::cause::{CAUSE_ID_HEADER, parse_header};
 use crate::logs::Chain;
 use crate::outbox;
 
-/// Renders the cause of `event`. Returns `None` if its headers have no valid cause.
+/// Renders the cause of `event`, if its headers have a valid one.
 ///
 /// A handler can write to any outbox, so the cause can be in any table of the dashboard.
-pub(super) async fn section(view: &View<'_>, event: &outbox::Model) -> Option<Html> {
-    let id: Uuid = parse_header(&event.headers, CAUSE_ID_HEADER)?;
+pub(super) async fn section(view: &View<'_>, event: &outbox::Model) -> Html {
+    let Some(id): Option<Uuid> = parse_header(&event.headers, CAUSE_ID_HEADER) else {
+        return Html::default();
+    };
     let id_text = id.to_string();
     let mut outboxes: Vec<(&Outbox, OutboxAdmin)> = view
         .outboxes
@@ -30,11 +32,13 @@ pub(super) async fn section(view: &View<'_>, event: &outbox::Model) -> Option<Ht
     for (outbox, admin) in outboxes {
         match topic_of(&admin, id).await {
             Ok(Some(topic)) => {
-                return Some(html!(
-                    "<section><h2>Cause</h2><p>Written by a handler of <a href=\"{}\">{}</a>.</p></section>",
-                    query_link([("outbox", outbox.table.as_str()), ("event", &id_text)]),
-                    topic
-                ));
+                let link = query_link([("outbox", outbox.table.as_str()), ("event", &id_text)]);
+                return html! {
+                    section {
+                        h2 { "Cause" }
+                        p { "Written by a handler of " a href=(link) { (topic) } "." }
+                    }
+                };
             }
             Ok(None) => {}
             Err(error) => {
@@ -47,12 +51,13 @@ pub(super) async fn section(view: &View<'_>, event: &outbox::Model) -> Option<Ht
             }
         }
     }
-    Some(html!(
-        "<section><h2>Cause</h2><p>Written by a handler of the event <code>{}</code>.</p>\
-         <p class=\"soft\">{}</p></section>",
-        id_text,
-        absence
-    ))
+    html! {
+        section {
+            h2 { "Cause" }
+            p { "Written by a handler of the event " code { (id_text) } "." }
+            p.soft { (absence) }
+        }
+    }
 }
 
 async fn topic_of(admin: &OutboxAdmin, id: Uuid) -> Result<Option<String>, Error> {

@@ -1,11 +1,13 @@
 //! Resending a delivered event: its button on the event page, the confirmation and the action.
 
 use axum::http::StatusCode;
+use maud::{Html, html};
 use uuid::Uuid;
 
+use super::cancel_button;
 use crate::admin::{Resend, ShownEvent};
-use crate::dashboard::html::{Html, html};
 use crate::dashboard::payload::payload_summary;
+use crate::dashboard::submission::Outcome;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
 use crate::outbox::Status;
@@ -15,13 +17,14 @@ fn is_resendable(view: &View<'_>, shown: &ShownEvent) -> bool {
 }
 
 /// Renders the button, if the selected subscription has received the event.
-pub(super) fn button(view: &View<'_>, shown: &ShownEvent) -> Option<Html> {
+pub(super) fn button(view: &View<'_>, shown: &ShownEvent) -> Html {
     let id = shown.event.id.to_string();
     let params = [("act", "resend"), ("event", id.as_str())];
-    is_resendable(view, shown).then(|| {
-        let button = view.action_button("Resend\u{2026}", &params);
-        html!("<div class=\"acts\">{}</div>", button)
-    })
+    html! {
+        @if is_resendable(view, shown) {
+            div.acts { (view.action_button("Resend\u{2026}", &params)) }
+        }
+    }
 }
 
 /// Returns the page that asks the operator to confirm.
@@ -34,35 +37,41 @@ pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
         return Ok(not_resent(view));
     };
     let has_later = view.admin.store()?.has_later_events(&event).await?;
-    let warning = "Its ordering key has later events, so the receiver may end on an older state.";
-    let id = event.id.to_string();
-    let body = html!(
-        "<section class=\"message\"><h1>Resend this event?</h1><div><b>{}</b><br>{}</div>\
-         <p>A relay sends it again, with the same id. A <code>once</code> handler skips it if it \
-         has processed it, and needs <code>hare-outbox subscriptions backfill</code> instead. \
-         <b>{}</b></p>{}<form method=\"post\">{}\
-         <button>Resend</button><a class=\"button\" href=\"{}\">Cancel</a></form></section>",
-        event.topic,
-        payload_summary(Some(event.payload.as_str())),
-        has_later.then_some(warning),
-        view.scope_note(),
-        view.hidden_fields(&[("act", "resend"), ("event", &id)]),
-        view.link([("event", id.as_str())])
-    );
+    let body = html! {
+        section.message {
+            h1 { "Resend this event?" }
+            div { b { (event.topic) } br; (payload_summary(Some(event.payload.as_str()))) }
+            p {
+                "A relay sends it again, with the same id. A " code { "once" }
+                " handler skips it if it has processed it, and needs "
+                code { "hare-outbox subscriptions backfill" } " instead. "
+                @if has_later {
+                    b {
+                        "Its ordering key has later events, so the receiver may end on an older \
+                         state."
+                    }
+                }
+            }
+            (view.scope_note())
+            form method="post" {
+                (view.hidden_fields(&[("act", "resend"), ("event", &event.id.to_string())]))
+                button { "Resend" }
+                (cancel_button(view))
+            }
+        }
+    };
     Ok(view.page(Tab::None, "Resend an event", body))
 }
 
-/// Queues the event, and redirects to its page.
-pub(super) async fn perform(view: &View<'_>) -> Result<Reply, Error> {
+/// Queues the event.
+pub(super) async fn perform(view: &View<'_>) -> Result<Outcome, Error> {
     if let Some(id) = view.params.get_parsed::<Uuid>("event")
         && view.subscription().is_some()
         && let Resend::Queued | Resend::QueuedOutOfOrder = view.admin.resend(id).await?
     {
-        let id = id.to_string();
-        let link = view.link([("event", id.as_str()), ("done", "resend-1")]);
-        return Ok(Reply::Redirect(link));
+        return Ok(Outcome::Done("resend-1".to_owned()));
     }
-    Ok(not_resent(view))
+    Ok(Outcome::Refused(not_resent(view)))
 }
 
 fn not_resent(view: &View<'_>) -> Reply {

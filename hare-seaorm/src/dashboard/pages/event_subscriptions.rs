@@ -1,85 +1,138 @@
 //! The section of an event's page that shows its state in each subscription.
 
+use std::collections::HashSet;
+
+use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 
 use super::events::status_chip;
 use super::pagination::paginate;
+use crate::admin::search::expected_subscriptions;
 use crate::admin::{EventInSubscription, ShownEvent};
 use crate::dashboard::format::{error_preview, format_number, pluralize, relative_time};
-use crate::dashboard::html::{Html, html};
 use crate::dashboard::view::View;
+use crate::event::subscription::SubscriptionSet;
 use crate::outbox::Status;
 use crate::store::sql::conventions::dispatched::is_dispatched;
 use crate::store::sql::conventions::last_error::has_been_postponed;
 
-/// Renders the event's subscriptions, most urgent first. Returns `None` if the event has not been
-/// dispatched.
+/// A row of the table.
+enum Row<'a> {
+    Queued(&'a EventInSubscription),
+    /// The name of a subscription that has the event's topic, but not the event.
+    Missing(&'a str),
+}
+
+/// Renders the event's subscriptions, most urgent first, if it has been dispatched.
 ///
 /// A subscription's page links to the list instead, so that all its states and buttons are its own.
-pub(super) fn section(view: &View<'_>, shown: &ShownEvent, now: DateTimeUtc) -> Option<Html> {
+pub(super) fn section(
+    view: &View<'_>,
+    shown: &ShownEvent,
+    subscriptions: &SubscriptionSet,
+    now: DateTimeUtc,
+) -> Html {
     let id = shown.event.id.to_string();
     let params = [("event", id.as_str())];
     if view.subscription().is_some() {
-        return Some(html!(
-            "<p class=\"note\"><a href=\"{}\">View this event in all subscriptions</a></p>",
-            view.outbox_link(params)
-        ));
+        return html! {
+            p.note { a href=(view.outbox_link(params)) { "View this event in all subscriptions" } }
+        };
     }
-    if shown.subscriptions.is_empty() {
-        return is_dispatched(shown.event.leased_by.as_deref()).then(|| {
-            html!(
-                "<section><h2>Subscriptions</h2><p class=\"soft\">No subscription has this event. \
-                 Either none matched it when it was dispatched, or an operator has since deleted it \
-                 from them or removed them.</p></section>"
-            )
-        });
+    let mut states = by_urgency(shown);
+    let undelivered = states.partition_point(|state| state.status != Status::Published);
+    let delivered = states.split_off(undelivered);
+    let mut rows = Vec::from_iter(states.into_iter().map(Row::Queued));
+    rows.extend(missing(shown, subscriptions).into_iter().map(Row::Missing));
+    rows.extend(delivered.iter().copied().map(Row::Queued));
+    if rows.is_empty() && !is_dispatched(shown.event.leased_by.as_deref()) {
+        return Html::default();
     }
-    let mut states = Vec::from_iter(&shown.subscriptions);
-    states.sort_by_key(|state| urgency(state));
-    let is_delivered = |state: &&EventInSubscription| state.status == Status::Published;
-    let delivered = shown.subscriptions.iter().filter(is_delivered).count();
-    let (page, navigation) = paginate(view, &params, "subscriptions", &states);
-    let rows = page.iter().map(|state| row(view, &id, state, now));
-    Some(html!(
-        "<section><h2>Subscriptions</h2><p class=\"soft\">Delivered to {} of {}.</p>\
-         <table class=\"counts\"><thead><tr><th>Subscription</th><th>Status</th>\
-         <th class=\"number\">Failed attempts</th><th>Details</th></tr></thead>\
-         <tbody>{}</tbody></table>{}</section>",
-        format_number(delivered as u64),
-        pluralize(states.len() as u64, "subscription", "subscriptions"),
-        rows.collect::<Html>(),
-        navigation
-    ))
+    let (page, navigation) = paginate(view, &params, "subscriptions", &rows);
+    html! {
+        section {
+            h2 { "Subscriptions" }
+            @if rows.is_empty() {
+                p.soft {
+                    "No subscription has this event. Either none matched it when it was \
+                     dispatched, or an operator has since removed them."
+                }
+            } @else {
+                p.soft {
+                    "Delivered to " (format_number(delivered.len() as u64)) " of "
+                    (pluralize(rows.len() as u64, "subscription", "subscriptions")) "."
+                }
+                table.counts {
+                    thead {
+                        tr {
+                            th { "Subscription" } th { "Status" }
+                            th.number { "Failed attempts" } th { "Details" }
+                        }
+                    }
+                    tbody { @for row in page { tr { (cells(view, &id, row, now)) } } }
+                }
+                (navigation)
+            }
+        }
+    }
+}
+
+/// Returns the names of the subscriptions that should have the event, but do not.
+fn missing<'s>(shown: &ShownEvent, subscriptions: &'s SubscriptionSet) -> Vec<&'s str> {
+    let event = &shown.event;
+    let dispatched_at = event.published_at;
+    let Some(time) = dispatched_at.filter(|_| is_dispatched(event.leased_by.as_deref())) else {
+        return Vec::new();
+    };
+    let queued: HashSet<&str> = shown
+        .subscriptions
+        .iter()
+        .map(|state| &*state.subscription)
+        .collect();
+    expected_subscriptions(subscriptions, event.id, &event.topic, &event.headers, time)
+        .into_iter()
+        .map(|stored| &*stored.name)
+        .filter(|name| !queued.contains(name))
+        .collect()
 }
 
 fn is_retrying(state: &EventInSubscription) -> bool {
     has_been_postponed(state.attempts, state.last_error.as_deref())
 }
 
-/// Returns the sort key: dead letters first, and delivered events last.
-fn urgency(state: &EventInSubscription) -> u8 {
-    match state.status {
+/// Returns the event's states in its subscriptions: dead letters first, and deliveries last.
+pub(super) fn by_urgency(shown: &ShownEvent) -> Vec<&EventInSubscription> {
+    let mut states = Vec::from_iter(&shown.subscriptions);
+    states.sort_by_key(|state| match state.status {
         Status::DeadLettered => 0,
         Status::Pending if is_retrying(state) => 1,
         Status::Pending => 2,
         Status::Published => 3,
-    }
+    });
+    states
 }
 
 /// Renders the state of the event `id` in one subscription, with a link to its page there.
-fn row(view: &View<'_>, id: &str, state: &EventInSubscription, now: DateTimeUtc) -> Html {
-    let details = match (state.published_at, &state.last_error) {
-        (Some(published_at), _) => relative_time(published_at, now),
-        (None, Some(error)) => html!("<span class=\"error\">{}</span>", error_preview(error)),
-        (None, None) => Html::default(),
-    };
-    html!(
-        "<tr><td class=\"name\"><a href=\"{}\">{}</a></td><td>{}</td>\
-         <td class=\"number\" data-label=\"Failed attempts\">{}</td><td>{}</td></tr>",
-        view.subscription_link(&state.subscription, [("event", id)]),
-        state.subscription,
-        status_chip(view, state.status, is_retrying(state)),
-        state.attempts,
-        details
-    )
+fn cells(view: &View<'_>, id: &str, row: &Row<'_>, now: DateTimeUtc) -> Html {
+    match row {
+        Row::Queued(state) => html! {
+            @let name = &state.subscription;
+            td.name { a href=(view.subscription_link(name, [("event", id)])) { (name) } }
+            td { (status_chip(view, state.status, is_retrying(state))) }
+            td.number data-label="Failed attempts" { (state.attempts) }
+            td {
+                @if let Some(published_at) = state.published_at {
+                    (relative_time(published_at, now))
+                } @else if let Some(error) = &state.last_error {
+                    span.error { (error_preview(error)) }
+                }
+            }
+        },
+        Row::Missing(name) => html! {
+            td.name { a href=(view.subscription_link(name, [("show", "operations")])) { (name) } }
+            td { span.chip.warn { "not delivered" } }
+            td.number data-label="Failed attempts" { "\u{2013}" }
+            td.soft { "Deleted from this subscription, or never dispatched to it" }
+        },
+    }
 }

@@ -1,14 +1,16 @@
 //! The request parameters that filter events, for the list of events and for bulk actions.
 
+use serde_json::value::RawValue;
 use uuid::Uuid;
 
+use crate::dashboard::json::display_value;
 use crate::dashboard::view::View;
-use crate::error::{ConfigError, Error};
+use crate::error::ConfigError;
 use crate::logs::redaction::redact;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
 use crate::store::inspect::search::{SearchFilter, State};
 
-/// The maximum length of the error text in a search link, in characters.
+/// The maximum length of an error or a header in a search link, in characters.
 const MAX_SEARCH_TEXT_CHARS: usize = 200;
 
 /// One choice of the `state` filter.
@@ -55,14 +57,18 @@ pub(super) const EXACT_TOPIC: &str = "exact_topic";
 /// The parameter that selects the events of one transaction by its id.
 pub(super) const TRANSACTION: &str = "transaction";
 
+/// The parameter that selects the events with one header, as `name=value`.
+pub(super) const HEADER: &str = "header";
+
 /// The names of all filter parameters.
-const FILTER_PARAMS: [&str; 7] = [
+const FILTER_PARAMS: [&str; 8] = [
     "state",
     "topic",
     EXACT_TOPIC,
     "key",
     "q",
     "body",
+    HEADER,
     TRANSACTION,
 ];
 
@@ -74,6 +80,15 @@ pub(super) fn topic_param(topic: &str) -> (&str, &str) {
         "topic"
     };
     (name, topic)
+}
+
+/// Returns the value of [`HEADER`] that finds this header. Returns `None` if there is none, or if
+/// it is too long for a link. Databases agree only on the text of strings and integers.
+pub(super) fn header_filter(name: &str, value: &RawValue) -> Option<String> {
+    let is_comparable = value.get().starts_with('"') || value.get().parse::<i64>().is_ok();
+    let filter = format!("{name}={}", display_value(value));
+    let fits = filter.chars().count() <= MAX_SEARCH_TEXT_CHARS;
+    (is_comparable && fits && !name.contains('=') && !filter.contains('\0')).then_some(filter)
 }
 
 /// Returns the search text that finds the events that failed with `error`.
@@ -119,17 +134,16 @@ fn topic_pattern(view: &View<'_>) -> Result<Option<TopicPattern>, ConfigError> {
 
 /// Builds the search filter from the request's parameters. Fails if one of them is invalid.
 ///
-/// An unknown `state` is ignored. `state` is also ignored for an audit log table, whose events are
-/// never delivered.
-pub(super) fn parse_filter(view: &View<'_>) -> Result<SearchFilter, Error> {
+/// `state` is ignored for an audit log table, whose events are never delivered.
+pub(super) fn parse_filter(view: &View<'_>) -> Result<SearchFilter, ConfigError> {
     let state = if view.admin.is_audit_log() {
         None
     } else {
         let value = view.params.get("state").unwrap_or_default();
-        STATE_CHOICES
-            .iter()
-            .find(|choice| choice.value == value)
-            .and_then(|choice| choice.state)
+        let choice = STATE_CHOICES.iter().find(|choice| choice.value == value);
+        let unknown =
+            || ConfigError::new(format!("the status `{value}` is unknown: select another"));
+        choice.ok_or_else(unknown)?.state
     };
     let topics = TopicFilter {
         included: topic_pattern(view)?.map(|pattern| vec![pattern]),
@@ -142,7 +156,15 @@ pub(super) fn parse_filter(view: &View<'_>) -> Result<SearchFilter, Error> {
             ))
         })
     };
+    let parse_header = |text: &str| match text.split_once('=') {
+        Some((name, value)) => Ok((name.to_owned(), value.to_owned())),
+        None => Err(ConfigError::new(format!(
+            "the header filter `{text}` is not valid: enter a name and a value, as in \
+             `user=barbara`"
+        ))),
+    };
     Ok(SearchFilter {
+        header: view.params.get(HEADER).map(parse_header).transpose()?,
         transaction_id: view
             .params
             .get(TRANSACTION)

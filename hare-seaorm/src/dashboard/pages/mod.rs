@@ -26,8 +26,11 @@ mod topic_actions;
 mod topics;
 
 use axum::http::StatusCode;
+use maud::Html;
 
+use super::submission::{Outcome, once};
 use super::view::{Reply, View};
+use super::widgets::link_button;
 use crate::error::Error;
 
 /// Handles a GET. Returns the page that the query string selects, or an error page.
@@ -59,7 +62,12 @@ async fn route(view: &View<'_>) -> Result<Reply, Error> {
         Some("pauses") => topics::pauses_page(view).await,
         Some("operations") => operations::page(view).await,
         Some("subscriptions") => subscriptions::page(view).await,
-        _ => overview::page(view).await,
+        None => overview::page(view).await,
+        Some(_) => Ok(view.error_page(
+            StatusCode::NOT_FOUND,
+            "Page not found",
+            "The dashboard has no page with this name.",
+        )),
     }
 }
 
@@ -78,30 +86,32 @@ async fn confirm_action(view: &View<'_>, action: &str) -> Result<Reply, Error> {
         "cancel" => event_cancellation::confirm(view).await,
         "resend" => event_resend::confirm(view).await,
         "enable" => Ok(subscription_enabling::confirm(view)),
-        _ => event_actions::confirm(view).await,
+        "retry" | "delete" | "dead_letter" => event_actions::confirm(view).await,
+        _ => Ok(unknown_action_page(view)),
     }
 }
 
 /// Handles a POST. The caller must have checked the request's origin, and that the user may make
 /// changes.
 pub(super) async fn submit(mut view: View<'_>) -> Reply {
-    if view.admin.is_audit_log() {
-        return audit_log::reject_action(&view);
-    }
     if let Some(error_page) = view.select_scope().await {
         return error_page;
     }
-    let result = perform_action(&view).await;
+    if view.admin.is_audit_log() {
+        return audit_log::reject_action(&view);
+    }
+    let outcome = once(&view, Box::pin(perform_action(&view))).await;
     // A failed action may have changed some events.
     view.outbox.invalidate().await;
-    match result {
-        Ok(reply) => reply,
+    match outcome {
+        Ok(Outcome::Done(result)) => Reply::Redirect(return_link(&view, &result)),
+        Ok(Outcome::Refused(page)) => page,
         Err(error) => view.failure_page(&error).await,
     }
 }
 
-/// Performs the action that the form names, or returns an error page if it names no known action.
-async fn perform_action(view: &View<'_>) -> Result<Reply, Error> {
+/// Performs the action that the form names.
+async fn perform_action(view: &View<'_>) -> Result<Outcome, Error> {
     match view.params.get("act") {
         Some("pause") => topic_actions::pause_topic(view).await,
         Some("resume") => topic_actions::resume_topic(view).await,
@@ -112,10 +122,33 @@ async fn perform_action(view: &View<'_>) -> Result<Reply, Error> {
         Some(action @ ("retry" | "delete" | "dead_letter")) => {
             event_actions::perform(view, action).await
         }
-        _ => Ok(view.error_page(
-            StatusCode::BAD_REQUEST,
-            "Invalid request",
-            "No changes were made, because the form is too large or does not name a known action.",
-        )),
+        _ => Ok(Outcome::Refused(unknown_action_page(view))),
     }
+}
+
+/// Returns the link that leaves the confirmation page of the request's action. `result` is the
+/// notice for the target page, or empty for the Cancel button.
+///
+/// The link leads to the event that the request names, if that still exists. For other actions on
+/// events, it leads to their list with the same filters. Otherwise it leads to the overview.
+fn return_link(view: &View<'_>, result: &str) -> String {
+    let done = ("done", result);
+    let action = view.params.get("act").unwrap_or_default();
+    let was_deleted = !result.is_empty() && matches!(action, "delete" | "cancel");
+    match (action, view.params.get("event")) {
+        ("probe", _) if view.params.get("back") == Some("outbox") => view.outbox_link([done]),
+        ("pause" | "resume" | "probe" | "enable", _) => view.link([done]),
+        (_, Some(id)) if !was_deleted => view.link([("event", id), done]),
+        _ => view.events_link([done].into_iter().chain(filters::filter_params(view))),
+    }
+}
+
+/// Renders the button that leaves a confirmation page without a change.
+fn cancel_button(view: &View<'_>) -> Html {
+    link_button("Cancel", &return_link(view, ""))
+}
+
+fn unknown_action_page(view: &View<'_>) -> Reply {
+    let text = "No changes were made, because the request does not name a known action.";
+    view.error_page(StatusCode::BAD_REQUEST, "Invalid request", text)
 }

@@ -1,12 +1,12 @@
 //! The audit log of operator actions.
 
 use chrono::Utc;
+use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use super::event_actions::SEVERAL_QUEUES_PREFIX;
-use crate::dashboard::format::{absolute_time, format_number, pluralize, relative_time, truncated};
-use crate::dashboard::html::{Html, html};
+use crate::dashboard::format::{absolute_time, pluralize, relative_time, truncated};
 use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
@@ -25,29 +25,6 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     };
     let operations = admin.recent_operations().await?;
     let now = Utc::now();
-    let list = match &operations[..] {
-        [] => html!("<p class=\"none\">No operator actions have been recorded.</p>"),
-        operations => {
-            let rows = operations
-                .iter()
-                .map(|operation| operation_row(view, subscriptions.as_ref(), operation, now));
-            html!(
-                "<div class=\"scroll\"><table class=\"counts\"><thead><tr><th>Time</th><th>Operator</th>\
-                 {}<th>Action</th><th>Details</th></tr></thead><tbody>{}</tbody></table></div>",
-                subscriptions
-                    .is_some()
-                    .then(|| html!("<th>Subscription</th>")),
-                rows.collect::<Html>()
-            )
-        }
-    };
-    let count = operations.len();
-    let limit_note = (count >= MAX_LISTED_OPERATIONS).then(|| {
-        html!(
-            "<p class=\"soft\">Showing the latest {} actions.</p>",
-            format_number(count as u64)
-        )
-    });
     let subject = match view.scope {
         Scope::DirectOutbox => "this outbox",
         Scope::AllSubscriptions => "this outbox and its subscriptions",
@@ -56,14 +33,38 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
              even if this one is not among them"
         }
     };
-    let body = html!(
-        "{}<section><h1>Audit log</h1><p class=\"soft\">Operator actions on {}. To see who \
-         changed a row, search its events.</p>{}{}</section>",
-        view.subscription_filter(&[("show", "operations")]),
-        subject,
-        list,
-        limit_note
-    );
+    let body = html! {
+        (view.subscription_filter(&[("show", "operations")]))
+        section {
+            h1 { "Audit log" }
+            p.soft {
+                "Operator actions on " (subject) ". To see who changed a row, search its events."
+            }
+            @if operations.is_empty() {
+                p.none { "No operator actions have been recorded." }
+            } @else {
+                div.scroll {
+                    table.counts {
+                        thead {
+                            tr {
+                                th { "Time" } th { "Operator" }
+                                @if subscriptions.is_some() { th { "Subscription" } }
+                                th { "Action" } th { "Details" }
+                            }
+                        }
+                        tbody {
+                            @for operation in &operations {
+                                (operation_row(view, subscriptions.as_ref(), operation, now))
+                            }
+                        }
+                    }
+                }
+            }
+            @if operations.len() >= MAX_LISTED_OPERATIONS {
+                p.soft { "Showing the latest " (operations.len()) " actions." }
+            }
+        }
+    };
     Ok(view.page(Tab::Operations, "Audit log", body))
 }
 
@@ -81,50 +82,49 @@ fn operation_row(
         None => subscriptions?.get(id).map(|stored| &*stored.name),
     });
     let reason = operation.reason.as_deref().unwrap_or_default();
-    let subscription = match (id, name) {
-        (_, Some(name)) => html!(
-            "<a href=\"{}\">{}</a>",
-            view.subscription_link(name, [("show", "operations")]),
-            name
-        ),
-        (Some(_), None) => html!("<span class=\"soft\">removed</span>"),
-        (None, None) if operation.events.is_none() => {
-            html!("<span class=\"chip\">whole outbox</span>")
+    let subscription = html! {
+        @if let Some(name) = name {
+            a href=(view.subscription_link(name, [("show", "operations")])) { (name) }
+        } @else if id.is_some() {
+            span.soft { "removed" }
+        } @else if operation.events.is_none() {
+            span.chip { "whole outbox" }
+        } @else if reason.starts_with(SEVERAL_QUEUES_PREFIX) {
+            span.soft { "several, see details" }
+        } @else {
+            span.soft { "outbox" }
         }
-        (None, None) if reason.starts_with(SEVERAL_QUEUES_PREFIX) => {
-            html!("<span class=\"soft\">several, see details</span>")
-        }
-        (None, None) => html!("<span class=\"soft\">outbox</span>"),
     };
-    html!(
-        "<tr><td>{}</td><td class=\"operator\">{}</td>{}<td class=\"action\">{}{}</td>\
-         <td class=\"wide\">{}</td></tr>",
-        relative_time(operation.began_at, now),
-        operation.operator.as_deref().unwrap_or("not recorded"),
-        subscriptions.map(|_| html!("<td class=\"in\">{}</td>", subscription)),
-        describe_action(operation),
-        describe_end(operation, now),
-        details(view, name, operation)
-    )
+    html! {
+        tr {
+            td { (relative_time(operation.began_at, now)) }
+            td.operator { (operation.operator.as_deref().unwrap_or("not recorded")) }
+            @if subscriptions.is_some() { td class="in" { (subscription) } }
+            td.action { (describe_action(operation)) (describe_end(operation, now)) }
+            td.wide { (details(view, name, operation)) }
+        }
+    }
 }
 
 /// Renders what the operator did, such as "Retried 3 events".
 fn describe_action(operation: &Operation) -> Html {
-    let topic = &operation.topic;
+    let topic = operation.topic.as_deref().unwrap_or_default();
     let events = u64::try_from(operation.events.unwrap_or(0)).unwrap_or(0);
     let events = pluralize(events, "event", "events");
-    match operation.action.as_str() {
-        "pause" => html!("Paused <code>{}</code>", topic),
-        "replay" if operation.events.is_some() => html!("Replayed {}", events),
-        "replay" => html!("Replayed <code>{}</code>", topic),
-        "retry" if operation.events == Some(0) => html!("Requested a probe"),
-        "subscription" => html!("Changed subscriptions"),
-        "retry" => html!("Retried {}", events),
-        "dead_letter" => html!("Dead-lettered {}", events),
-        "cancel" => html!("Cancelled {}", events),
-        "resend" => html!("Resent {}", events),
-        "delete" => html!("Deleted {}", events),
-        other => html!("{} <code>{}</code>", other, topic),
+    html! {
+        @match operation.action.as_str() {
+            "pause" => { "Paused " code { (topic) } }
+            "replay" if operation.events.is_some() => { "Replayed " (events) }
+            "replay" => { "Replayed " code { (topic) } }
+            "retry" if operation.events == Some(0) => "Requested a probe",
+            "subscription" => "Changed subscriptions",
+            "retry" => { "Retried " (events) }
+            "dead_letter" => { "Dead-lettered " (events) }
+            "cancel" => { "Cancelled " (events) }
+            "resend" => { "Resent " (events) }
+            "delete" => { "Deleted " (events) }
+            other => { (other) " " code { (topic) } }
+        }
     }
 }
 
@@ -136,16 +136,13 @@ fn describe_end(operation: &Operation, now: DateTimeUtc) -> Html {
         return Html::default();
     }
     match (operation.ended_at, operation.holds_until) {
-        (Some(ended_at), _) => {
-            let ended_by = operation
-                .ended_by
-                .as_deref()
-                .map(|name| html!(" by {}", name));
-            html!(", ended {}{}", absolute_time(ended_at), ended_by)
-        }
-        (None, Some(until)) if until <= now => html!(", expired {}", absolute_time(until)),
-        (None, Some(until)) => html!(", resumes {}", relative_time(until, now)),
-        (None, None) => html!(" (active)"),
+        (Some(ended_at), _) => html! {
+            ", ended " (absolute_time(ended_at))
+            @if let Some(name) = &operation.ended_by { " by " (name) }
+        },
+        (None, Some(until)) if until <= now => html! { ", expired " (absolute_time(until)) },
+        (None, Some(until)) => html! { ", resumes " (relative_time(until, now)) },
+        (None, None) => html! { " (active)" },
     }
 }
 
@@ -161,13 +158,9 @@ fn details(view: &View<'_>, subscription: Option<&str>, operation: &Operation) -
     {
         let (id, rest) = description.split_once(' ').unwrap_or((description, ""));
         if id.parse::<Uuid>().is_ok() {
-            return html!(
-                "Event <a href=\"{}\">{}</a> {}",
-                view.queue_link(subscription, [("event", id)]),
-                id,
-                rest
-            );
+            let link = view.queue_link(subscription, [("event", id)]);
+            return html! { "Event " a href=(link) { (id) } " " (rest) };
         }
     }
-    html!("{}", reason)
+    html! { (reason) }
 }

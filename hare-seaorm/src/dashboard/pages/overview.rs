@@ -2,6 +2,7 @@
 //!
 //! The same page serves an outbox with all its subscriptions, and each of them.
 
+use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 
 use super::filters::{error_search_text, topic_param};
@@ -14,11 +15,10 @@ use crate::dashboard::format::{
     describe_set, error_preview, format_capped_count, format_duration, format_number, pluralize,
     relative_time,
 };
-use crate::dashboard::html::{Html, html};
 use crate::dashboard::stats::{OVERDUE_AFTER, OutboxStats};
 use crate::dashboard::subscription_stats::SubscriptionStats;
 use crate::dashboard::view::{Reply, Scope, Tab, View};
-use crate::dashboard::widgets::link_button;
+use crate::dashboard::widgets::{alert_list, link_button};
 use crate::error::Error;
 use crate::logs::redaction::redact;
 use crate::outbox::Status;
@@ -43,29 +43,29 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     };
     let all = all.as_deref();
     let alerts = alerts_section(view, &stats, all, &pauses).await?;
-    let summary = match (all, view.subscription()) {
-        (None, _) => tiles(view, &stats),
-        (Some(all), None) => html!(
-            "{}{}",
-            total_tiles(view, &stats, all),
-            subscriptions::overview_section(view, all)
-        ),
-        (Some(all), Some(selected)) => html!(
-            "{}{}",
-            tiles(view, &stats),
-            all.get(selected.id)
-                .map(|state| subscriptions::details_section(view, state))
-        ),
+    let body = html! {
+        h1.hidden { "Overview" }
+        (view.subscription_filter(&[]))
+        div id="overview" data-live {
+            (alerts)
+            @match (all, view.subscription()) {
+                (None, _) => (tiles(view, &stats)),
+                (Some(all), None) => {
+                    (total_tiles(view, &stats, all))
+                    (subscriptions::overview_section(view, all))
+                }
+                (Some(all), Some(selected)) => {
+                    (tiles(view, &stats))
+                    @if let Some(state) = all.get(selected.id) {
+                        (subscriptions::details_section(view, state))
+                    }
+                }
+            }
+            (charts(view, &stats))
+            (top_errors_section(view, &stats.top_errors))
+            (topics::overview_section(view, &stats, &pauses))
+        }
     };
-    let body = html!(
-        "<h1 class=\"hidden\">Overview</h1>{}<div id=\"overview\" data-live>{}{}{}{}{}</div>",
-        view.subscription_filter(&[]),
-        alerts,
-        summary,
-        charts(view, &stats),
-        top_errors_section(view, &stats.top_errors),
-        topics::overview_section(view, &stats, &pauses)
-    );
     Ok(view.page(Tab::Overview, "Overview", body))
 }
 
@@ -80,13 +80,6 @@ async fn alerts_section(
 ) -> Result<Html, Error> {
     let mut pauses = pauses.to_vec();
     pauses.retain(|pause| !view.covers_subscriptions() || pause.subscription.is_none());
-    let mut alerts = Html::default();
-    alerts
-        .push(subscriptions.map(|all| subscription_alerts::overview_alerts(view, all, stats.now)));
-    for outage in &stats.outages {
-        alerts.push(outages::alert(view, None, outage, stats.now));
-    }
-    alerts.push(dead_letter_alert(view, stats.dead_letter_count()));
     let retrying: Vec<_> = stats
         .top_errors
         .iter()
@@ -94,45 +87,49 @@ async fn alerts_section(
         .filter(|group| group.retrying > 0 && !is_outage(Some(&group.error)))
         .take(MAX_ALERTS_PER_KIND)
         .collect();
-    for group in &retrying {
-        alerts.push(retrying_alert(view, group));
+    let mut overdue = Vec::new();
+    for topic in most_overdue_topics(stats, &pauses) {
+        overdue.extend(overdue_alert(view, topic, &retrying, stats.now).await?);
     }
-    for overdue in most_overdue_topics(stats, &pauses) {
-        alerts.push(overdue_alert(view, overdue, &retrying, stats.now).await?);
-    }
-    alerts.push(topics::pause_alerts(view, &pauses, stats.now));
-    if stats.is_partial() {
-        alerts.push(html!(
-            "<li><p><b>The backlog is large.</b> Alerts cover only {} of the pending events.</p></li>",
-            format_number(MAX_SCANNED_EVENTS as u64)
-        ));
-    }
-    if alerts.is_empty() {
-        return Ok(html!(
-            "<p class=\"calm\">No alerts: no dead letters, overdue events or paused topics.</p>"
-        ));
-    }
-    Ok(html!("<ul class=\"needs\">{}</ul>", alerts))
+    let alerts = html! {
+        @if let Some(all) = subscriptions {
+            (subscription_alerts::overview_alerts(view, all, stats.now))
+        }
+        @for outage in &stats.outages { (outages::alert(view, None, outage, stats.now)) }
+        (dead_letter_alert(view, stats.dead_letter_count()))
+        @for group in retrying { (retrying_alert(view, group)) }
+        @for alert in overdue { (alert) }
+        (topics::pause_alerts(view, &pauses, stats.now))
+        @if stats.is_partial() {
+            li {
+                p {
+                    b { "The backlog is large." } " Alerts cover only "
+                    (format_number(MAX_SCANNED_EVENTS as u64)) " of the pending events."
+                }
+            }
+        }
+    };
+    let calm = html! { p.calm { "No alerts: no dead letters, overdue events or paused topics." } };
+    Ok(alert_list(alerts).unwrap_or(calm))
 }
 
-/// Renders the alert for `count` dead letters, or returns `None` if there are none.
-fn dead_letter_alert(view: &View<'_>, count: u64) -> Option<Html> {
-    if count == 0 {
-        return None;
+/// Renders the alert for `count` dead letters, if there are any.
+fn dead_letter_alert(view: &View<'_>, count: u64) -> Html {
+    let counted = count.min(MAX_SCANNED_EVENTS as u64);
+    html! {
+        @if count > 0 {
+            li.bad {
+                p {
+                    b {
+                        @if count > counted { "More than " }
+                        (pluralize(counted, "dead letter", "dead letters"))
+                    }
+                    " to retry or delete."
+                }
+                (link_button("View", &view.events_link([("state", "dead")])))
+            }
+        }
     }
-    let dead_letters = if count > MAX_SCANNED_EVENTS as u64 {
-        format!(
-            "More than {} dead letters",
-            format_number(MAX_SCANNED_EVENTS as u64)
-        )
-    } else {
-        pluralize(count, "dead letter", "dead letters")
-    };
-    Some(html!(
-        "<li class=\"bad\"><p><b>{}</b> to retry or delete.</p>{}</li>",
-        dead_letters,
-        link_button("View", &view.events_link([("state", "dead")]))
-    ))
 }
 
 /// Renders the alert for the events that are being retried after the same error.
@@ -145,13 +142,16 @@ fn retrying_alert(view: &View<'_>, group: &ErrorGroup) -> Html {
     };
     let text = error_search_text(&group.error);
     let link = view.events_link([("state", "retrying"), topic_param(topic), ("q", &text)]);
-    html!(
-        "<li><p><b>{}</b> in {}: <q>{}</q></p>{}</li>",
-        pluralize(group.retrying, "event is retrying", "events are retrying"),
-        describe_set(&group.retrying_topic, group.retrying_topics),
-        error_preview(&group.error),
-        link_button("View", &link)
-    )
+    html! {
+        li {
+            p {
+                b { (pluralize(group.retrying, "event is retrying", "events are retrying")) }
+                " in " (describe_set(&group.retrying_topic, group.retrying_topics)) ": "
+                q { (error_preview(&group.error)) }
+            }
+            (link_button("View", &link))
+        }
+    }
 }
 
 /// A topic that has had a pending event due for at least [`OVERDUE_AFTER`]. The field order
@@ -220,12 +220,15 @@ async fn overdue_alert(
         Some(event) => view.link([("event", event.id.to_string().as_str())]),
         None => view.events_link([("state", "pending"), topic_param(topic.name)]),
     };
-    Ok(Some(html!(
-        "<li><p><b>{}</b> has a backlog: its oldest pending event was due {}.</p>{}</li>",
-        topic.name,
-        relative_time(topic.due_since, stats_time),
-        link_button("Inspect", &link)
-    )))
+    Ok(Some(html! {
+        li {
+            p {
+                b { (topic.name) } " has a backlog: its oldest pending event was due "
+                (relative_time(topic.due_since, stats_time)) "."
+            }
+            (link_button("Inspect", &link))
+        }
+    }))
 }
 
 /// Renders the summary tiles: pending events, oldest pending age, delivery rate and dead letters.
@@ -237,41 +240,23 @@ fn tiles(view: &View<'_>, stats: &OutboxStats) -> Html {
         Some(oldest) => format_duration(oldest),
         None => "\u{2013}".to_owned(),
     };
-    let events = |state: &str| Some(view.events_link([("state", state)]));
     let pending = format_capped_count(stats.pending, MAX_COUNTED_EVENTS);
     let retrying_note = format!("{at_least}{} retrying", format_number(retrying));
-    let dead = stats.dead_letter_count();
-    html!(
-        "<section class=\"tiles\" aria-label=\"Summary\">{}{}{}{}</section>",
-        tile(
-            "tile",
-            "Pending",
-            &pending,
-            &retrying_note,
-            events("pending")
-        ),
-        tile(
-            "tile",
-            "Oldest pending",
-            &oldest,
-            "time since it was due",
-            None
-        ),
-        rate_tile(view, stats),
-        dead_letter_tile(
-            dead,
-            &format_capped_count(dead, MAX_SCANNED_EVENTS),
-            "not retried automatically",
-            events("dead")
-        )
-    )
+    let dead = format_capped_count(stats.dead_letter_count(), MAX_SCANNED_EVENTS);
+    html! {
+        section.tiles aria-label="Summary" {
+            (tile(view, "Pending", &pending, &retrying_note, Some("pending")))
+            (tile(view, "Oldest pending", &oldest, "time since it was due", None))
+            (rate_tile(view, stats))
+            (tile(view, "Dead letters", &dead, "not retried automatically", Some("dead")))
+        }
+    }
 }
 
 /// Renders the summary tiles of an outbox with subscriptions. They include the subscriptions'
 /// backlogs, because a dispatched event is not yet delivered.
 fn total_tiles(view: &View<'_>, stats: &OutboxStats, subscriptions: &SubscriptionStats) -> Html {
     let total = subscriptions.total();
-    let list = |state: &str| Some(view.events_link([("state", state)]));
     let undispatched = &subscriptions.undispatched;
     let pending_note = format!(
         "in all subscriptions; {} undispatched",
@@ -280,31 +265,18 @@ fn total_tiles(view: &View<'_>, stats: &OutboxStats, subscriptions: &Subscriptio
     let oldest = total
         .oldest_pending_age
         .map_or_else(|| "\u{2013}".to_owned(), format_duration);
-    let dead = total.dead_lettered;
-    html!(
-        "<section class=\"tiles\" aria-label=\"Summary\">{}{}{}{}</section>",
-        tile(
-            "tile",
-            "Pending",
-            &format_number(total.pending),
-            &pending_note,
-            list("pending")
-        ),
-        tile(
-            "tile",
-            "Oldest pending",
-            &oldest,
-            "in any subscription",
-            None
-        ),
-        rate_tile(view, stats),
-        dead_letter_tile(
-            dead,
-            &format_number(dead),
-            "in all subscriptions",
-            list("dead")
-        )
-    )
+    let (pending, dead) = (
+        format_number(total.pending),
+        format_number(total.dead_lettered),
+    );
+    html! {
+        section.tiles aria-label="Summary" {
+            (tile(view, "Pending", &pending, &pending_note, Some("pending")))
+            (tile(view, "Oldest pending", &oldest, "in any subscription", None))
+            (rate_tile(view, stats))
+            (tile(view, "Dead letters", &dead, "in all subscriptions", Some("dead")))
+        }
+    }
 }
 
 fn rate_tile(view: &View<'_>, stats: &OutboxStats) -> Html {
@@ -318,68 +290,63 @@ fn rate_tile(view: &View<'_>, stats: &OutboxStats) -> Html {
         Some(rate) => format!("{at_least}{}", format_number(rate.round() as u64)),
         None => "\u{2013}".to_owned(),
     };
-    let link = view.events_link([("state", "delivered")]);
     tile(
-        "tile",
+        view,
         "Delivered per minute",
         &rate,
         "5-minute average",
-        Some(link),
+        Some("delivered"),
     )
 }
 
-/// Renders the tile for `count` dead letters, shown as `value`.
-fn dead_letter_tile(count: u64, value: &str, note: &str, link: Option<String>) -> Html {
-    let class = if count > 0 { "tile bad" } else { "tile" };
-    tile(class, "Dead letters", value, note, link)
-}
-
-fn tile(class: &str, label: &str, value: &str, note: &str, link: Option<String>) -> Html {
-    let content = html!(
-        "<span>{}</span><strong>{}</strong><small>{}</small>",
-        label,
-        value,
-        note
-    );
-    match link {
-        Some(link) => html!("<a class=\"{}\" href=\"{}\">{}</a>", class, link, content),
-        None => html!("<div class=\"{}\">{}</div>", class, content),
+/// Renders a summary tile, which links to the events in `state`. It is red if it has dead letters.
+fn tile(view: &View<'_>, label: &str, value: &str, note: &str, state: Option<&str>) -> Html {
+    let content = html! { span { (label) } strong { (value) } small { (note) } };
+    html! {
+        @if let Some(state) = state {
+            @let link = view.events_link([("state", state)]);
+            a.tile.bad[state == "dead" && value != "0"] href=(link) { (content) }
+        } @else {
+            div.tile { (content) }
+        }
     }
 }
 
 /// Renders the charts of the last hour, or a note if fewer than two minutes are known.
 fn charts(view: &View<'_>, stats: &OutboxStats) -> Html {
     let minutes = &stats.last_hour.minutes;
-    if minutes.len() < 2 && stats.last_hour.is_truncated {
-        return html!("<p class=\"soft\">No charts, because of the event volume.</p>");
-    }
-    if minutes.len() < 2 {
-        return html!(
-            "<p class=\"soft\">No charts yet. Charts require delivered events to be retained for at least a minute.</p>"
-        );
-    }
-    let truncation_note = stats.last_hour.is_truncated.then(|| {
-        let minutes = minutes.len();
-        format!("Limited to the last {minutes} minutes because of the event volume. ")
-    });
     let limit = format_number(MAX_ACTIVITY_SEQUENCES);
-    let limit_note = stats.omits_old_events.then(|| match view.subscription() {
-        Some(_) => format!("Only deliveries of the outbox's newest {limit} events are counted. "),
-        None => format!("Only the newest {limit} deliveries are counted. "),
-    });
-    let scope_note = view
-        .covers_subscriptions()
-        .then_some("An event counts once for each of its subscriptions. ");
-    html!(
-        "<section class=\"charts\" aria-label=\"The last hour\">{}{}{}\
-         <p class=\"soft\">{}{}{}Based on retained events. Times are in UTC.</p></section>",
-        chart::throughput(minutes),
-        chart::backlog(minutes),
-        chart::oldest_pending_age(minutes),
-        scope_note,
-        limit_note,
-        truncation_note
-    )
+    html! {
+        @if minutes.len() >= 2 {
+            section.charts aria-label="The last hour" {
+                (chart::throughput(minutes))
+                (chart::backlog(minutes).unwrap_or_default())
+                (chart::oldest_pending_age(minutes))
+                p.soft {
+                    @if view.covers_subscriptions() {
+                        "An event counts once for each of its subscriptions. "
+                    }
+                    @if stats.omits_old_events && view.subscription().is_some() {
+                        "Only deliveries of the outbox's newest " (limit) " events are counted. "
+                    } @else if stats.omits_old_events {
+                        "Only the newest " (limit) " deliveries are counted. "
+                    }
+                    @if stats.last_hour.is_truncated {
+                        "Limited to the last " (minutes.len())
+                        " minutes because of the event volume. "
+                    }
+                    "Based on retained events. Times are in UTC."
+                }
+            }
+        } @else if stats.last_hour.is_truncated {
+            p.soft { "No charts, because of the event volume." }
+        } @else {
+            p.soft {
+                "No charts yet. Charts require delivered events to be retained for at least a \
+                 minute."
+            }
+        }
+    }
 }
 
 /// Renders the table of the most frequent errors, or nothing if there are none.
@@ -387,30 +354,34 @@ fn top_errors_section(view: &View<'_>, errors: &[ErrorGroup]) -> Html {
     if errors.is_empty() {
         return Html::default();
     }
-    let rows = errors.iter().map(|group| {
-        let text = error_search_text(&group.error);
-        let subscriptions =
-            (group.subscriptions.as_ref()).map(|all| describe_set(&all.name, all.count));
-        html!(
-            "<tr><td class=\"wide error\">{}</td><td class=\"topic\">{}</td>{}{}{}</tr>",
-            redact(&group.error),
-            describe_set(&group.topic, group.topics),
-            topics::subscription_cell(view, subscriptions.map(|text| html!("{}", text))),
-            count_cell(
-                view,
-                None,
-                "Retrying",
-                group.retrying,
-                "retrying",
-                ("q", &text)
-            ),
-            count_cell(view, None, "Dead letters", group.dead, "dead", ("q", &text))
-        )
-    });
-    html!(
-        "<section><h2>Top errors</h2><table class=\"counts\"><thead><tr><th>Last error</th><th>Topic</th>{}\
-         <th class=\"number\">Retrying</th><th class=\"number\">Dead letters</th></tr></thead><tbody>{}</tbody></table></section>",
-        topics::subscription_heading(view),
-        rows.collect::<Html>()
-    )
+    html! {
+        section {
+            h2 { "Top errors" }
+            table.counts {
+                thead {
+                    tr {
+                        th { "Last error" } th { "Topic" }
+                        @if view.covers_subscriptions() { th { "Subscription" } }
+                        th.number { "Retrying" } th.number { "Dead letters" }
+                    }
+                }
+                tbody { @for group in errors { (error_row(view, group)) } }
+            }
+        }
+    }
+}
+
+fn error_row(view: &View<'_>, group: &ErrorGroup) -> Html {
+    let text = error_search_text(&group.error);
+    let subscriptions =
+        (group.subscriptions.as_ref()).map(|all| html! { (describe_set(&all.name, all.count)) });
+    html! {
+        tr {
+            td.wide.error { (redact(&group.error)) }
+            td.topic { (describe_set(&group.topic, group.topics)) }
+            (topics::subscription_cell(view, subscriptions))
+            (count_cell(view, None, "Retrying", group.retrying, "retrying", ("q", &text)))
+            (count_cell(view, None, "Dead letters", group.dead, "dead", ("q", &text)))
+        }
+    }
 }

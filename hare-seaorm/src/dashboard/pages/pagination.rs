@@ -1,7 +1,8 @@
 //! Splits a list that is held in memory into pages.
 
+use maud::{Html, html};
+
 use crate::dashboard::format::format_number;
-use crate::dashboard::html::{Html, html};
 use crate::dashboard::view::View;
 
 const PAGE_SIZE: usize = 100;
@@ -15,7 +16,7 @@ pub(super) fn paginate<'a, T>(
     params: &[(&str, &str)],
     noun: &str,
     items: &'a [T],
-) -> (&'a [T], Option<Html>) {
+) -> (&'a [T], Html) {
     let last_page = items.len().div_ceil(PAGE_SIZE).max(1);
     let current_page = view
         .params
@@ -25,25 +26,20 @@ pub(super) fn paginate<'a, T>(
     let button = |label: &str, rel: &str, page: usize| {
         let page = page.to_string();
         let link = view.link(params.iter().copied().chain([("page", page.as_str())]));
-        html!(
-            "<a class=\"button\" href=\"{}\" rel=\"{}\">{}</a>",
-            link,
-            rel,
-            label
-        )
+        html! { a.button href=(link) rel=(rel) { (label) } }
     };
-    let navigation = (last_page > 1).then(|| {
-        html!(
-            "<nav class=\"pages\" aria-label=\"Pagination\">\
-             <span class=\"soft\">Page {} of {} ({} {})</span>{}{}</nav>",
-            current_page,
-            last_page,
-            format_number(items.len() as u64),
-            noun,
-            (current_page > 1).then(|| button("Previous", "prev", current_page - 1)),
-            (current_page < last_page).then(|| button("Next", "next", current_page + 1))
-        )
-    });
+    let navigation = html! {
+        @if last_page > 1 {
+            nav.pages aria-label="Pagination" {
+                span.soft {
+                    "Page " (current_page) " of " (last_page)
+                    " (" (format_number(items.len() as u64)) " " (noun) ")"
+                }
+                @if current_page > 1 { (button("Previous", "prev", current_page - 1)) }
+                @if current_page < last_page { (button("Next", "next", current_page + 1)) }
+            }
+        }
+    };
     (
         items
             .chunks(PAGE_SIZE)

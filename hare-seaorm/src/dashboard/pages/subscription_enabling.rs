@@ -1,9 +1,11 @@
 //! Enabling a disabled subscription: the confirmation page and the action.
 
 use axum::http::StatusCode;
+use maud::html;
 
+use super::cancel_button;
 use crate::admin::MissedEvents;
-use crate::dashboard::html::html;
+use crate::dashboard::submission::Outcome;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
 
@@ -12,31 +14,39 @@ pub(super) fn confirm(view: &View<'_>) -> Reply {
     let Some(selected) = view.subscription() else {
         return incomplete(view);
     };
-    let body = html!(
-        "<section class=\"message\"><h1>Enable {}?</h1><p>The outbox may still hold events that it \
-         has missed. A relay can send those first, in order per key.</p>\
-         <form method=\"post\" class=\"stacked\">{}<label>Missed events \
-         <select name=\"missed\" required><option value=\"\">Choose\u{2026}</option>\
-         <option value=\"send\">Send</option><option value=\"skip\">Skip</option></select></label>\
-         <div><button>Enable</button><a class=\"button\" href=\"{}\">Cancel</a></div>\
-         </form></section>",
-        &*selected.name,
-        view.hidden_fields(&[("act", "enable")]),
-        view.link([])
-    );
+    let body = html! {
+        section.message {
+            h1 { "Enable " (selected.name) "?" }
+            p {
+                "The outbox may still hold events that it has missed. A relay can send those \
+                 first, in order per key."
+            }
+            form method="post" class="stacked" {
+                (view.hidden_fields(&[("act", "enable")]))
+                label {
+                    "Missed events "
+                    select name="missed" required {
+                        option value="" { "Choose\u{2026}" }
+                        option value="send" { "Send" }
+                        option value="skip" { "Skip" }
+                    }
+                }
+                div { button { "Enable" } (cancel_button(view)) }
+            }
+        }
+    };
     view.page(Tab::None, "Enable a subscription", body)
 }
 
-/// Enables the selected subscription, and redirects to its overview.
-pub(super) async fn perform(view: &View<'_>) -> Result<Reply, Error> {
+/// Enables the selected subscription.
+pub(super) async fn perform(view: &View<'_>) -> Result<Outcome, Error> {
     let (name, missed) = match (view.subscription(), view.params.get("missed")) {
         (Some(selected), Some("send")) => (&selected.name, MissedEvents::Send),
         (Some(selected), Some("skip")) => (&selected.name, MissedEvents::Skip),
-        _ => return Ok(incomplete(view)),
+        _ => return Ok(Outcome::Refused(incomplete(view))),
     };
     let enabled = view.admin.enable_subscription(name, missed).await?;
-    let done = if enabled { "enable-1" } else { "enable-0" };
-    Ok(Reply::Redirect(view.link([("done", done)])))
+    Ok(Outcome::Done(format!("enable-{}", u8::from(enabled))))
 }
 
 fn incomplete(view: &View<'_>) -> Reply {

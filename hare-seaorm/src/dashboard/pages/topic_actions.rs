@@ -4,15 +4,19 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use chrono::Utc;
+use maud::{Html, html};
 
+use super::cancel_button;
 use super::delivery_status::{describe_pause, is_inherited};
 use super::filters::EXACT_TOPIC;
+use super::topics::recent_topics;
 use crate::admin::TopicPause;
-use crate::dashboard::html::{Html, html};
 use crate::dashboard::params::quote_if_needed;
+use crate::dashboard::submission::Outcome;
 use crate::dashboard::view::{Reply, Tab, View};
-use crate::dashboard::widgets::text_input;
-use crate::error::Error;
+use crate::dashboard::widgets::TextInput;
+use crate::error::{ConfigError, Error};
+use crate::event::topics::TopicPattern;
 
 /// The choices for the length of a pause: the value of the `minutes` field, and its label.
 const PAUSE_DURATIONS: [(&str, &str); 5] = [
@@ -40,43 +44,65 @@ fn pause_pattern(view: &View<'_>) -> (String, Option<Html>) {
     let Some((prefix, _)) = topic.split_once(['*', '?']) else {
         return (topic.to_owned(), None);
     };
-    let scope = match prefix {
-        "" => html!("all topics"),
-        _ => html!(
-            "every topic that starts with <code>{}</code>",
-            quote_if_needed(prefix)
-        ),
+    let warning = html! {
+        p.error {
+            code { (quote_if_needed(topic)) }
+            " cannot be paused on its own, because a pause cannot match a literal "
+            code { "*" } " or " code { "?" } ". The pattern below "
+            b {
+                @if prefix.is_empty() {
+                    "pauses all topics"
+                } @else {
+                    "pauses every topic that starts with " code { (quote_if_needed(prefix)) }
+                }
+            }
+            "."
+        }
     };
-    let warning = html!(
-        "<p class=\"error\"><code>{}</code> cannot be paused on its own, because a pause cannot match a \
-         literal <code>*</code> or <code>?</code>. The pattern below <b>pauses {}</b>.</p>",
-        quote_if_needed(topic),
-        scope
-    );
     (format!("{prefix}*"), Some(warning))
 }
 
-/// Returns the form for pausing a topic, prefilled with the requested one.
+/// Returns the form for pausing a topic, prefilled from the request.
 pub(super) fn confirm_pause(view: &View<'_>) -> Reply {
-    let options = PAUSE_DURATIONS
-        .iter()
-        .map(|(minutes, label)| html!("<option value=\"{}\">{}</option>", minutes, label));
     let (pattern, warning) = pause_pattern(view);
-    let body = html!(
-        "<section class=\"message\"><h1>Pause a topic</h1><p>All relays stop claiming the topic's events \
-         within a second. New events are still written and stay pending. They block later events with the \
-         same ordering key.</p>{}{}<form method=\"post\" class=\"stacked\">{}\
-         <label><span>Topic, or a prefix followed by <code>*</code></span>{}</label>\
-         <label>Reason (optional) <input name=\"reason\" maxlength=\"1000\" autofocus></label>\
-         <label>Duration <select name=\"minutes\">{}</select></label>\
-         <div><button>Pause</button><a class=\"button\" href=\"{}\">Cancel</a></div></form></section>",
-        view.scope_note(),
-        warning,
-        view.hidden_fields(&[("act", "pause")]),
-        text_input("topic", Some(pattern.as_str()), html!("required")),
-        options.collect::<Html>(),
-        view.link([])
-    );
+    let input = TextInput {
+        name: "topic",
+        is_required: true,
+        ..TextInput::default()
+    };
+    let body = html! {
+        section.message {
+            h1 { "Pause a topic" }
+            p {
+                "All relays stop claiming the topic's events within a second. New events are still \
+                 written and stay pending. They block later events with the same ordering key."
+            }
+            (view.scope_note())
+            (warning.unwrap_or_default())
+            form method="post" class="stacked" {
+                (view.hidden_fields(&[("act", "pause")]))
+                label {
+                    span { "Topic, or a prefix followed by " code { "*" } }
+                    (input.render(Some(&pattern)))
+                }
+                label {
+                    "Reason (optional) "
+                    input name="reason" value=[view.params.get("reason")] maxlength="1000"
+                        autofocus;
+                }
+                label {
+                    "Duration "
+                    select name="minutes" {
+                        @for (minutes, label) in PAUSE_DURATIONS {
+                            @let is_selected = view.params.get("minutes") == Some(minutes);
+                            option value=(minutes) selected[is_selected] { (label) }
+                        }
+                    }
+                }
+                div { button { "Pause" } (cancel_button(view)) }
+            }
+        }
+    };
     view.page(Tab::None, "Pause a topic", body)
 }
 
@@ -100,16 +126,22 @@ pub(super) async fn confirm_resume(view: &View<'_>) -> Result<Reply, Error> {
             }),
         );
     };
-    let body = html!(
-        "<section class=\"message\"><h1>Resume {}?</h1><p>{}</p>{}\
-         <p>Relays start delivering its pending events immediately. Deliveries cannot be undone.</p>\
-         <form method=\"post\">{}<button>Resume</button><a class=\"button\" href=\"{}\">Cancel</a></form></section>",
-        quote_if_needed(topic),
-        describe_pause(pause, Utc::now()),
-        view.scope_note(),
-        view.hidden_fields(&[("act", "resume"), ("topic", topic)]),
-        view.link([])
-    );
+    let body = html! {
+        section.message {
+            h1 { "Resume " (quote_if_needed(topic)) "?" }
+            p { (describe_pause(pause, Utc::now())) }
+            (view.scope_note())
+            p {
+                "Relays start delivering its pending events immediately. Deliveries cannot be \
+                 undone."
+            }
+            form method="post" {
+                (view.hidden_fields(&[("act", "resume"), ("topic", topic)]))
+                button { "Resume" }
+                (cancel_button(view))
+            }
+        }
+    };
     Ok(view.page(Tab::None, "Resume a topic", body))
 }
 
@@ -128,30 +160,64 @@ fn inherited_pause_page(view: &View<'_>, pauses: &[TopicPause], topic: &str) -> 
     })
 }
 
-/// Pauses the topic or pattern in the form, and redirects to the overview.
-pub(super) async fn pause_topic(view: &View<'_>) -> Result<Reply, Error> {
+/// Pauses the topic or pattern in the form. If the form is invalid, shows it again.
+///
+/// A pattern that matches no topic is accepted, because its events may be yet to come.
+pub(super) async fn pause_topic(view: &View<'_>) -> Result<Outcome, Error> {
     let topic = view.params.get("topic").unwrap_or_default();
+    match start_pause(view, topic).await {
+        Err(Error::Config(error)) => {
+            Ok(Outcome::Refused(confirm_pause(&view.with_invalid(&error))))
+        }
+        Err(error) => Err(error),
+        // The pause is active, so a failed lookup must not be reported as its failure. The overview
+        // that follows runs into the same error.
+        Ok(()) if topic == "*" || is_in_use(view, topic).await.unwrap_or(true) => {
+            Ok(Outcome::Done("pause-1".to_owned()))
+        }
+        Ok(()) => Ok(Outcome::Done("unmatched_pause-1".to_owned())),
+    }
+}
+
+/// Returns true if `pattern` matches a recent or an undelivered event.
+async fn is_in_use(view: &View<'_>, pattern: &str) -> Result<bool, Error> {
+    let pattern = TopicPattern::parse_stored(pattern).map_err(ConfigError::new)?;
+    let recent = recent_topics(view).await?;
+    if recent.iter().any(|topic| pattern.matches(topic)) {
+        return Ok(true);
+    }
+    let stats = view
+        .outbox
+        .stats(&view.admin, view.covers_subscriptions())
+        .await?;
+    Ok(stats
+        .topics
+        .iter()
+        .any(|counts| pattern.matches(&counts.topic)))
+}
+
+async fn start_pause(view: &View<'_>, topic: &str) -> Result<(), Error> {
     let mut pause = view.admin.pause(topic);
     if let Some(reason) = view.params.get("reason") {
         pause = pause.reason(reason);
     }
-    if let Some(minutes) = view.params.get_parsed::<u32>("minutes") {
-        pause = pause.lasting(Duration::from_secs(u64::from(minutes) * 60));
+    if let Some(minutes) = view.params.get("minutes") {
+        let invalid = |_| ConfigError::new("the duration must be a number of minutes");
+        let minutes: u32 = minutes.parse().map_err(invalid)?;
+        pause = pause.lasting(Duration::from_mins(minutes.into()));
     }
-    pause.await?;
-    Ok(Reply::Redirect(view.link([("done", "pause-1")])))
+    pause.await
 }
 
-/// Resumes the topic or pattern in the form, and redirects to the overview.
-pub(super) async fn resume_topic(view: &View<'_>) -> Result<Reply, Error> {
+/// Resumes the topic or pattern in the form.
+pub(super) async fn resume_topic(view: &View<'_>) -> Result<Outcome, Error> {
     let topic = view.params.get("topic").unwrap_or_default();
     let was_paused = view.admin.resume(topic).await?;
     if !was_paused && view.subscription().is_some() {
         let pauses = view.admin.stored_pauses().await?;
         if let Some(error_page) = inherited_pause_page(view, &pauses, topic) {
-            return Ok(error_page);
+            return Ok(Outcome::Refused(error_page));
         }
     }
-    let done = if was_paused { "resume-1" } else { "resume-0" };
-    Ok(Reply::Redirect(view.link([("done", done)])))
+    Ok(Outcome::Done(format!("resume-{}", u8::from(was_paused))))
 }

@@ -1,6 +1,9 @@
 //! The lists of topics and of pauses. The overview shows the start of each.
 
+use std::collections::HashSet;
+
 use chrono::Utc;
+use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 
 use super::delivery_status::{describe_pause, pause_scope_note, resume_button};
@@ -8,16 +11,17 @@ use super::filters::topic_param;
 use super::pagination::paginate;
 use crate::admin::TopicPause;
 use crate::dashboard::format::{format_number, pluralize, relative_time};
-use crate::dashboard::html::{Html, html};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::stats::OutboxStats;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
+use crate::store::check::survey::Survey;
 use crate::store::inspect::statistics::{MAX_SCANNED_EVENTS, UndeliveredCounts};
 
 const MAX_TOPICS_ON_OVERVIEW: usize = 25;
 const MAX_PAUSES_ON_OVERVIEW: usize = 5;
+const MAX_IDLE_TOPICS: usize = 100;
 
 /// Returns the active pauses of everything that the page covers, oldest first.
 pub(super) async fn load_pauses(view: &View<'_>) -> Result<Vec<TopicPause>, Error> {
@@ -27,21 +31,65 @@ pub(super) async fn load_pauses(view: &View<'_>) -> Result<Vec<TopicPause>, Erro
     view.admin.stored_pauses().await
 }
 
-/// Renders a page of the topics that have undelivered events, most urgent first.
+/// Returns the sorted topics of the outbox's newest events, as far as the selected queue has them.
+pub(super) async fn recent_topics(view: &View<'_>) -> Result<Vec<String>, Error> {
+    let store = view.admin.store()?.for_outbox();
+    let mut topics = Survey::Store(&store).recent_topics().await?;
+    if let Some(selected) = view.subscription() {
+        let subscriptions = store.subscriptions().await?;
+        let stored = subscriptions.get(selected.id);
+        topics.retain(|topic, _| stored.is_some_and(|stored| stored.matches(topic)));
+    }
+    Ok(topics.into_keys().collect())
+}
+
+/// Renders a page of the topics that have undelivered events, most urgent first. The first page
+/// also lists the other recent topics.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let stats = view
         .outbox
         .stats(&view.admin, view.covers_subscriptions())
         .await?;
     let pauses = load_pauses(view).await?;
+    let mut idle = Vec::new();
+    if view.params.get_parsed::<usize>("page").unwrap_or(1) <= 1 {
+        idle = recent_topics(view).await?;
+        let listed: HashSet<_> = stats.topics.iter().map(|counts| &counts.topic).collect();
+        idle.retain(|topic| !listed.contains(topic));
+    }
     let (topics, navigation) = paginate(view, &[("show", "topics")], "topics", &stats.topics);
-    let body = html!(
-        "{}<section><h1>Topics with undelivered events</h1>{}</section>{}",
-        view.subscription_filter(&[("show", "topics")]),
-        topics_table(view, &stats, topics, &pauses),
-        navigation
-    );
+    let body = html! {
+        (view.subscription_filter(&[("show", "topics")]))
+        section {
+            h1 { "Topics with undelivered events" }
+            (topics_table(view, &stats, topics, &pauses))
+        }
+        (navigation)
+        @if !idle.is_empty() { (idle_section(view, &idle, &pauses)) }
+        div.acts { (view.action_button("Pause another topic\u{2026}", &[("act", "pause")])) }
+    };
     Ok(view.page(Tab::Topics, "Topics", body))
+}
+
+/// Renders the recent topics that have no undelivered events.
+fn idle_section(view: &View<'_>, topics: &[String], pauses: &[TopicPause]) -> Html {
+    html! {
+        section {
+            h2 { "Other recent topics" }
+            table.counts {
+                thead { tr { th { "Topic" } th {} } }
+                tbody {
+                    @for topic in topics.iter().take(MAX_IDLE_TOPICS) {
+                        tr { (topic_cell(view, topic)) (pause_cell(view, None, topic, pauses)) }
+                    }
+                }
+            }
+            @if topics.len() > MAX_IDLE_TOPICS {
+                @let omitted = (topics.len() - MAX_IDLE_TOPICS) as u64;
+                p.soft { (format_number(omitted)) " more not shown." }
+            }
+        }
+    }
 }
 
 /// Renders a page of the active pauses, oldest first.
@@ -49,20 +97,16 @@ pub(super) async fn pauses_page(view: &View<'_>) -> Result<Reply, Error> {
     view.admin.require_table().await?;
     let pauses = load_pauses(view).await?;
     let (pauses, navigation) = paginate(view, &[("show", "pauses")], "pauses", &pauses);
-    let list = if pauses.is_empty() {
-        html!("<p class=\"none\">No topics are paused.</p>")
-    } else {
-        html!(
-            "<ul class=\"needs\">{}</ul>",
-            pause_items(view, pauses, Utc::now())
-        )
+    let body = html! {
+        (view.subscription_filter(&[("show", "pauses")]))
+        div.title { h1 { "Paused topics" } }
+        @if pauses.is_empty() {
+            p.none { "No topics are paused." }
+        } @else {
+            ul.needs { (pause_items(view, pauses, Utc::now())) }
+        }
+        (navigation)
     };
-    let body = html!(
-        "{}<div class=\"title\"><h1>Paused topics</h1></div>{}{}",
-        view.subscription_filter(&[("show", "pauses")]),
-        list,
-        navigation
-    );
     Ok(view.page(Tab::None, "Paused topics", body))
 }
 
@@ -75,64 +119,58 @@ pub(super) fn overview_section(
     let (shown, omitted) = stats
         .topics
         .split_at(stats.topics.len().min(MAX_TOPICS_ON_OVERVIEW));
-    let more = (!omitted.is_empty()).then(|| {
-        html!(
-            "<p class=\"pages\"><span class=\"soft\">{} not shown.</span>{}</p>",
-            pluralize(omitted.len() as u64, "more topic", "more topics"),
-            link_button("View all topics", &view.link([("show", "topics")]))
-        )
-    });
-    html!(
-        "<section><h2>Topics with undelivered events</h2>{}{}</section>",
-        topics_table(view, stats, shown, pauses),
-        more
-    )
+    html! {
+        section {
+            h2 { "Topics with undelivered events" }
+            (topics_table(view, stats, shown, pauses))
+            @if !omitted.is_empty() {
+                p.pages {
+                    span.soft {
+                        (pluralize(omitted.len() as u64, "more topic", "more topics")) " not shown."
+                    }
+                    (link_button("View all topics", &view.link([("show", "topics")])))
+                }
+            }
+        }
+    }
 }
 
 /// Returns the overview's alerts for the oldest pauses.
 pub(super) fn pause_alerts(view: &View<'_>, pauses: &[TopicPause], now: DateTimeUtc) -> Html {
     let (shown, omitted) = pauses.split_at(pauses.len().min(MAX_PAUSES_ON_OVERVIEW));
-    let more = (!omitted.is_empty()).then(|| {
-        html!(
-            "<li><p>{} not shown.</p>{}</li>",
-            pluralize(omitted.len() as u64, "more pause", "more pauses"),
-            link_button("View all pauses", &view.link([("show", "pauses")]))
-        )
-    });
-    html!("{}{}", pause_items(view, shown, now), more)
+    html! {
+        (pause_items(view, shown, now))
+        @if !omitted.is_empty() {
+            li {
+                p { (pluralize(omitted.len() as u64, "more pause", "more pauses")) " not shown." }
+                (link_button("View all pauses", &view.link([("show", "pauses")])))
+            }
+        }
+    }
 }
 
 /// Renders an `<li>` for each pause.
 fn pause_items(view: &View<'_>, pauses: &[TopicPause], now: DateTimeUtc) -> Html {
-    pauses
-        .iter()
-        .map(|pause| {
-            let subscription = (pause.subscription.as_deref())
-                .filter(|_| view.covers_subscriptions())
-                .map(|name| html!("<b>{}</b>: ", name));
-            html!(
-                "<li><p>{}{}{}</p>{}</li>",
-                subscription,
-                describe_pause(pause, now),
-                pause_scope_note(view, pause),
-                resume_button(view, pause)
-            )
-        })
-        .collect()
+    html! {
+        @for pause in pauses {
+            li {
+                p {
+                    @if view.covers_subscriptions() && let Some(name) = &pause.subscription {
+                        b { (name) } ": "
+                    }
+                    (describe_pause(pause, now)) (pause_scope_note(view, pause))
+                }
+                (resume_button(view, pause))
+            }
+        }
+    }
 }
 
-/// Renders the heading of the column of subscriptions, if the page covers them all.
-pub(super) fn subscription_heading(view: &View<'_>) -> Option<Html> {
-    view.covers_subscriptions()
-        .then(|| html!("<th>Subscription</th>"))
-}
-
-/// Renders a cell of that column. `subscription` is `None` for the events in the outbox table.
-pub(super) fn subscription_cell(view: &View<'_>, subscription: Option<Html>) -> Option<Html> {
-    let content =
-        subscription.unwrap_or_else(|| html!("<span class=\"soft\">not dispatched</span>"));
-    view.covers_subscriptions()
-        .then(|| html!("<td class=\"in\">{}</td>", content))
+/// Renders a cell of the column of subscriptions, if the page covers them all. `subscription` is
+/// `None` for the events in the outbox table.
+pub(super) fn subscription_cell(view: &View<'_>, subscription: Option<Html>) -> Html {
+    let content = subscription.unwrap_or(html! { span.soft { "not dispatched" } });
+    html! { @if view.covers_subscriptions() { td class="in" { (content) } } }
 }
 
 /// Renders a table cell with the count `events`. A nonzero count links to the list of events,
@@ -145,14 +183,11 @@ pub(super) fn count_cell(
     state: &str,
     filter: (&str, &str),
 ) -> Html {
-    match events {
-        0 => html!("<td class=\"number soft\" data-label=\"{}\">0</td>", label),
-        _ => html!(
-            "<td class=\"number\" data-label=\"{}\"><a href=\"{}\">{}</a></td>",
-            label,
-            view.queue_link(subscription, [("show", "events"), ("state", state), filter]),
-            format_number(events)
-        ),
+    let link = view.queue_link(subscription, [("show", "events"), ("state", state), filter]);
+    html! {
+        td.number.soft[events == 0] data-label=(label) {
+            @if events == 0 { "0" } @else { a href=(link) { (format_number(events)) } }
+        }
     }
 }
 
@@ -164,52 +199,77 @@ fn topics_table(
     pauses: &[TopicPause],
 ) -> Html {
     if topics.is_empty() {
-        return html!("<p class=\"soft\">No undelivered events.</p>");
+        return html! { p.soft { "No undelivered events." } };
     }
-    let rows = topics.iter().map(|topic| {
-        let name = topic.topic.as_str();
-        let filter = topic_param(name);
-        let queue = topic.subscription.as_deref();
-        let applies = |pause: &TopicPause| {
-            let is_of_queue = pause.subscription.is_none()
-                || !view.covers_subscriptions()
-                || pause.subscription.as_deref() == queue;
-            is_of_queue && pause.includes(name)
-        };
-        let pause_control = if pauses.iter().any(applies) {
-            Some(html!("<span class=\"chip\">paused</span>"))
-        } else {
-            view.queue_action_button(queue, "Pause\u{2026}", &[("act", "pause"), filter])
-        };
-        let subscription = queue.map(|name| {
-            let link = view.subscription_link(name, [("show", "topics")]);
-            html!("<a href=\"{}\">{}</a>", link, name)
-        });
-        html!(
-            "<tr><td class=\"wide topic\"><a href=\"{}\">{}</a></td>{}{}\
-             <td class=\"number\" data-label=\"Oldest\">{}</td>{}{}<td class=\"act\">{}</td></tr>",
-            view.events_link([filter]),
-            quote_if_needed(name),
-            subscription_cell(view, subscription),
-            count_cell(view, queue, "Pending", topic.pending, "pending", filter),
-            topic.due_since.map(|since| relative_time(since, stats.now)),
-            count_cell(view, queue, "Retrying", topic.retrying, "retrying", filter),
-            count_cell(view, queue, "Dead letters", topic.dead, "dead", filter),
-            pause_control
-        )
+    html! {
+        @if stats.is_partial() {
+            p.soft {
+                "Topic and error counts cover only " (format_number(MAX_SCANNED_EVENTS as u64))
+                " of the pending events."
+            }
+        }
+        table.counts {
+            thead {
+                tr {
+                    th { "Topic" }
+                    @if view.covers_subscriptions() { th { "Subscription" } }
+                    th.number { "Pending" } th.number { "Oldest" } th.number { "Retrying" }
+                    th.number { "Dead letters" } th {}
+                }
+            }
+            tbody { @for topic in topics { (topic_row(view, topic, pauses, stats.now)) } }
+        }
+    }
+}
+
+fn topic_row(
+    view: &View<'_>,
+    topic: &UndeliveredCounts,
+    pauses: &[TopicPause],
+    now: DateTimeUtc,
+) -> Html {
+    let filter = topic_param(&topic.topic);
+    let queue = topic.subscription.as_deref();
+    let subscription = queue.map(|name| {
+        html! { a href=(view.subscription_link(name, [("show", "topics")])) { (name) } }
     });
-    let partial_note = stats.is_partial().then(|| {
-        html!(
-            "<p class=\"soft\">Topic and error counts cover only {} of the pending events.</p>",
-            format_number(MAX_SCANNED_EVENTS as u64)
-        )
+    html! {
+        tr {
+            (topic_cell(view, &topic.topic))
+            (subscription_cell(view, subscription))
+            (count_cell(view, queue, "Pending", topic.pending, "pending", filter))
+            td.number data-label="Oldest" {
+                @if let Some(since) = topic.due_since { (relative_time(since, now)) }
+            }
+            (count_cell(view, queue, "Retrying", topic.retrying, "retrying", filter))
+            (count_cell(view, queue, "Dead letters", topic.dead, "dead", filter))
+            (pause_cell(view, queue, &topic.topic, pauses))
+        }
+    }
+}
+
+fn topic_cell(view: &View<'_>, topic: &str) -> Html {
+    let link = view.events_link([topic_param(topic)]);
+    html! { td.wide.topic { a href=(link) { (quote_if_needed(topic)) } } }
+}
+
+/// Renders the cell with the button that pauses or resumes `topic` in the subscription `queue`, or
+/// in the selected queue.
+fn pause_cell(view: &View<'_>, queue: Option<&str>, topic: &str, pauses: &[TopicPause]) -> Html {
+    let pause = pauses.iter().find(|pause| {
+        let is_of_queue = pause.subscription.is_none()
+            || !view.covers_subscriptions()
+            || pause.subscription.as_deref() == queue;
+        is_of_queue && pause.includes(topic)
     });
-    html!(
-        "{}<table class=\"counts\"><thead><tr><th>Topic</th>{}<th class=\"number\">Pending</th>\
-         <th class=\"number\">Oldest</th><th class=\"number\">Retrying</th>\
-         <th class=\"number\">Dead letters</th><th></th></tr></thead><tbody>{}</tbody></table>",
-        partial_note,
-        subscription_heading(view),
-        rows.collect::<Html>()
-    )
+    html! {
+        td.act {
+            @if let Some(pause) = pause {
+                span.chip { "paused" } " " (resume_button(view, pause))
+            } @else {
+                @let params = [("act", "pause"), topic_param(topic)];
+                (view.queue_action_button(queue, "Pause\u{2026}", &params))
+            }
+        }
+    }
 }

@@ -11,6 +11,9 @@
 //! On a store [across subscriptions](Store::across_subscriptions), an event has a row for each
 //! subscription, and the results name that subscription.
 
+use std::collections::BTreeSet;
+
+use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, Statement};
 use uuid::Uuid;
 
@@ -22,12 +25,14 @@ use crate::event::topics::TopicFilter;
 use crate::json::JsonText;
 use crate::store::operate::dead_letters::read_subscription;
 use crate::store::queue::backlog::{is_dead, is_pending};
-use crate::store::run::{Store, or_default};
+use crate::store::run::{Store, or_default, sequence};
 use crate::store::sql::conventions::dispatched::{self, is_dispatched};
 use crate::store::sql::conventions::last_error::postponed_condition;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::topics::{and_topics, and_topics_indexed};
-use crate::store::sql::{Fragment, inline_number, number, padded, sql, statement, table_sql};
+use crate::store::sql::{
+    Fragment, inline_number, max_list_len, number, padded, sql, statement, table_sql,
+};
 use crate::store::subscriptions::listing::{SubscriptionGroup, deliveries_by_sequence};
 
 /// Search results omit a payload or headers larger than this.
@@ -71,6 +76,8 @@ pub(crate) struct SearchFilter {
     pub(crate) text: Option<String>,
     /// A case-insensitive substring of the payload or the headers.
     pub(crate) body: Option<String>,
+    /// The exact name and value of a header.
+    pub(crate) header: Option<(String, String)>,
     /// The transaction id in the headers.
     pub(crate) transaction_id: Option<Uuid>,
     /// The events' ids. The list must not be empty.
@@ -85,7 +92,7 @@ pub(crate) struct SearchFilter {
 impl SearchFilter {
     /// Returns whether the search reads payloads or headers.
     pub(crate) fn reads_bodies(&self) -> bool {
-        self.body.is_some() || self.transaction_id.is_some()
+        self.body.is_some() || self.header.is_some() || self.transaction_id.is_some()
     }
 
     /// Returns whether a search of the outbox table looks up each event's errors in subscriptions.
@@ -128,12 +135,15 @@ pub(crate) enum SearchScope {
 pub(crate) struct SearchHit {
     pub(crate) event: ListedEvent,
     pub(crate) headers: Option<JsonText>,
+    pub(crate) published_at: Option<DateTimeUtc>,
     /// Whether the row was published by a dispatch instead of a delivery.
     pub(crate) is_dispatched: bool,
     /// The row's subscription, in a search across subscriptions.
     pub(crate) subscription: Option<SubscriptionRef>,
     /// The subscriptions whose state `event` shows, if the hit stands for all rows of an event.
     pub(crate) summarised: Option<SubscriptionGroup>,
+    /// Whether those subscriptions have received the event, but another one lacks it.
+    pub(crate) is_partly_delivered: bool,
 }
 
 impl SearchHit {
@@ -169,7 +179,9 @@ impl Store {
                 event: read_listed(row)?,
                 headers: row.try_get("", "headers").ok(),
                 subscription: read_subscription(row).ok(),
+                published_at: row.try_get("", "published_at")?,
                 summarised: None,
+                is_partly_delivered: false,
             })
         })
         .await
@@ -190,6 +202,26 @@ impl Store {
             })
         })
         .await
+    }
+
+    /// Counts the pending events that these dead letters block. It stops once it has `limit`.
+    pub(crate) async fn count_blocked(
+        &self,
+        dead_letters: &[Uuid],
+        limit: usize,
+    ) -> Result<usize, Error> {
+        let mut blocked = BTreeSet::new();
+        for ids in dead_letters.chunks(max_list_len(self.backend())) {
+            let statement = blocked_statement(&self.names, ids, limit);
+            blocked.extend(
+                self.all("counting blocked events", statement, sequence)
+                    .await?,
+            );
+            if blocked.len() >= limit {
+                break;
+            }
+        }
+        Ok(blocked.len())
     }
 
     /// Returns the outbox's lowest and highest sequence, or `(0, 0)` if its table is empty.
@@ -425,6 +457,8 @@ fn and_filter(names: &TableNames, filter: &SearchFilter) -> Fragment {
         filter
             .transaction_id
             .map(|id| any_contains(backend, &body_columns[1..], &id.to_string())),
+        (filter.header.as_ref())
+            .map(|(name, value)| has_header(backend, body_columns[1], name, value)),
         body.map(|body| sql!("({any})", any = any_contains(backend, &body_columns, body))),
     ];
     let and = |condition: Fragment| sql!(" AND {condition}", condition);
@@ -446,6 +480,45 @@ fn any_contains(backend: DbBackend, columns: &[&str], text: &str) -> Fragment {
     Fragment::joined(" OR ", columns.iter().map(column_contains))
 }
 
+/// Returns the condition that the JSON text in `column` has the header `name` with exactly `value`.
+fn has_header(backend: DbBackend, column: &str, name: &str, value: &str) -> Fragment {
+    let column = Fragment::text(column);
+    match backend {
+        // `->>` fails if any header has a NUL. The first replacement protects escaped backslashes.
+        DbBackend::Postgres => sql!(
+            "CAST(replace(replace({column}, chr(92) || chr(92), chr(92) || 'u005c'), chr(92) || 'u0000', chr(92) || 'ufffd') AS json) ->> {name} = {value}",
+            column,
+            name,
+            value
+        ),
+        DbBackend::MySql => sql!(
+            "CAST(CONVERT(JSON_UNQUOTE(JSON_EXTRACT({column}, {path})) USING utf8mb4) AS BINARY) = CAST({value} AS BINARY)",
+            column,
+            path = format!("$.{}", serde_json::Value::from(name)),
+            value
+        ),
+        _ => sql!(
+            "EXISTS (SELECT 1 FROM json_each(CASE WHEN json_valid({column}) THEN {column} END) AS h WHERE h.key = {name} AND CAST(h.value AS TEXT) = {value})",
+            column,
+            name,
+            value
+        ),
+    }
+}
+
+fn blocked_statement(names: &TableNames, dead_letters: &[Uuid], limit: usize) -> Statement {
+    statement!(
+        names,
+        "SELECT DISTINCT o.sequence FROM {table} AS e\
+         \nJOIN {table} AS o ON {o_scope}o.ordering_key = e.ordering_key AND o.sequence > e.sequence\
+         \nWHERE {e_scope}{is_dead} AND NOT e.releases_key AND e.id IN ({ids}) AND {is_pending} LIMIT {limit}",
+        is_dead = is_dead("e."),
+        ids = padded(dead_letters),
+        is_pending = is_pending("o."),
+        limit = number(limit),
+    )
+}
+
 fn sequence_range_statement(names: &TableNames) -> Statement {
     statement!(
         names,
@@ -464,6 +537,7 @@ mod tests {
             ordering_key: Some("k".to_owned()),
             text: Some("refused".to_owned()),
             body: Some("order 7".to_owned()),
+            header: Some(("user".to_owned(), "ada".to_owned())),
             ..SearchFilter::default()
         };
         let dead = SearchFilter {
@@ -481,6 +555,7 @@ mod tests {
             sequence_range_statement(names),
             hits_statement(names, &narrow, range, 50),
             ids_statement(names, &dead, SearchScope::Undelivered { below: 100 }, 50),
+            blocked_statement(names, &[Uuid::nil()], 101),
         ]
     }
 

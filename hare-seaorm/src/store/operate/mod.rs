@@ -3,6 +3,10 @@
 pub(crate) mod cleanup;
 pub(crate) mod dead_letters;
 mod expiry;
+#[cfg(feature = "dashboard")]
+pub(crate) mod forms;
 pub(crate) mod operations;
+#[cfg(feature = "dashboard")]
+mod outages;
 pub(crate) mod retry_requests;
 mod retrying;
