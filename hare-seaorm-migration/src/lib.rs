@@ -86,6 +86,7 @@ mod m20270105_000001_hare_convert_to_utf8mb4;
 mod m20270106_000001_hare_restrict_inbox;
 mod m20270106_000002_hare_restrict_tables;
 mod m20270107_000001_hare_add_disabling;
+mod m20270108_000001_hare_create_form;
 mod outbox_table;
 mod privileges;
 #[cfg(feature = "sql")]
@@ -138,6 +139,7 @@ pub fn recommended_migrations() -> Vec<Box<dyn MigrationTrait>> {
         Box::new(m20270106_000001_hare_restrict_inbox::Migration),
         Box::new(m20270106_000002_hare_restrict_tables::Migration),
         Box::new(m20270107_000001_hare_add_disabling::Migration),
+        Box::new(m20270108_000001_hare_create_form::Migration),
     ]
 }
 

@@ -4,6 +4,7 @@
 //! a tab does when it becomes visible, and advance the page's clock.
 
 use axum::Router;
+use axum::body::to_bytes;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn_with_state};
@@ -23,6 +24,8 @@ use crate::site::{deliver, write};
 #[derive(Clone, Copy, PartialEq)]
 enum Server {
     Healthy,
+    /// Answers with counts that it has cached for a minute or more.
+    Cached,
     BadGateway,
     LoginRedirect,
     LoginPage,
@@ -43,6 +46,11 @@ async fn answer(
     }
     let state = *server.borrow();
     match state {
+        Server::Cached => {
+            let page = to_bytes(next.run(request).await.into_body(), usize::MAX).await;
+            let page = String::from_utf8(page.unwrap().into()).unwrap();
+            Html(page.replace("data-age=\"", "data-age=\"6000")).into_response()
+        }
         Server::BadGateway => StatusCode::BAD_GATEWAY.into_response(),
         Server::LoginRedirect => Redirect::to("/login").into_response(),
         Server::LoginPage => Html("<main id=main><h1>Log in</h1></main>").into_response(),
@@ -197,6 +205,13 @@ async fn an_overview_that_is_not_refreshed_says_since_when_and_is_not_green() {
             .await;
         recover(&mut page).await;
     }
+
+    page.server.send_replace(Server::Cached);
+    page.refresh_until(&format!(
+        "$('#live').textContent.startsWith('As of') && !({IS_GREEN})"
+    ))
+    .await;
+    recover(&mut page).await;
 
     // A tab that was hidden for an hour warns as soon as it is visible, before any response.
     let show_after_an_hour = "

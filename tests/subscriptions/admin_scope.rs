@@ -227,3 +227,28 @@ async fn the_admin_types_serialise_as_the_command_line_prints_them(t: TestDb) {
         assert_eq!(status.pointer(path), Some(&value), "{path} in {status}");
     }
 }
+
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn an_outage_is_reported_after_a_command_has_dead_lettered_its_event(t: TestDb) {
+    let (relay, [mail]) = relay_for(&t.db, ["mail"]);
+    mail.fail_when(|_| Some(DeliveryError::unavailable("no route")));
+    write(&t, "order", Some("a")).await;
+    flush(&relay).await;
+    write(&t, "order", Some("a")).await;
+    write(&t, "order", Some("b")).await;
+    flush(&relay).await;
+
+    let command = ["retrying", "dead-letter", "--all", "--subscription", "mail"];
+    let (code, _, errors) = cli::run(&t.url, &command).await;
+    assert_eq!(code, 0, "{errors}");
+    let status = admin(&t).status().await.unwrap();
+    assert_eq!((status.total.dead_lettered, status.total.pending), (1, 2));
+    assert_eq!(
+        Vec::from_iter(status.outages.iter().map(|it| &it.error)),
+        ["no route"]
+    );
+
+    let command = ["dead", "delete", "--all", "--subscription", "mail"];
+    let (_, shown) = cli::run_at_a_terminal(&t.url, &command, "n\n").await;
+    assert!(shown.contains("1 event is blocked"), "{shown}");
+}

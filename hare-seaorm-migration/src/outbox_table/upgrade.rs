@@ -14,14 +14,16 @@ use crate::m20261222_000002_hare_create_operation::Migration as CreateOperation;
 use crate::m20261222_000004_hare_create_attempt::Migration as CreateAttempt;
 use crate::m20261226_000001_hare_create_horizon::Migration as CreateHorizon;
 use crate::m20261227_000001_hare_create_rate_limit::Migration as CreateRateLimit;
+use crate::m20270108_000001_hare_create_form::Migration as CreateForm;
 use crate::{privileges, utf8mb4};
 
 /// The side tables that the library names without a schema, whichever schema the outbox is in.
-const SHARED_TABLES: [(&str, &dyn MigrationTrait); 4] = [
+const SHARED_TABLES: [(&str, &dyn MigrationTrait); 5] = [
     ("hare_operation", &CreateOperation),
     ("hare_attempt", &CreateAttempt),
     ("hare_horizon", &CreateHorizon),
     ("hare_rate_limit", &CreateRateLimit),
+    ("hare_form", &CreateForm),
 ];
 
 impl OutboxTable {
@@ -33,8 +35,9 @@ impl OutboxTable {
     ///
     /// - It creates or completes `hare_subscription`, `hare_delivery` and `hare_schedule` in the
     ///   outbox's schema.
-    /// - It creates `hare_operation`, `hare_attempt`, `hare_horizon` and `hare_rate_limit` in the
-    ///   connection's current schema, unless PostgreSQL finds them on the `search_path`.
+    /// - It creates `hare_operation`, `hare_attempt`, `hare_horizon`, `hare_rate_limit` and
+    ///   `hare_form` in the connection's current schema, unless PostgreSQL finds them on the
+    ///   `search_path`.
     /// - On PostgreSQL, it sets the [`fillfactor`](Self::set_fillfactor) and the
     ///   [autovacuum parameters](Self::set_autovacuum) of the outbox and `hare_delivery`, but keeps
     ///   any value that they already have. It leaves `PUBLIC`, `anon` and `authenticated` no

@@ -11,11 +11,8 @@ use super::OutboxAdmin;
 use super::queue_actions::Retried;
 use crate::error::Error;
 use crate::event::subscription::SubscriptionRef;
-use crate::event::topics::TopicFilter;
 use crate::relay::Scope;
-use crate::store::Store;
 use crate::store::inspect::search::{QueuedEvent, SearchFilter, SearchScope, State};
-use crate::store::inspect::statistics::MAX_SCANNED_EVENTS;
 use crate::store::operate::dead_letters::{FailedEventFilter, FailureState};
 use crate::store::operate::operations::Action;
 use crate::store::verify::Needs;
@@ -199,8 +196,7 @@ impl OutboxAdmin {
         affected: &mut u64,
     ) -> Result<(), Error> {
         for queue in queues {
-            let admin = self.for_queue(queue.subscription.as_ref());
-            let outbox = &admin.outbox;
+            let outbox = self.for_queue(queue.subscription.as_ref()).outbox;
             let filter = queue.filter(state);
             match action {
                 BulkAction::Retry => {
@@ -208,35 +204,9 @@ impl OutboxAdmin {
                     *affected += outbox.retry_failed(filter).await?;
                 }
                 BulkAction::Delete => outbox.remove_failed(filter, affected).await?,
-                BulkAction::DeadLetter => {
-                    let work = outbox.dead_letter_failed(filter, affected);
-                    keeping_outages(&admin.store()?, work).await?;
-                }
+                BulkAction::DeadLetter => outbox.dead_letter_failed(filter, affected).await?,
             }
         }
         Ok(())
     }
-}
-
-/// Awaits `dead_letter`, and copies the error of each outage that it has hidden to a waiting event.
-///
-/// `dead_letter` must cover all batches of the queue. An event with that error counts as retrying,
-/// so a further batch could select it.
-async fn keeping_outages(
-    store: &Store,
-    dead_letter: impl Future<Output = Result<(), Error>>,
-) -> Result<(), Error> {
-    let all = TopicFilter::default();
-    let before = store.find_outages(&all, Some(MAX_SCANNED_EVENTS)).await?;
-    dead_letter.await?;
-    if before.is_empty() {
-        return Ok(());
-    }
-    let after = store.find_outages(&all, Some(MAX_SCANNED_EVENTS)).await?;
-    for outage in &before {
-        if after.iter().all(|visible| visible.error != outage.error) {
-            store.copy_outage(outage).await?;
-        }
-    }
-    Ok(())
 }

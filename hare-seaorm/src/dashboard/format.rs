@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use chrono::{SecondsFormat, TimeDelta};
+use chrono::TimeDelta;
 use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 
 use crate::logs::redaction::redact;
+pub(super) use crate::text::{format_duration, format_number, pluralize};
+use crate::text::{format_time, truncate};
 
 /// The maximum length of a value in a one-line summary, in characters.
 const MAX_PREVIEW_CHARS: usize = 60;
@@ -18,15 +20,6 @@ const MAX_LISTED_ERROR_CHARS: usize = 500;
 /// The maximum displayed length of a field, a header or a reason, in characters.
 const MAX_VALUE_CHARS: usize = 2_000;
 
-/// Formats `number` with thousands separators, as in `1,234,567`.
-pub(super) fn format_number(number: u64) -> String {
-    let mut text = number.to_string();
-    for index in (1..text.len().saturating_sub(2)).rev().step_by(3) {
-        text.insert(index, ',');
-    }
-    text
-}
-
 /// Formats a count from a query that stops counting once it exceeds `limit`. A count above `limit`
 /// is not exact, so it is shown as `> limit`.
 pub(super) fn format_capped_count(count: u64, limit: usize) -> String {
@@ -37,37 +30,11 @@ pub(super) fn format_capped_count(count: u64, limit: usize) -> String {
     }
 }
 
-/// Formats `count` followed by the singular or plural, as in `1 event` and `2 events`.
-pub(super) fn pluralize(count: u64, singular: &str, plural: &str) -> String {
-    let noun = if count == 1 { singular } else { plural };
-    format!("{} {}", format_number(count), noun)
-}
-
 /// Describes a set of `count` topics or subscriptions by one `name`, as in `orders and 2 more`.
 pub(super) fn describe_set(name: &str, count: u64) -> String {
     match count {
         0 | 1 => name.to_owned(),
         _ => format!("{name} and {} more", format_number(count - 1)),
-    }
-}
-
-/// Formats `duration` in its largest unit, rounded down, as in `59 min`.
-///
-/// If the number is small, a nonzero remainder follows in the next smaller unit, as in `2 h 5 min`.
-/// This applies to 1 to 4 minutes, 1 to 4 hours, and 1 or 2 days.
-pub(super) fn format_duration(duration: Duration) -> String {
-    let seconds = duration.as_secs();
-    let minutes = seconds / 60;
-    let hours = seconds / 3600;
-    let days = seconds / 86_400;
-    match (days, hours % 24, minutes % 60, seconds % 60) {
-        (0, 0, 0, _) => format!("{seconds} s"),
-        (0, 0, ..5, rest @ 1..) => format!("{minutes} min {rest} s"),
-        (0, 0, _, _) => format!("{minutes} min"),
-        (0, ..5, rest @ 1.., _) => format!("{hours} h {rest} min"),
-        (0, _, _, _) => format!("{hours} h"),
-        (..3, rest @ 1.., _, _) => format!("{days} d {rest} h"),
-        _ => format!("{days} d"),
     }
 }
 
@@ -118,57 +85,22 @@ pub(super) fn absolute_time(time: DateTimeUtc) -> Html {
 /// Renders a `<time>` element that shows `text`, with the exact time as its tooltip.
 fn time_element(time: DateTimeUtc, text: &str) -> Html {
     html! {
-        time datetime=(time.to_rfc3339_opts(SecondsFormat::Millis, true))
+        time datetime=(format_time(time))
             title=(time.format("%Y-%m-%d %H:%M:%S%.3f UTC")) { (text) }
     }
 }
 
 /// Returns the start of `error` for a list or an alert, with credentials redacted.
 pub(super) fn error_preview(error: &str) -> String {
-    truncate_to(&redact(error), MAX_LISTED_ERROR_CHARS)
+    truncate(&redact(error), MAX_LISTED_ERROR_CHARS)
 }
 
 /// Returns `text`, truncated to [`MAX_PREVIEW_CHARS`] characters for a one-line summary.
 pub(super) fn preview(text: &str) -> String {
-    truncate_to(text, MAX_PREVIEW_CHARS)
+    truncate(text, MAX_PREVIEW_CHARS)
 }
 
 /// Returns `text`, truncated to [`MAX_VALUE_CHARS`] characters.
 pub(super) fn truncated(text: &str) -> String {
-    truncate_to(text, MAX_VALUE_CHARS)
-}
-
-/// Returns the first `max_chars` characters of `text`, followed by an ellipsis if there are more.
-fn truncate_to(text: &str, max_chars: usize) -> String {
-    match text.char_indices().nth(max_chars) {
-        Some((end, _)) => format!("{}\u{2026}", &text[..end]),
-        None => text.to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn numbers_and_durations_are_formatted_for_display() {
-        assert_eq!(
-            [0, 999, 1000, 1_234_567].map(format_number),
-            ["0", "999", "1,000", "1,234,567"]
-        );
-        let shown = [0, 59, 61, 3540, 7500, 90_000, 864_000]
-            .map(|s| format_duration(Duration::from_secs(s)));
-        assert_eq!(
-            shown,
-            [
-                "0 s",
-                "59 s",
-                "1 min 1 s",
-                "59 min",
-                "2 h 5 min",
-                "1 d 1 h",
-                "10 d"
-            ]
-        );
-    }
+    truncate(text, MAX_VALUE_CHARS)
 }

@@ -318,7 +318,7 @@ async fn handle_get(State(dashboard): State<Arc<Dashboard>>, parts: Parts) -> Re
     let mut view = dashboard.view(&params, operator);
     let result = (params.get("done")).filter(|result| notice::is_unseen(&parts.headers, result));
     view.notice = result.and_then(notice::render);
-    let mut response = to_response(pages::render(view).await);
+    let mut response = to_response(cache::tracking_age(pages::render(view)).await);
     if let Some(cookie) = result.and_then(|_| notice::cookie(None)) {
         response.headers_mut().insert(header::SET_COOKIE, cookie);
     }

@@ -47,7 +47,7 @@ pub(super) async fn once(
     }
     // The id covers all fields, so a form that the user goes back to and edits is a new one.
     let (form, claim) = (view.params.digest(), Uuid::now_v7());
-    let store = view.admin.verified(Needs::RECORD).await?;
+    let store = view.admin.verified(Needs::FORM).await?;
     let deadline = Instant::now() + MAX_WAIT;
     loop {
         match store.claim_form(form, claim).await? {

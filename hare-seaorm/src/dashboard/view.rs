@@ -371,7 +371,7 @@ impl View<'_> {
                         }
                         nav.tabs aria-label="Pages" { (self.tab_links(tab)) }
                     }
-                    main id="main" {
+                    main id="main" data-age=(super::cache::age().as_millis()) {
                         @if let Some(notice) = &self.notice { (notice) }
                         (body)
                     }

@@ -4,9 +4,10 @@
 //! failed. Tested in `tests/it/missing_tables.rs`.
 
 /// The library's tables.
-const TABLES: [&str; 11] = [
+const TABLES: [&str; 12] = [
     "hare_attempt",
     "hare_delivery",
+    "hare_form",
     "hare_history",
     "hare_horizon",
     "hare_inbox",

@@ -850,9 +850,16 @@ async fn run_cleanup(cleanup: Cleanup<'_>, expected: u64) -> Result<u64, BoxErro
 /// Prompts the user to confirm the deletion of `admin`'s dead letters. Prompts again if the number
 /// of dead letters has grown while the prompt was waiting.
 async fn confirm_dead_letters(admin: &OutboxAdmin) -> Result<Confirmation, BoxError> {
-    let mut count = admin.status().await?.total.dead_lettered;
+    let total = admin.status().await?.total;
+    let mut count = total.dead_lettered;
     if count == 0 {
         return Ok(Confirmation::NothingToDelete);
+    }
+    if total.held_back > 0 {
+        write_stderr(&format!(
+            "warning: {} blocked; those behind a deleted dead letter are delivered without it\n",
+            pluralize(total.held_back, "event is", "events are")
+        ));
     }
     loop {
         if !confirm_deletion(&pluralize(count, "dead letter", "dead letters"))? {

@@ -18,8 +18,12 @@ const INTERVAL_FACTOR = 20;
 
 const LOGIN_HINT = "You may have to log in again.";
 
+const main = document.querySelector("main");
+// The server caches expensive counts, so the content can be older than its request.
+const contentAge = () => Number(main.dataset.age);
+
 // These times come from `Date.now`, because `performance.now` can stop while the device sleeps.
-let updatedAt = Date.now() - performance.now();
+let updatedAt = Date.now() - performance.now() - contentAge();
 let dueAt = Date.now() + MIN_INTERVAL;
 let responseTime = 0;
 // The request in flight, or null.
@@ -27,7 +31,6 @@ let request = null;
 // Why the last refresh failed, or null.
 let failure = null;
 
-const main = document.querySelector("main");
 const statusLabel = document.getElementById("live");
 const warning = document.createElement("div");
 warning.id = "stale";
@@ -120,7 +123,7 @@ async function refreshPage() {
         next.querySelector(":scope > .done")?.remove();
         if (notice) next.prepend(notice.cloneNode(true));
         patch(main, next);
-        updatedAt = request.startedAt;
+        updatedAt = request.startedAt - contentAge();
     } catch (error) {
         failure = error.message;
     } finally {

@@ -191,7 +191,7 @@ async fn subscription_statuses(
             continue;
         };
         let view = view.in_subscription(stored.reference());
-        if let Some(shown) = view.admin.show(shown.event.id).await? {
+        if let Some(shown) = view.admin.show_in_queue(shown.event.id).await? {
             let heading = format!("Delivery status in {}", stored.name);
             sections.push(status_section(&view, &heading, &shown, now));
         }

@@ -1,16 +1,12 @@
-//! The dashboard's submitted forms, which are stored so that each acts once.
-//!
-//! A form is a row of `hare_operation` that belongs to no outbox, so neither relays nor the audit
-//! log read it. Its `reason` holds the [`FormState`].
+//! The dashboard's submitted forms, which are stored in `hare_form` so that each acts once.
 
-use sea_orm::{DbBackend, Statement};
+use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
 use crate::error::Error;
 use crate::store::run::Store;
-use crate::store::sql::conventions::operation::form_values;
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{Fragment, statement};
+use crate::store::sql::{Fragment, sql, statement};
 
 const DURING: &str = "recording a form";
 
@@ -26,37 +22,14 @@ pub(crate) enum FormState {
     Released,
 }
 
-impl FormState {
-    fn encode(&self) -> Option<String> {
-        match self {
-            Self::Claimed(claim) => Some(format!("claimed {claim}")),
-            Self::Done(result) => Some(format!("done {result}")),
-            Self::Failed(error) => Some(format!("failed {error}")),
-            Self::Released => None,
-        }
-    }
-
-    fn decode(reason: Option<&str>) -> Self {
-        match reason.and_then(|reason| reason.split_once(' ')) {
-            Some(("claimed", claim)) => Self::Claimed(claim.parse().unwrap_or_default()),
-            Some(("done", result)) => Self::Done(result.to_owned()),
-            Some((_, error)) => Self::Failed(error.to_owned()),
-            None => Self::Released,
-        }
-    }
-}
-
 impl Store {
     /// Claims `form` for the submission `claim` if it is new or released, and returns its state.
     pub(crate) async fn claim_form(&self, form: Uuid, claim: Uuid) -> Result<FormState, Error> {
         // On MariaDB and MySQL, the number of affected rows does not show who has inserted the row.
         self.execute(DURING, claim_statement(&self.names, form, claim))
             .await?;
-        self.one(DURING, state_statement(&self.names, form), |row| {
-            let reason: Option<String> = row.try_get("", "reason")?;
-            Ok(FormState::decode(reason.as_deref()))
-        })
-        .await
+        self.one(DURING, state_statement(&self.names, form), read_state)
+            .await
     }
 
     /// Stores the outcome of a form that the caller has claimed.
@@ -66,20 +39,26 @@ impl Store {
     }
 }
 
+fn read_state(row: &QueryResult) -> Result<FormState, DbErr> {
+    let (result, error) = (row.try_get("", "result")?, row.try_get("", "error")?);
+    Ok(match (row.try_get("", "claim")?, result, error) {
+        (_, Some(result), _) => FormState::Done(result),
+        (_, _, Some(error)) => FormState::Failed(error),
+        (Some(claim), ..) => FormState::Claimed(claim),
+        _ => FormState::Released,
+    })
+}
+
 fn claim_statement(names: &TableNames, id: Uuid, claim: Uuid) -> Statement {
     let on_conflict = Fragment::text(match names.backend {
-        DbBackend::MySql => "ON DUPLICATE KEY UPDATE reason = COALESCE(reason, VALUES(reason))",
-        _ => {
-            "ON CONFLICT (id) DO UPDATE SET reason = excluded.reason WHERE hare_operation.reason IS NULL"
-        }
+        DbBackend::MySql => "ON DUPLICATE KEY UPDATE claim = COALESCE(claim, VALUES(claim))",
+        _ => "ON CONFLICT (id) DO UPDATE SET claim = excluded.claim WHERE hare_form.claim IS NULL",
     });
     statement!(
         names,
-        "INSERT INTO hare_operation (id, outbox, action, reason, ended_at) VALUES ({id}, {form}, {state}, {now})\
-         \n{on_conflict}",
+        "INSERT INTO hare_form (id, submitted_at, claim) VALUES ({id}, {now}, {claim})\n{on_conflict}",
         id,
-        form = form_values(),
-        state = FormState::Claimed(claim).encode(),
+        claim,
         on_conflict,
     )
 }
@@ -87,16 +66,21 @@ fn claim_statement(names: &TableNames, id: Uuid, claim: Uuid) -> Statement {
 fn state_statement(names: &TableNames, id: Uuid) -> Statement {
     statement!(
         names,
-        "SELECT reason FROM hare_operation WHERE id = {id}",
+        "SELECT claim, result, error FROM hare_form WHERE id = {id}",
         id
     )
 }
 
 fn finish_statement(names: &TableNames, id: Uuid, state: &FormState) -> Statement {
+    let assignment = match state {
+        FormState::Done(result) => sql!("result = {result}", result = result.as_str()),
+        FormState::Failed(error) => sql!("error = {error}", error = error.as_str()),
+        FormState::Claimed(_) | FormState::Released => sql!("claim = NULL"),
+    };
     statement!(
         names,
-        "UPDATE hare_operation SET reason = {state} WHERE id = {id}",
-        state = state.encode(),
+        "UPDATE hare_form SET {assignment} WHERE id = {id}",
+        assignment,
         id,
     )
 }
@@ -108,6 +92,7 @@ mod tests {
     reviewed_sql!(|names| vec![
         claim_statement(names, Uuid::nil(), Uuid::nil()),
         state_statement(names, Uuid::nil()),
+        finish_statement(names, Uuid::nil(), &FormState::Done("retry-1".to_owned())),
         finish_statement(names, Uuid::nil(), &FormState::Released),
     ]);
 }

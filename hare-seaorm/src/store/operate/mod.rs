@@ -6,7 +6,6 @@ mod expiry;
 #[cfg(feature = "dashboard")]
 pub(crate) mod forms;
 pub(crate) mod operations;
-#[cfg(feature = "dashboard")]
 mod outages;
 pub(crate) mod retry_requests;
 mod retrying;

@@ -31,7 +31,7 @@ impl Privilege {
 
 /// A set of privileges on an outbox and the tables that go with it. Combine tasks with `|`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Needs(u32);
+pub(crate) struct Needs(u64);
 
 impl Needs {
     /// Reading events and their topics.
@@ -81,6 +81,10 @@ impl Needs {
     /// Pausing topics, and recording an operator's action.
     pub(crate) const RECORD: Self = Self::EVENTS.and(Table::Operation, &[Select, Insert, Update]);
 
+    /// Submitting a form of the dashboard.
+    #[cfg(feature = "dashboard")]
+    pub(crate) const FORM: Self = Self(0).and(Table::Form, &[Select, Insert, Update]);
+
     /// Retrying, resending or dead-lettering events, which is always recorded.
     pub(crate) const RETRY: Self = Self(Self::STATUS.0 | Self::RECORD.0)
         .and(Table::Outbox, &[Update])
@@ -120,7 +124,7 @@ impl Needs {
     }
 }
 
-const fn bit(table: Table, privilege: Privilege) -> u32 {
+const fn bit(table: Table, privilege: Privilege) -> u64 {
     1 << (table as usize * Privilege::ALL.len() + privilege as usize)
 }
 

@@ -16,10 +16,11 @@ pub(in crate::store) enum Table {
     Attempt,
     Horizon,
     RateLimit,
+    Form,
 }
 
 impl Table {
-    pub(in crate::store) const ALL: [Self; 8] = [
+    pub(in crate::store) const ALL: [Self; 9] = [
         Self::Outbox,
         Self::Subscription,
         Self::Delivery,
@@ -28,6 +29,7 @@ impl Table {
         Self::Attempt,
         Self::Horizon,
         Self::RateLimit,
+        Self::Form,
     ];
 
     pub(in crate::store) fn name(self, names: &TableNames) -> &str {
@@ -40,6 +42,7 @@ impl Table {
             Self::Attempt => "hare_attempt",
             Self::Horizon => "hare_horizon",
             Self::RateLimit => "hare_rate_limit",
+            Self::Form => "hare_form",
         }
     }
 
@@ -72,6 +75,7 @@ impl Table {
             Self::Attempt => "id event_id attempt failed_at relay error",
             Self::Horizon => "outbox topic deleted_until",
             Self::RateLimit => "receiver empty_at_us",
+            Self::Form => "id submitted_at claim result error",
         };
         columns.split_whitespace().collect()
     }

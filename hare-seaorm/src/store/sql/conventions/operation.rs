@@ -2,7 +2,6 @@
 //!
 //! The operations of a subscription are stored under `{outbox}#{id}`. An empty value identifies the
 //! marker row of an [external outbox](crate::store::operate::operations), whose name is in `topic`.
-//! The value `#form` identifies a submitted form of the dashboard.
 
 use sea_orm::DbBackend;
 
@@ -43,10 +42,4 @@ pub(crate) fn external_marker_values(outbox: &str) -> Fragment {
 /// dot, or empty.
 pub(crate) fn external_marker_condition(prefix: &str) -> Fragment {
     sql!("{of}outbox = ''", of = Fragment::text(prefix))
-}
-
-/// Returns the `outbox` and `action` of the row of a submitted form.
-#[cfg(feature = "dashboard")]
-pub(crate) fn form_values() -> Fragment {
-    Fragment::text("'#form', 'form'")
 }
