@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::{OutboxRelay, Subscription};
+use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::{ConnectionTrait, TransactionTrait};
@@ -73,6 +74,31 @@ async fn an_edited_form_acts_again_and_a_refused_one_is_refused_again(t: TestDb)
         assert_eq!(refused.status(), 400);
     }
     assert_eq!(t.count("hare_operation WHERE action = 'pause'").await, 2);
+}
+
+#[on_backends(postgres, mariadb, matrix(mysql))]
+async fn a_form_needs_only_the_documented_grant_and_does_nothing_without_it(t: TestDb) {
+    let role = Role::new(&t).await;
+    let manual = include_str!("../../docs/reference/privileges.md").lines();
+    let grants = manual.filter_map(|line| line.strip_prefix("GRANT ")?.split_once(" TO operator;"));
+    let grants = Vec::from_iter(grants.map(|(grant, _)| grant));
+    let others = Vec::from_iter(
+        grants
+            .iter()
+            .copied()
+            .filter(|it| !it.contains("hare_form")),
+    );
+    role.grant_only(&others).await;
+    let site = Site::of(Dashboard::new(role.db.clone()).operator(user_from_header)).await;
+    let form = submit(&site.page("?act=pause&topic=order").await);
+    let refused = site.post(&form, &[ADA]).await.text().await.unwrap();
+    assert_contains(&refused, &["GRANT SELECT, INSERT, UPDATE", "hare_form"]);
+    assert_eq!(t.count("hare_operation WHERE action = 'pause'").await, 0);
+
+    role.grant_only(&grants).await;
+    site.perform(&form).await;
+    assert_eq!(t.count("hare_operation WHERE action = 'pause'").await, 1);
+    role.drop().await;
 }
 
 /// The second click makes a browser close the connection of the first.

@@ -47,6 +47,8 @@ async fn an_outage_is_reported_after_the_event_with_its_error_is_dead_lettered(t
         let form = format!("act=dead_letter&state=retrying&event={sent}{scope}");
         dashboard.perform(&form).await;
         assert_contains(&dashboard.page("").await, &["is unavailable", "no route"]);
+        let done = dashboard.perform(&format!("act=probe{scope}")).await;
+        assert_contains(&dashboard.page(&done).await, &["Asked the relays to probe"]);
 
         // The event that the dead letter blocks must not keep the alert alive.
         partner.recover();
@@ -98,6 +100,12 @@ async fn an_event_whose_dead_letter_was_deleted_is_not_shown_as_delivered(t: Tes
     let list = site.page("?show=events").await;
     assert_eq!(list.matches("chip good").count(), 1, "{list}");
     assert_contains(&list, &["partly delivered"]);
+
+    t.execute("DELETE FROM hare_delivery WHERE sequence = 1")
+        .await;
+    let list = site.page("?show=events").await;
+    assert_contains(&list, &["not delivered"]);
+    assert!(!list.contains("no subscription"), "{list}");
 }
 
 #[on_every_backend]

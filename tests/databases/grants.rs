@@ -47,7 +47,6 @@ const SIDE_TABLES: [&str; 7] = [
     "hare_attempt",
     "hare_horizon",
     "hare_rate_limit",
-    "hare_form",
 ];
 
 const SUBSCRIBER: [&str; 4] = [

@@ -239,16 +239,26 @@ async fn an_outage_is_reported_after_a_command_has_dead_lettered_its_event(t: Te
     flush(&relay).await;
 
     let command = ["retrying", "dead-letter", "--all", "--subscription", "mail"];
-    let (code, _, errors) = cli::run(&t.url, &command).await;
-    assert_eq!(code, 0, "{errors}");
+    // The second run finds nothing, because the other events were never sent.
+    for _ in 0..2 {
+        let (code, _, errors) = cli::run(&t.url, &command).await;
+        assert_eq!(code, 0, "{errors}");
+    }
     let status = admin(&t).status().await.unwrap();
     assert_eq!((status.total.dead_lettered, status.total.pending), (1, 2));
     assert_eq!(
         Vec::from_iter(status.outages.iter().map(|it| &it.error)),
         ["no route"]
     );
+    assert_eq!(admin(&t).outages().await.unwrap(), status.outages);
+    assert_eq!(admin(&t).retry_waiting().await.unwrap(), 0);
+    assert_eq!(t.count("hare_operation WHERE action = 'retry'").await, 1);
 
     let command = ["dead", "delete", "--all", "--subscription", "mail"];
     let (_, shown) = cli::run_at_a_terminal(&t.url, &command, "n\n").await;
     assert!(shown.contains("1 event is blocked"), "{shown}");
+
+    let relay = relay_for(&t.db, ["mail"]).0;
+    assert_eq!(flush(&relay).await.delivered, 1);
+    assert_eq!(admin(&t).outages().await.unwrap(), []);
 }

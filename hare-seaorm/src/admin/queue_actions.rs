@@ -22,9 +22,6 @@ const BATCH_SIZE: u64 = 1024;
 /// The maximum number of events that a description names.
 const MAX_NAMED_EVENTS: usize = 10;
 
-/// The maximum number of pending events that are searched for the errors of outages.
-const MAX_SCANNED_EVENTS: usize = 20_000;
-
 /// The result of a retry.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Retried {
@@ -165,8 +162,7 @@ impl OutboxHandle {
         let watched = watched.as_ref();
         let change =
             |events: Vec<FailedEvent>| async move { store.dead_letter(&events, watched).await };
-        let work = in_batches(store, &selection, change, |changed, _| *total += changed);
-        let result = keeping_outages(store, work).await;
+        let result = in_batches(store, &selection, change, |changed, _| *total += changed).await;
         if watched.is_some() {
             self.wake_relays().await;
         }
@@ -185,29 +181,6 @@ impl OutboxHandle {
         }
         unparked.map(drop)
     }
-}
-
-/// Awaits `dead_letter`, and copies the error of each outage that it has hidden to a waiting event.
-///
-/// `dead_letter` must cover all batches of the queue. An event with that error counts as retrying,
-/// so a further batch could select it.
-async fn keeping_outages(
-    store: &Store,
-    dead_letter: impl Future<Output = Result<(), Error>>,
-) -> Result<(), Error> {
-    let all = TopicFilter::default();
-    let before = store.find_outages(&all, Some(MAX_SCANNED_EVENTS)).await?;
-    dead_letter.await?;
-    if before.is_empty() {
-        return Ok(());
-    }
-    let after = store.find_outages(&all, Some(MAX_SCANNED_EVENTS)).await?;
-    for outage in &before {
-        if after.iter().all(|visible| visible.error != outage.error) {
-            store.copy_outage(outage).await?;
-        }
-    }
-    Ok(())
 }
 
 /// Describes a selection for `hare_operation`: its events if it has ids, and otherwise its topics.

@@ -138,9 +138,6 @@ impl RetryingEvents<'_> {
     /// [`DeadLetterPolicy`](crate::relay::DeadLetterPolicy) is. The retention of dead letters
     /// applies to it.
     ///
-    /// If these events were the only evidence of an [outage](OutboxAdmin::outages), a waiting event
-    /// takes over its error, and then counts as retrying.
-    ///
     /// A relay whose lease has expired may still complete its send. If that succeeds, an event
     /// without an ordering key is recorded as delivered. Any other event stays a dead letter.
     ///

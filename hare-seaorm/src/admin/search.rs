@@ -312,11 +312,11 @@ pub(crate) fn expected_subscriptions<'s>(
     subscriptions: &'s SubscriptionSet,
     id: Uuid,
     topic: &str,
-    headers: &JsonText,
+    headers: &str,
     dispatched_at: DateTimeUtc,
 ) -> Vec<&'s StoredSubscription> {
     // The snapshots of a subscription's backfill go to no other subscription.
-    let recipient = backfill_recipient(headers.as_str(), id);
+    let recipient = backfill_recipient(headers, id);
     let is_expected = |stored: &&StoredSubscription| {
         let has_retained = stored.start == Start::Retained && stored.has_initial_events();
         (stored.created_at <= dispatched_at || has_retained)
@@ -331,21 +331,23 @@ pub(crate) fn expected_subscriptions<'s>(
 async fn summarise_subscriptions(store: &Store, hits: &mut [SearchHit]) -> Result<(), Error> {
     let sequences: Vec<i64> = hits.iter().map(|hit| hit.event.sequence).collect();
     let states = store.shared_states(&sequences).await?;
-    let subscriptions = store.subscriptions().await?;
+    let subscriptions = match hits.iter().any(|hit| hit.is_dispatched) {
+        true => store.subscriptions().await?,
+        false => SubscriptionSet::default(),
+    };
     for hit in hits {
-        if let Some(state) = states.iter().find(|state| state.id == hit.event.id) {
-            if let (Status::Published, Some(headers), Some(dispatched_at)) =
-                (state.status, &hit.headers, hit.published_at)
-            {
-                let expected = expected_subscriptions(
-                    &subscriptions,
-                    hit.event.id,
-                    &hit.event.topic,
-                    headers,
-                    dispatched_at,
-                );
-                hit.is_partly_delivered = expected.len() as u64 > state.subscriptions.count;
-            }
+        let state = states.iter().find(|state| state.id == hit.event.id);
+        if let (true, Some(dispatched_at)) = (hit.is_dispatched, hit.published_at)
+            && state.is_none_or(|state| state.status == Status::Published)
+        {
+            let headers = hit.headers.as_ref().map_or("{}", JsonText::as_str);
+            let (id, topic) = (hit.event.id, &hit.event.topic);
+            let expected =
+                expected_subscriptions(&subscriptions, id, topic, headers, dispatched_at);
+            let delivered = state.map_or(0, |state| state.subscriptions.count);
+            hit.lacks_subscription = expected.len() as u64 > delivered;
+        }
+        if let Some(state) = state {
             hit.is_dispatched = false;
             hit.event.status = state.status;
             hit.event.attempts = state.attempts;

@@ -10,6 +10,7 @@ use super::{Counts, Outage, OutboxAdmin, SubscriptionStatus};
 use crate::error::Error;
 use crate::event::DeadLetterFilter;
 use crate::event::topics::TopicFilter;
+use crate::relay::Scope;
 use crate::store::Store;
 use crate::store::check::survey::Survey;
 use crate::store::operate::dead_letters::FailureState;
@@ -66,7 +67,7 @@ impl OutboxStatus {
     async fn add_queue(&mut self, queue: &Store, topics: &TopicFilter) -> Result<Counts, Error> {
         queue.require_queue(&[]).await?;
         let sum = self.add_topics(queue.backlog_by_topic(topics).await?);
-        if sum.retrying + sum.retry_due > 0 {
+        if sum.retrying + sum.retry_due > 0 || (sum.pending > 0 && sum.dead_lettered > 0) {
             self.outages.extend(queue.find_outages(topics, None).await?);
         }
         Ok(sum)
@@ -150,8 +151,15 @@ impl OutboxAdmin {
     #[doc(alias = "circuit breaker", alias = "unavailable")]
     pub async fn outages(&self) -> Result<Vec<Outage>, Error> {
         let selection = self.selection(FailureState::Retrying, &DeadLetterFilter::all(), None)?;
+        let mut queues = self.queues_with(&selection).await?;
+        if self.subscription_name().is_none() {
+            let others = self.store()?.recently_unavailable().await?.into_iter();
+            queues.extend(others.map(|it| self.outbox.with_scope(Scope::Subscription(it))));
+            queues.sort_by(|one, other| one.subscription_name().cmp(&other.subscription_name()));
+            queues.dedup_by(|one, other| one.subscription() == other.subscription());
+        }
         let mut outages = Vec::new();
-        for queue in self.queues_with(&selection).await? {
+        for queue in queues {
             let (store, topics) = queue.checked_store()?;
             outages.extend(store.find_outages(&topics, None).await?);
         }

@@ -54,7 +54,11 @@ pub(super) async fn once(
             FormState::Claimed(holder) if holder == claim => break,
             FormState::Done(result) => return Ok(Outcome::Done(result)),
             FormState::Failed(error) => {
-                return Ok(Outcome::Refused(view.database_error_page(&error)));
+                let text = format!(
+                    "The first submission of this form failed: {error}. To try again, reload the \
+                     page that has the form."
+                );
+                return Ok(Outcome::Refused(view.database_error_page(&text)));
             }
             _ if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
             _ => {

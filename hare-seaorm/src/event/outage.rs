@@ -7,6 +7,8 @@ use super::serialize;
 
 /// A receiver that the last send of some pending events found unavailable.
 ///
+/// If an operator dead-letters those events, the outage is still reported until the next probe.
+///
 /// The database has no names for the receivers of a direct relay, so `topics` identifies those.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]

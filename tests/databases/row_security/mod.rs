@@ -32,7 +32,7 @@ mod payslip {
     pub enum Relation {}
 }
 
-const TABLES: [&str; 10] = [
+const TABLES: [&str; 11] = [
     "hare_outbox",
     "hare_history",
     "hare_subscription",
@@ -43,6 +43,7 @@ const TABLES: [&str; 10] = [
     "hare_rate_limit",
     "hare_inbox",
     "hare_schedule",
+    "hare_form",
 ];
 
 /// A database with all of the library's tables, and `payslip`.

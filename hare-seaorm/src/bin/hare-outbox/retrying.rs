@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use hare_seaorm::__private::is_outage;
 use hare_seaorm::Error;
-use hare_seaorm::admin::{OutboxAdmin, RetryingEvent};
+use hare_seaorm::admin::OutboxAdmin;
 use uuid::Uuid;
 
 use crate::arguments::EventSelection;
@@ -33,12 +32,8 @@ pub(crate) async fn check_all_dead_lettered(
     dead_lettered: u64,
 ) -> Result<Outcome, Error> {
     let filter = selection.id_filter();
-    let remaining = admin.retrying().list(&filter, 1_000, None).await?;
-    // A waiting event takes over the error of an outage. Repeating the command would select it.
-    let only_reports_outage = |event: &RetryingEvent| {
-        event.attempts == 0 && !event.is_leased && is_outage(event.last_error.as_deref())
-    };
-    if !remaining.iter().all(only_reports_outage) {
+    let remaining = admin.retrying().list(&filter, 1, None).await?;
+    if !remaining.is_empty() {
         write_stderr(
             "error: at least one event is still retrying, because it was in flight\n\
              hint: repeat the command; `hare-outbox pause` prevents further attempts\n",

@@ -89,11 +89,17 @@ fn missing<'s>(shown: &ShownEvent, subscriptions: &'s SubscriptionSet) -> Vec<&'
         .iter()
         .map(|state| &*state.subscription)
         .collect();
-    expected_subscriptions(subscriptions, event.id, &event.topic, &event.headers, time)
-        .into_iter()
-        .map(|stored| &*stored.name)
-        .filter(|name| !queued.contains(name))
-        .collect()
+    expected_subscriptions(
+        subscriptions,
+        event.id,
+        &event.topic,
+        event.headers.as_str(),
+        time,
+    )
+    .into_iter()
+    .map(|stored| &*stored.name)
+    .filter(|name| !queued.contains(name))
+    .collect()
 }
 
 fn is_retrying(state: &EventInSubscription) -> bool {

@@ -313,10 +313,12 @@ pub(super) fn event_row(
                         aria-label={ "Select " (event.topic) };
                 }
             }
-            @if hit.is_dispatched {
+            @if hit.lacks_subscription {
+                span.chip.warn {
+                    @if hit.summarised.is_some() { "partly delivered" } @else { "not delivered" }
+                }
+            } @else if hit.is_dispatched {
                 (dispatched_chip())
-            } @else if hit.is_partly_delivered {
-                span.chip.warn { "partly delivered" }
             } @else {
                 (status_chip(view, event.status, is_retrying))
             }
@@ -330,6 +332,7 @@ fn subscription_cell(view: &View<'_>, hit: &SearchHit) -> Html {
     let (name, count) = match (&hit.subscription, &hit.summarised) {
         (Some(subscription), _) => (&*subscription.name, 1),
         (None, Some(group)) => (group.name.as_str(), group.count),
+        (None, None) if hit.lacks_subscription => return Html::default(),
         (None, None) if hit.event.status == Status::Published => return html! { "no subscription" },
         (None, None) => return html! { "not dispatched" },
     };

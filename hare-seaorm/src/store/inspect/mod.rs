@@ -5,7 +5,6 @@ pub(crate) mod events;
 pub(crate) mod leases;
 #[cfg(feature = "dashboard")]
 pub(crate) mod operations;
-mod outages;
 #[cfg(feature = "dashboard")]
 pub(crate) mod search;
 #[cfg(feature = "dashboard")]

@@ -23,12 +23,11 @@ use crate::event::listed::ListedEvent;
 use crate::event::subscription::SubscriptionRef;
 use crate::event::topics::TopicFilter;
 use crate::json::JsonText;
-use crate::store::operate::dead_letters::read_subscription;
 use crate::store::queue::backlog::{is_dead, is_pending};
 use crate::store::run::{Store, or_default, sequence};
 use crate::store::sql::conventions::dispatched::{self, is_dispatched};
 use crate::store::sql::conventions::last_error::postponed_condition;
-use crate::store::sql::table::TableNames;
+use crate::store::sql::table::{TableNames, read_subscription};
 use crate::store::sql::topics::{and_topics, and_topics_indexed};
 use crate::store::sql::{
     Fragment, inline_number, max_list_len, number, padded, sql, statement, table_sql,
@@ -142,8 +141,8 @@ pub(crate) struct SearchHit {
     pub(crate) subscription: Option<SubscriptionRef>,
     /// The subscriptions whose state `event` shows, if the hit stands for all rows of an event.
     pub(crate) summarised: Option<SubscriptionGroup>,
-    /// Whether those subscriptions have received the event, but another one lacks it.
-    pub(crate) is_partly_delivered: bool,
+    /// Whether no subscription awaits the event, although one that has its topic never got it.
+    pub(crate) lacks_subscription: bool,
 }
 
 impl SearchHit {
@@ -181,7 +180,7 @@ impl Store {
                 subscription: read_subscription(row).ok(),
                 published_at: row.try_get("", "published_at")?,
                 summarised: None,
-                is_partly_delivered: false,
+                lacks_subscription: false,
             })
         })
         .await

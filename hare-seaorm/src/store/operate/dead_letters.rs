@@ -18,7 +18,7 @@ use crate::store::queue::settle::delete_clause;
 use crate::store::row_security::{Command, Table};
 use crate::store::run::{Store, model};
 use crate::store::sql::conventions::last_error::{postponed_condition, unsuccessful_condition};
-use crate::store::sql::table::TableNames;
+use crate::store::sql::table::{TableNames, read_subscription};
 use crate::store::sql::topics::and_all_filters;
 use crate::store::sql::{Fragment, number, padded, sql, statement, table_sql, unindexed};
 
@@ -195,14 +195,6 @@ fn read_dead_letter(row: &QueryResult) -> Result<DeadLetter, DbErr> {
         attempts: row.try_get("", "attempts")?,
         last_error: row.try_get("", "last_error")?,
         releases_key: row.try_get("", "releases_key")?,
-    })
-}
-
-/// Decodes the [`subscription_columns`](TableNames::subscription_columns).
-pub(in crate::store) fn read_subscription(row: &QueryResult) -> Result<SubscriptionRef, DbErr> {
-    Ok(SubscriptionRef {
-        id: row.try_get("", "subscription_id")?,
-        name: row.try_get::<String>("", "subscription")?.into(),
     })
 }
 

@@ -6,6 +6,5 @@ mod expiry;
 #[cfg(feature = "dashboard")]
 pub(crate) mod forms;
 pub(crate) mod operations;
-mod outages;
 pub(crate) mod retry_requests;
 mod retrying;

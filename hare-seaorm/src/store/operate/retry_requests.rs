@@ -11,7 +11,7 @@ use sea_orm::{DbErr, QueryResult, Statement};
 use super::dead_letters::{FailedEventFilter, and_ids, matches_filter};
 use super::operations::Action;
 use crate::error::Error;
-use crate::event::topics::TopicPattern;
+use crate::event::topics::{TopicFilter, TopicPattern};
 use crate::store::queue::backlog::is_pending;
 use crate::store::run::{Store, count};
 use crate::store::sql::conventions::last_error::{outage_condition, unsuccessful_condition};
@@ -106,11 +106,20 @@ impl Store {
             return Ok(false);
         }
         let statement = awaiting_statement(&self.names, filter);
-        self.one(DURING_RETRY, statement, |row| {
-            let has_outage = count(row, "selected")? > 0 && count(row, "unavailable")? > 0;
-            Ok(has_outage || count(row, "unsuccessful")? > 0)
-        })
-        .await
+        let read = |row: &QueryResult| {
+            let count = |column| count(row, column);
+            Ok((
+                count("selected")?,
+                count("unavailable")?,
+                count("unsuccessful")?,
+            ))
+        };
+        let (selected, unavailable, unsuccessful) = self.one(DURING_RETRY, statement, read).await?;
+        if selected == 0 || unavailable + unsuccessful > 0 {
+            return Ok(selected > 0);
+        }
+        let all = TopicFilter::default();
+        Ok(!self.outages_of_dead_letters(&all).await?.is_empty())
     }
 }
 

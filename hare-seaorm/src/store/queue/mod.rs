@@ -4,6 +4,7 @@ pub(crate) mod attempts;
 pub(crate) mod backlog;
 pub(crate) mod due;
 pub(crate) mod failure_events;
+mod outages;
 mod previous;
 pub(crate) mod publish;
 pub(crate) mod rate_limit;

@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use sea_orm::sea_query::{
     Alias, Asterisk, Expr, IntoTableRef, Query, SchemaName, SelectStatement, TableName, TableRef,
 };
-use sea_orm::{ColumnTrait, DbBackend, IdenStatic, Iterable};
+use sea_orm::{ColumnTrait, DbBackend, DbErr, IdenStatic, Iterable, QueryResult};
 
 use super::clock::{Clock, interval_value};
 use super::floor::Floor;
@@ -502,4 +502,12 @@ pub(crate) mod tests {
             assert!(scans == 0 && !builds_index, "{steps:#?}");
         }
     }
+}
+
+/// Decodes the [`subscription_columns`](TableNames::subscription_columns).
+pub(in crate::store) fn read_subscription(row: &QueryResult) -> Result<SubscriptionRef, DbErr> {
+    Ok(SubscriptionRef {
+        id: row.try_get("", "subscription_id")?,
+        name: row.try_get::<String>("", "subscription")?.into(),
+    })
 }

@@ -7,6 +7,7 @@ use uuid::Uuid;
 
 use super::overview::SubscriptionBacklog;
 use crate::error::Error;
+use crate::event::topics::TopicFilter;
 use crate::store::queue::backlog::{DURING_LAG, is_pending};
 use crate::store::run::Store;
 use crate::store::sql::conventions::last_error::{outage_condition, postponed_condition};
@@ -17,7 +18,7 @@ use crate::store::sql::{Fragment, sql, statement, table_sql};
 /// The failures of one subscription that relays are still retrying.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SubscriptionFailures {
-    /// Whether the last send of a pending event found the receiver unavailable.
+    /// Whether it has an [outage](Store::find_outages).
     pub(crate) is_unavailable: bool,
     /// Whether a pending event has a retry time, after a failed attempt or a deferral.
     pub(crate) is_retrying: bool,
@@ -44,7 +45,19 @@ impl Store {
             let backlog = *backlogs.get(&id)?;
             Some((id, SubscriptionSummary { backlog, failures }))
         });
-        Ok(summaries.collect())
+        let mut summaries = HashMap::<_, _>::from_iter(summaries);
+        let all = TopicFilter::default();
+        for subscription in self.recently_unavailable().await? {
+            if let Some(summary) = summaries.get_mut(&subscription.id)
+                && summary.backlog.pending > 0
+                && !summary.failures.is_unavailable
+            {
+                let queue = self.for_subscription(subscription);
+                let outages = queue.outages_of_dead_letters(&all).await?;
+                summary.failures.is_unavailable = !outages.is_empty();
+            }
+        }
+        Ok(summaries)
     }
 }
 
