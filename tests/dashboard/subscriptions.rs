@@ -626,7 +626,7 @@ async fn a_long_topic_list_is_shortened_and_counted(t: TestDb) {
     for link in ["", "?show=subscriptions", "?subscription=customer"] {
         let page = site.page(link).await;
         assert!(page.len() < 30_000, "{link}: {} bytes", page.len());
-        assert_contains(&page, &["&lt;topic&gt;0, ", "\u{2026} (10,000 in total)"]);
+        assert_contains(&page, &["&lt;topic&gt;0, ", "... (10,000 in total)"]);
     }
 }
 

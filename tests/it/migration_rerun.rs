@@ -45,7 +45,8 @@ pub(crate) async fn schema(t: &TestDb) -> Vec<String> {
 
 /// Returns the [`schema`] without the side tables that outboxes of all schemas share.
 async fn schema_without_shared_tables(t: &TestDb) -> Vec<String> {
-    let shared = ["attempt", "horizon", "operation", "rate_limit"].map(|it| format!("hare_{it}"));
+    let shared =
+        ["attempt", "form", "horizon", "operation", "rate_limit"].map(|it| format!("hare_{it}"));
     let mut lines = schema(t).await;
     lines.retain(|line| !shared.iter().any(|table| line.contains(table)));
     lines

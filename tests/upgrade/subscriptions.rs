@@ -51,8 +51,11 @@ async fn a_first_subscription_takes_over_pending_events_and_dead_letters(dumps: 
     for t in dumps {
         let admin = OutboxAdmin::new(t.db.clone());
         let all = DeadLetterFilter::all();
-        let dead = admin.dead_letters().list(&all, 10, None).await.unwrap();
+        let mut dead = admin.dead_letters().list(&all, 10, None).await.unwrap();
         assert_eq!(dead.len(), 2);
+        for letter in &mut dead {
+            assert_eq!(letter.subscription.replace("search".to_owned()), None);
+        }
 
         let delivery = MemoryDelivery::new();
         let relay = subscribe(&t, &delivery, Start::Now);
