@@ -383,6 +383,14 @@ fn render_after_select(backend: DbBackend, query: &SelectStatement) -> String {
     text.strip_prefix("SELECT ").unwrap_or(&text).to_owned()
 }
 
+/// Decodes the [`subscription_columns`](TableNames::subscription_columns).
+pub(in crate::store) fn read_subscription(row: &QueryResult) -> Result<SubscriptionRef, DbErr> {
+    Ok(SubscriptionRef {
+        id: row.try_get("", "subscription_id")?,
+        name: row.try_get::<String>("", "subscription")?.into(),
+    })
+}
+
 #[cfg(test)]
 pub(crate) mod tests {
     use sea_orm::{ConnectOptions, ConnectionTrait, Database, Statement};
@@ -502,12 +510,4 @@ pub(crate) mod tests {
             assert!(scans == 0 && !builds_index, "{steps:#?}");
         }
     }
-}
-
-/// Decodes the [`subscription_columns`](TableNames::subscription_columns).
-pub(in crate::store) fn read_subscription(row: &QueryResult) -> Result<SubscriptionRef, DbErr> {
-    Ok(SubscriptionRef {
-        id: row.try_get("", "subscription_id")?,
-        name: row.try_get::<String>("", "subscription")?.into(),
-    })
 }
