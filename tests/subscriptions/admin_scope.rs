@@ -228,7 +228,7 @@ async fn the_admin_types_serialise_as_the_command_line_prints_them(t: TestDb) {
     }
 }
 
-#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+#[on_backends(postgres, sqlite_with_services, matrix(mariadb, mysql))]
 async fn an_outage_is_reported_after_a_command_has_dead_lettered_its_event(t: TestDb) {
     let (relay, [mail]) = relay_for(&t.db, ["mail"]);
     mail.fail_when(|_| Some(DeliveryError::unavailable("no route")));

@@ -140,7 +140,7 @@ async fn each_subscription_has_the_lag_of_its_own_due_events(t: TestDb) {
             "{name}"
         );
         let subscription = admin(&t).subscription(name).await.unwrap();
-        let total = subscription.status().await.unwrap().total;
+        let total = subscription.status().await.unwrap().subscriptions[0].counts;
         assert_eq!(
             (total.pending, rounded(total.oldest_pending_age)),
             (pending, minutes),
