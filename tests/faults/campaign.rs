@@ -329,10 +329,11 @@ impl<T: Topology> Campaign<T> {
     async fn retry_dead_letters_of(&mut self, subscriber: Option<Subscriber>) {
         let queue = self.queue(subscriber).await;
         let dead = queue.dead_letters();
-        let letters = dead
+        let mut letters = dead
             .list(&DeadLetterFilter::all(), 10_000, None)
             .await
             .unwrap();
+        letters.retain(|letter| letter.subscription.as_deref() == queue.subscription_name());
         for letter in &letters {
             let history = self.history(letter.id).await;
             let error = letter.last_error.as_deref().unwrap_or_default();

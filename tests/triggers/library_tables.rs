@@ -84,9 +84,9 @@ async fn installed_triggers_are_reported_and_dropped_without_their_entities(t: A
     let found = findings(&t.db, &[]).await;
     assert_eq!(found.len(), 1, "{found:?}");
     let (_, others) = found[0].split_once("the same applies to").unwrap();
-    assert_eq!(others.split(", ").count(), 10, "{found:?}");
+    assert_eq!(others.split(", ").count(), 11, "{found:?}");
     assert!(found.concat().contains("`hare_delivery`"), "{found:?}");
-    assert_eq!(refresh(&t.db, &[]).await.len(), 11);
+    assert_eq!(refresh(&t.db, &[]).await.len(), 12);
     assert_eq!(t.count("pg_trigger WHERE tgname = '0_hare'").await, 0);
 
     install(&t, CREATE_LOAN, &["Loan"]).await;
