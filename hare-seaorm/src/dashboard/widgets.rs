@@ -33,7 +33,7 @@ pub(super) struct TextInput<'a> {
 
 impl TextInput<'_> {
     /// A value with control characters or surrounding whitespace is shown as a JSON string. A
-    /// hidden input then tells the server to decode that string.
+    /// hidden input marks it as encoded, so the server decodes it.
     pub(super) fn render(&self, value: Option<&str>) -> Html {
         let value = value.unwrap_or_default();
         html! {

@@ -96,22 +96,14 @@ impl Helpdesk {
 
     /// Creates a ticket, and returns the response's status.
     pub async fn create(&self, subject: &str) -> u16 {
-        let request = self
-            .client
-            .post(format!("{}/tickets", self.url))
-            .header("content-type", "application/json")
-            .body(json!({"subject": subject, "is_closed": false}).to_string());
-        within(request.send()).await.unwrap().status().as_u16()
+        let request = self.client.post(format!("{}/tickets", self.url));
+        send_ticket(request, subject, false).await
     }
 
     /// Saves a ticket, and returns the response's status.
     pub async fn save(&self, id: i32, subject: &str, is_closed: bool) -> u16 {
-        let request = self
-            .client
-            .put(format!("{}/tickets/{id}", self.url))
-            .header("content-type", "application/json")
-            .body(json!({"subject": subject, "is_closed": is_closed}).to_string());
-        within(request.send()).await.unwrap().status().as_u16()
+        let request = self.client.put(format!("{}/tickets/{id}", self.url));
+        send_ticket(request, subject, is_closed).await
     }
 
     /// Opens the stream of server-sent events. `last_event_id` is empty for a new client.
@@ -162,4 +154,12 @@ impl Events {
             self.unread.push_str(str::from_utf8(&chunk).unwrap());
         }
     }
+}
+
+/// Sends `request` with a ticket as its body, and returns the response's status.
+async fn send_ticket(request: reqwest::RequestBuilder, subject: &str, is_closed: bool) -> u16 {
+    let request = request
+        .header("content-type", "application/json")
+        .body(json!({"subject": subject, "is_closed": is_closed}).to_string());
+    within(request.send()).await.unwrap().status().as_u16()
 }

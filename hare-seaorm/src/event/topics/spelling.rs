@@ -76,7 +76,7 @@ impl KnownTopics {
     }
 
     /// Returns whether `pattern` matches a known topic.
-    pub(crate) fn has(&self, pattern: &TopicPattern) -> bool {
+    fn has(&self, pattern: &TopicPattern) -> bool {
         let (TopicPattern::Name(text) | TopicPattern::Prefix(text)) = pattern;
         let next = self.topics.range::<String, _>(text..).next();
         next.is_some_and(|topic| pattern.matches(topic))

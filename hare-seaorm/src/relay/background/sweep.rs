@@ -16,8 +16,7 @@ use crate::relay::listen::wake;
 use crate::relay::options::DAY;
 use crate::relay::shared::context::RunContext;
 use crate::store::Store;
-use crate::store::operate::cleanup::DEFAULT_BATCH_SIZE;
-use crate::store::operate::cleanup::{BatchStart, CleanupFilter, FinalState};
+use crate::store::operate::cleanup::{BatchStart, CleanupFilter, DEFAULT_BATCH_SIZE, FinalState};
 use crate::wakeup::OutboxWakeup;
 
 /// The interval between sweeps.
