@@ -213,7 +213,8 @@ impl CpuClock {
             .div_duration_f64(self.started_at.elapsed()))
     }
 
-    fn busy_time(&self) -> Result<Duration, BoxError> {
+    /// Returns the CPU time since the start.
+    pub fn busy_time(&self) -> Result<Duration, BoxError> {
         Ok(total_cpu_time()?.saturating_sub(self.busy_at_start))
     }
 }

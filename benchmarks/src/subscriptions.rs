@@ -49,6 +49,10 @@ pub const DIRECT: Variant = Variant {
     name: "direct relay",
     subscriptions: None,
 };
+pub const ONE: Variant = Variant {
+    name: "1 subscription",
+    subscriptions: Some(1),
+};
 pub const THREE: Variant = Variant {
     name: "3 subscriptions",
     subscriptions: Some(3),

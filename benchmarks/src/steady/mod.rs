@@ -20,7 +20,7 @@ use crate::retained::STEADY;
 use crate::selection::Selection;
 use crate::subscriptions::{self, DIRECT, THREE, Variant};
 
-const CAPTURE_ONLY: &str = "capture only";
+pub const CAPTURE_ONLY: &str = "capture only";
 
 /// A rate at which the relay is idle again before the next event.
 const LONE_EVENTS_PER_SECOND: u32 = 20;

@@ -1,5 +1,6 @@
 //! The `capture-transaction` benchmark: whole transactions of an order-entry load.
 
+mod delivery;
 mod journal;
 mod network;
 mod orders;
@@ -37,7 +38,7 @@ enum Variant {
 }
 
 /// Measures the time per transaction with `delay` added to each round trip, and counts the round
-/// trips.
+/// trips. Then measures it with a relay.
 pub async fn run(
     url: &str,
     rounds: usize,
@@ -89,8 +90,10 @@ pub async fn run(
             times.add(name, total / (TURNS * MIX * WRITERS.unsigned_abs()));
         }
     }
+    let mut comparisons = vec![times, trips];
+    comparisons.extend(delivery::run(&db, rounds, selection).await?);
     db.close().await?;
-    Ok(vec![times, trips])
+    Ok(comparisons)
 }
 
 /// Lets each of `writers` concurrent writers run the mix `repeats` times.
