@@ -7,6 +7,7 @@ use hare_seaorm_tests::cost::{
 };
 use hare_seaorm_tests::subscriptions::{relay_for, write_bulk};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
+use sea_orm::{ConnectionTrait, Statement};
 
 /// The number of old events. One subscription has received them, and the other has not.
 const HISTORY: usize = 15_000;
@@ -72,6 +73,25 @@ async fn a_poll_reads_neither_the_history_nor_the_backlog_of_another_subscriptio
             "with statistics: {has_statistics}, rows read: {costs:?}"
         );
     }
+}
+
+#[on_backends(mariadb)]
+async fn a_poll_creates_no_temporary_table_on_disk(t: TestDb) {
+    let one = t.another_pool(1).await;
+    let tables_on_disk = async || -> String {
+        let show = "SHOW SESSION STATUS LIKE 'Created_tmp_disk_tables'";
+        let show = Statement::from_string(one.get_database_backend(), show);
+        let row = one.query_one_raw(show).await.unwrap().unwrap();
+        row.try_get("", "Value").unwrap()
+    };
+    let (relay, _) = relay_for(&one, ["current"]);
+    // The first poll also reads the catalog.
+    within(relay.poll_once()).await.unwrap();
+    write_bulk(&t, 100, 10).await;
+
+    let before = tables_on_disk().await;
+    assert_eq!(within(relay.flush(100)).await.unwrap().delivered, 100);
+    assert_eq!(tables_on_disk().await, before);
 }
 
 #[on_backends(mysql)]

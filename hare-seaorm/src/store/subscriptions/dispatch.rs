@@ -51,6 +51,7 @@ use crate::store::row_security::{Command, Table, require_rows, subscriptions_are
 use crate::store::run::idle::with_idle_timeout;
 use crate::store::run::indexes::find_indexes;
 use crate::store::run::{Store, all, with_label};
+use crate::store::sql::conventions::backfill::BACKFILL_HEADER;
 use crate::store::sql::conventions::dispatched;
 use crate::store::sql::floor::{Floor, QueueId};
 use crate::store::sql::table::TableNames;
@@ -259,6 +260,7 @@ async fn dispatch(
             events.push(FrontEvent::decode(&row)?);
         }
     }
+    events.sort_unstable_by_key(|event| event.candidate.sequence);
     if events.is_empty() || (set.list.is_empty() && !options.without_subscriptions) {
         return Ok(Some(Dispatched {
             confirmed_at,
@@ -477,14 +479,35 @@ fn write_statements(
 
 /// Builds the query for the first unpublished events from the sequence `from`, and the revision of
 /// the subscriptions. If there is no such event, it returns one row with only the revision.
+///
+/// MariaDB creates a temporary table [on disk](https://mariadb.com/kb/en/memory-storage-engine/) if
+/// it has a text column, which triples the time of this query. On MariaDB and MySQL, the headers
+/// are therefore read last, and the result is not sorted. Tested in `tests/subscriptions/cost.rs`.
 fn front_statement(names: &TableNames, from: Option<i64>) -> Statement {
     let limit = inline_number(batch_size(names));
+    let (columns, template) = match names.backend {
+        DbBackend::MySql => (
+            sql!(
+                "o.sequence, o.id, o.topic, INSTR(o.headers, '{header}') > 0 AS is_addressed",
+                header = Fragment::text(BACKFILL_HEADER),
+            ),
+            "SELECT r.revision, {now} AS hare_now, f.sequence, f.id, f.topic, f.ordering_key, f.has_due_time,\
+             \n  CASE WHEN f.is_addressed THEN (SELECT o.headers FROM {outbox_table} AS o{by_primary} WHERE o.sequence = f.sequence) END AS headers\
+             \nFROM ({revision}) AS r LEFT JOIN (\n  {ranges}\n  ORDER BY sequence LIMIT {limit}\n) AS f ON 1 = 1",
+        ),
+        backend => (
+            candidate_columns(backend),
+            "SELECT r.revision, {now} AS hare_now, f.sequence, f.id, f.topic, f.headers, f.ordering_key, f.has_due_time{is_protected}\
+             \nFROM ({revision}) AS r LEFT JOIN (\n  {ranges}\n) AS f ON 1 = 1{with_cached_plan}\
+             \nORDER BY f.sequence LIMIT {limit}",
+        ),
+    };
     let range = |source: &'static str, order: Fragment| {
         table_sql!(
             names,
             "SELECT * FROM (SELECT {columns}, o.ordering_key, o.next_attempt_at IS NOT NULL AS has_due_time\
              \n    FROM {source}\n    ORDER BY {order} LIMIT {limit}) AS w",
-            columns = candidate_columns(names.backend),
+            columns,
             source = table_sql!(
                 names,
                 source,
@@ -543,9 +566,7 @@ fn front_statement(names: &TableNames, from: Option<i64>) -> Statement {
     };
     statement!(
         names,
-        "SELECT r.revision, {now} AS hare_now, f.sequence, f.id, f.topic, f.headers, f.ordering_key, f.has_due_time{is_protected}\
-         \nFROM ({revision}) AS r LEFT JOIN (\n  {ranges}\n) AS f ON 1 = 1{with_cached_plan}\
-         \nORDER BY f.sequence LIMIT {limit}",
+        template,
         is_protected,
         revision = revision_query(names),
         ranges = Fragment::joined("\n  UNION ALL\n  ", ranges),
