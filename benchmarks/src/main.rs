@@ -22,6 +22,8 @@ mod delivery_kind;
 mod entities;
 mod error;
 mod fairness;
+#[cfg(feature = "growth")]
+mod growth;
 mod handlers;
 mod idle;
 mod import;
@@ -148,15 +150,21 @@ enum Scenario {
     /// The WAL per captured and delivered row, with UUID keys and 300,000 retained events. Needs a
     /// PostgreSQL server that nothing else writes to, and the privilege to run `CHECKPOINT`.
     Wal,
+    /// Every feature at two sizes, ten times apart. Marks each cost per row or per call that grows
+    /// with the size. Needs `hare-outbox`.
+    #[cfg(feature = "growth")]
+    Growth,
 }
 
 /// Benchmarks the overhead of change capture and the performance of relays.
 #[derive(Debug, Parser)]
 struct Arguments {
     scenario: Scenario,
-    /// The number of times that each variant is measured. In `ageing` and `wal`, the default is 1.
+    /// The number of times that each variant is measured. In `ageing`, `wal` and `growth`, the
+    /// default is 1.
     #[arg(long, default_value_t = 9)]
     #[arg(default_value_ifs([("scenario", "ageing", "1"), ("scenario", "wal", "1")]))]
+    #[arg(default_value_if("scenario", "growth", "1"))]
     rounds: usize,
     /// The number of unrelated tables in `capture-single`.
     #[arg(long, default_value_t = 65)]
@@ -167,18 +175,20 @@ struct Arguments {
     /// How many events the queue holds in `relay`, `relay-long` and the variants of
     /// `relay-scaling` that have an instant receiver. In `subscriptions`, the number of deliveries
     /// per variant. In `pull`, the size of the larger backlog, and in `erasure`, the size of the
-    /// outbox, both with a default of 200,000.
+    /// outbox, both with a default of 200,000. In `growth`, the larger number of stored events,
+    /// with a default of 100,000.
     #[arg(long, default_value_t = 20_000)]
     #[arg(default_value_ifs([("scenario", "pull", "200000"), ("scenario", "erasure", "200000")]))]
+    #[arg(default_value_if("scenario", "growth", "100000"))]
     events: u32,
     /// How many events a relay claims at once in `relay` and `relay-long`.
     #[arg(long, default_value_t = 1_000)]
     batch_size: usize,
     /// Runs only the variants whose name contains one of these comma-separated strings. Applies to
     /// `capture-transaction`, `relay`, `relay-long`, `relay-receivers`, `relay-memory`,
-    /// `relay-scaling`, `subscriptions`, `subscriptions-sign-ups`, `steady`, `handlers`, `ageing`
-    /// and `wal`. The hand-written loop of `relay` always runs. In `subscriptions-fairness`,
-    /// selects among `fan-out`, `idle`, `backfill` and `memory`.
+    /// `relay-scaling`, `subscriptions`, `subscriptions-sign-ups`, `steady`, `handlers`, `ageing`,
+    /// `wal` and `growth`. The hand-written loop of `relay` always runs. In
+    /// `subscriptions-fairness`, selects among `fan-out`, `idle`, `backfill` and `memory`.
     #[arg(long)]
     only: Option<String>,
     /// Prints one JSON object per line.
@@ -188,9 +198,9 @@ struct Arguments {
     /// PostgreSQL must have autovacuum enabled. All scenarios except `capture-triggers`,
     /// `relay-latency`, `relay-readers`, `relay-scaling` and `wal` also run on MariaDB and MySQL
     /// (mysql://root@127.0.0.1:3306/mysql).
-    /// `relay`, `relay-memory`, `relay-readers`, `pull`, `tenants`, `erasure`, `steady`, the
-    /// `subscriptions` scenarios and the `capture-` scenarios except `capture-triggers` run on
-    /// SQLite, in a new file: sqlite:/tmp/new.db?mode=rwc
+    /// `relay`, `relay-memory`, `relay-readers`, `pull`, `tenants`, `erasure`, `steady`,
+    /// `growth`, the `subscriptions` scenarios and the `capture-` scenarios except
+    /// `capture-triggers` run on SQLite, in a new file: sqlite:/tmp/new.db?mode=rwc
     #[arg(
         long,
         env = "HARE_TEST_POSTGRES_URL",
@@ -231,6 +241,9 @@ struct Arguments {
     handlers: handlers::Options,
     #[command(flatten)]
     subscriptions: subscriptions::Options,
+    #[cfg(feature = "growth")]
+    #[command(flatten)]
+    growth: growth::Options,
     /// Set by `relay-memory` for its child processes. Runs this workload on the `--events` events
     /// or rows in the database at `--url`, and prints the peak memory.
     #[arg(long, hide = true)]
@@ -301,6 +314,8 @@ fn pool_size(scenario: Scenario, backend: DbBackend) -> u32 {
         Scenario::SignUps => 1,
         #[cfg(feature = "pull")]
         Scenario::Pull => 1,
+        #[cfg(feature = "growth")]
+        Scenario::Growth => 1,
         #[cfg(feature = "tenants")]
         Scenario::Tenants | Scenario::Erasure => 1,
         Scenario::Memory
@@ -427,6 +442,12 @@ async fn run_scenario(
                 .map_err(error::to_db_err)
         }
         Scenario::Wal => wal::run(db, &url, rounds, selection).await,
+        // This scenario prints its own table.
+        #[cfg(feature = "growth")]
+        Scenario::Growth => growth::run(&url, arguments, selection)
+            .await
+            .map(|()| Vec::new())
+            .map_err(error::to_db_err),
         Scenario::Subscriptions => {
             let options = &arguments.subscriptions;
             subscriptions::run(db, rounds, events, selection, delivery, options).await
@@ -467,6 +488,8 @@ async fn main() -> Result<(), DbErr> {
     }
     drop_database(&server).await?;
     match &arguments.only {
+        #[cfg(feature = "growth")]
+        _ if matches!(arguments.scenario, Scenario::Growth) => Ok(()),
         Some(only) if comparisons.iter().all(Comparison::is_empty) => Err(DbErr::Custom(format!(
             "`--only {only}` matches no variant that runs on this database: omit `--only` to see \
              the names"
