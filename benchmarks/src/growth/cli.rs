@@ -19,7 +19,7 @@ const CALLS: [(&str, &str); 9] = [
     ("status --json", r#""dead_lettered":60"#),
     ("status --by-topic", "mail.ticket."),
     ("show ID", "ID"),
-    ("tail --no-follow", ".ticket."),
+    ("tail --no-follow --json", r#""topic":"#),
     ("tail --no-follow --topic billing.*", "billing.ticket."),
     ("dead list", "ID"),
     ("dead show ID", "ID"),

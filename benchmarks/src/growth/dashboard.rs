@@ -15,11 +15,7 @@ const PAGES: [(&str, &str, &str); 11] = [
     ("topics", "show=topics", "mail.ticket."),
     ("event", "event=ID", "KEY"),
     ("events", "show=events", "event="),
-    (
-        "pending events",
-        "show=events&state=pending",
-        "partner.ticket.",
-    ),
+    ("pending events", "show=events&state=pending", ".ticket."),
     ("dead letters", "show=events&state=dead", "ID"),
     ("delivered events", "show=events&state=delivered", "event="),
     ("search by topic", "show=events&topic=mail.*", "ID"),

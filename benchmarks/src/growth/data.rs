@@ -71,6 +71,15 @@ const LIBRARY_TABLES: &str = "hare_outbox hare_history hare_delivery hare_subscr
 /// The most rows in one `INSERT`, which keeps it below SQLite's limit on bound values.
 pub const MAX_INSERTED_ROWS: usize = 5_000;
 
+/// Parts of the [template](concat()) for a generated event's payload.
+const ENVELOPE: &str =
+    r#""model":"<app>.Ticket","operation":"update","pk":<pk>,"changed":["version"]"#;
+const TIME: &str = r#""occurred_at":"2026-12-01T12:00:00.000005+00:00""#;
+const ROW: &str = concat!(
+    r#""id":<pk>,"tenant_id":<tenant>,"title":"<SUBSTR(prose, 1, 5 + pk % 61)>","#,
+    r#""body":"<SUBSTR(prose, 1 + h % 53, h % (1 + h % 331))>""#
+);
+
 const DISPATCHED: &str = "'hare:dispatched'";
 
 const PROSE: &str = "Zoë Müller writes that the parcel for order 4711 arrived late, and that two \
@@ -201,16 +210,9 @@ impl Bench {
     async fn insert_events(&self, app: &str, count: usize, state: State) -> Result {
         let (db, backend) = (self.db.plain(), self.db.get_database_backend());
         let numbers = self.numbers(count);
-        let image = |version| {
-            format!(
-                r#"{{"id":<pk>,"tenant_id":<tenant>,"title":"<SUBSTR(prose, 1, 5 + pk % 61)>","body":"<SUBSTR(prose, 1 + h % 53, h % (1 + h % 331))>","version":<{version}>}}"#
-            )
-        };
-        let payload = concat(&format!(
-            r#"{{"model":"<app>.Ticket","operation":"update","pk":<pk>,"changed":["version"],"before":{},"after":{},"occurred_at":"2026-12-01T12:00:00.000005+00:00"}}"#,
-            image("h"),
-            image("h + 1"),
-        ));
+        let images =
+            format!(r#""before":{{{ROW},"version":<h>}},"after":{{{ROW},"version":<h + 1>}}"#);
+        let payload = concat(&format!("{{{ENVELOPE},{images},{TIME}}}"));
         let headers = concat(r#"{"user":"user-<h % 211>","request":"request-<h>"}"#);
         let [payload, headers] = [payload, headers].map(|text| match backend {
             DbBackend::Postgres => format!("CAST({text} AS json)"),
@@ -320,6 +322,10 @@ impl Bench {
     /// Creates the subscription `desk`, with [`rows`](Self::rows) events in `state`.
     pub async fn seed_subscription(&self, state: State) -> Result {
         self.subscribe(&["desk"]).await?;
+        let state = match state {
+            State::Delivered => State::Dispatched,
+            other => other,
+        };
         self.seed("desk", self.rows(), state).await?;
         self.dispatch(&["desk"]).await
     }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hare_seaorm::inbox::{Inbox, Processed};
 use sea_orm::DbErr;
+use uuid::Uuid;
 
 use super::bench::time;
 use super::table::Fixture::Stored;
@@ -26,8 +27,10 @@ pub fn add(table: &mut Table) {
     }
     table.call(Stored, "has_missed", async |b| {
         let inbox = Inbox::new("search");
-        b.calls(1, async |index| Ok(inbox.has_missed(&b.db, index).await?))
-            .await
+        b.calls(1, async |_| {
+            Ok(inbox.has_missed(&b.db, Uuid::now_v7()).await?)
+        })
+        .await
     });
     table.per("row", "cleanup", async |b| {
         b.seed_inbox(b.rows()).await?;

@@ -8,7 +8,7 @@ use hare_seaorm::{
 use tokio::sync::Semaphore;
 
 use super::Result;
-use super::bench::{Bench, CALLS, Sample, expect, time};
+use super::bench::{Bench, Sample, expect, time};
 use super::custom_events::enqueue_new;
 use super::data::{State, new_message};
 use super::table::Fixture::{Stored, Subscribed};
@@ -86,18 +86,19 @@ pub fn add(table: &mut Table) {
         (Stored, "", direct),
         (Subscribed, " (subscribed)", subscribed),
     ] {
-        table.call(fixture, &format!("start{suffix}"), async move |b| {
-            let mut handles = Vec::with_capacity(CALLS);
-            let calls = b.calls(1, async |index| {
-                handles.push(build(b).start().await?);
-                Ok(handles[index].health().is_running)
-            });
-            let sample = calls.await;
-            for handle in handles {
-                handle.stop().await;
-            }
-            sample
-        });
+        table.call(
+            fixture,
+            &format!("start and stop{suffix}"),
+            async move |b| {
+                b.calls(1, async |_| {
+                    let running = build(b).start().await?;
+                    let is_running = running.health().is_running;
+                    running.stop().await;
+                    Ok(is_running)
+                })
+                .await
+            },
+        );
         table.call(
             fixture,
             &format!("enqueue and flush 20{suffix}"),

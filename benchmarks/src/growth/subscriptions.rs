@@ -140,8 +140,11 @@ fn add_calls(table: &mut Table) {
             Ok(change.await? == 0)
         });
         let sample = sample.await?;
-        let changed = format!("hare_subscription WHERE topics LIKE '%crm.{}.%'", CALLS - 1);
-        expect(b.count(&changed).await?, 1).map(|()| sample)
+        let (stored, last) = (
+            b.admin.subscriptions().await?,
+            format!("crm.{}.*", CALLS - 1),
+        );
+        expect(stored.iter().any(|it| it.topics.contains(&last)), 1).map(|()| sample)
     });
     table.call(Subscribed, "rename", async |b| {
         b.subscribe(&["name-0"]).await?;

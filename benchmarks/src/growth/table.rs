@@ -41,7 +41,7 @@ pub struct Table {
 impl Table {
     pub fn collect(areas: &[(&'static str, Area)]) -> Vec<Operation> {
         let mut table = Self::default();
-        for (name, add) in areas {
+        for &(name, add) in areas {
             table.area = name;
             add(&mut table);
         }

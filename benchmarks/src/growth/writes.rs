@@ -54,11 +54,9 @@ pub fn add(table: &mut Table) {
     table.per("row", "insert_select", async |b| {
         b.existing_tickets(b.rows(), 0).await?;
         let select = Query::select()
-            .columns([
-                ticket::Column::Id,
-                ticket::Column::Id,
-                ticket::Column::Title,
-            ])
+            .column(ticket::Column::Id)
+            .expr_as(Expr::col(ticket::Column::Id), "ticket_id")
+            .column(ticket::Column::Title)
             .from(ticket::Entity)
             .take();
         let columns = [
