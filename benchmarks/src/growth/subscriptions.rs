@@ -48,7 +48,7 @@ fn add_deliveries(table: &mut Table) {
         table.per("event", name, async move |b| {
             match start {
                 Start::Retained => b.seed("desk", b.rows(), State::Dispatched).await?,
-                _ => drop(b.existing_tickets(b.rows(), 0).await?),
+                _ => _ = b.existing_tickets(b.rows(), 0).await?,
             }
             let counter = Counter::new();
             let subscription = Subscription::new("desk", counter.delivery());

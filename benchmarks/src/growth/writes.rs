@@ -10,6 +10,9 @@ use super::data::{MAX_INSERTED_ROWS, comment, new_ticket, text, ticket};
 use super::table::Fixture::Stored;
 use super::table::Table;
 
+/// Returns how many of the deleted rows are tickets. The others are their comments.
+type Parents = fn(usize) -> usize;
+
 pub fn add(table: &mut Table) {
     table.call(Stored, "insert", async |b| {
         let insert = async |_| Ok(new_ticket(b.number()).insert(&b.db).await?.version == 0);
@@ -86,8 +89,7 @@ pub fn add(table: &mut Table) {
         let ids = Vec::from_iter(pairs.flat_map(<[_; 2]>::from));
         write(b, ids.len(), async || upsert(b, &ids).await).await
     });
-    // Each function returns how many of the rows are tickets. The others are their comments.
-    let cascades: [(_, fn(usize) -> usize); 3] = [
+    let cascades: [(_, Parents); 3] = [
         ("delete_many", |rows| rows),
         ("cascade from many parents", |rows| rows / 4),
         ("cascade from one parent", |_| 1),
