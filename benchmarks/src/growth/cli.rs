@@ -117,8 +117,8 @@ impl Tool {
         let path = path.unwrap_or(env::current_exe()?.with_file_name(file_name));
         if is_needed && !path.is_file() {
             return Err(format!(
-                "{} does not exist: run `cargo build --release -p hare-seaorm-benchmarks -p \
-                 hare-seaorm --bins`, or pass its path to `--hare-outbox`",
+                "{} does not exist: run `cargo build --release -p hare-seaorm --features cli`, \
+                 or pass its path to `--hare-outbox`",
                 path.display()
             )
             .into());
