@@ -20,7 +20,7 @@ pub(crate) struct Dialect {
     json_type: &'static str,
     timestamp_type: &'static str,
     /// An expression for the current time by the database's clock.
-    pub(crate) now_sql: &'static str,
+    now_sql: &'static str,
 }
 
 impl Dialect {
@@ -91,6 +91,12 @@ impl Dialect {
         ColumnDef::new(name).custom(self.timestamp_type).take()
     }
 
+    /// Returns a timestamp column that the database fills with the time of the insert.
+    pub(crate) fn insert_time_column(&self, name: &'static str) -> ColumnDef {
+        let now = Expr::cust(format!("({})", self.now_sql));
+        self.timestamp_column(name).not_null().default(now).take()
+    }
+
     /// Makes a `varchar` or `char` column compare byte for byte, like a
     /// [`key_column`](Self::key_column). Columns of other types are returned unchanged.
     pub(crate) fn with_binary_collation(&self, mut column: ColumnDef) -> ColumnDef {
@@ -107,6 +113,12 @@ impl Dialect {
             .custom(format!("{sql_type}{}", self.binary_collation))
             .take()
     }
+}
+
+/// Returns a 64-bit primary key that the database numbers.
+pub(crate) fn serial_key(name: &'static str) -> ColumnDef {
+    let mut column = ColumnDef::new(name).big_integer().not_null().take();
+    column.auto_increment().primary_key().take()
 }
 
 async fn is_mariadb(manager: &SchemaManager<'_>) -> Result<bool, DbErr> {

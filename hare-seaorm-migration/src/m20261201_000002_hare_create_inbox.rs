@@ -14,15 +14,10 @@ const TABLE: &str = "hare_inbox";
 impl MigrationTrait for Migration {
     async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
         let dialect = Dialect::detect(manager).await?;
-        let processed_at = dialect
-            .timestamp_column("processed_at")
-            .not_null()
-            .default(Expr::cust(format!("({})", dialect.now_sql)))
-            .take();
         let table = Table::create()
             .col(dialect.key_column("consumer").not_null())
             .col(dialect.key_column("event_id").not_null())
-            .col(processed_at)
+            .col(dialect.insert_time_column("processed_at"))
             .primary_key(Index::create().col("consumer").col("event_id"))
             .take();
         // This index serves the inbox's cleanup, which deletes a consumer's rows by age.

@@ -14,11 +14,6 @@ const TABLE: &str = "hare_operation";
 impl MigrationTrait for Migration {
     async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
         let dialect = Dialect::detect(manager).await?;
-        let began_at = dialect
-            .timestamp_column("began_at")
-            .not_null()
-            .default(Expr::cust(format!("({})", dialect.now_sql)))
-            .take();
         let table = Table::create()
             .col(ColumnDef::new("id").uuid().not_null().primary_key())
             .col(dialect.key_column("outbox").not_null())
@@ -27,7 +22,7 @@ impl MigrationTrait for Migration {
             .col(ColumnDef::new("operator").string_len(255))
             .col(ColumnDef::new("reason").text())
             .col(ColumnDef::new("events").big_integer())
-            .col(began_at)
+            .col(dialect.insert_time_column("began_at"))
             .col(dialect.timestamp_column("holds_until"))
             .col(dialect.timestamp_column("ended_at"))
             .col(ColumnDef::new("ended_by").string_len(255))

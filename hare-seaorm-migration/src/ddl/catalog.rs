@@ -96,8 +96,7 @@ impl TableDdl<'_> {
              WHERE n.nspname = COALESCE($1, current_schema()) AND t.relname = $2 \
              AND t.relkind = 'r' AND {condition}"
         );
-        let names = [self.schema, Some(self.name)];
-        Ok(!self.query_catalog(&sql, &names).await?.is_empty())
+        self.finds_row(&sql, &[self.schema, Some(self.name)]).await
     }
 
     /// Returns whether PostgreSQL finds a table of this name in a later schema of the `search_path`
@@ -110,10 +109,12 @@ impl TableDdl<'_> {
                    JOIN pg_catalog.pg_namespace n ON n.oid = t.relnamespace \
                    WHERE t.relname = $1 AND n.nspname <> current_schema() \
                    AND pg_catalog.pg_table_is_visible(t.oid)";
-        Ok(!self
-            .query_catalog(sql, &[Some(self.name)])
-            .await?
-            .is_empty())
+        self.finds_row(sql, &[Some(self.name)]).await
+    }
+
+    /// Returns true if [`Self::query_catalog`] returns a row.
+    pub(crate) async fn finds_row(&self, sql: &str, names: &[Option<&str>]) -> Result<bool, DbErr> {
+        Ok(!self.query_catalog(sql, names).await?.is_empty())
     }
 
     /// Returns the schema's name for SQLite's pragma functions.

@@ -71,8 +71,7 @@ impl TableDdl<'_> {
             return false;
         }
         let sql = format!("SELECT 1 FROM {} LIMIT 1", self.quoted_name());
-        let rows = self.query_catalog(&sql, &[]).await;
-        rows.is_ok_and(|rows| !rows.is_empty())
+        self.finds_row(&sql, &[]).await.unwrap_or(false)
     }
 
     /// Returns the columns that get no value if an `INSERT` omits them.

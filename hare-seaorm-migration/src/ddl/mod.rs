@@ -142,11 +142,8 @@ impl<'a> TableDdl<'a> {
 
     /// Drops the column if it exists.
     pub(crate) async fn drop_column(&self, name: &str) -> Result<(), DbErr> {
-        let sql = self.sql(
-            Table::alter()
-                .table(self.table_ref())
-                .drop_column(name.to_owned()),
-        );
+        let column = name.to_owned();
+        let sql = self.sql(Table::alter().table(self.table_ref()).drop_column(column));
         self.ensure(Goal::NoColumn(name), &sql).await.map(drop)
     }
 
@@ -310,29 +307,20 @@ impl<'a> TableDdl<'a> {
 
     /// Returns the table's quoted name, with its schema.
     pub(crate) fn quoted_name(&self) -> String {
-        self.schema
-            .into_iter()
-            .chain([self.name])
-            .map(|name| self.quoted(name))
-            .collect::<Vec<_>>()
-            .join(".")
+        let schema = self.schema.map_or_default(|it| self.quoted(it) + ".");
+        schema + &self.quoted(self.name)
     }
 
     /// Quotes each identifier and joins them with commas.
     pub(crate) fn quoted_list(&self, names: &[String]) -> String {
-        names
-            .iter()
-            .map(|name| self.quoted(name))
-            .collect::<Vec<_>>()
-            .join(", ")
+        Vec::from_iter(names.iter().map(|name| self.quoted(name))).join(", ")
     }
 
     /// Quotes an identifier for the connected database, escaping any quote characters in it.
     pub(crate) fn quoted(&self, name: &str) -> String {
-        let quote = if self.backend() == DbBackend::MySql {
-            "`"
-        } else {
-            "\""
+        let quote = match self.backend() {
+            DbBackend::MySql => "`",
+            _ => "\"",
         };
         format!("{quote}{}{quote}", name.replace(quote, &quote.repeat(2)))
     }

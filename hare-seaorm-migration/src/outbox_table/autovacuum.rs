@@ -50,14 +50,10 @@ impl OutboxTable {
     /// this method again.
     #[doc(alias = "bloat")]
     pub async fn set_autovacuum(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
-        for Parameter {
-            name,
-            value,
-            is_needed,
-        } in PARAMETERS
-        {
+        for parameter in PARAMETERS {
+            let (name, value) = (parameter.name, parameter.value);
             let is_unset = format!("strpos(concat(t.reloptions), '{name}=') = 0");
-            let condition = format!("{is_needed} AND {is_unset}");
+            let condition = format!("{} AND {is_unset}", parameter.is_needed);
             if self.ddl(manager).is_postgres_table(&condition).await? {
                 let action = format!("SET ({name} = {value})");
                 self.alter_storage_parameter(manager, &action).await?;

@@ -6,7 +6,7 @@
 use sea_orm_migration::prelude::*;
 
 use super::OutboxTable;
-use crate::dialect::Dialect;
+use crate::dialect::{Dialect, serial_key};
 
 pub(super) const IDEMPOTENCY_KEY: &str = "idempotency_key";
 
@@ -65,25 +65,14 @@ impl OutboxTable {
     pub(super) fn table_definition(&self, dialect: &Dialect) -> TableCreateStatement {
         let mut table = Table::create()
             // On SQLite, `AUTOINCREMENT` prevents the reuse of a deleted event's sequence number.
-            .col(
-                ColumnDef::new("sequence")
-                    .big_integer()
-                    .not_null()
-                    .auto_increment()
-                    .primary_key(),
-            )
+            .col(serial_key("sequence"))
             .col(ColumnDef::new("id").uuid().not_null())
             .col(dialect.key_column("topic").not_null())
             .col(dialect.json_column("payload"))
             .col(dialect.json_column("headers"))
             .col(dialect.key_column("ordering_key"))
             .col(dialect.key_column(IDEMPOTENCY_KEY))
-            .col(
-                dialect
-                    .timestamp_column("created_at")
-                    .not_null()
-                    .default(Expr::cust(format!("({})", dialect.now_sql))),
-            )
+            .col(dialect.insert_time_column("created_at"))
             .take();
         add_delivery_state(&mut table, dialect);
         for column in &self.columns {
@@ -138,9 +127,8 @@ impl OutboxTable {
     /// Unlike `pending`, `lane` includes dead letters, because a dead letter can block the later
     /// events of its ordering key.
     pub(crate) fn partial_lane_index(&self) -> IndexCreateStatement {
-        self.index("lane", &["ordering_key", "sequence"])
-            .and_where(Expr::col("published_at").is_null())
-            .take()
+        let [_, lane, ..] = self.partial_indexes(&[]);
+        lane
     }
 
     /// Returns the indexes that are the same on every database.
@@ -160,39 +148,50 @@ impl OutboxTable {
     /// delivered events the table keeps.
     pub(super) fn indexes_with_predicates(&self) -> Vec<IndexCreateStatement> {
         let mut indexes = self.common_indexes();
-        indexes.extend([
-            self.index("pending", &["next_attempt_at", "sequence"])
-                .and_where(Expr::col("published_at").is_null())
-                .and_where(Expr::col("dead_lettered_at").is_null())
-                .take(),
-            self.partial_lane_index(),
-            self.index("published", &["published_at"])
-                .and_where(Expr::col("published_at").is_not_null())
-                .take(),
-            self.index("dead", &["dead_lettered_at"])
-                .and_where(Expr::col("dead_lettered_at").is_not_null())
-                .take(),
-        ]);
+        indexes.extend(self.partial_indexes(&[]));
         indexes
+    }
+
+    /// Returns the indexes `pending`, `lane`, `published` and `dead`, each with the columns `first`
+    /// in front.
+    pub(super) fn partial_indexes(&self, first: &[&str]) -> [IndexCreateStatement; 4] {
+        let index = |suffix, columns: &[&str], condition| {
+            let mut index = self.index(suffix, &[first, columns].concat());
+            index.and_where(condition).take()
+        };
+        let published = || Expr::col("published_at");
+        let dead = || Expr::col("dead_lettered_at");
+        let due_order = ["next_attempt_at", "sequence"];
+        let mut pending = index("pending", &due_order, published().is_null());
+        [
+            pending.and_where(dead().is_null()).take(),
+            index("lane", &["ordering_key", "sequence"], published().is_null()),
+            index("published", &["published_at"], published().is_not_null()),
+            index("dead", &["dead_lettered_at"], dead().is_not_null()),
+        ]
     }
 
     /// Returns all indexes for MariaDB and MySQL, which have no partial indexes. Instead of a
     /// predicate such as `WHERE published_at IS NULL`, an index has `published_at` in its key.
     pub(super) fn indexes_without_predicates(&self) -> Vec<IndexCreateStatement> {
         let mut indexes = self.common_indexes();
-        indexes.extend([
-            self.index(
-                "pending",
-                &[
-                    "published_at",
-                    "dead_lettered_at",
-                    "next_attempt_at",
-                    "sequence",
-                ],
-            ),
-            self.index("lane", &["ordering_key", "published_at", "sequence"]),
-        ]);
+        indexes.extend(self.state_key_indexes(&[]));
         indexes
+    }
+
+    /// Returns `pending` and `lane` without predicates, each with the columns `first` in front.
+    pub(super) fn state_key_indexes(&self, first: &[&str]) -> [IndexCreateStatement; 2] {
+        let pending = [
+            "published_at",
+            "dead_lettered_at",
+            "next_attempt_at",
+            "sequence",
+        ];
+        let lane = ["ordering_key", "published_at", "sequence"];
+        [
+            self.index("pending", &[first, &pending].concat()),
+            self.index("lane", &[first, &lane].concat()),
+        ]
     }
 }
 

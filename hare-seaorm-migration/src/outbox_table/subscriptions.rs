@@ -12,7 +12,7 @@ use sea_orm_migration::prelude::*;
 use super::OutboxTable;
 use super::layout::add_delivery_state;
 use crate::ddl::TableDdl;
-use crate::dialect::Dialect;
+use crate::dialect::{Dialect, serial_key};
 
 pub(super) const SUBSCRIPTIONS: &str = "hare_subscription";
 const DELIVERIES: &str = "hare_delivery";
@@ -59,9 +59,8 @@ impl OutboxTable {
         manager: &SchemaManager<'_>,
         dialect: &Dialect,
     ) -> Result<(), DbErr> {
-        let name = index(SUBSCRIPTIONS, "name", &["outbox", "name"])
-            .unique()
-            .take();
+        let mut name = Self::new(SUBSCRIPTIONS).index("name", &["outbox", "name"]);
+        name.unique();
         // The library supplies each subscription's id.
         let unchecked = ["id".to_owned()];
         self.sibling(manager, SUBSCRIPTIONS)
@@ -137,7 +136,7 @@ impl OutboxTable {
     ) -> Result<(), DbErr> {
         let columns = ["ordering_key", "topic", "subscription_id", "sequence"];
         self.sibling(manager, DELIVERIES)
-            .create_index(index(DELIVERIES, "previous", &columns))
+            .create_index(Self::new(DELIVERIES).index("previous", &columns))
             .await
     }
 
@@ -165,13 +164,7 @@ impl OutboxTable {
 
 fn subscription_table(dialect: &Dialect) -> TableCreateStatement {
     Table::create()
-        .col(
-            ColumnDef::new("id")
-                .big_integer()
-                .not_null()
-                .auto_increment()
-                .primary_key(),
-        )
+        .col(serial_key("id"))
         .col(dialect.key_column("outbox").not_null())
         .col(dialect.key_column("name").not_null())
         // A JSON array of patterns.
@@ -204,42 +197,10 @@ fn delivery_table(dialect: &Dialect) -> TableCreateStatement {
 
 /// Returns the indexes through which an outbox is claimed, each with the subscription in front.
 fn delivery_indexes(dialect: &Dialect) -> Vec<IndexCreateStatement> {
-    let index = |suffix, columns: &[&str]| {
-        index(
-            DELIVERIES,
-            suffix,
-            &[&["subscription_id"], columns].concat(),
-        )
-    };
+    let (table, first) = (OutboxTable::new(DELIVERIES), ["subscription_id"]);
     if !dialect.has_partial_indexes() {
-        return vec![
-            index(
-                "pending",
-                &[
-                    "published_at",
-                    "dead_lettered_at",
-                    "next_attempt_at",
-                    "sequence",
-                ],
-            ),
-            index("lane", &["ordering_key", "published_at", "sequence"]),
-        ];
+        return table.state_key_indexes(&first).into();
     }
-    let unpublished = || Expr::col("published_at").is_null();
-    vec![
-        index("pending", &["next_attempt_at", "sequence"])
-            .and_where(unpublished())
-            .and_where(Expr::col("dead_lettered_at").is_null())
-            .take(),
-        index("lane", &["ordering_key", "sequence"])
-            .and_where(unpublished())
-            .take(),
-        index("dead", &["dead_lettered_at"])
-            .and_where(Expr::col("dead_lettered_at").is_not_null())
-            .take(),
-    ]
-}
-
-fn index(table: &str, suffix: &str, columns: &[&str]) -> IndexCreateStatement {
-    OutboxTable::new(table).index(suffix, columns)
+    let [pending, lane, _published, dead] = table.partial_indexes(&first);
+    vec![pending, lane, dead]
 }

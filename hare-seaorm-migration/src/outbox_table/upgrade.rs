@@ -100,11 +100,7 @@ impl OutboxTable {
                    AND array_position(current_schemas(false), n.nspname) > \
                      array_position(current_schemas(false), COALESCE($1::name, current_schema()))";
         let ddl = self.ddl(manager);
-        if ddl
-            .query_catalog(sql, &[self.schema.as_deref()])
-            .await?
-            .is_empty()
-        {
+        if !ddl.finds_row(sql, &[self.schema.as_deref()]).await? {
             return Ok(());
         }
         Err(DbErr::Migration(format!(
