@@ -7,8 +7,6 @@
 //! [`MAX_WAIT`] if the server does not respond. Tested in
 //! `tests/subscriptions/handlers/once_pool.rs`.
 
-use std::future::poll_fn;
-use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -19,6 +17,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tracing::Instrument;
 
+use super::cancellation::hand_over_if_cancelled;
 use super::pool::Connection;
 use super::pool_limit::PoolPermit;
 use super::recovery::{CloseOnCancel, drop_and_close};
@@ -166,20 +165,6 @@ struct Supervisor {
     permit: Option<PoolPermit>,
 }
 
-/// Work that its supervisor takes over if it is dropped.
-struct Unfinished<'s, T: 'static> {
-    work: Option<BoxFuture<'static, T>>,
-    supervisor: &'s Supervisor,
-}
-
-impl<T: 'static> Drop for Unfinished<'_, T> {
-    fn drop(&mut self) {
-        if let Some(work) = self.work.take() {
-            self.supervisor.take_over(work.map(|_| None).boxed());
-        }
-    }
-}
-
 impl Supervisor {
     fn backend(&self) -> DbBackend {
         self.pool.get_database_backend()
@@ -187,20 +172,8 @@ impl Supervisor {
 
     /// Awaits `work`, and takes it over if the caller is cancelled.
     async fn run<T: 'static>(&self, work: BoxFuture<'static, T>) -> T {
-        let mut unfinished = Unfinished {
-            work: Some(work),
-            supervisor: self,
-        };
-        poll_fn(|context| {
-            // Work that has panicked is not put back, because it must not be polled again.
-            let Some(mut work) = unfinished.work.take() else {
-                return Poll::Pending;
-            };
-            let poll = work.poll_unpin(context);
-            unfinished.work = poll.is_pending().then_some(work);
-            poll
-        })
-        .await
+        let take_over = |work: BoxFuture<'static, T>| self.take_over(work.map(|_| None).boxed());
+        hand_over_if_cancelled(work, take_over).await
     }
 
     /// Continues `work` in a task that holds the permit.

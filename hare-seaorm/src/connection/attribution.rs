@@ -3,7 +3,7 @@
 //! lets a transaction's session track their effects without recognising their SQL.
 //!
 //! SeaORM reports a statement when it finishes, on the thread that polls it. The attribution is
-//! therefore a thread-local that is set only while the statement's future is being polled or
+//! therefore a task-local that is set only while the statement's future is being polled or
 //! dropped. Other futures in the same task do not see it, and it never outlives the future. A task
 //! that the library spawns for a statement inherits the attribution through [`inherit`].
 //!
@@ -11,9 +11,6 @@
 //! write, or by a call that can write the library's tables in the application's transaction.
 //! Application code that the library calls during a write is wrapped in [`as_application`].
 
-use std::cell::Cell;
-use std::pin::Pin;
-use std::task::{Context, Poll};
 use std::thread::ThreadId;
 
 /// What a statement is for, according to the code that runs it. All purposes but the first are
@@ -30,19 +27,12 @@ pub(super) enum Purpose {
     KeepsFacts,
 }
 
-/// Describes who runs the statements of the future that a thread is polling.
-#[derive(Debug, Clone, Copy)]
-struct Attribution {
-    purpose: Purpose,
-    /// In a task that the library spawned, the origin of the code that spawned it. `None` in any
-    /// other task.
-    inherited_origin: Option<Origin>,
-}
-
-thread_local! {
-    static CURRENT: Cell<Attribution> = const {
-        Cell::new(Attribution { purpose: Purpose::Application, inherited_origin: None })
-    };
+tokio::task_local! {
+    // A scope also applies while its future is dropped. That matters because SeaORM reports a
+    // streamed query when its stream is dropped.
+    static PURPOSE: Purpose;
+    /// In a task that the library spawned, the origin of the code that spawned it.
+    static INHERITED_ORIGIN: Origin;
 }
 
 /// The tokio task that started a piece of work, or the thread if it started outside a task.
@@ -56,7 +46,7 @@ impl Origin {
     /// Returns the origin of the work that this thread is polling. In a task that the library
     /// spawned, that is the origin of the code that spawned it.
     pub(crate) fn current() -> Self {
-        CURRENT.get().inherited_origin.unwrap_or_else(|| {
+        INHERITED_ORIGIN.try_with(|it| *it).unwrap_or_else(|_| {
             tokio::task::try_id()
                 .map_or_else(|| Self::Thread(std::thread::current().id()), Self::Task)
         })
@@ -65,7 +55,7 @@ impl Origin {
 
 /// Returns the purpose of the statement that this thread is polling.
 pub(super) fn purpose() -> Purpose {
-    CURRENT.get().purpose
+    PURPOSE.try_with(|it| *it).unwrap_or(Purpose::Application)
 }
 
 /// Returns true if the statement that this thread is polling is attributed to the library.
@@ -75,95 +65,35 @@ pub(crate) fn is_library() -> bool {
 
 /// Runs `work` and attributes its statements to the library.
 pub(crate) fn as_library<F: Future>(work: F) -> impl Future<Output = F::Output> {
-    Attributed::new(work, Purpose::Library, None)
+    PURPOSE.scope(Purpose::Library, Box::pin(work))
 }
 
 /// Like [`as_library`], for a [`Purpose::CapturedWrite`]. Its events need [`as_library`] again.
 pub(crate) fn as_captured_write<F: Future>(work: F) -> impl Future<Output = F::Output> {
-    Attributed::new(work, Purpose::CapturedWrite, None)
+    PURPOSE.scope(Purpose::CapturedWrite, Box::pin(work))
 }
 
 /// Like [`as_library`], for statements that change no schema, release no lock and do not end the
 /// transaction. An ordinary read or write does not need this.
 pub(crate) fn keeping_facts<F: Future>(work: F) -> impl Future<Output = F::Output> {
-    Attributed::new(work, Purpose::KeepsFacts, None)
+    PURPOSE.scope(Purpose::KeepsFacts, Box::pin(work))
 }
 
 /// Runs `work` and attributes its statements to the application, even inside [`as_library`]. Use it
 /// when a captured write calls application code.
 pub(crate) fn as_application<F: Future>(work: F) -> impl Future<Output = F::Output> {
-    Attributed::new(work, Purpose::Application, None)
+    PURPOSE.scope(Purpose::Application, Box::pin(work))
 }
 
 /// Wraps `work` so that it keeps the caller's attribution and [`Origin`] in another task.
 pub(super) fn inherit<F: Future>(work: F) -> impl Future<Output = F::Output> {
-    Attributed::new(work, purpose(), Some(Origin::current()))
-}
-
-/// A future that sets the thread's attribution while it is polled and while it is dropped. The drop
-/// matters because SeaORM reports a streamed query when its stream is dropped.
-struct Attributed<F> {
-    /// `None` only during the drop.
-    work: Option<Pin<Box<F>>>,
-    attribution: Attribution,
-}
-
-impl<F> Attributed<F> {
-    fn new(work: F, purpose: Purpose, inherited_origin: Option<Origin>) -> Self {
-        Self {
-            work: Some(Box::pin(work)),
-            attribution: Attribution {
-                purpose,
-                inherited_origin,
-            },
-        }
-    }
-
-    /// Sets the thread's attribution until the returned guard is dropped. Only a future from
-    /// [`inherit`] replaces the thread's `inherited_origin`. Any other future changes just
-    /// the purpose.
-    fn enter(&self) -> RestoreGuard {
-        let inherited_origin = self
-            .attribution
-            .inherited_origin
-            .or(CURRENT.get().inherited_origin);
-        RestoreGuard(CURRENT.replace(Attribution {
-            inherited_origin,
-            ..self.attribution
-        }))
-    }
-}
-
-impl<F: Future> Future for Attributed<F> {
-    type Output = F::Output;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
-        let _guard = self.enter();
-        match &mut self.work {
-            Some(work) => work.as_mut().poll(context),
-            None => Poll::Pending,
-        }
-    }
-}
-
-impl<F> Drop for Attributed<F> {
-    fn drop(&mut self) {
-        let _guard = self.enter();
-        self.work = None;
-    }
-}
-
-/// Restores the thread's previous attribution when it is dropped, including during a panic.
-struct RestoreGuard(Attribution);
-
-impl Drop for RestoreGuard {
-    fn drop(&mut self) {
-        CURRENT.set(self.0);
-    }
+    INHERITED_ORIGIN.scope(Origin::current(), PURPOSE.scope(purpose(), Box::pin(work)))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+
     use super::*;
 
     async fn attribution_after_yield() -> (bool, Origin) {

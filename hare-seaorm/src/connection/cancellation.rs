@@ -11,7 +11,9 @@
 //! The library's own transaction is rolled back if the caller is cancelled before the commit
 //! starts. A `Transaction` lets a cancelled MySQL statement finish.
 
-use std::task::{Context, Poll};
+use std::future::poll_fn;
+use std::mem::DropGuard;
+use std::task::Poll;
 
 use futures_util::future::BoxFuture;
 use sea_orm::{
@@ -64,39 +66,30 @@ fn run_in_task(work: ErasedFuture<'static>) -> ErasedFuture<'static> {
 /// Like [`run_to_completion`], but spawns a task only if the caller is cancelled. That saves two
 /// task switches. In exchange, `work` pauses while the caller is not polled.
 pub(super) async fn finish_if_cancelled<T: Send + 'static>(work: BoxFuture<'static, T>) -> T {
-    let mut unfinished = Unfinished {
-        work: Some(work),
-        runtime: Handle::current(),
+    let runtime = Handle::current();
+    let continue_in_task = move |work: BoxFuture<'static, T>| {
+        let work: BoxFuture<'static, ()> = Box::pin(async move { drop(work.await) });
+        runtime.spawn(inherit_context(attribution::inherit(work)).in_current_span());
     };
-    std::future::poll_fn(|context| unfinished.poll(context)).await
+    hand_over_if_cancelled(work, continue_in_task).await
 }
 
-/// Work that continues in a new task if this value is dropped.
-struct Unfinished<T: Send + 'static> {
-    /// `None` once it has finished or panicked.
-    work: Option<BoxFuture<'static, T>>,
-    runtime: Handle,
-}
-
-impl<T: Send + 'static> Unfinished<T> {
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<T> {
-        let Some(mut work) = self.work.take() else {
+/// Runs `work`. If this future is dropped after its first poll, `take_over` gets the rest of it.
+pub(super) async fn hand_over_if_cancelled<T>(
+    work: BoxFuture<'static, T>,
+    take_over: impl FnOnce(BoxFuture<'static, T>),
+) -> T {
+    // `None` once the work has finished or panicked, because it must not be polled again.
+    let mut unfinished = DropGuard::new(Some(work), |work| work.map_or((), take_over));
+    let polling = poll_fn(|context| {
+        let Some(mut work) = unfinished.take() else {
             return Poll::Pending;
         };
         let poll = work.as_mut().poll(context);
-        self.work = poll.is_pending().then_some(work);
+        *unfinished = poll.is_pending().then_some(work);
         poll
-    }
-}
-
-impl<T: Send + 'static> Drop for Unfinished<T> {
-    fn drop(&mut self) {
-        if let Some(work) = self.work.take() {
-            let work: BoxFuture<'static, ()> = Box::pin(async move { drop(work.await) });
-            self.runtime
-                .spawn(inherit_context(attribution::inherit(work)).in_current_span());
-        }
-    }
+    });
+    polling.await
 }
 
 fn runtime_shutdown_error() -> DbErr {
@@ -171,15 +164,8 @@ where
     // future, `_receiver` is dropped, and the task sees that the channel is closed.
     let (cancel_probe, _receiver) = oneshot::channel::<()>();
     run_to_completion(async move {
-        let check_not_cancelled = || {
-            if cancel_probe.is_closed() {
-                Err(DbErr::Custom(
-                    "the write was cancelled and rolled back".to_owned(),
-                ))
-            } else {
-                Ok(())
-            }
-        };
+        let cancelled = || DbErr::Custom("the write was cancelled and rolled back".to_owned());
+        let check_not_cancelled = || (!cancel_probe.is_closed()).ok_or_else(cancelled);
         let (transaction, _guard) = begin_reserved(&pool, reserve, options).await?;
         let outcome: Result<T, E> = async {
             check_not_cancelled()?;

@@ -22,11 +22,7 @@ mod identifier;
 mod indexes;
 mod kind;
 mod last_id;
-#[cfg(any(
-    feature = "sqlx-mysql",
-    feature = "sqlx-postgres",
-    feature = "sqlx-sqlite"
-))]
+#[cfg(feature = "_sqlx")]
 mod per_pool;
 mod pool;
 mod pool_limit;

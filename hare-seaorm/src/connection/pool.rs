@@ -140,10 +140,7 @@ impl Connection {
         T: Send,
         E: Display + Debug + Send,
     {
-        let transaction = self
-            .begin_with_config(isolation_level, access_mode)
-            .await
-            .map_err(TransactionError::Connection)?;
+        let transaction = self.begin_with_config(isolation_level, access_mode).await?;
         let outcome = callback(&transaction).await;
         commit_if_ok(transaction, outcome).await
     }

@@ -152,11 +152,7 @@ impl PoolLimit {
     fn semaphores(&self) -> Vec<Arc<Semaphore>> {
         // A handler that flushes another subscription must not wait for its own permit.
         let outer = PoolPermit::current().and_then(|permit| permit.0.limit.shared.clone());
-        let is_held = |shared| {
-            outer
-                .as_ref()
-                .is_some_and(|outer| Arc::ptr_eq(outer, shared))
-        };
+        let is_held = |shared| matches!(&outer, Some(outer) if Arc::ptr_eq(outer, shared));
         let all = std::iter::once(&self.own).chain(self.shared.iter().filter(|it| !is_held(it)));
         all.cloned().collect()
     }
@@ -216,13 +212,12 @@ impl PoolState {
         let mut pools = HANDLERS.lock();
         pools.retain(|(_, handlers)| handlers.strong_count() > 0);
         let known = pools.iter().find(|(address, _)| *address == self.address);
-        known
-            .and_then(|(_, handlers)| handlers.upgrade())
-            .unwrap_or_else(|| {
-                let handlers = Arc::default();
-                pools.push((self.address, Arc::downgrade(&handlers)));
-                handlers
-            })
+        if let Some(handlers) = known.and_then(|(_, handlers)| handlers.upgrade()) {
+            return handlers;
+        }
+        let handlers = Arc::default();
+        pools.push((self.address, Arc::downgrade(&handlers)));
+        handlers
     }
 
     fn of(db: &DatabaseConnection) -> Option<Self> {
@@ -243,11 +238,7 @@ impl PoolState {
         }
     }
 
-    #[cfg(any(
-        feature = "sqlx-mysql",
-        feature = "sqlx-postgres",
-        feature = "sqlx-sqlite"
-    ))]
+    #[cfg(feature = "_sqlx")]
     fn of_sqlx<DB: sea_orm::sqlx::Database>(pool: &sea_orm::sqlx::Pool<DB>) -> Self {
         Self {
             max_connections: pool.options().get_max_connections() as usize,

@@ -143,13 +143,9 @@ impl RollbackDetector {
     pub(super) async fn record_rollback(&self, transaction: &DatabaseTransaction, error: DbErr) {
         self.rolled_back.get_or_init(|| error);
         let savepoints = (1..=self.max_depth.load(Relaxed))
-            .map(|depth| format!("SAVEPOINT _sqlx_savepoint_{depth}"));
+            .map(|depth| format!("; SAVEPOINT _sqlx_savepoint_{depth}"));
         // `ROLLBACK` first: on MySQL, `BEGIN` would commit a transaction that is still open.
-        let statements = ["ROLLBACK", "BEGIN"]
-            .map(str::to_owned)
-            .into_iter()
-            .chain(savepoints);
-        let sql = statements.collect::<Vec<_>>().join("; ");
+        let sql = format!("ROLLBACK; BEGIN{}", String::from_iter(savepoints));
         log_rollback_failure(transaction.execute_unprepared(&sql).await.map(drop));
     }
 }

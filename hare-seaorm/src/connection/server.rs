@@ -2,15 +2,10 @@
 //!
 //! Each property is read once per pool and then cached.
 
-#[cfg(feature = "sqlx-postgres")]
-use std::sync::OnceLock;
-
 use sea_orm::DatabaseConnection;
 #[cfg(feature = "sqlx-postgres")]
 use sea_orm::sqlx::PgPool;
 
-#[cfg(feature = "sqlx-postgres")]
-use super::per_pool::PerConnectOptions;
 #[cfg(feature = "sqlx-postgres")]
 use crate::logs::Chain;
 
@@ -27,14 +22,10 @@ pub(super) const UNKNOWN_VERSION: u32 = 0;
 
 /// Caches one value per pool, until new connect options may lead to another server.
 #[cfg(feature = "sqlx-postgres")]
-struct PerPoolCache<T>(PerConnectOptions<OnceLock<T>>);
+type PerPoolCache<T> = super::per_pool::PerConnectOptions<std::sync::OnceLock<T>>;
 
 #[cfg(feature = "sqlx-postgres")]
 impl<T: Copy> PerPoolCache<T> {
-    const fn new() -> Self {
-        Self(PerConnectOptions::new())
-    }
-
     /// Returns the value cached for `pool`, or awaits `load` and caches its value.
     ///
     /// If `load` fails, this logs the error and returns `None`. The next call tries again.
@@ -43,22 +34,18 @@ impl<T: Copy> PerPoolCache<T> {
         pool: &PgPool,
         load: impl Future<Output = Result<T, E>>,
     ) -> Option<T> {
-        let cached = self.0.get(pool);
+        let cached = self.get(pool);
         if let Some(value) = cached.get() {
             return Some(*value);
         }
-        let value = match load.await {
-            Ok(value) => value,
-            Err(error) => {
-                tracing::debug!(
-                    name: "hare.server_probe_failed",
-                    error = %Chain(&error),
-                    "failed to read the version or the default settings of the PostgreSQL server"
-                );
-                return None;
-            }
-        };
-        Some(*cached.get_or_init(|| value))
+        let loaded = load.await.inspect_err(|error| {
+            tracing::debug!(
+                name: "hare.server_probe_failed",
+                error = %Chain(error),
+                "failed to read the version or the default settings of the PostgreSQL server"
+            );
+        });
+        loaded.ok().map(|value| *cached.get_or_init(|| value))
     }
 }
 
@@ -74,14 +61,11 @@ pub(super) async fn postgres_version(db: &DatabaseConnection) -> u32 {
         return UNKNOWN_VERSION;
     };
     let load = async {
-        pool.acquire()
-            .await
-            .map(|connection| connection.server_version_num().unwrap_or(UNKNOWN_VERSION))
+        let connection = pool.acquire().await;
+        connection.map(|it| it.server_version_num().unwrap_or(UNKNOWN_VERSION))
     };
-    VERSIONS
-        .get_or_load(pool, load)
-        .await
-        .unwrap_or(UNKNOWN_VERSION)
+    let version = VERSIONS.get_or_load(pool, load).await;
+    version.unwrap_or(UNKNOWN_VERSION)
 }
 
 #[cfg(not(feature = "sqlx-postgres"))]

@@ -89,10 +89,17 @@ impl Failure {
 /// Makes the side connections of `db` available to plain transactions, with its current connect
 /// options. It opens none.
 pub(super) fn register(db: &DatabaseConnection) {
-    let is_mysql = matches!(db.inner, DatabaseConnectionType::SqlxMySqlPoolConnection(_));
-    if is_mysql && tokio::runtime::Handle::try_current().is_ok() {
-        SidePool::of(db.get_mysql_connection_pool());
+    if let Some(pool) = mysql_pool(db)
+        && tokio::runtime::Handle::try_current().is_ok()
+    {
+        SidePool::of(pool);
     }
+}
+
+/// Returns the pool behind `db`, if it is one of MariaDB or MySQL.
+pub(super) fn mysql_pool(db: &DatabaseConnection) -> Option<&MySqlPool> {
+    let is_mysql = matches!(db.inner, DatabaseConnectionType::SqlxMySqlPoolConnection(_));
+    is_mysql.then(|| db.get_mysql_connection_pool())
 }
 
 /// Returns the side connections of `pool`, or those of every registered pool.

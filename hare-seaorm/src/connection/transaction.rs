@@ -52,11 +52,7 @@ pub(super) async fn begin_with_options(
         is_mock: db.is_mock_connection(),
         schema_cache,
         #[cfg(feature = "sqlx-mysql")]
-        mysql: matches!(
-            db.inner,
-            sea_orm::DatabaseConnectionType::SqlxMySqlPoolConnection(_)
-        )
-        .then(|| db.get_mysql_connection_pool().clone()),
+        mysql: super::side::mysql_pool(db).cloned(),
     };
     let session = Session::new(begin_cancel_safe(db, options).await?, pool, None);
     Ok(Transaction { session })
@@ -162,10 +158,7 @@ impl Transaction {
         T: Send,
         E: Display + Debug + Send,
     {
-        let transaction = self
-            .begin_with_config(isolation_level, access_mode)
-            .await
-            .map_err(TransactionError::Connection)?;
+        let transaction = self.begin_with_config(isolation_level, access_mode).await?;
         let outcome = callback(&transaction).await;
         commit_if_ok(transaction, outcome).await
     }
@@ -359,10 +352,7 @@ macro_rules! impl_transaction_trait {
                 T: Send,
                 E: std::fmt::Display + std::fmt::Debug + Send,
             {
-                let transaction = self
-                    .begin_with_config(isolation_level, access_mode)
-                    .await
-                    .map_err(sea_orm::TransactionError::Connection)?;
+                let transaction = self.begin_with_config(isolation_level, access_mode).await?;
                 let outcome = callback(&transaction).await;
                 $crate::connection::transaction::commit_if_ok(transaction, outcome).await
             }

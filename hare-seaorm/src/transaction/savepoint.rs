@@ -129,12 +129,9 @@ impl<'a> Savepoint<'a> {
     /// Returns the savepoint that the before-hook [suspended](Self::suspend). It runs no statement.
     pub(crate) fn resume(write: &'a ResumedWrite<'_>) -> Self {
         let conn = write.conn();
-        Self {
-            conn,
-            name: name_at_depth(HOOK_SAVEPOINT, conn),
-            is_armed: true,
-            has_concurrent_writes: write.has_concurrent_writes,
-        }
+        let mut savepoint = Self::armed(conn, name_at_depth(HOOK_SAVEPOINT, conn));
+        savepoint.has_concurrent_writes = write.has_concurrent_writes;
+        savepoint
     }
 
     /// Releases the savepoint, keeping everything that was written since it was opened.
@@ -311,10 +308,10 @@ impl<'a> ResumedWrite<'a> {
     pub(crate) async fn acquire(conn: Conn<'a>) -> Result<Self, DbErr> {
         match conn.kind() {
             Kind::CapturingTransaction(session) if conn.depth() == 0 => {
-                let resumed = session.resume_write().await?;
+                let (guard, has_concurrent_writes) = session.resume_write().await?;
                 Ok(Self {
-                    exclusive: ExclusiveConn::from_guard(conn, resumed.guard),
-                    has_concurrent_writes: resumed.has_concurrent_writes,
+                    exclusive: ExclusiveConn::from_guard(conn, guard),
+                    has_concurrent_writes,
                 })
             }
             _ => Ok(Self {

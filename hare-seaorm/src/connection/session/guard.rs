@@ -135,11 +135,8 @@ async fn send_on_mysql(
         }
         // A constraint violation leaves the transaction open.
         Some(ErrorClass::Integrity) => detector.confirm_statement(),
-        None => {
-            if detector.probe(&inner).await.is_ok() {
-                detector.confirm_statement();
-            }
-        }
+        None if detector.probe(&inner).await.is_ok() => detector.confirm_statement(),
+        None => {}
     }
     Err(error)
 }

@@ -20,7 +20,6 @@ mod registry;
 mod request;
 
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -96,14 +95,6 @@ pub(super) struct PoolInfo {
     pub(super) mysql: Option<sea_orm::sqlx::MySqlPool>,
 }
 
-/// The result of [`Session::resume_write`].
-#[derive(Debug)]
-pub(crate) struct ResumedSession<'a> {
-    pub(crate) guard: SessionGuard<'a>,
-    /// Whether a statement other than SeaORM's wrote while the write was suspended.
-    pub(crate) has_concurrent_writes: bool,
-}
-
 impl Session {
     /// Creates and registers the session for `inner`. `parent` is the enclosing transaction's
     /// session if `inner` is nested.
@@ -117,20 +108,12 @@ impl Session {
         let parent_state = parent.map(|parent| Arc::clone(&parent.state));
         let session = Arc::new(Self {
             inner: Some(Arc::new(inner)),
-            connection_lock: parent
-                .map(|parent| Arc::clone(&parent.connection_lock))
-                .unwrap_or_default(),
+            connection_lock: parent.map_or_default(|parent| Arc::clone(&parent.connection_lock)),
             pool,
             state: Arc::new(TransactionState::new(parent_state)),
-            detector: parent
-                .map(|parent| Arc::clone(&parent.detector))
-                .unwrap_or_default(),
-            facts: parent
-                .map(|parent| Arc::clone(&parent.facts))
-                .unwrap_or_default(),
-            last_result: parent
-                .map(|parent| Arc::clone(&parent.last_result))
-                .unwrap_or_default(),
+            detector: parent.map_or_default(|parent| Arc::clone(&parent.detector)),
+            facts: parent.map_or_default(|parent| Arc::clone(&parent.facts)),
+            last_result: parent.map_or_default(|parent| Arc::clone(&parent.last_result)),
             deferred_savepoint: Default::default(),
             depth: parent.map_or(0, |parent| parent.depth + 1),
             transaction_id: parent.map_or_else(new_id, |parent| parent.transaction_id),
@@ -317,21 +300,19 @@ impl Session {
         *self.state.suspended_write.lock() = Some(SuspendedWrite::default());
     }
 
-    /// Locks the session for the after-hook of the suspended write.
+    /// Locks the session for the after-hook of the suspended write. Also returns whether a
+    /// statement other than SeaORM's wrote while the write was suspended.
     ///
     /// If no write is recorded as suspended, this method marks the transaction rollback-only and
     /// fails. That can happen because any statement that fails between the hooks clears the record
     /// (see [`lock_and_run`](Self::lock_and_run)).
-    pub(crate) async fn resume_write(&self) -> Result<ResumedSession<'_>, DbErr> {
+    pub(crate) async fn resume_write(&self) -> Result<(SessionGuard<'_>, bool), DbErr> {
         let guard = self.lock_for_library().await?;
         let Some(write) = self.state.suspended_write.lock().take() else {
             self.set_rollback_only(RollbackReason::IncompleteWrite);
             return Err(RollbackReason::IncompleteWrite.error(None).into());
         };
-        Ok(ResumedSession {
-            guard,
-            has_concurrent_writes: write.has_concurrent_writes(),
-        })
+        Ok((guard, write.has_concurrent_writes()))
     }
 
     /// Boxes [`lock_and_run`](Self::lock_and_run) for `impl_connection_trait!`.
@@ -379,12 +360,9 @@ impl Drop for Session {
         };
         let mut acquire = Box::pin(self.acquire_lock());
         // Polling once joins the lock's queue, so that no later statement runs before the rollback.
-        match acquire
-            .as_mut()
-            .poll(&mut Context::from_waker(Waker::noop()))
-        {
-            Poll::Ready(_lock) => drop(inner),
-            Poll::Pending => {
+        match (&mut acquire).now_or_never() {
+            Some(_lock) => drop(inner),
+            None => {
                 if let Ok(runtime) = tokio::runtime::Handle::try_current() {
                     let roll_back = async move {
                         let _lock = acquire.await;

@@ -12,7 +12,6 @@ pub(super) enum Request {
 }
 
 /// The output of a [`Request`].
-#[derive(Default)]
 pub(super) struct Response {
     /// `None` for a query.
     pub(super) result: Option<ExecResult>,
@@ -39,22 +38,16 @@ impl Request {
     }
 
     pub(super) async fn send(self, transaction: &DatabaseTransaction) -> Result<Response, DbErr> {
-        let mut response = Response::default();
+        let (mut result, mut rows) = (None, Vec::new());
         match self {
-            Self::Execute(statement) => {
-                response.result = Some(transaction.execute_raw(statement).await?);
-            }
+            Self::Execute(statement) => result = Some(transaction.execute_raw(statement).await?),
             Self::ExecuteUnprepared(sql) => {
-                response.result = Some(transaction.execute_unprepared(&sql).await?);
+                result = Some(transaction.execute_unprepared(&sql).await?)
             }
-            Self::QueryOne(statement) => {
-                response.rows = Vec::from_iter(transaction.query_one_raw(statement).await?);
-            }
-            Self::QueryAll(statement) => {
-                response.rows = transaction.query_all_raw(statement).await?;
-            }
+            Self::QueryOne(statement) => rows.extend(transaction.query_one_raw(statement).await?),
+            Self::QueryAll(statement) => rows = transaction.query_all_raw(statement).await?,
         }
-        Ok(response)
+        Ok(Response { result, rows })
     }
 }
 
