@@ -6,7 +6,7 @@
 use super::{DeliveryError, Receipt};
 
 /// The result of delivering one event.
-pub(super) type DeliveryResult = Result<Receipt, DeliveryError>;
+pub(crate) type DeliveryResult = Result<Receipt, DeliveryError>;
 
 /// A list of items, each paired with the index of its event in the batch.
 pub(super) type Indexed<T> = Vec<(usize, T)>;

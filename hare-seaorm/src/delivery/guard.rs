@@ -8,6 +8,7 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use tokio::time::sleep;
 use tracing::Instrument;
 
 use super::batch::{DeliveryResult, fail_all};
@@ -106,15 +107,11 @@ async fn wait_for_timeout(
     shutdown_timeout: Duration,
     stop: StopSignal,
 ) -> String {
-    let shutdown_expired = async {
-        stop.requested().await;
-        tokio::time::sleep(shutdown_timeout).await;
-    };
-    tokio::select! {
-        () = tokio::time::sleep(timeout) => {
+    match stop.with_grace(shutdown_timeout, sleep(timeout)).await {
+        Some(()) => {
             format!("the batch was not delivered within {timeout:?} (based on `delivery_timeout`)")
         }
-        () = shutdown_expired => format!(
+        None => format!(
             "the batch was not delivered within {shutdown_timeout:?} after the relay was stopped \
              (based on `delivery_timeout`)"
         ),

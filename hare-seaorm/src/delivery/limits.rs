@@ -170,11 +170,7 @@ impl BatchLimits {
     /// Returns [`DeliveryError::not_started`] if [`may_start`](Self::may_start) is `false` for
     /// `event`.
     pub(crate) fn check_may_start(&self, event: &impl OutboxEvent) -> Result<(), DeliveryError> {
-        if self.may_start(event) {
-            Ok(())
-        } else {
-            Err(DeliveryError::not_started())
-        }
+        self.may_start(event).ok_or_else(DeliveryError::not_started)
     }
 }
 

@@ -31,14 +31,7 @@ mod memory;
 mod nats;
 mod one_by_one;
 mod one_call;
-#[cfg(any(
-    feature = "kafka",
-    feature = "nats",
-    feature = "rabbitmq",
-    feature = "redis",
-    feature = "sns",
-    feature = "sqs"
-))]
+#[cfg(feature = "_broker")]
 pub(crate) mod ordering;
 #[cfg(any(
     feature = "kafka",
@@ -74,6 +67,7 @@ pub use self::redis::RedisStreamsDelivery;
 pub use amazon::SnsDelivery;
 #[cfg(feature = "sqs")]
 pub use amazon::SqsDelivery;
+pub(crate) use batch::DeliveryResult;
 pub use callable::CallableDelivery;
 pub(crate) use callable::call_result;
 pub use deduplication::deduplication_id;
@@ -286,14 +280,11 @@ pub trait OutboxDelivery<M: OutboxEvent = outbox::Model>: Send + Sync + 'static 
 
 #[async_trait::async_trait]
 impl<M: OutboxEvent, D: OutboxDelivery<M> + ?Sized> OutboxDelivery<M> for Arc<D> {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+    async fn deliver(&self, event: &M) -> DeliveryResult {
         (**self).deliver(event).await
     }
-    async fn deliver_batch(
-        &self,
-        events: &[M],
-        limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+
+    async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<DeliveryResult> {
         (**self).deliver_batch(events, limits).await
     }
     fn keeps_key_order(&self) -> bool {
@@ -336,23 +327,13 @@ pub(crate) fn receivers_of<M: OutboxEvent>(delivery: &dyn OutboxDelivery<M>) -> 
 ///
 /// Deliveries that send whole batches implement [`OutboxDelivery::deliver`] with this function.
 /// The timeout does not apply to a relay, which calls `deliver_batch` with its configured limits.
-#[cfg(any(
-    feature = "kafka",
-    feature = "nats",
-    feature = "rabbitmq",
-    feature = "redis",
-    feature = "sns",
-    feature = "sqs"
-))]
+#[cfg(feature = "_broker")]
 pub(crate) async fn deliver_one<M: OutboxEvent>(
     delivery: &dyn OutboxDelivery<M>,
     event: &M,
-) -> batch::DeliveryResult {
+) -> DeliveryResult {
     let limits = BatchLimits::new(1, std::time::Duration::from_secs(30));
-    let mut results = delivery
-        .deliver_batch(std::slice::from_ref(event), limits)
-        .await;
-    results
-        .pop()
-        .unwrap_or_else(|| Err(DeliveryError::failed("the event was not sent")))
+    let events = std::slice::from_ref(event);
+    let result = delivery.deliver_batch(events, limits).await.pop();
+    result.unwrap_or_else(|| Err(DeliveryError::failed("the event was not sent")))
 }

@@ -14,7 +14,7 @@ use super::batch::{DeliveryResult, in_order, split_failures};
 use super::guard::deliver_batch;
 use super::header_filter::HeaderFilter;
 use super::receivers::{ReceiverSpec, Receivers};
-use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
+use super::{BatchLimits, DeliveryError, OutboxDelivery};
 use crate::error::ConfigError;
 use crate::event::abbreviate;
 use crate::event::rate_limit::RateLimit;
@@ -376,18 +376,14 @@ fn range_problem<T: PartialOrd + Debug>(
 // delivery for one, and drop the name and the limits of the second.
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+    async fn deliver(&self, event: &M) -> DeliveryResult {
         let event = self.header_filter.apply_to_event(event)?;
         // A delivery can do work before it returns its future.
         let sending = async { self.delivery.deliver(&event).await };
         self.header_filter.enclose(sending).await
     }
 
-    async fn deliver_batch(
-        &self,
-        events: &[M],
-        limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<DeliveryResult> {
         if self.header_filter.allows_all() {
             return self.delivery.deliver_batch(events, limits).await;
         }

@@ -15,12 +15,10 @@ use futures_util::FutureExt;
 use futures_util::future::join_all;
 use itertools::Itertools;
 
-use super::batch::{in_order, split_failures};
+use super::batch::{DeliveryResult, in_order, split_failures};
 use super::guard::deliver_batch;
 use super::receivers::{DEFAULT_NAME, DestinationFn, Receivers};
-use super::{
-    BatchLimits, DeliveryError, OutboxDelivery, Receipt, failure_events, panic_text, receivers_of,
-};
+use super::{BatchLimits, DeliveryError, OutboxDelivery, failure_events, panic_text, receivers_of};
 use crate::error::ConfigError;
 use crate::event::glob::{Glob, Token};
 use crate::event::routes::RouteFilter;
@@ -123,14 +121,6 @@ struct PatternRoute {
     delivery_index: usize,
 }
 
-/// The events of a batch that go to one delivery.
-#[derive_where(Default)]
-struct SubBatch<M> {
-    /// The index of each event in the whole batch.
-    event_indexes: Vec<usize>,
-    events: Vec<M>,
-}
-
 impl TopicRouter {
     /// Creates a router for the built-in outbox, with no routes.
     ///
@@ -202,11 +192,8 @@ impl<M: OutboxEvent> TopicRouter<M> {
     /// for example through a clone of an `Arc`, returns the existing index.
     fn register_delivery(&mut self, route_name: &str, delivery: impl OutboxDelivery<M>) -> usize {
         let delivery: Arc<dyn OutboxDelivery<M>> = Arc::new(delivery);
-        let existing = self
-            .deliveries
-            .iter()
-            .position(|other| other.address() == delivery.address());
-        if let Some(index) = existing {
+        let is_same = |other: &Arc<dyn OutboxDelivery<M>>| other.address() == delivery.address();
+        if let Some(index) = self.deliveries.iter().position(is_same) {
             return index;
         }
         self.deliveries.push(delivery);
@@ -263,11 +250,8 @@ impl<M: OutboxEvent> TopicRouter<M> {
     fn receivers_at(&self, index: usize, filter: RouteFilter) -> Receivers {
         let Some(delivery) = self.deliveries.get(index).cloned() else {
             let destination_of: DestinationFn = Arc::new(|_: &str| None);
-            return Receivers::default().individually_if(true).behind_route(
-                UNROUTED_NAME,
-                filter,
-                &destination_of,
-            );
+            let receivers = Receivers::default().individually_if(true);
+            return receivers.behind_route(UNROUTED_NAME, filter, &destination_of);
         };
         let receivers = receivers_of(&*delivery);
         let destination_of: DestinationFn =
@@ -287,35 +271,27 @@ impl<M: OutboxEvent> TopicRouter<M> {
 
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+    async fn deliver(&self, event: &M) -> DeliveryResult {
         let delivery_index = self.select_delivery(event)?;
         self.deliveries[delivery_index].deliver(event).await
     }
 
-    async fn deliver_batch(
-        &self,
-        events: &[M],
-        limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<DeliveryResult> {
         // A pipeline's batch usually has a single delivery, so its events need not be cloned.
         if let Some(index) = self.common_delivery(events) {
             return deliver_batch(&*self.deliveries[index], events, limits).await;
         }
-        let mut sub_batches: HashMap<usize, SubBatch<M>> = HashMap::new();
         let (routed, mut results) =
             split_failures(events.iter().map(|event| self.select_delivery(event)));
-        for (event_index, delivery_index) in routed {
-            let sub_batch = sub_batches.entry(delivery_index).or_default();
-            sub_batch.event_indexes.push(event_index);
-            sub_batch.events.push(events[event_index].clone());
-        }
-        let calls = join_all(sub_batches.into_iter().map(|(delivery_index, sub_batch)| {
+        let sub_batches = routed
+            .into_iter()
+            .map(|(event, delivery)| (delivery, event))
+            .into_group_map();
+        let calls = join_all(sub_batches.into_iter().map(|(delivery_index, indexes)| {
             let delivery = &*self.deliveries[delivery_index];
+            let sub_batch = Vec::from_iter(indexes.iter().map(|&index| events[index].clone()));
             let limits = limits.clone();
-            async move {
-                let results = deliver_batch(delivery, &sub_batch.events, limits).await;
-                zip(sub_batch.event_indexes, results)
-            }
+            async move { zip(indexes, deliver_batch(delivery, &sub_batch, limits).await) }
         }));
         // Drop `limits` before awaiting the calls. The relay's next batch waits until every clone
         // of the permit in `limits` is dropped. A delivery can drop its clone as soon as its last
@@ -345,11 +321,8 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
                 columns.iter().join("` and `")
             ));
         }
-        for delivery in &self.deliveries {
-            if let Err(error) = delivery.check() {
-                problems.extend(error.problems);
-            }
-        }
+        let errors = self.deliveries.iter().filter_map(|it| it.check().err());
+        problems.extend(errors.flat_map(|error| error.problems));
         let receivers = self.receivers();
         for name in receivers.explicit_names().duplicates() {
             let problem = format!(

@@ -2,12 +2,10 @@
 
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
-
 use super::delivery::HandlerDelivery;
 use super::function::{Handled, HandlerInput};
 use crate::delivery::{
-    BatchCall, BatchLimits, DeliveryError, OutboxDelivery, Receipt, deliver_in_one_call,
+    BatchCall, BatchLimits, DeliveryError, DeliveryResult, OutboxDelivery, deliver_in_one_call,
 };
 use crate::error::ConfigError;
 use crate::forward::forward_async;
@@ -55,13 +53,7 @@ impl<M: OutboxEvent, I: HandlerInput<M>> BatchCall<M> for Inputs<M, I> {
     }
 
     fn start(self: Box<Self>) -> Handled<'static> {
-        let Self {
-            parts,
-            join,
-            handle,
-            ..
-        } = *self;
-        handle(join(parts))
+        (self.handle)((self.join)(self.parts))
     }
 }
 
@@ -79,29 +71,20 @@ impl<M: OutboxEvent> BatchDelivery<M> {
             handler,
         }
     }
-
-    fn handle_batch<'a>(
-        &'a self,
-        events: &'a [M],
-        limits: BatchLimits,
-    ) -> BoxFuture<'a, Vec<Result<Receipt, DeliveryError>>> {
-        Box::pin(async move {
-            let call = (self.handler)(Arc::clone(&self.single));
-            deliver_in_one_call(call, events, limits).await
-        })
-    }
 }
 
 impl<M: OutboxEvent> OutboxDelivery<M> for BatchDelivery<M> {
     forward_async! {
-        fn deliver<'e>(&self, event: &'e M) -> Result<Receipt, DeliveryError> {
+        fn deliver<'e>(&self, event: &'e M) -> DeliveryResult {
             self.single.deliver(event)
         }
 
         fn deliver_batch<'e>(&self, events: &'e [M], limits: BatchLimits)
-            -> Vec<Result<Receipt, DeliveryError>>
-        {
-            self.handle_batch(events, limits)
+            -> Vec<DeliveryResult> {
+            Box::pin(async move {
+                let call = (self.handler)(Arc::clone(&self.single));
+                deliver_in_one_call(call, events, limits).await
+            })
         }
     }
 

@@ -18,7 +18,7 @@ use crate::delivery::rabbitmq::amqp::{
 };
 use crate::delivery::redis::server::{Redis, max_length_problem, xadd};
 use crate::delivery::{
-    BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one,
+    BatchLimits, DeliveryError, DeliveryResult, HeaderNames, OutboxDelivery, Receipt, deliver_one,
 };
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
@@ -282,7 +282,7 @@ impl TaskiqDelivery {
         publisher: &Publisher,
         events: &[M],
         limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    ) -> Vec<DeliveryResult> {
         let mut immediate = Vec::new();
         let mut delayed = Vec::new();
         let mut routes = Vec::with_capacity(events.len());
@@ -368,10 +368,7 @@ impl TaskiqDelivery {
 /// [`RABBITMQ_ROUTING_HEADERS`] are left out.
 fn rabbitmq_headers(task: &TaskMessage, task_id: &str) -> Result<FieldTable, DeliveryError> {
     let identity = [("task_id", task_id), ("task_name", task.task_name.as_str())];
-    let labels = task
-        .labels
-        .iter()
-        .map(|(name, value)| (name.as_str(), value.as_str()));
+    let labels = task.labels.iter().map(|(name, value)| (&**name, &**value));
     let mut headers = FieldTable::default();
     for (name, value) in identity.into_iter().chain(labels) {
         if !RABBITMQ_ROUTING_HEADERS.contains(&name) {
@@ -384,7 +381,7 @@ fn rabbitmq_headers(task: &TaskMessage, task_id: &str) -> Result<FieldTable, Del
 /// Returns an empty receipt if `reply` confirms that Redis has stored the task.
 ///
 /// `LPUSH` replies with the length of the list, and `XADD` with the id of the new entry.
-fn receipt_from_redis_reply(reply: Value) -> Result<Receipt, DeliveryError> {
+fn receipt_from_redis_reply(reply: Value) -> DeliveryResult {
     match reply {
         Value::Int(_) | Value::BulkString(_) | Value::SimpleString(_) => Ok(Receipt::default()),
         _ => Err(DeliveryError::failed("Redis did not confirm the task")),
@@ -429,15 +426,11 @@ impl fmt::Debug for TaskiqDelivery {
 
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for TaskiqDelivery {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+    async fn deliver(&self, event: &M) -> DeliveryResult {
         deliver_one(self, event).await
     }
 
-    async fn deliver_batch(
-        &self,
-        events: &[M],
-        limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<DeliveryResult> {
         match &self.transport {
             Transport::RedisList(redis) | Transport::RedisStream(redis) => {
                 let build_command = |event: &M| self.redis_command(event);

@@ -93,10 +93,7 @@ impl SendError {
             return Cause::Service;
         }
         let text = text.as_deref().unwrap_or_default().to_ascii_lowercase();
-        if DESTINATION_PHRASES
-            .iter()
-            .any(|phrase| text.contains(phrase))
-        {
+        if DESTINATION_PHRASES.iter().any(|it| text.contains(it)) {
             return Cause::Destination;
         }
         Cause::Message

@@ -1,9 +1,9 @@
 //! Splits a batch of events into SQS or SNS requests and sends them.
 
-use std::fmt;
 use std::ops::Range;
 use std::sync::OnceLock;
 
+use derive_where::derive_where;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
@@ -24,7 +24,9 @@ const MAX_REQUEST_MESSAGES: usize = 10;
 const MAX_REQUEST_BYTES: usize = 256 * 1024;
 
 /// The implementation behind `SqsDelivery` and `SnsDelivery`.
+#[derive_where(Debug)]
 pub(super) struct BatchSender<S> {
+    #[derive_where(skip)]
     service: S,
     /// The queue URL or the topic ARN.
     pub(super) destination: String,
@@ -65,20 +67,6 @@ impl<S: Service> BatchSender<S> {
             .await
     }
 
-    /// Writes the `Debug` output for the public wrapper `type_name`. The destination is shown under
-    /// the field name `destination_field`.
-    pub(super) fn fmt_as(
-        &self,
-        f: &mut fmt::Formatter<'_>,
-        type_name: &str,
-        destination_field: &str,
-    ) -> fmt::Result {
-        f.debug_struct(type_name)
-            .field(destination_field, &self.destination)
-            .field("header_prefix", &self.names.prefix())
-            .finish_non_exhaustive()
-    }
-
     fn is_fifo(&self) -> bool {
         self.destination.ends_with(".fifo")
     }
@@ -95,12 +83,8 @@ impl<S: Service> BatchSender<S> {
         messages: &[Message],
         deadline: Instant,
     ) -> Result<Vec<SendResult>, SendError> {
-        timeout_at(
-            deadline,
-            self.service.send_batch(&self.destination, messages),
-        )
-        .await
-        .unwrap_or_else(|_| {
+        let sending = self.service.send_batch(&self.destination, messages);
+        timeout_at(deadline, sending).await.unwrap_or_else(|_| {
             let reason = "the request timed out (`delivery_timeout`)";
             Err(SendError::NoResponse(reason.to_owned()))
         })

@@ -1,7 +1,5 @@
 //! Publishes events to an Amazon SNS topic.
 
-use std::fmt;
-
 use aws_sdk_sns::Client;
 
 use super::error::SendError;
@@ -9,7 +7,7 @@ use super::message::Message;
 use super::sender::BatchSender;
 use super::service::{SendResult, Service, build_entries, ordered_results};
 use crate::delivery::header_filter::HeaderFilter;
-use crate::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, deliver_one};
+use crate::delivery::{BatchLimits, DeliveryResult, OutboxDelivery, deliver_one};
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
 
@@ -36,6 +34,7 @@ use crate::outbox::OutboxEvent;
 /// [raw message delivery]: https://docs.aws.amazon.com/sns/latest/dg/sns-large-payload-raw-message-delivery.html
 #[doc = include_str!("../../docs/amazon.md")]
 #[doc(alias = "AWS", alias = "FIFO")]
+#[derive(Debug)]
 pub struct SnsDelivery {
     sender: BatchSender<Client>,
 }
@@ -75,23 +74,13 @@ impl SnsDelivery {
     }
 }
 
-impl fmt::Debug for SnsDelivery {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.sender.fmt_as(f, "SnsDelivery", "topic_arn")
-    }
-}
-
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for SnsDelivery {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+    async fn deliver(&self, event: &M) -> DeliveryResult {
         deliver_one(self, event).await
     }
 
-    async fn deliver_batch(
-        &self,
-        events: &[M],
-        limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<DeliveryResult> {
         self.sender.deliver_batch(events, &limits).await
     }
 

@@ -1,7 +1,5 @@
 //! Sends events to an Amazon SQS queue.
 
-use std::fmt;
-
 use aws_sdk_sqs::Client;
 
 use super::error::SendError;
@@ -9,7 +7,7 @@ use super::message::Message;
 use super::sender::BatchSender;
 use super::service::{SendResult, Service, build_entries, ordered_results};
 use crate::delivery::header_filter::HeaderFilter;
-use crate::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, deliver_one};
+use crate::delivery::{BatchLimits, DeliveryResult, OutboxDelivery, deliver_one};
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
 
@@ -28,6 +26,7 @@ use crate::outbox::OutboxEvent;
 /// ```
 #[doc = include_str!("../../docs/amazon.md")]
 #[doc(alias = "AWS", alias = "FIFO")]
+#[derive(Debug)]
 pub struct SqsDelivery {
     sender: BatchSender<Client>,
 }
@@ -66,23 +65,13 @@ impl SqsDelivery {
     }
 }
 
-impl fmt::Debug for SqsDelivery {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.sender.fmt_as(f, "SqsDelivery", "queue_url")
-    }
-}
-
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for SqsDelivery {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+    async fn deliver(&self, event: &M) -> DeliveryResult {
         deliver_one(self, event).await
     }
 
-    async fn deliver_batch(
-        &self,
-        events: &[M],
-        limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<DeliveryResult> {
         self.sender.deliver_batch(events, &limits).await
     }
 

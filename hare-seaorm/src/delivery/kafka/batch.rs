@@ -21,11 +21,12 @@
 //!
 //! Invariant: when a batch ends, none of its messages remains in the queue of a producer that the
 //! library created. Otherwise a stale copy could arrive after a later event of its key, which any
-//! relay may have delivered. Upheld by [`Batch::send_with_bisection`] and [`PurgeGuard`]. Tested in
+//! relay may have delivered. Upheld by [`Batch::send_with_bisection`] and its guard. Tested in
 //! `tests/transports/kafka.rs`.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::mem::DropGuard;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -35,12 +36,12 @@ use rdkafka::producer::FutureRecord;
 use rdkafka::producer::future_producer::DeliveryFuture;
 use tokio::time::Instant;
 
-use super::client::{OutageReason, Producer, ProducerCache, is_valid_topic, wait_for_ack};
+use super::client::{Outage, Producer, ProducerCache, is_valid_topic, wait_for_ack};
 use super::error::{ErrorClass, affects_whole_record_batch};
 use super::record::RecordEncoder;
 use crate::delivery::limits::response_timeout;
 use crate::delivery::pending::PendingSends;
-use crate::delivery::{BatchLimits, DeliveryError, Receipt};
+use crate::delivery::{BatchLimits, DeliveryError, DeliveryResult, Receipt};
 use crate::outbox::OutboxEvent;
 
 /// The delay before each *probe*, a metadata request that checks whether topics are available.
@@ -78,33 +79,6 @@ pub(super) const PRODUCER_DEFAULTS: [(&str, &str); 5] = [
     ("topic.metadata.propagation.max.ms", "5000"),
 ];
 
-/// Purges the producer if a batch is cancelled while it has messages in flight. The events will be
-/// delivered again, possibly by another relay. A copy that stayed in the producer's queue could
-/// then arrive after later events of its key.
-struct PurgeGuard<'a> {
-    producers: &'a ProducerCache,
-    producer: Producer,
-    /// Whether dropping the guard purges the producer. Cleared when sending ends normally.
-    is_armed: bool,
-}
-
-impl Drop for PurgeGuard<'_> {
-    fn drop(&mut self) {
-        if self.is_armed {
-            // `purge` starts the purge on a separate thread before it returns. The returned future
-            // only waits for that thread, so dropping the future does not cancel the purge.
-            drop(self.producers.purge(&self.producer));
-        }
-    }
-}
-
-/// A period in which a topic cannot acknowledge messages.
-struct Outage {
-    /// The start of the first probe that detected the outage.
-    since: Instant,
-    reason: OutageReason,
-}
-
 /// The reason why the producer did not accept a message into its queue.
 enum EnqueueError {
     /// The message can be enqueued again later.
@@ -125,7 +99,7 @@ pub(super) struct Batch<'a, M> {
     timeout: Duration,
     deadline: Instant,
     /// The result of each event: initially "not started", and `None` while it is being sent.
-    results: Vec<Option<Result<Receipt, DeliveryError>>>,
+    results: Vec<Option<DeliveryResult>>,
     /// The topics that are currently unavailable.
     outages: HashMap<String, Outage>,
     /// Whether messages were abandoned and may still be in the producer's queue.
@@ -176,7 +150,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
         mut self,
         mut indexes: Vec<usize>,
         limits: &BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    ) -> Vec<DeliveryResult> {
         while !indexes.is_empty() {
             self.send_with_bisection(indexes).await;
             indexes = self.prepare_resend(limits);
@@ -200,11 +174,13 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
     /// large together. Such messages are resent in halves, so that only the offending ones fail.
     async fn send_with_bisection(&mut self, indexes: Vec<usize>) {
         let producers = self.producers;
-        let mut guard = PurgeGuard {
-            producers,
-            producer: self.producer.clone(),
-            is_armed: true,
-        };
+        // The events of a cancelled batch will be delivered again, possibly by another relay. A
+        // copy that stayed in the producer's queue could then arrive after later events of its key.
+        let purge_if_cancelled = DropGuard::new(self.producer.clone(), |producer| {
+            // `purge` starts the purge on a separate thread before it returns. The returned future
+            // only waits for that thread, so dropping the future does not cancel the purge.
+            drop(producers.purge(&producer));
+        });
         let mut groups = vec![indexes];
         while let Some(group) = groups.pop() {
             let mut rejected = self.send_group(group).await;
@@ -213,7 +189,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
                 groups.extend([second_half, rejected]);
             }
         }
-        guard.is_armed = false;
+        DropGuard::dismiss(purge_if_cancelled);
         if std::mem::take(&mut self.needs_purge) || self.producer.client.fatal_error().is_some() {
             producers.purge(&self.producer).await;
         }
@@ -404,7 +380,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
     /// if the cluster responds, but did not on the producer's connection.
     fn unacknowledged_error(&self, index: usize) -> DeliveryError {
         match self.outages.get(self.topic(index)) {
-            Some(outage) => DeliveryError::unavailable(outage.reason.message.clone()),
+            Some(outage) => DeliveryError::unavailable(outage.message.clone()),
             None if self.probe_client.is_some() => DeliveryError::throttled(
                 format!(
                     "Kafka did not acknowledge the message within {:?}, because its connection \
@@ -427,7 +403,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
     /// Creates the probe client if a probe has timed out on the producer's connection. Returns
     /// `true` if it did, in which case the next probe has to confirm the outage.
     fn switch_to_probe_client(&mut self) -> bool {
-        let has_timeout = self.outages.values().any(|outage| outage.reason.is_timeout);
+        let has_timeout = self.outages.values().any(|outage| outage.is_timeout);
         if !has_timeout || self.probe_client.is_some() || self.producers.is_external() {
             return false;
         }
@@ -515,11 +491,7 @@ fn find_outages(
         let remaining = timeout
             .saturating_sub(started_at.elapsed())
             .max(Duration::from_millis(1));
-        if let Some(reason) = producer.outage_reason(&topic, remaining) {
-            let outage = Outage {
-                since: started_at,
-                reason,
-            };
+        if let Some(outage) = producer.outage(&topic, started_at, remaining) {
             outages.insert(topic, outage);
         }
     }

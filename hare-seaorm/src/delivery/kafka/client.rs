@@ -15,10 +15,11 @@ use rdkafka::client::ClientContext;
 use rdkafka::config::{ClientConfig, FromClientConfigAndContext};
 use rdkafka::consumer::ConsumerContext;
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
-use rdkafka::metadata::Metadata;
+use rdkafka::metadata::{Metadata, MetadataTopic};
 use rdkafka::producer::future_producer::DeliveryFuture;
 use rdkafka::producer::{FutureProducer, FutureRecord, Producer as _, PurgeConfig};
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use crate::logs::Chain;
 
@@ -258,8 +259,10 @@ pub(crate) async fn wait_for_ack(ack: DeliveryFuture) -> KafkaResult<()> {
     result.map(drop).map_err(|(error, _)| error)
 }
 
-/// The reason why a topic cannot acknowledge messages.
-pub(crate) struct OutageReason {
+/// A period in which a topic cannot acknowledge messages.
+pub(crate) struct Outage {
+    /// The start of the first probe that detected the outage.
+    pub(crate) since: Instant,
     pub(crate) message: String,
     /// Whether the producer had a connection, but got no response on it. The broker may then only
     /// be throttling that connection.
@@ -281,9 +284,9 @@ impl Producer {
         }
     }
 
-    /// Fetches the metadata of `topic` and returns the reason why it cannot acknowledge messages,
-    /// or `None` if it appears to be available. Blocks for at most `timeout`.
-    pub(crate) fn outage_reason(&self, topic: &str, timeout: Duration) -> Option<OutageReason> {
+    /// Fetches the metadata of `topic` and returns its outage, which began at `since`, or `None`
+    /// if it appears to be available. Blocks for at most `timeout`.
+    pub(crate) fn outage(&self, topic: &str, since: Instant, timeout: Duration) -> Option<Outage> {
         let metadata = match self.client.metadata(topic, timeout) {
             Ok(metadata) => metadata,
             Err(error) => {
@@ -298,17 +301,14 @@ impl Producer {
                     }
                     None => error.to_string(),
                 };
-                return Some(OutageReason {
+                return Some(Outage {
+                    since,
                     message: format!("no Kafka broker responded: {cause}: {CONNECTION_ADVICE}"),
                     is_timeout,
                 });
             }
         };
-        for partition in metadata
-            .topics()
-            .iter()
-            .flat_map(|topic| topic.partitions())
-        {
+        for partition in metadata.topics().iter().flat_map(MetadataTopic::partitions) {
             let problem = if partition.leader() < 0 {
                 "has no leader"
             } else if partition.isr().len() < partition.replicas().len() {
@@ -317,7 +317,8 @@ impl Producer {
                 continue;
             };
             let number = partition.id();
-            return Some(OutageReason {
+            return Some(Outage {
+                since,
                 message: format!("partition {number} of the topic `{topic}` {problem}"),
                 is_timeout: false,
             });

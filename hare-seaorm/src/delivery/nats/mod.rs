@@ -3,7 +3,6 @@
 mod connect;
 
 use std::error::Error as StdError;
-use std::fmt;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::atomic::Ordering;
@@ -16,13 +15,14 @@ use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::publish::PublishAck;
 use async_nats::jetstream::{self, Context, ErrorCode};
 use async_nats::{Client, HeaderMap, HeaderName, HeaderValue};
+use derive_where::derive_where;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use self::connect::{connect, parse_addresses};
-use super::batch::{fail_all, in_order};
+use super::batch::{DeliveryResult, fail_all, in_order};
 use super::cloud_events::Content;
 use super::header_filter::HeaderFilter;
 use super::headers::{encoded_name, encoded_value};
@@ -108,7 +108,9 @@ const ABANDONED_ADVICE: &str = "JetStream drops them only within the stream's du
 /// `$JS.API.STREAM.NAMES` and `$JS.API.STREAM.INFO.*`. Without these permissions, the query fails
 /// and JetStream counts as busy.
 #[doc(alias = "JetStream")]
+#[derive_where(Debug)]
 pub struct NatsDelivery {
+    #[derive_where(skip)] // the URLs can contain a password
     server: Server,
     subject_prefix: Option<String>,
     names: HeaderNames,
@@ -308,9 +310,8 @@ impl Server {
             Self::External(_) => return Err("the client is not connected to NATS".to_owned()),
             Self::Managed { urls, current } => (urls, current.lock().await),
         };
-        if let Some(context) = current
-            .as_ref()
-            .filter(|context| is_connected(&context.client()))
+        if let Some(context) = &*current
+            && is_connected(&context.client())
         {
             return Ok(context.clone());
         }
@@ -532,27 +533,13 @@ fn classify_publish_error(subject: &str, error: &PublishError) -> DeliveryError 
     }
 }
 
-impl fmt::Debug for NatsDelivery {
-    /// Omits the URL, which can contain a password.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("NatsDelivery")
-            .field("subject_prefix", &self.subject_prefix)
-            .field("header_prefix", &self.names.prefix())
-            .finish_non_exhaustive()
-    }
-}
-
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+    async fn deliver(&self, event: &M) -> DeliveryResult {
         deliver_one(self, event).await
     }
 
-    async fn deliver_batch(
-        &self,
-        events: &[M],
-        limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<DeliveryResult> {
         let deadline = Instant::now() + response_timeout(limits.timeout);
         let connected = timeout_at(deadline, self.server.context())
             .await
@@ -611,14 +598,10 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
                 Err(error) => results.push((index, Err(error))),
             }
         }
-        while let Some(result) = pending_acks.next().await {
-            results.push(result);
-        }
+        results.extend(pending_acks.collect::<Vec<_>>().await);
         let results = in_order(results);
-        if results
-            .iter()
-            .any(|result| result.as_ref().is_err_and(is_connection_lost))
-        {
+        let mut errors = results.iter().filter_map(|result| result.as_ref().err());
+        if errors.any(is_connection_lost) {
             self.server.close().await;
         }
         results
@@ -634,11 +617,9 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
                     .to_owned(),
             );
         }
-        let prefix_problem = self.subject_prefix.as_deref().and_then(subject_problem);
-        problems.extend(
-            prefix_problem
-                .map(|problem| format!("the `subject_prefix` of `NatsDelivery`: {problem}")),
-        );
+        if let Some(problem) = self.subject_prefix.as_deref().and_then(subject_problem) {
+            problems.push(format!("the `subject_prefix` of `NatsDelivery`: {problem}"));
+        }
         problems.extend(self.names.filter.problems());
         ConfigError::check(problems)
     }

@@ -14,7 +14,7 @@ use super::cloud_events::Content;
 use super::destination::Destinations;
 use super::header_filter::HeaderFilter;
 use super::ordering::OrderMonitor;
-use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one};
+use super::{BatchLimits, DeliveryError, DeliveryResult, HeaderNames, OutboxDelivery, deliver_one};
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
 
@@ -225,15 +225,11 @@ impl RabbitMqDelivery {
 
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for RabbitMqDelivery {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+    async fn deliver(&self, event: &M) -> DeliveryResult {
         deliver_one(self, event).await
     }
 
-    async fn deliver_batch(
-        &self,
-        events: &[M],
-        limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<DeliveryResult> {
         let messages = events
             .iter()
             .map(|event| (event, self.build_message(event)))

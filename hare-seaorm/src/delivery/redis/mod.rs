@@ -2,8 +2,7 @@
 
 pub(crate) mod server;
 
-use std::fmt;
-
+use derive_where::derive_where;
 use redis::aio::ConnectionLike;
 use redis::{Cmd, Value};
 use serde::Serialize;
@@ -13,7 +12,9 @@ use self::server::{Redis, max_length_problem, xadd};
 use super::destination::Destinations;
 use super::header_filter::HeaderFilter;
 use super::ordering::OrderMonitor;
-use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one};
+use super::{
+    BatchLimits, DeliveryError, DeliveryResult, HeaderNames, OutboxDelivery, Receipt, deliver_one,
+};
 use crate::error::ConfigError;
 use crate::json::JsonText;
 use crate::outbox::OutboxEvent;
@@ -111,7 +112,9 @@ use crate::outbox::OutboxEvent;
 /// The cluster client retries `CLUSTERDOWN` without reporting it, so a timeout counts as
 /// unavailable and uses no attempt.
 #[doc(alias = "XADD")]
+#[derive_where(Debug)]
 pub struct RedisStreamsDelivery {
+    #[derive_where(skip)] // the URL can contain a password
     redis: Redis,
     stream: Destinations,
     max_length: Option<u64>,
@@ -255,7 +258,7 @@ impl RedisStreamsDelivery {
 }
 
 /// Returns a receipt if `reply` is an entry id, which is what a successful `XADD` returns.
-fn parse_reply(reply: Value) -> Result<Receipt, DeliveryError> {
+fn parse_reply(reply: Value) -> DeliveryResult {
     match reply {
         Value::BulkString(_) | Value::SimpleString(_) => Ok(Receipt::default()),
         _ => Err(DeliveryError::failed(
@@ -264,28 +267,13 @@ fn parse_reply(reply: Value) -> Result<Receipt, DeliveryError> {
     }
 }
 
-impl fmt::Debug for RedisStreamsDelivery {
-    /// Omits the URL, which can contain a password.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("RedisStreamsDelivery")
-            .field("stream", &self.stream)
-            .field("max_length", &self.max_length)
-            .field("header_prefix", &self.names.prefix())
-            .finish_non_exhaustive()
-    }
-}
-
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for RedisStreamsDelivery {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+    async fn deliver(&self, event: &M) -> DeliveryResult {
         deliver_one(self, event).await
     }
 
-    async fn deliver_batch(
-        &self,
-        events: &[M],
-        limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<DeliveryResult> {
         let build_command = |event: &M| self.build_command(event);
         self.redis
             .deliver(events, &limits, build_command, parse_reply)

@@ -25,13 +25,6 @@ use crate::outbox::OutboxEvent;
 /// The deferral of an event for which the HTTP client cannot be built.
 const BROKEN_CLIENT_DELAY: Duration = Duration::from_secs(5);
 
-/// The outcome of a request to which the receiver responded.
-struct CompletedRequest {
-    response: WebhookResponse,
-    /// The error that the response represents. `None` if the receiver accepted the event.
-    error: Option<DeliveryError>,
-}
-
 impl<M: OutboxEvent> WebhookDelivery<M> {
     fn has_target_per_event(&self) -> bool {
         matches!(self.source, TargetSource::PerEvent(_))
@@ -50,7 +43,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             return Ok(Receipt::default());
         }
         let (response, error) = match self.attempt_delivery(event, batch).await {
-            Ok(CompletedRequest { response, error }) => (Some(response), error),
+            Ok((response, error)) => (Some(response), error),
             // The event was only postponed, so keep the report of its previous attempt.
             Err(error) if error.is_throttled() || error.is_not_started() => return Err(error),
             Err(error) => (None, Some(error)),
@@ -87,7 +80,8 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
 
     /// Builds the request for `event`, waits for its endpoint, checks the URL policy and sends it.
     ///
-    /// Returns `Ok` if the receiver responded, whatever the status.
+    /// Returns `Ok` if the receiver responded, whatever the status: the response, and the error
+    /// that it represents unless the receiver accepted the event.
     ///
     /// # Errors
     ///
@@ -96,7 +90,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         &self,
         event: &M,
         batch: Option<&BatchLimits>,
-    ) -> Result<CompletedRequest, DeliveryError> {
+    ) -> Result<(WebhookResponse, Option<DeliveryError>), DeliveryError> {
         let timeout = self.timeout(batch);
         let started_at = Instant::now();
         let deadline = started_at + timeout;
@@ -148,7 +142,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         if let Some(wait) = deferral {
             error = error.map(|error| error.into_throttled(wait));
         }
-        Ok(CompletedRequest { response, error })
+        Ok((response, error))
     }
 
     /// Returns the header names with their allow-list, which for a target per event is empty unless
@@ -260,20 +254,12 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         let (outcome, cause) = match result {
             Ok(response) => {
                 let error = response.to_error(&origin(url));
-                (
-                    response.outcome(),
-                    error.map_or_default(|error| error.text()),
-                )
+                (response.outcome(), error.map_or_default(|it| it.text()))
             }
             Err(error) => (Outcome::Unreachable, error.text()),
         };
-        let options = &self.options;
-        admission.record(
-            outcome,
-            &cause,
-            options.breaker_threshold,
-            options.breaker_pause,
-        )
+        let (threshold, pause) = (self.options.breaker_threshold, self.options.breaker_pause);
+        admission.record(outcome, &cause, threshold, pause)
     }
 
     /// Checks `url` against the URL policy and returns the addresses that the request may use.

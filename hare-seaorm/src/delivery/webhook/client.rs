@@ -9,6 +9,7 @@
 //! that was opened to a pinned address, for the same scheme, host and port.
 
 use std::collections::HashMap;
+use std::mem::DropGuard;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -111,16 +112,21 @@ impl Clients {
     /// returned guard is dropped.
     ///
     /// If several requests pin the same host, the most recent addresses apply.
-    pub(super) fn pin(&self, host: &str, addresses: Vec<IpAddr>) -> PinnedAddresses {
-        let guard = PinnedAddresses {
-            resolver: Arc::clone(&self.pinned_resolver),
-            host: host.to_owned(),
-            addresses: Arc::new(addresses),
-        };
+    pub(super) fn pin(&self, host: &str, addresses: Vec<IpAddr>) -> impl Send {
+        let addresses = Arc::new(addresses);
         let mut hosts = self.pinned_resolver.0.lock();
-        let pins = hosts.entry(guard.host.clone()).or_default();
-        pins.push(Arc::clone(&guard.addresses));
-        guard
+        let pins = hosts.entry(host.to_owned()).or_default();
+        pins.push(Arc::clone(&addresses));
+        DropGuard::new(addresses, move |addresses| {
+            let mut hosts = self.pinned_resolver.0.lock();
+            if let Some(pins) = hosts.get_mut(host) {
+                // Compare by identity, because another request may have pinned equal addresses.
+                pins.retain(|other| !Arc::ptr_eq(other, &addresses));
+                if pins.is_empty() {
+                    hosts.remove(host);
+                }
+            }
+        })
     }
 
     /// Drops all clients. Their connections close when no request uses them any more.
@@ -151,25 +157,5 @@ impl Resolve for PinnedResolver {
         };
         drop(hosts);
         Box::pin(std::future::ready(result))
-    }
-}
-
-/// A guard that keeps the addresses of one request pinned until it is dropped.
-pub(super) struct PinnedAddresses {
-    resolver: Arc<PinnedResolver>,
-    host: String,
-    addresses: Arc<Vec<IpAddr>>,
-}
-
-impl Drop for PinnedAddresses {
-    fn drop(&mut self) {
-        let mut hosts = self.resolver.0.lock();
-        if let Some(pins) = hosts.get_mut(&self.host) {
-            // Compare by identity, because another request may have pinned equal addresses.
-            pins.retain(|other| !Arc::ptr_eq(other, &self.addresses));
-            if pins.is_empty() {
-                hosts.remove(&self.host);
-            }
-        }
     }
 }

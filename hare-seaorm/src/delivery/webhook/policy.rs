@@ -225,12 +225,8 @@ impl PublicUrlPolicy {
 
     /// Returns `true` if the port of `url`, or the default port of its scheme, is allowed.
     fn allows_port(&self, url: &Url) -> bool {
-        let Some(port) = url.port_or_known_default() else {
-            return false;
-        };
-        self.ports
-            .as_ref()
-            .is_none_or(|ports| ports.contains(&port))
+        let is_listed = |port| self.ports.as_ref().is_none_or(|it| it.contains(&port));
+        url.port_or_known_default().is_some_and(is_listed)
     }
 
     fn allows_address(&self, address: IpAddr) -> bool {
@@ -275,10 +271,7 @@ impl UrlPolicy for PublicUrlPolicy {
             return Err(rejection(url, "its port is not allowed"));
         }
         let addresses = self.resolve_host(url).await?;
-        if !addresses
-            .iter()
-            .all(|address| self.allows_address(*address))
-        {
+        if !addresses.iter().all(|&it| self.allows_address(it)) {
             // Omit the address from the message. The person who supplied the URL may read the
             // message, and must not learn internal addresses from it.
             let reason = "its host is not on the public internet; \

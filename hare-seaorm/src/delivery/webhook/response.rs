@@ -199,13 +199,7 @@ fn excerpt(body: &str) -> String {
 /// Truncates `text` to [`MAX_REPORT_CHARS`] and replaces each NUL, which PostgreSQL does not
 /// support in JSON, with U+FFFD.
 fn report_text(text: &str) -> String {
-    text.chars()
-        .take(MAX_REPORT_CHARS)
-        .map(|character| match character {
-            '\0' => char::REPLACEMENT_CHARACTER,
-            other => other,
-        })
-        .collect()
+    String::from_iter(text.chars().take(MAX_REPORT_CHARS)).replace('\0', "\u{fffd}")
 }
 
 /// Returns the delay in the `Retry-After` header, or `None` if the header is missing or invalid.

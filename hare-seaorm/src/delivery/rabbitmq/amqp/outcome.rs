@@ -110,12 +110,6 @@ impl Cause {
     }
 }
 
-/// A mandatory message that the broker returned because it was not routed to any queue.
-struct ReturnedMessage {
-    id: ShortString,
-    reason: ShortString,
-}
-
 /// Returns the outcome of each message that was published on one channel.
 ///
 /// `ids` and `responses` have one element per message, in the same order. `has_all_confirms` is
@@ -139,8 +133,8 @@ pub(super) fn classify(
     });
     let is_only_message = ids.len() == 1;
     let outcomes = ids.iter().zip(responses).map(|(id, response)| {
-        if let Some(message) = returned.iter().find(|message| message.id == **id) {
-            return Outcome::Failed(PublishError::Returned(message.reason.clone()));
+        if let Some((_, reason)) = returned.iter().find(|(returned_id, _)| returned_id == *id) {
+            return Outcome::Failed(PublishError::Returned(reason.clone()));
         }
         match response {
             Response::Confirm(Confirmation::Ack(None)) => Outcome::Confirmed,
@@ -185,17 +179,16 @@ fn classify_error(
     }
 }
 
-/// Extracts the returned message that lapin attached to a confirm, if there is one.
-fn returned_message(response: &Response) -> Option<ReturnedMessage> {
+/// Returns the id of the unroutable message that lapin attached to a confirm, if there is one, and
+/// the broker's reason for returning it.
+fn returned_message(response: &Response) -> Option<(ShortString, ShortString)> {
     let Response::Confirm(Confirmation::Ack(Some(message)) | Confirmation::Nack(Some(message))) =
         response
     else {
         return None;
     };
-    Some(ReturnedMessage {
-        id: message.properties.message_id().clone().unwrap_or_default(),
-        reason: message.reply_text.clone(),
-    })
+    let id = message.properties.message_id().clone().unwrap_or_default();
+    Some((id, message.reply_text.clone()))
 }
 
 #[cfg(test)]

@@ -426,10 +426,7 @@ impl Publisher {
     /// no longer the current connection.
     fn take_idle_channel(&self, connection: &Arc<Connection>) -> Option<Channel> {
         let mut pool = self.pool.lock();
-        let pool = pool.as_mut()?;
-        if !Arc::ptr_eq(&pool.connection, connection) {
-            return None;
-        }
+        let pool = (pool.as_mut()).filter(|pool| Arc::ptr_eq(&pool.connection, connection))?;
         // The broker may have closed some of the idle channels.
         std::iter::from_fn(|| pool.idle.pop()).find(|channel| channel.status().connected())
     }

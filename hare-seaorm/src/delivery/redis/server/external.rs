@@ -111,14 +111,9 @@ impl ClusterConnection {
             };
             by_key.entry(key).or_default().push((index, command));
         }
-        let sends_per_key = by_key
-            .into_values()
-            .map(|commands| self.send_in_order(commands, events, limits, pending));
-        join_all(sends_per_key)
-            .await
-            .into_iter()
-            .flatten()
-            .collect()
+        let send = |commands| self.send_in_order(commands, events, limits, pending);
+        let replies_per_key = join_all(by_key.into_values().map(send)).await;
+        replies_per_key.into_iter().flatten().collect()
     }
 
     /// Sends the commands for one key, one at a time. Once the cluster is unavailable, the

@@ -100,10 +100,7 @@ impl RedisServer {
             Ok(Address::Sentinel(sentinels)) => return sentinels.find_primary().await,
             Err(problem) => return Err(CommandError::Failed(format!("the Redis URL {problem}"))),
         };
-        if matches!(
-            client.get_connection_info().addr(),
-            ConnectionAddr::TcpTls { .. }
-        ) {
+        if let ConnectionAddr::TcpTls { .. } = client.get_connection_info().addr() {
             install_default_crypto_provider();
         }
         Ok(client)

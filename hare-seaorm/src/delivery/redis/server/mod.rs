@@ -81,9 +81,8 @@ impl Redis {
         parse_reply: fn(Value) -> DeliveryResult,
     ) -> Vec<DeliveryResult> {
         let (commands, mut results) = split_failures(events.iter().map(|event| {
-            limits
-                .check_may_start(event)
-                .and_then(|()| build_command(event))
+            limits.check_may_start(event)?;
+            build_command(event)
         }));
         let pending = PendingSends::new("Redis consumers must deduplicate by event id");
         let replies = match self {

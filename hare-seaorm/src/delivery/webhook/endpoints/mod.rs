@@ -182,15 +182,15 @@ impl Endpoints {
 impl Admission<'_> {
     /// Records the outcome of the request, and then frees its slot. `cause` is its error, if any.
     ///
-    /// The circuit opens for `breaker_pause` after `breaker_threshold` consecutive
+    /// The circuit opens for `pause` after `threshold` consecutive
     /// [unreachable](Outcome::Unreachable) outcomes. Returns the delay by which to defer the event
     /// if it was [rate limited](Outcome::RateLimited).
     pub(super) fn record(
         self,
         outcome: Outcome,
         cause: &str,
-        breaker_threshold: u32,
-        breaker_pause: Duration,
+        threshold: u32,
+        pause: Duration,
     ) -> Option<Duration> {
         let throttle = &self.endpoints.throttle;
         let breaker = &self.endpoints.breaker;
@@ -200,14 +200,7 @@ impl Admission<'_> {
             throttle.pause(endpoint, now, delay);
         }
         if outcome == Outcome::Unreachable {
-            breaker.record_failure(
-                endpoint,
-                cause,
-                self.sent_at,
-                now,
-                breaker_threshold,
-                breaker_pause,
-            );
+            breaker.record_failure(endpoint, cause, self.sent_at, now, threshold, pause);
         } else {
             breaker.record_response(endpoint, self.sent_at);
         }

@@ -141,15 +141,12 @@ impl Queue {
     }
 
     fn grant_free_slots(&mut self, now: Instant) {
-        while let Some(waiter) = self.waiting.front()
-            && self.in_flight.len() < waiter.limit
-        {
+        while let Some(waiter) = (self.waiting).pop_front_if(|it| self.in_flight.len() < it.limit) {
             waiter.granted.notify_one();
             self.in_flight.push(Holder {
                 ticket: waiter.ticket,
                 started_at: now,
             });
-            self.waiting.pop_front();
         }
     }
 
