@@ -1,5 +1,6 @@
 //! Wakes the relays of this process, from any thread and any runtime.
 
+use std::mem::DropGuard;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -76,21 +77,6 @@ impl Listener {
     }
 }
 
-/// A guard that unregisters its listener when the `listen` future is dropped.
-struct Subscription<'a> {
-    wakeup: &'a InProcessWakeup,
-    listener: Listener,
-}
-
-impl Drop for Subscription<'_> {
-    fn drop(&mut self) {
-        self.wakeup
-            .listeners
-            .lock()
-            .retain(|listener| !listener.signals.is_same(&self.listener.signals));
-    }
-}
-
 #[async_trait::async_trait]
 impl OutboxWakeup for InProcessWakeup {
     async fn signal(&self, topics: &[String]) -> Result<(), WakeupError> {
@@ -115,11 +101,11 @@ impl OutboxWakeup for InProcessWakeup {
             uncommitted_write: Arc::default(),
         };
         self.listeners.lock().push(listener.clone());
-        let subscription = Subscription {
-            wakeup: self,
-            listener,
-        };
-        match subscription.listener.poll_for_commits().await {}
+        // Unregisters the listener when this future is dropped.
+        let _registered = DropGuard::new(&self.listeners, |listeners| {
+            listeners.lock().retain(|it| !it.signals.is_same(signals));
+        });
+        match listener.poll_for_commits().await {}
     }
 }
 

@@ -35,22 +35,12 @@ impl SignalBatch {
         wakeup: &Arc<dyn OutboxWakeup>,
         topics: impl IntoIterator<Item = String>,
     ) {
-        match self
-            .0
-            .iter_mut()
-            .find(|(existing, _)| Arc::ptr_eq(existing, wakeup))
-        {
-            Some((_, existing)) => {
-                let mut topics = topics.into_iter().peekable();
-                if topics.peek().is_none() {
-                    existing.clear();
-                } else if !existing.is_empty() {
-                    existing.extend(topics);
-                }
-            }
-            None => self
-                .0
-                .push((Arc::clone(wakeup), topics.into_iter().collect())),
+        let mut topics = topics.into_iter().peekable();
+        match self.0.iter_mut().find(|(it, _)| Arc::ptr_eq(it, wakeup)) {
+            Some((_, existing)) if topics.peek().is_none() => existing.clear(),
+            Some((_, existing)) if existing.is_empty() => {}
+            Some((_, existing)) => existing.extend(topics),
+            None => self.0.push((Arc::clone(wakeup), topics.collect())),
         }
     }
 

@@ -66,11 +66,9 @@ impl Signals {
     pub(crate) async fn take(&self) -> PendingSignals {
         loop {
             let arrived = self.inner.arrived.notified();
-            {
-                let mut pending = self.inner.pending.lock();
-                if !pending.is_empty() {
-                    return std::mem::take(&mut pending);
-                }
+            let pending = std::mem::take(&mut *self.inner.pending.lock());
+            if !pending.is_empty() {
+                return pending;
             }
             arrived.await;
         }

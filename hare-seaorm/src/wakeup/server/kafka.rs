@@ -10,6 +10,7 @@ use rdkafka::config::FromClientConfigAndContext;
 use rdkafka::consumer::{Consumer, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
 use rdkafka::message::Message;
+use rdkafka::metadata::MetadataTopic;
 use rdkafka::producer::FutureRecord;
 use rdkafka::{Offset, TopicPartitionList};
 use sea_orm::{DatabaseConnection, DbBackend};
@@ -104,11 +105,8 @@ impl KafkaWakeup {
     /// `brokers` is a comma-separated list of bootstrap servers, each as `host:port`.
     pub fn new(brokers: impl Into<String>) -> Self {
         let options = Options::new(brokers.into());
-        Self::from_parts(
-            options,
-            "hare_outbox".to_owned(),
-            Some(Duration::from_secs(60)),
-        )
+        let retention = Duration::from_secs(60);
+        Self::from_parts(options, "hare_outbox".to_owned(), Some(retention))
     }
 
     fn from_parts(options: Options, topic: String, retention: Option<Duration>) -> Self {
@@ -149,11 +147,8 @@ impl KafkaWakeup {
     pub fn option(self, name: impl Into<String>, value: impl Into<String>) -> Self {
         let mut options = self.sender.transport.producers.options.clone();
         options.set(name.into(), value.into());
-        Self::from_parts(
-            options,
-            self.sender.channel.clone(),
-            self.sender.transport.retention,
-        )
+        let retention = self.sender.transport.retention;
+        Self::from_parts(options, self.sender.channel.clone(), retention)
     }
 }
 
@@ -305,11 +300,7 @@ impl Cluster {
         let assign_task = tokio::task::spawn_blocking(move || {
             let metadata = consumer.fetch_metadata(Some(&topic), REQUEST_TIMEOUT)?;
             let mut end_offsets = TopicPartitionList::new();
-            for partition in metadata
-                .topics()
-                .iter()
-                .flat_map(|topic| topic.partitions())
-            {
+            for partition in metadata.topics().iter().flat_map(MetadataTopic::partitions) {
                 let (_, end) =
                     consumer.fetch_watermarks(&topic, partition.id(), REQUEST_TIMEOUT)?;
                 end_offsets.add_partition_offset(&topic, partition.id(), Offset::Offset(end))?;

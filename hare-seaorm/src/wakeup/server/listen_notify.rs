@@ -5,6 +5,7 @@
 //! notification is a statement of the transaction itself.
 
 use std::fmt;
+use std::mem::DropGuard;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,8 +16,7 @@ use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, Statement, Value};
 use tokio::runtime::Handle;
 
 use super::health_check::health_check_problem;
-use super::sender::{Sender, Transport};
-use super::timeout::with_timeout;
+use super::sender::{Sender, Transport, with_timeout};
 use crate::connection::{CloseOnCancel, postgres_pool};
 use crate::error::ConfigError;
 use crate::wakeup::{OutboxWakeup, Signals, WakeupError};
@@ -209,11 +209,8 @@ impl OutboxWakeup for ListenNotifyWakeup {
     async fn listen(&self, db: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {
         let pool = postgres_pool(db)
             .ok_or_else(|| WakeupError::new("the relay's connection is not a PostgreSQL pool"))?;
-        let mut connection = ListenerConnection::connect(pool).await?;
-        let listener = connection
-            .listener
-            .as_mut()
-            .ok_or_else(connection_closed_error)?;
+        let mut connection = connect_listener(pool).await?;
+        let listener = &mut *connection;
         let session_check = has_dedicated_session(listener, pool);
         if !with_timeout(SETUP_TIMEOUT, session_check, timeout_message).await? {
             return Err(transaction_pooler_error());
@@ -283,55 +280,35 @@ fn notify_statement(channel: &str, payloads: Vec<String>) -> Statement {
     )
 }
 
-/// A dedicated connection for `LISTEN`. Dropping it closes the connection, on the runtime that
-/// opened it.
-struct ListenerConnection {
-    /// Always `Some`, until `drop` takes it.
-    listener: Option<PgListener>,
-    /// A pool for this connection alone.
-    pool: PgPool,
-    runtime: Handle,
-}
-
-impl ListenerConnection {
-    /// Opens a connection with the same connect options as `relay_pool`, but outside that pool.
-    async fn connect(relay_pool: &PgPool) -> Result<Self, WakeupError> {
-        let runtime = Handle::try_current().map_err(WakeupError::new)?;
-        let options = (*relay_pool.connect_options())
-            .clone()
-            .application_name(APPLICATION_NAME);
-        let pool = PgPoolOptions::new()
-            .max_connections(1)
-            .max_lifetime(None)
-            .idle_timeout(None)
-            .acquire_timeout(SETUP_TIMEOUT)
-            .connect_lazy_with(options);
-        let mut listener = PgListener::connect_with(&pool)
-            .await
-            .map_err(WakeupError::new)?;
-        // Make `try_recv` report a lost connection without reconnecting first. The relay reconnects
-        // by calling `listen` again, which also polls for the events whose notifications were
-        // missed.
-        listener.eager_reconnect(false);
-        Ok(Self {
-            listener: Some(listener),
-            pool,
-            runtime,
-        })
-    }
-}
-
-impl Drop for ListenerConnection {
-    fn drop(&mut self) {
+/// Opens a dedicated connection for `LISTEN`, with the same connect options as `relay_pool` but
+/// outside that pool. Dropping the guard closes the connection, on the runtime that opened it.
+async fn connect_listener(
+    relay_pool: &PgPool,
+) -> Result<DropGuard<PgListener, impl FnOnce(PgListener)>, WakeupError> {
+    let runtime = Handle::try_current().map_err(WakeupError::new)?;
+    let options = (*relay_pool.connect_options()).clone();
+    let pool = PgPoolOptions::new()
+        .max_connections(1)
+        .max_lifetime(None)
+        .idle_timeout(None)
+        .acquire_timeout(SETUP_TIMEOUT)
+        .connect_lazy_with(options.application_name(APPLICATION_NAME));
+    let mut listener = PgListener::connect_with(&pool)
+        .await
+        .map_err(WakeupError::new)?;
+    // Make `try_recv` report a lost connection without reconnecting first. The relay reconnects by
+    // calling `listen` again, which also polls for the events whose notifications were missed.
+    listener.eager_reconnect(false);
+    Ok(DropGuard::new(listener, move |listener| {
         // Enter the runtime, because sqlx spawns a task to close a connection and `drop` may be
         // called outside any runtime.
-        let _entered = self.runtime.enter();
+        let _entered = runtime.enter();
         // Close the pool before dropping the listener. The listener returns its connection to the
         // pool, and an open pool would keep that connection alive. The call marks the pool as
         // closed immediately, so its future does not need to be awaited.
-        drop(self.pool.close());
-        self.listener = None;
-    }
+        drop(pool.close());
+        drop(listener);
+    }))
 }
 
 /// Checks that the listener's connection responds within `timeout` and is not read-only.

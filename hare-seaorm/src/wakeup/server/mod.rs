@@ -23,13 +23,6 @@ mod redis;
     feature = "sqlx-postgres"
 ))]
 mod sender;
-#[cfg(any(
-    feature = "kafka",
-    feature = "rabbitmq",
-    feature = "redis",
-    feature = "sqlx-postgres"
-))]
-mod timeout;
 
 #[cfg(feature = "redis")]
 pub use self::redis::RedisWakeup;

@@ -12,8 +12,7 @@ use sea_orm::{DatabaseConnection, DbBackend};
 use uuid::Uuid;
 
 use super::message;
-use super::sender::{Sender, Transport};
-use super::timeout::with_timeout;
+use super::sender::{Sender, Transport, with_timeout};
 use crate::delivery::rabbitmq::amqp::{
     Broker, Message, Publisher, declare_fanout, name_problem, short_string,
 };

@@ -10,8 +10,7 @@ use sea_orm::{DatabaseConnection, DbBackend};
 
 use super::health_check::health_check_problem;
 use super::message;
-use super::sender::{Sender, Transport};
-use super::timeout::with_timeout;
+use super::sender::{Sender, Transport, with_timeout};
 use crate::delivery::redis::server::RedisServer;
 use crate::error::ConfigError;
 use crate::wakeup::{OutboxWakeup, Signals, WakeupError};
@@ -134,13 +133,9 @@ impl OutboxWakeup for RedisWakeup {
     }
 
     async fn listen(&self, _: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {
-        let Sender {
-            transport, channel, ..
-        } = &*self.sender;
-        let mut subscription = transport
-            .subscribe(channel, SUBSCRIBE_TIMEOUT)
-            .await
-            .map_err(WakeupError::new)?;
+        let (server, channel) = (&self.sender.transport, &self.sender.channel);
+        let subscribed = server.subscribe(channel, SUBSCRIBE_TIMEOUT).await;
+        let mut subscription = subscribed.map_err(WakeupError::new)?;
         // Trigger a poll, because signals sent before this point were missed.
         signals.merge(&[]);
         let timeout_message = || "the Redis subscription did not respond to `PING`".to_owned();

@@ -6,6 +6,8 @@
 //! - A writer never waits for a message to be sent, and never fails because sending failed.
 //! - However the background task ends, the next signal starts a new one.
 
+use std::error::Error as StdError;
+use std::mem::DropGuard;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +15,6 @@ use parking_lot::Mutex;
 use sea_orm::DbErr;
 use tokio::runtime::Handle;
 
-use super::timeout::with_timeout;
 use crate::connection::run_to_completion;
 use crate::logs::Chain;
 use crate::wakeup::{PendingSignals, WakeupError};
@@ -54,7 +55,7 @@ pub(super) struct Sender<T> {
 #[derive(Debug, Default)]
 struct Buffer {
     pending: PendingSignals,
-    /// Whether a [`FlushTask`] exists that will send `pending`.
+    /// Whether a background task exists that will send `pending`. A sender has at most one.
     has_task: bool,
 }
 
@@ -76,8 +77,15 @@ impl<T: Transport> Sender<T> {
     /// Fails if it is called outside a Tokio runtime.
     pub(super) fn signal(self: &Arc<Self>, topics: &[String]) -> Result<(), WakeupError> {
         let runtime = Handle::try_current().map_err(WakeupError::new)?;
-        if let Some(task) = self.add_to_buffer(topics) {
-            runtime.spawn(task.run());
+        if self.add_to_buffer(topics) {
+            // If a panic or a runtime shutdown drops the task early, the next signal must start a
+            // new one.
+            let sender = DropGuard::new(Arc::clone(self), |it| it.buffer.lock().has_task = false);
+            runtime.spawn(async move {
+                sender.flush_until_empty().await;
+                // From now on, the flag may belong to a newer task.
+                DropGuard::dismiss(sender);
+            });
         }
         Ok(())
     }
@@ -102,10 +110,9 @@ impl<T: Transport> Sender<T> {
         }
     }
 
-    /// Adds topics to the buffer. Returns a task for the caller to spawn, or `None` if an existing
-    /// task will send the topics. Beyond [`MAX_TOPICS`], the buffered topics collapse into "any
-    /// topic".
-    fn add_to_buffer(self: &Arc<Self>, topics: &[String]) -> Option<FlushTask<T>> {
+    /// Adds topics to the buffer. Returns true if the caller must spawn a task to send them,
+    /// because none exists. Beyond [`MAX_TOPICS`], the buffered topics collapse into "any topic".
+    fn add_to_buffer(&self, topics: &[String]) -> bool {
         let mut buffer = self.buffer.lock();
         buffer.pending.add(topics);
         if buffer.pending.topics.len() > MAX_TOPICS {
@@ -116,14 +123,22 @@ impl<T: Transport> Sender<T> {
             // means "any topic".
             buffer.pending.topics.clear();
         }
-        if buffer.has_task {
-            return None;
+        !std::mem::replace(&mut buffer.has_task, true)
+    }
+
+    /// Waits for [`LINGER`] and flushes, repeatedly, until the buffer is empty after a flush.
+    async fn flush_until_empty(&self) {
+        loop {
+            tokio::time::sleep(LINGER).await;
+            self.flush().await;
+            // Check the buffer and clear the flag under one lock. If the lock were released in
+            // between, a signal that arrived then would have no task to send it.
+            let mut buffer = self.buffer.lock();
+            buffer.has_task = !buffer.pending.is_empty();
+            if !buffer.has_task {
+                return;
+            }
         }
-        buffer.has_task = true;
-        Some(FlushTask {
-            sender: Arc::clone(self),
-            is_finished: false,
-        })
     }
 
     /// Sends the buffered signals, if there are any, as one message.
@@ -151,36 +166,16 @@ impl<T: Transport> Sender<T> {
     }
 }
 
-/// The background task that flushes a sender's buffer. A sender has at most one at a time.
+/// Waits at most `timeout` for `request`, and wraps its error in a [`WakeupError`].
 ///
-/// If a panic or a runtime shutdown drops the task early, `drop` clears [`Buffer::has_task`], so
-/// that the next signal starts a new task.
-struct FlushTask<T: Transport> {
-    sender: Arc<Sender<T>>,
-    /// Whether [`run`](Self::run) has cleared `has_task`. From then on, the flag may belong to a
-    /// newer task, so `drop` must not clear it again.
-    is_finished: bool,
-}
-
-impl<T: Transport> FlushTask<T> {
-    /// Waits for [`LINGER`] and flushes, repeatedly, until the buffer is empty after a flush.
-    async fn run(mut self) {
-        while !self.is_finished {
-            tokio::time::sleep(LINGER).await;
-            self.sender.flush().await;
-            // Check the buffer and clear the flag under one lock. If the lock were released in
-            // between, a signal that arrived then would have no task to send it.
-            let mut buffer = self.sender.buffer.lock();
-            self.is_finished = buffer.pending.is_empty();
-            buffer.has_task = !self.is_finished;
-        }
-    }
-}
-
-impl<T: Transport> Drop for FlushTask<T> {
-    fn drop(&mut self) {
-        if !self.is_finished {
-            self.sender.buffer.lock().has_task = false;
-        }
+/// On a timeout, drops `request` and returns an error with the text from `timeout_message`.
+pub(super) async fn with_timeout<T, E: StdError + Send + Sync + 'static>(
+    timeout: Duration,
+    request: impl Future<Output = Result<T, E>>,
+    timeout_message: impl FnOnce() -> String,
+) -> Result<T, WakeupError> {
+    match tokio::time::timeout(timeout, request).await {
+        Ok(result) => result.map_err(WakeupError::new),
+        Err(_) => Err(WakeupError::new(timeout_message())),
     }
 }
