@@ -58,14 +58,20 @@ impl<'a> Checker<'a> {
         Ok(self.has_citus == Some(true))
     }
 
-    pub(super) fn add(&mut self, level: Level, message: String) {
-        self.causes.add(level, message);
+    pub(super) fn add(&mut self, level: impl Into<Level>, message: impl Into<String>) {
+        self.causes.add(level.into(), message.into());
     }
 
     /// Reports a finding that can repeat for each entity, table or column. `message` describes this
     /// `case`. Cases with an equal `cause` share one finding, so they must have the same fix.
-    pub(super) fn add_case(&mut self, level: Level, cause: &str, case: Case, message: String) {
-        self.causes.add_case(level, cause, case, message);
+    pub(super) fn add_case(
+        &mut self,
+        level: impl Into<Level>,
+        cause: &str,
+        case: Case,
+        message: String,
+    ) {
+        self.causes.add_case(level.into(), cause, case, message);
     }
 
     /// Reads the definitions of several tables at once, for later calls of [`table`](Self::table).
@@ -91,16 +97,9 @@ impl<'a> Checker<'a> {
         required: &[&'c str],
     ) -> Vec<&'c str> {
         let backend = self.conn.backend();
-        let exists = |name: &str| {
-            existing
-                .iter()
-                .any(|column| same_name(column, name, backend))
-        };
-        required
-            .iter()
-            .copied()
-            .filter(|name| !exists(name))
-            .collect()
+        let mut missing = required.to_vec();
+        missing.retain(|name| !existing.iter().any(|it| same_name(it, name, backend)));
+        missing
     }
 }
 

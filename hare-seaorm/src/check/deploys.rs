@@ -13,7 +13,7 @@ use super::checker::Checker;
 use super::report::Level;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::options::{Code, Piece};
-use crate::capture::data::table_name::{TableName, table_ref};
+use crate::capture::data::table_name::TableName;
 use crate::capture::declaration::tenant::without_tenant;
 use crate::capture::event::routing::{
     OPERATION_TEXTS, ROW_KEY, piece_text, tenant_in, topic_patterns, topics_for_label,
@@ -26,9 +26,7 @@ use crate::event::subscription::{StoredSubscription, about_subscription};
 use crate::event::topics::spelling::KnownTopics;
 use crate::event::topics::{TopicPattern, quote, quote_list};
 use crate::logs::Chain;
-use crate::outbox;
 use crate::store::check::survey::Survey;
-use crate::store::sql::table::TableNames;
 
 /// An entity and one of its former labels.
 type Rename = (&'static AnyEntity, &'static str);
@@ -238,8 +236,7 @@ impl Checker<'_> {
         if writers.0.is_empty() {
             return;
         }
-        let names =
-            TableNames::of::<outbox::Entity>(self.conn.backend()).in_table(table_ref(table));
+        let names = self.names_of(table);
         let survey = Survey::Caller(self.conn, &names);
         let renames = writers.pending_renames(survey).await;
         let mistakes = if self.is_relay {
@@ -267,9 +264,7 @@ impl Checker<'_> {
     }
 
     fn note_unchecked(&mut self, table: &TableName, subject: &str, error: &Error) {
-        self.add(
-            Level::Note,
-            format!("`{table}` was not checked for {subject}: {}", Chain(error)),
-        );
+        let message = format!("`{table}` was not checked for {subject}: {}", Chain(error));
+        self.add(Level::Note, message);
     }
 }

@@ -30,6 +30,12 @@ pub(super) enum Level {
     Note,
 }
 
+impl From<Finding> for Level {
+    fn from(finding: Finding) -> Self {
+        Self::Silent(finding)
+    }
+}
+
 impl Report {
     /// Returns the problems: findings that make writes or relays fail, or cause events to be lost,
     /// reordered or written twice.
@@ -106,19 +112,15 @@ impl Report {
 /// warnings, the first line says so.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let problems = self
-            .problems
-            .iter()
-            .map(|problem| format!("problem: {problem}"));
-        let warnings = self
-            .warnings
-            .iter()
-            .map(|warning| format!("warning: {warning}"));
-        let mut lines: Vec<String> = problems.chain(warnings).collect();
+        let labelled = |label: &str, findings: &[String]| {
+            Vec::from_iter(findings.iter().map(|finding| format!("{label}: {finding}")))
+        };
+        let mut lines = labelled("problem", &self.problems);
+        lines.extend(labelled("warning", &self.warnings));
         if lines.is_empty() {
             lines.push("no problems found in the database".to_owned());
         }
-        lines.extend(self.notes.iter().map(|note| format!("note: {note}")));
+        lines.extend(labelled("note", &self.notes));
         f.write_str(&lines.join("\n"))
     }
 }

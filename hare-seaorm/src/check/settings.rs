@@ -23,7 +23,7 @@ impl Checker<'_> {
         let Some(problem) = engines::problem(self.conn).await? else {
             return Ok(false);
         };
-        self.add(Level::Silent(Finding::UntestedEngine), problem);
+        self.add(Finding::UntestedEngine, problem);
         Ok(true)
     }
 
@@ -47,8 +47,7 @@ impl Checker<'_> {
             self.add(
                 Level::Problem,
                 "`binlog_format` is STATEMENT, so relays cannot claim events: set it to MIXED or \
-                 ROW"
-                .to_owned(),
+                 ROW",
             );
         }
         Ok(())
@@ -62,11 +61,10 @@ impl Checker<'_> {
             && catalog::holds(self.conn, "@@innodb_rollback_on_timeout").await?
         {
             self.add(
-                Level::Silent(Finding::RollbackOnTimeout),
+                Finding::RollbackOnTimeout,
                 "`innodb_rollback_on_timeout` is on, so a plain SeaORM transaction that continues \
                  after a lock wait timeout can commit a row without its event: turn it off, or \
-                 write through a `hare_seaorm::Connection`"
-                    .to_owned(),
+                 write through a `hare_seaorm::Connection`",
             );
         }
         Ok(())
@@ -88,8 +86,7 @@ impl Checker<'_> {
                 Level::Note,
                 "at the default isolation level, a transaction does not see foreign keys that are \
                  newer than its snapshot, so their cascades produce no events: use READ COMMITTED, \
-                 or pause writers while a migration adds a cascading foreign key"
-                    .to_owned(),
+                 or pause writers while a migration adds a cascading foreign key",
             );
         }
         Ok(())

@@ -43,12 +43,7 @@ impl Checker<'_> {
     /// Warns about the `existing` columns of the table that `entity` has no field for. They are
     /// normal between a migration and its deploy.
     pub(super) fn check_uncaptured_columns(&mut self, entity: &AnyEntity, existing: &[String]) {
-        let AnyEntity {
-            label,
-            table,
-            coverage,
-            ..
-        } = entity;
+        let (label, table, coverage) = (&entity.label, &entity.table, &entity.coverage);
         let mut accepted = coverage.uncaptured_columns.to_vec();
         for &(owner, name) in coverage.profile.uncaptured_columns {
             if owner.id == entity.id {

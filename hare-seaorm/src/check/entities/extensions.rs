@@ -36,7 +36,7 @@ impl Checker<'_> {
                      the view's tables instead"
                 );
                 let case = Case::of(label).part(table);
-                self.add_case(Level::Silent(Finding::CitusView), "view", case, message);
+                self.add_case(Finding::CitusView, "view", case, message);
             }
             if entity.code == Code::Sink && Extension::Citus.manages(self.conn, &name).await? {
                 let message = format!(

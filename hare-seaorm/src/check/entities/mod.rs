@@ -86,9 +86,7 @@ impl Checker<'_> {
         for other in entities {
             if other.table != entity.table
                 && entity.former_labels.contains(&other.label)
-                && other
-                    .outboxes()
-                    .any(|outbox| outbox.table == history_source.table)
+                && other.outboxes().any(|it| it.table == history_source.table)
             {
                 let message = format!(
                     "`{}` lists `{}` in `renamed_from`, but the entity of the table `{}` now has \
@@ -96,12 +94,7 @@ impl Checker<'_> {
                     entity.label, other.label, other.table
                 );
                 let case = Case::of(&entity.label).part(&other.label);
-                self.add_case(
-                    Level::Silent(Finding::ReusedLabel),
-                    "reused label",
-                    case,
-                    message,
-                );
+                self.add_case(Finding::ReusedLabel, "reused label", case, message);
             }
         }
     }
@@ -202,9 +195,7 @@ impl Checker<'_> {
         let fields = entity.fields_where(|column| {
             !column.is_key
                 && !column.is_unique
-                && indexes
-                    .iter()
-                    .any(|index| index.has_column(column.name, backend))
+                && indexes.iter().any(|it| it.has_column(column.name, backend))
         });
         if !fields.is_empty() {
             let message = format!(

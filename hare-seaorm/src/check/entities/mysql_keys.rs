@@ -61,12 +61,7 @@ impl Checker<'_> {
                  `{child}` produces no events: grant SELECT on `{parent}`"
             );
             let case = Case::of(parent).detail(format!("cascades to `{child}`"));
-            self.add_case(
-                Level::Silent(Finding::HiddenParent),
-                "hidden parent",
-                case,
-                message,
-            );
+            self.add_case(Finding::HiddenParent, "hidden parent", case, message);
             return Ok(());
         }
         // InnoDB's foreign keys compare a `CHAR` with its padding, but a query compares it without.
@@ -81,12 +76,7 @@ impl Checker<'_> {
                      spaces: give both columns the same type"
                 );
                 let case = Case::of(child).part(column);
-                self.add_case(
-                    Level::Silent(Finding::MixedPadding),
-                    "padding",
-                    case,
-                    message,
-                );
+                self.add_case(Finding::MixedPadding, "padding", case, message);
             }
         }
         Ok(())

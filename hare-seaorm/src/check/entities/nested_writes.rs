@@ -66,12 +66,7 @@ impl Checker<'_> {
                         entity.label
                     );
                     let case = Case::of(&entity.label).detail(format!("`{name}` on `{table}`"));
-                    self.add_case(
-                        Level::Silent(Finding::NestedWrite),
-                        "nested write",
-                        case,
-                        message,
-                    );
+                    self.add_case(Finding::NestedWrite, "nested write", case, message);
                 }
             }
         }

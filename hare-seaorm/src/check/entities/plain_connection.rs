@@ -50,8 +50,7 @@ impl Checker<'_> {
             "on a plain connection, generic bulk writes, SeaORM's own builders and sea-query \
              statements produce no events, which includes Loco's seeding and Seaography's updates \
              and deletes: write through a `hare_seaorm::Connection`, or find them with a \
-             `BypassDetector`"
-                .to_owned(),
+             `BypassDetector`",
         );
     }
 

@@ -18,12 +18,8 @@ impl Checker<'_> {
                  field, so their events have no tenant: correct the name",
                 entity.label
             );
-            self.add_case(
-                Level::Problem,
-                "misspelled tenant",
-                Case::of(&entity.label),
-                message,
-            );
+            let case = Case::of(&entity.label);
+            self.add_case(Level::Problem, "misspelled tenant", case, message);
         }
     }
 }

@@ -72,13 +72,11 @@ impl Checker<'_> {
         let found = Definitions::read(self.conn, table).await?;
         if let Some(finding) = found.missing_defaults() {
             if found.may_have_hidden_trigger(self.conn).await {
-                self.add(
-                    Level::Warning,
-                    format!(
-                        "unless it has a trigger that is hidden from users without the `TRIGGER` \
+                let message = format!(
+                    "unless it has a trigger that is hidden from users without the `TRIGGER` \
                      privilege, {finding}"
-                    ),
                 );
+                self.add(Level::Warning, message);
             } else {
                 self.add(Level::Problem, finding);
             }
@@ -94,7 +92,7 @@ impl Checker<'_> {
             found.time_problem(),
         ];
         for problem in problems.into_iter().flatten() {
-            self.add(Level::Silent(Finding::ColumnType), problem);
+            self.add(Finding::ColumnType, problem);
         }
         Ok(())
     }

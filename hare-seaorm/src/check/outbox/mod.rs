@@ -45,12 +45,10 @@ impl Checker<'_> {
             && let Some(wakeup) = (outbox.wakeup)()
             && let Err(error) = wakeup.check(self.conn.backend())
         {
-            self.add(
-                Level::Problem,
-                format!(
-                    "the wakeup of the outbox `{table}` cannot be used with this database: {error}"
-                ),
+            let message = format!(
+                "the wakeup of the outbox `{table}` cannot be used with this database: {error}"
             );
+            self.add(Level::Problem, message);
         }
         let is_complete = self
             .check_outbox_columns(table, &outbox.columns, used_by)
@@ -98,13 +96,10 @@ impl Checker<'_> {
         if !self.table(table).await?.exists() {
             return Ok(());
         }
-        let is_built_in = is_built_in_outbox(table);
-        let conflict_columns = if is_built_in {
-            [KEY_COLUMN].as_slice()
-        } else {
-            &[]
-        };
-        self.check_definition(table, conflict_columns).await?;
+        let is_built_in = *table == TableName::of::<outbox::Entity>();
+        let conflict_columns = is_built_in.then_some(KEY_COLUMN);
+        self.check_definition(table, conflict_columns.as_slice())
+            .await?;
         let indexes = self.table(table).await?.indexes;
         let backend = self.conn.backend();
         let has_unique_key = indexes
@@ -147,10 +142,8 @@ impl Checker<'_> {
         } else {
             return Ok(true);
         };
-        self.add(
-            Level::Problem,
-            format!("the outbox table `{table}`{problem}"),
-        );
+        let message = format!("the outbox table `{table}`{problem}");
+        self.add(Level::Problem, message);
         Ok(false)
     }
 
@@ -167,10 +160,7 @@ impl Checker<'_> {
             if table.is_history() && needed.columns == PARTIAL_LANE_COLUMNS {
                 continue;
             }
-            if !indexes
-                .iter()
-                .any(|index| index.satisfies(&needed, backend))
-            {
+            if !indexes.iter().any(|it| it.satisfies(&needed, backend)) {
                 self.report_missing_index(table, &needed);
             }
         }
@@ -181,13 +171,10 @@ impl Checker<'_> {
     fn report_missing_index(&mut self, table: &TableName, needed: &NeededIndex) {
         let columns = format_names(&needed.columns);
         if needed.is_unique {
-            self.add(
-                Level::Silent(Finding::MissingUniqueKey),
-                format!(
-                    "the outbox table `{table}` has no unique key on {columns}: {MIGRATE_HINT}"
-                ),
+            let message = format!(
+                "the outbox table `{table}` has no unique key on {columns}: {MIGRATE_HINT}"
             );
-            return;
+            return self.add(Finding::MissingUniqueKey, message);
         }
         let partial = if needed.is_partial { "partial " } else { "" };
         self.add(Level::Warning, format!(
@@ -203,7 +190,7 @@ impl Checker<'_> {
         for finding in policies.findings(!table.is_history()) {
             match finding {
                 row_security::Finding::Problem(problem) => {
-                    self.add(Level::Silent(Finding::HiddenSubscription), problem);
+                    self.add(Finding::HiddenSubscription, problem);
                 }
                 row_security::Finding::Warning(warning) => self.add(Level::Warning, warning),
                 row_security::Finding::Note(note) => self.add(Level::Note, note),
@@ -232,7 +219,7 @@ impl Checker<'_> {
         let query = |statement| async move { conn.query_all_raw(statement).await };
         let findings = sequence::inspect(&names, query).await?;
         for problem in findings.problems {
-            self.add(Level::Silent(Finding::UnorderedSequence), problem);
+            self.add(Finding::UnorderedSequence, problem);
         }
         for warning in findings.warnings {
             self.add(Level::Warning, warning);
@@ -247,10 +234,10 @@ impl Checker<'_> {
         if self.has_citus().await? {
             let problems = citus::problems(self.conn, &self.names_of(table)).await?;
             for problem in problems.placement {
-                self.add(Level::Silent(Finding::CitusPlacement), problem);
+                self.add(Finding::CitusPlacement, problem);
             }
             if let Some(problem) = problems.one_phase_commit {
-                self.add(Level::Silent(Finding::CitusOnePhaseCommit), problem);
+                self.add(Finding::CitusOnePhaseCommit, problem);
             }
         }
         Ok(())
@@ -260,10 +247,6 @@ impl Checker<'_> {
 /// Returns the columns that the library requires in every outbox table.
 pub(super) fn required_columns() -> Vec<&'static str> {
     column_names::<outbox::Entity>()
-}
-
-fn is_built_in_outbox(table: &TableName) -> bool {
-    *table == TableName::of::<outbox::Entity>()
 }
 
 /// Returns the outboxes that `entities` write events to, without duplicates.

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use itertools::Itertools;
 use sea_orm::DbErr;
 use serde_json::value::RawValue;
 
@@ -67,12 +66,7 @@ impl Checker<'_> {
             self.note_not_sampled(table, "the role lacks SELECT on it");
             return Ok(());
         }
-        let labels = entities
-            .iter()
-            .copied()
-            .flat_map(AnyEntity::labels)
-            .cloned()
-            .collect_vec();
+        let labels = Vec::from_iter(entities.iter().flat_map(|entity| entity.labels()).cloned());
         for direction in [Direction::OldestFirst, Direction::NewestFirst] {
             for event in sample::events(self.conn, &names, &labels, direction).await? {
                 let Some((label, fields)) = recorded_fields(event.payload.as_str()) else {
@@ -107,13 +101,8 @@ impl Checker<'_> {
     fn note_not_sampled(&mut self, table: &TableName, reason: &str) {
         let message =
             format!("`{table}` was not checked for old values of omitted fields: {reason}");
-        let case = Case::of(table);
-        self.add_case(
-            Level::Note,
-            &format!("not sampled: {reason}"),
-            case,
-            message,
-        );
+        let cause = format!("not sampled: {reason}");
+        self.add_case(Level::Note, &cause, Case::of(table), message);
     }
 }
 

@@ -107,11 +107,9 @@ pub(crate) async fn prepared_transactions(conn: Conn<'_>) -> Result<HashSet<Stri
     let sql = "SELECT success, result FROM pg_catalog.run_command_on_workers($$\
                SELECT string_agg(gid, ' ') FROM pg_catalog.pg_prepared_xacts \
                WHERE database = current_database() AND starts_with(gid, 'citus_')$$)";
+    let query = Statement::from_string(DbBackend::Postgres, sql);
     let mut ids = HashSet::new();
-    for row in conn
-        .query_all_raw(Statement::from_string(DbBackend::Postgres, sql))
-        .await?
-    {
+    for row in conn.query_all_raw(query).await? {
         let result: String = row.try_get_by_index(1)?;
         if !row.try_get_by_index::<bool>(0)? {
             return Err(DbErr::Custom(format!("a Citus worker failed: {result}")));
