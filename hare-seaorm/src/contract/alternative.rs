@@ -5,7 +5,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::reference::resolve;
+use super::reference::{members, resolve};
 
 /// A value of the JSON Schema keyword `type`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -126,15 +126,11 @@ fn expand(
         let mut expanded = Vec::new();
         for (index, branch) in branches.iter().enumerate() {
             let origin = origin.as_ref().map(|origin| format!("{origin}/{index}"));
-            if has_common_constraints {
-                expanded.extend(merge_and_expand(
-                    keyword,
-                    std::slice::from_ref(branch),
-                    origin,
-                ));
+            expanded.extend(if has_common_constraints {
+                merge_and_expand(keyword, std::slice::from_ref(branch), origin)
             } else {
-                expanded.extend(expand(document, branch, origin, ancestors));
-            }
+                expand(document, branch, origin, ancestors)
+            });
         }
         return expanded;
     }
@@ -185,7 +181,7 @@ fn merge(document: &Json, schema: &Json, combinator: &str, parts: &[Json]) -> Js
     let mut merged = schema.as_object().cloned().unwrap_or_default();
     merged.remove(combinator);
     for part in parts {
-        for (keyword, value) in resolve(document, part).as_object().into_iter().flatten() {
+        for (keyword, value) in members(resolve(document, part)) {
             match (merged.get_mut(keyword), value) {
                 (Some(Json::Object(existing)), Json::Object(added)) => {
                     existing.extend(added.clone());
@@ -193,11 +189,8 @@ fn merge(document: &Json, schema: &Json, combinator: &str, parts: &[Json]) -> Js
                 (Some(Json::Array(existing)), Json::Array(added)) => {
                     // Skip duplicates. `expand` detects a cycle by finding an equal schema, which
                     // it never would if a recursive schema grew with each merge.
-                    let new: Vec<_> = added
-                        .iter()
-                        .filter(|item| !existing.contains(item))
-                        .collect();
-                    existing.extend(new.into_iter().cloned());
+                    let new = added.iter().filter(|item| !existing.contains(item));
+                    existing.extend(Vec::from_iter(new.cloned()));
                 }
                 _ => {
                     merged.entry(keyword).or_insert_with(|| value.clone());

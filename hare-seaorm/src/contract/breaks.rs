@@ -16,7 +16,7 @@ use itertools::Itertools;
 use serde_json::{Map, Value as Json};
 
 use super::alternative::{Alternative, JsonType, alternatives};
-use super::reference::resolve;
+use super::reference::{members, resolve};
 
 /// The JSON Schema keywords that describe the format of a string.
 const STRING_KEYWORDS: [&str; 3] = ["format", "contentEncoding", "pattern"];
@@ -44,11 +44,7 @@ pub(super) fn between(earlier: &Json, later: &Json) -> Vec<String> {
         {
             breaks.push(format!("`{topic}`: it no longer goes to `{destination}`"));
         }
-        for (id, message) in earlier_channel["messages"]
-            .as_object()
-            .into_iter()
-            .flatten()
-        {
+        for (id, message) in members(&earlier_channel["messages"]) {
             let earlier_message = resolve(earlier, message);
             let later_message = resolve(later, &later_channel["messages"][id]);
             if later_message.is_null() {
@@ -56,12 +52,9 @@ pub(super) fn between(earlier: &Json, later: &Json) -> Vec<String> {
                 continue;
             }
             let mut comparison = Comparison::new(earlier, later);
-            comparison.compare("", &earlier_message["payload"], &later_message["payload"]);
-            comparison.compare(
-                "headers",
-                &earlier_message["headers"],
-                &later_message["headers"],
-            );
+            for (path, part) in [("", "payload"), ("headers", "headers")] {
+                comparison.compare(path, &earlier_message[part], &later_message[part]);
+            }
             for change in comparison.breaks {
                 breaks.push(format!("`{topic}`: {change}"));
             }
@@ -81,14 +74,9 @@ fn find_channel<'d>(
     id: &str,
     address: Option<&str>,
 ) -> Option<&'d Json> {
-    if address.is_some() {
-        channels
-            .values()
-            .find(|channel| channel["address"].as_str() == address)
-    } else {
-        channels
-            .get(id)
-            .filter(|channel| channel["address"].is_null())
+    match address {
+        Some(address) => channels.values().find(|it| it["address"] == address),
+        None => channels.get(id).filter(|it| it["address"].is_null()),
     }
 }
 
@@ -101,19 +89,10 @@ struct Comparison<'d> {
     earlier_document: &'d Json,
     later_document: &'d Json,
     /// The pairs of alternatives that have been compared already. Skipping them keeps the
-    /// comparison of a recursive type from looping forever.
-    visited: HashSet<VisitedPair>,
+    /// comparison of a recursive type from looping forever. An alternative is identified by its
+    /// [origin](Alternative::origin), or by its JSON text if it has none.
+    visited: HashSet<(JsonType, String, String)>,
     breaks: Vec<String>,
-}
-
-/// Identifies a pair of alternatives. Each is identified by its [origin](Alternative::origin),
-/// which is usually the `$ref` that led to it. An alternative without an origin is identified by
-/// its JSON text.
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct VisitedPair {
-    json_type: JsonType,
-    earlier: String,
-    later: String,
 }
 
 impl<'d> Comparison<'d> {
@@ -198,12 +177,8 @@ impl<'d> Comparison<'d> {
                 Some(origin) => origin.clone(),
                 None => alternative.schema.to_string(),
             };
-            let is_first_visit = self.visited.insert(VisitedPair {
-                json_type: later.json_type,
-                earlier: identify(earlier),
-                later: identify(later),
-            });
-            if !is_first_visit {
+            let pair = (later.json_type, identify(earlier), identify(later));
+            if !self.visited.insert(pair) {
                 return;
             }
         }
@@ -296,7 +271,7 @@ impl<'d> Comparison<'d> {
     /// Reports properties that were removed or became optional, and compares the schemas of the
     /// remaining ones.
     fn compare_objects(&mut self, path: &str, earlier: &Json, later: &Json) {
-        for (name, earlier_property) in earlier["properties"].as_object().into_iter().flatten() {
+        for (name, earlier_property) in members(&earlier["properties"]) {
             let path = match path {
                 "" => name.clone(),
                 _ => format!("{path}.{name}"),

@@ -5,7 +5,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::column::value_schema;
+use super::column::{string_with_format, value_schema};
 use super::message::{Channel, Message};
 use super::reference::{sanitize_id, schema_ref};
 use crate::capture::event::envelope::PREVIOUS_PK;
@@ -148,16 +148,11 @@ fn envelope_schema(entity: &AnyEntity, kind: EventKind, title: &str) -> Json {
                 json!({"type": "null"})
             }
         };
-        properties.push((
-            "before",
-            image_schema(kind.has_before_image(entity.payload)),
-        ));
-        properties.push(("after", image_schema(kind.has_after_image())));
+        let before = image_schema(kind.has_before_image(entity.payload));
+        let after = image_schema(kind.has_after_image());
+        properties.extend([("before", before), ("after", after)]);
     }
-    properties.push((
-        "occurred_at",
-        json!({"type": "string", "format": "date-time"}),
-    ));
+    properties.push(("occurred_at", string_with_format("date-time")));
     let mut schema = object_schema(title, properties);
     if entity.ordering_key_may_change && matches!(kind, EventKind::Change(Operation::Update)) {
         schema["properties"][PREVIOUS_PK] = key_schema(entity);
@@ -191,13 +186,13 @@ fn cloud_event_schema(
     };
     let properties = [
         ("specversion", json!({"const": "1.0"})),
-        ("id", json!({"type": "string", "format": "uuid"})),
+        ("id", string_with_format("uuid")),
         (
             "source",
             json!({"const": source_of(entity.app, &entity.name)}),
         ),
         ("type", type_schema),
-        ("time", json!({"type": "string", "format": "date-time"})),
+        ("time", string_with_format("date-time")),
         ("datacontenttype", json!({"const": "application/json"})),
         ("data", data_schema),
     ];

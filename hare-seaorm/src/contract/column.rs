@@ -25,7 +25,6 @@ pub(super) fn value_schema(kind: &ValueKind) -> Json {
 /// Returns the schema of a non-null value or, for an array column, of one element.
 fn element_schema(kind: &ValueKind) -> Json {
     use ArrayType as Type;
-    let string_with_format = |format: &str| json!({"type": "string", "format": format});
     match &kind.element {
         Type::Bool => json!({"type": "boolean"}),
         Type::TinyInt | Type::SmallInt | Type::Int => json!({"type": "integer", "format": "int32"}),
@@ -54,6 +53,10 @@ fn element_schema(kind: &ValueKind) -> Json {
             (None, None) => json!({"type": "string"}),
         },
     }
+}
+
+pub(super) fn string_with_format(format: &str) -> Json {
+    json!({"type": "string", "format": format})
 }
 
 /// Returns the pattern for a type that is written as a string and has no JSON Schema `format`:

@@ -1,6 +1,6 @@
 //! Describes custom events, using the schemas that `schemars` derives for their payload types.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use percent_encoding::percent_decode_str;
 use schemars::generate::SchemaSettings;
@@ -45,7 +45,7 @@ impl CustomEvents {
             generator: SchemaSettings::draft07().for_serialize().into_generator(),
             schemas,
             ids_by_name: BTreeMap::new(),
-            payloads: Vec::new(),
+            payloads: HashMap::new(),
         };
         for event in &self.0 {
             let payload = importer.import_payload(event);
@@ -93,15 +93,9 @@ struct SchemaImporter<'s> {
     schemas: &'s mut SharedSchemas,
     /// The id in `schemas` of each imported definition, by its name in the generator.
     ids_by_name: BTreeMap<String, String>,
-    /// The payloads imported so far, so that a type that is used twice is imported only once.
-    payloads: Vec<ImportedPayload>,
-}
-
-struct ImportedPayload {
-    /// The schema as `schemars` generated it, without `$schema` and `definitions`.
-    generated: Json,
-    /// The schema as it appears in the document.
-    imported: Json,
+    /// The payloads imported so far, so that a type that is used twice is imported only once. Each
+    /// key is the schema as `schemars` generated it, without `$schema` and `definitions`.
+    payloads: HashMap<Json, Json>,
 }
 
 impl SchemaImporter<'_> {
@@ -109,12 +103,8 @@ impl SchemaImporter<'_> {
     /// `schemas`.
     fn import_payload(&mut self, event: &CustomEvent) -> Json {
         let (generated, mut definitions) = self.generate(event);
-        if let Some(previous) = self
-            .payloads
-            .iter()
-            .find(|payload| payload.generated == generated)
-        {
-            return previous.imported.clone();
+        if let Some(imported) = self.payloads.get(&generated) {
+            return imported.clone();
         }
         // The generator also returns the definitions of earlier events, which are already imported.
         // Drop them. They may refer to their own event's payload as `#` (the root schema), and the
@@ -154,10 +144,7 @@ impl SchemaImporter<'_> {
             self.schemas.insert(payload_id, payload);
             payload = reference;
         }
-        self.payloads.push(ImportedPayload {
-            generated,
-            imported: payload.clone(),
-        });
+        self.payloads.insert(generated, payload.clone());
         payload
     }
 

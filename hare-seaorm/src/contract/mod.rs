@@ -251,15 +251,10 @@ impl Contract {
     /// label instead, such as `library.Loan`.
     pub fn schemas(&self) -> BTreeMap<String, Json> {
         let (messages, schemas) = self.messages_and_schemas();
-        let mut payloads_by_topic: BTreeMap<String, Vec<Json>> = BTreeMap::new();
-        for message in messages {
-            let topic = message.channel.name().to_owned();
-            payloads_by_topic
-                .entry(topic)
-                .or_default()
-                .push(message.payload);
-        }
-        payloads_by_topic
+        messages
+            .into_iter()
+            .map(|message| (message.channel.name().to_owned(), message.payload))
+            .into_group_map()
             .into_iter()
             .map(|(topic, mut payloads)| {
                 let payload = match payloads.len() {

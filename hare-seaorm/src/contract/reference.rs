@@ -106,22 +106,19 @@ fn point_refs_to_definitions(schema: &mut Json) -> Vec<String> {
 ///
 /// A reference for which `rewrite` returns `None` is left unchanged.
 pub(super) fn rewrite_refs(schema: &mut Json, rewrite: &mut impl FnMut(&str) -> Option<String>) {
+    if let Some(Json::String(reference)) = schema.get_mut("$ref")
+        && let Some(rewritten) = rewrite(reference)
+    {
+        *reference = rewritten;
+    }
     match schema {
-        Json::Object(members) => {
-            if let Some(Json::String(reference)) = members.get_mut("$ref")
-                && let Some(rewritten) = rewrite(reference)
-            {
-                *reference = rewritten;
-            }
-            for member in members.values_mut() {
-                rewrite_refs(member, rewrite);
-            }
-        }
-        Json::Array(elements) => {
-            for element in elements {
-                rewrite_refs(element, rewrite);
-            }
-        }
+        Json::Object(map) => map.values_mut().for_each(|it| rewrite_refs(it, rewrite)),
+        Json::Array(list) => list.iter_mut().for_each(|it| rewrite_refs(it, rewrite)),
         _ => {}
     }
+}
+
+/// Returns the members of `object`, or none if it is not a JSON object.
+pub(super) fn members(object: &Json) -> impl Iterator<Item = (&String, &Json)> {
+    object.as_object().into_iter().flatten()
 }

@@ -60,25 +60,15 @@ impl ErrorClass {
     /// [SQLite]: https://www.sqlite.org/rescode.html
     /// [snapshot]: https://mariadb.com/docs/server/server-usage/storage-engines/innodb/innodb-system-variables#innodb_snapshot_isolation
     pub(crate) fn of(error: &DbErr) -> Option<Self> {
-        if let Some(
-            Error::Database { source, .. }
-            | Error::Integrity {
-                source: Some(source),
-                ..
+        match Error::wrapped(error) {
+            Some(Error::Database { source, .. }) => return Self::of(source),
+            Some(Error::Integrity { source, .. } | Error::Retryable { source, .. }) => {
+                return Self::of(source.as_ref()?);
             }
-            | Error::Retryable {
-                source: Some(source),
-                ..
-            },
-        ) = Error::wrapped(error)
-        {
-            return Self::of(source);
+            _ => {}
         }
         let details = driver_details(error);
-        if matches!(
-            details.mysql_number,
-            Some(1020 | GROUP_REPLICATION_CONFLICT)
-        ) {
+        if let Some(1020 | GROUP_REPLICATION_CONFLICT) = details.mysql_number {
             return Some(Self::Retryable);
         }
         let code = details.code?;

@@ -236,10 +236,7 @@ impl ConfigError {
 
     /// Returns an error that lists `problems`, or `Ok` if there are none.
     pub(crate) fn check(problems: impl IntoIterator<Item = String>) -> Result<(), Self> {
-        match Self::all(problems.into_iter().collect()) {
-            Some(error) => Err(error),
-            None => Ok(()),
-        }
+        Self::all(problems.into_iter().collect()).map_or(Ok(()), Err)
     }
 }
 
@@ -318,14 +315,13 @@ impl Error {
     pub fn is_retryable(&self) -> bool {
         match self {
             Error::Retryable { .. } => true,
-            Error::Database { source, .. }
-            | Error::RolledBack {
-                source: Some(source),
-            } => is_conflict_or_lock_timeout(source),
-            Error::Integrity {
-                source: Some(source),
-                ..
-            } => ErrorClass::of(source) == Some(ErrorClass::Retryable),
+            Error::Database { source, .. } => is_conflict_or_lock_timeout(source),
+            Error::RolledBack { source } => {
+                source.as_ref().is_some_and(is_conflict_or_lock_timeout)
+            }
+            Error::Integrity { source, .. } => {
+                source.as_ref().and_then(ErrorClass::of) == Some(ErrorClass::Retryable)
+            }
             _ => false,
         }
     }

@@ -12,14 +12,8 @@
 macro_rules! unregistered_entity {
     ($table:literal) => {
         impl sea_orm::EntityName for Entity {
-            fn schema_name(&self) -> Option<&str> {
-                None
-            }
             fn table_name(&self) -> &'static str {
                 $table
-            }
-            fn comment(&self) -> Option<&str> {
-                None
             }
         }
 

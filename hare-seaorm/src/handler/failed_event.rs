@@ -1,6 +1,6 @@
 //! The argument of a handler of failure events.
 
-use std::fmt;
+use derive_where::derive_where;
 
 use crate::outbox::{self, OutboxEvent};
 
@@ -38,9 +38,12 @@ use crate::outbox::{self, OutboxEvent};
 /// the attempt fails. To handle such events too, take `FailedEvent<outbox::Model>`.
 #[doc(alias = "fault", alias = "dead letter handler")]
 #[derive(Clone)]
+#[derive_where(Debug)] // omits the event and the error, to keep their values out of logs
 pub struct FailedEvent<I = outbox::Model> {
+    #[derive_where(skip)]
     event: I,
     subscription: String,
+    #[derive_where(skip)]
     error: String,
     attempts: i32,
 }
@@ -86,15 +89,5 @@ impl<I> FailedEvent<I> {
     /// Returns the number of failed attempts.
     pub fn attempts(&self) -> i32 {
         self.attempts
-    }
-}
-
-/// Omits the event and the error, to keep their values out of logs.
-impl<I> fmt::Debug for FailedEvent<I> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("FailedEvent")
-            .field("subscription", &self.subscription)
-            .field("attempts", &self.attempts)
-            .finish_non_exhaustive()
     }
 }

@@ -46,10 +46,8 @@ impl<E: CapturedEntity> PreviousKey<E> {
                 return Self::Unchanged;
             };
             // An upcast that converts the key does not get the envelope's keys.
-            return match (
-                decode_pk::<E>(old),
-                change.pk().ok().and_then(decode_pk::<E>),
-            ) {
+            let new = change.pk().ok().and_then(decode_pk::<E>);
+            return match (decode_pk::<E>(old), new) {
                 (Some(old), Some(new)) if new == *key => Self::Changed(old),
                 _ => Self::Unknown,
             };

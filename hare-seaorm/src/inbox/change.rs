@@ -1,8 +1,8 @@
 //! Deserialises the payload of a captured change on the consumer's side.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
+use derive_where::derive_where;
 use sea_orm::prelude::DateTimeUtc;
 use serde::de::{DeserializeOwned, Deserializer, Error as _};
 use serde::{Deserialize, de};
@@ -65,6 +65,7 @@ use crate::store::history::ERASED_FIELDS;
 /// headers, take the outbox's model instead and parse its payload.
 #[doc(alias = "envelope", alias = "CDC", alias = "change event")]
 #[derive(Clone)]
+#[derive_where(Debug)] // omits the row, to keep column values out of logs
 #[non_exhaustive]
 pub struct ReceivedChange<T> {
     /// The label of the row's entity, such as `library.Loan`.
@@ -75,6 +76,7 @@ pub struct ReceivedChange<T> {
     /// [`backfill`](crate::capture::backfill).
     ///
     /// The consumer may already have the row, so handle a snapshot as an upsert.
+    #[derive_where(skip)]
     pub is_snapshot: bool,
     /// The columns that the producer's update set. `None` for an insert or a delete.
     pub changed: Option<Vec<String>>,
@@ -82,8 +84,10 @@ pub struct ReceivedChange<T> {
     ///
     /// An update has it if the producer uses `payload = "before_and_after"`. A delete has it unless
     /// the payload is `"keys"`.
+    #[derive_where(skip)]
     pub before: Option<T>,
     /// The row after the change. An insert or an update has it unless the payload is `"keys"`.
+    #[derive_where(skip)]
     pub after: Option<T>,
     /// The time of the write, according to the producer's clock. It does not determine the order of
     /// events.
@@ -97,6 +101,7 @@ pub struct ReceivedChange<T> {
     pub event_id: Option<String>,
     /// The members of the envelope that are not parsed into another field: the primary key and any
     /// extensions.
+    #[derive_where(skip)]
     remaining: Members,
 }
 
@@ -275,19 +280,6 @@ pub(crate) fn redacted_message(error: &serde_json::Error) -> String {
     let line = error.line();
     let column = error.column();
     format!("invalid value at line {line} column {column}")
-}
-
-/// Omits the row, to keep column values out of logs.
-impl<T> fmt::Debug for ReceivedChange<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ReceivedChange")
-            .field("model", &self.model)
-            .field("operation", &self.operation)
-            .field("changed", &self.changed)
-            .field("occurred_at", &self.occurred_at)
-            .field("event_id", &self.event_id)
-            .finish_non_exhaustive()
-    }
 }
 
 #[cfg(test)]

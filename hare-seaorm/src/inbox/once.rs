@@ -219,15 +219,13 @@ impl Inbox {
         loop {
             let scope = db.open().await?;
             let added = self.add(Conn::new(scope.transaction()), event_id).await;
-            let error = match added {
-                Ok(true) => return Ok(Some(scope)),
-                Ok(false) => {
-                    scope.roll_back().await;
-                    return Ok(None);
-                }
-                Err(error) => error,
-            };
+            if matches!(added, Ok(true)) {
+                return Ok(Some(scope));
+            }
             scope.roll_back().await;
+            let Err(error) = added else {
+                return Ok(None);
+            };
             check_retry(error, is_pool, attempt)?;
             attempt += 1;
         }

@@ -140,15 +140,9 @@ fn write_nested(
         Value::ChronoDate(Some(value)) => write_quoted(out, |out| write_date(out, value)),
         Value::ChronoTime(Some(value)) => write_quoted(out, |out| write_time(out, value)),
         Value::ChronoDateTime(Some(value)) => write_quoted(out, |out| write_date_time(out, value)),
-        Value::ChronoDateTimeUtc(Some(value)) => {
-            write_quoted(out, |out| write_date_time_with_offset(out, value))
-        }
-        Value::ChronoDateTimeLocal(Some(value)) => {
-            write_quoted(out, |out| write_date_time_with_offset(out, value))
-        }
-        Value::ChronoDateTimeWithTimeZone(Some(value)) => {
-            write_quoted(out, |out| write_date_time_with_offset(out, value))
-        }
+        Value::ChronoDateTimeUtc(Some(value)) => write_zoned(out, value),
+        Value::ChronoDateTimeLocal(Some(value)) => write_zoned(out, value),
+        Value::ChronoDateTimeWithTimeZone(Some(value)) => write_zoned(out, value),
         #[cfg(feature = "with-time")]
         Value::TimeDate(Some(value)) => {
             write_quoted(out, |out| time_crate::write_date(out, *value))
@@ -261,13 +255,8 @@ fn write_date(out: &mut String, value: &impl Datelike) {
 }
 
 fn write_time(out: &mut String, time: &impl Timelike) {
-    write_hms_nano(
-        out,
-        time.hour(),
-        time.minute(),
-        time.second(),
-        time.nanosecond(),
-    );
+    let (hour, minute, second) = (time.hour(), time.minute(), time.second());
+    write_hms_nano(out, hour, minute, second, time.nanosecond());
 }
 
 fn write_date_time<T: Datelike + Timelike>(out: &mut String, value: &T) {
@@ -276,9 +265,11 @@ fn write_date_time<T: Datelike + Timelike>(out: &mut String, value: &T) {
     write_time(out, value);
 }
 
-fn write_date_time_with_offset(out: &mut String, value: &DateTime<impl TimeZone>) {
-    write_date_time(out, value);
-    write_offset(out, value.offset().fix().local_minus_utc());
+fn write_zoned(out: &mut String, value: &DateTime<impl TimeZone>) {
+    write_quoted(out, |out| {
+        write_date_time(out, value);
+        write_offset(out, value.offset().fix().local_minus_utc());
+    });
 }
 
 /// Writes the `time` crate's types in the same formats as chrono's.
@@ -287,12 +278,8 @@ mod time_crate {
     use sea_orm::prelude::{TimeDate, TimeTime};
 
     pub(super) fn write_date(out: &mut String, day: TimeDate) {
-        super::write_ymd(
-            out,
-            day.year(),
-            u8::from(day.month()).into(),
-            day.day().into(),
-        );
+        let (year, month, day) = day.to_calendar_date();
+        super::write_ymd(out, year, u8::from(month).into(), day.into());
     }
 
     pub(super) fn write_time(out: &mut String, time: TimeTime) {
@@ -334,12 +321,10 @@ fn write_hms_nano(out: &mut String, hour: u32, minute: u32, second: u32, nanosec
 /// UTC is written as `+00:00`, never as `Z`.
 fn write_offset(out: &mut String, offset_seconds: i32) {
     let sign = if offset_seconds < 0 { '-' } else { '+' };
-    let minutes = offset_seconds.abs() / 60;
+    let hours = offset_seconds.abs() / 3600;
+    let minutes = offset_seconds.abs() / 60 % 60;
     let seconds = offset_seconds.abs() % 60;
-    push_fmt(
-        out,
-        format_args!("{sign}{:02}:{:02}", minutes / 60, minutes % 60),
-    );
+    push_fmt(out, format_args!("{sign}{hours:02}:{minutes:02}"));
     if seconds > 0 {
         push_fmt(out, format_args!(":{seconds:02}"));
     }

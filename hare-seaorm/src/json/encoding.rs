@@ -226,11 +226,7 @@ impl<'a> CheckState<'a> {
 
     /// Records a failure and returns an error unless `is_finite` is true.
     fn require_finite<E: ser::Error>(self, is_finite: bool) -> Result<(), E> {
-        if is_finite {
-            Ok(())
-        } else {
-            Err(self.fail(Failure::NotFinite))
-        }
+        is_finite.ok_or_else(|| self.fail(Failure::NotFinite))
     }
 
     /// Records `failure` and returns an error that aborts serialisation. [`append`] replaces that

@@ -3,6 +3,7 @@
 //! This is the SQL counterpart of `column.rs`. [`column_value`](super::column_value) parses the
 //! resulting values.
 
+use itertools::Itertools;
 use sea_orm::sea_query::ArrayType;
 
 /// Returns an SQL expression that evaluates to the text of a JSON object.
@@ -15,7 +16,6 @@ pub(crate) fn mysql_json_object(fields: &[(&str, &ArrayType, String)]) -> String
     let arguments = scalars
         .iter()
         .map(|(name, kind, value)| format!("{}, {}", string_literal(name), scalar_sql(kind, value)))
-        .collect::<Vec<_>>()
         .join(", ");
     let object = cast_to_char(&format!("JSON_OBJECT({arguments})"));
     if documents.is_empty() {
@@ -28,7 +28,6 @@ pub(crate) fn mysql_json_object(fields: &[(&str, &ArrayType, String)]) -> String
             let key = string_literal(&format!("\"{name}\":"));
             format!("{key}, COALESCE({}, 'null')", cast_to_char(value))
         })
-        .collect::<Vec<_>>()
         .join(", ',', ");
     let separator = if scalars.is_empty() { "" } else { "," };
     // Write `{` and the documents, then `object` without its opening brace. For example,

@@ -145,19 +145,15 @@ async fn write_one<E: OutboxEntity>(
         let options = TransactionOptions::default();
         in_new_transaction(pool, Reserve::Never, options, move |transaction| {
             Box::pin(async move {
-                Ok(
-                    idempotency::write::<E>(Conn::from_write_transaction(transaction), &events)
-                        .await?,
-                )
+                let conn = Conn::from_write_transaction(transaction);
+                Ok(idempotency::write::<E>(conn, &events).await?)
             })
         })
         .await
     } else {
         let pool = pool.clone();
-        run_to_completion(
-            async move { Ok(idempotency::write::<E>(Conn::new(&pool), &events).await?) },
-        )
-        .await
+        let write = async move { Ok(idempotency::write::<E>(Conn::new(&pool), &events).await?) };
+        run_to_completion(write).await
     };
     written.map_err(|source| Error::database(DURING, source))
 }

@@ -199,18 +199,12 @@ async fn find_holders<E: OutboxEntity>(
         let event = conflict.event;
         // Several stored events can share an idempotency key if the unique key has more columns,
         // such as `(tenant, idempotency_key)`. The holder must match in all of them.
-        let candidates = by_key
-            .get(&event.idempotency_key.as_deref())
-            .map(Vec::as_slice)
-            .unwrap_or_default();
-        if let Some(holder) = candidates
-            .iter()
-            .find(|stored| has_same_key::<E>(stored, event))
-        {
-            holders.insert(conflict.index, (*holder).clone());
-            continue;
-        }
-        let holder = find_unmatched_holder::<E>(conn, conflict).await?;
+        let candidates = by_key.get(&event.idempotency_key.as_deref());
+        let mut candidates = candidates.into_iter().flatten().copied();
+        let holder = match candidates.find(|stored| has_same_key::<E>(stored, event)) {
+            Some(holder) => holder.clone(),
+            None => find_unmatched_holder::<E>(conn, conflict).await?,
+        };
         holders.insert(conflict.index, holder);
     }
     Ok(holders)
@@ -309,12 +303,7 @@ fn inexact_collation_error<E: OutboxEntity>(column: &str) -> ConfigError {
 
 /// Checks that the table has the unique key that enforces idempotency keys.
 async fn check_unique_key_exists<E: OutboxEntity>(conn: Conn<'_>) -> Result<(), Error> {
-    match has_unique_key::<E>(conn).await {
-        Ok(true) => Ok(()),
-        Ok(false) => Err(missing_unique_key_error::<E>().into()),
-        Err(source) => Err(Error::database(
-            "reading the unique keys of the outbox",
-            source,
-        )),
-    }
+    let failed = |source| Error::database("reading the unique keys of the outbox", source);
+    let exists = has_unique_key::<E>(conn).await.map_err(failed)?;
+    exists.ok_or_else(|| missing_unique_key_error::<E>().into())
 }

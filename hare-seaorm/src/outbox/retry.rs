@@ -31,15 +31,10 @@ where
         matches!(conn.kind(), Kind::Pool(_)) && conn.backend() != DbBackend::Sqlite;
     // `is_retryable` also accepts a lock timeout, which is an `Error::Database`. Exclude it,
     // because the caller has already waited for the full timeout.
-    let is_conflict = |error: &Error| {
-        error.is_retryable()
-            && matches!(
-                error,
-                Error::Retryable {
-                    source: Some(_),
-                    ..
-                } | Error::Integrity { .. }
-            )
+    let is_conflict = |error: &Error| match error {
+        Error::Retryable { source, .. } => source.is_some(),
+        Error::Integrity { .. } => error.is_retryable(),
+        _ => false,
     };
     for _ in 1..MAX_ATTEMPTS {
         match attempt().await {
