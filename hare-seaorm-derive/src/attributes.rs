@@ -4,13 +4,15 @@
 //! that need the entity's fields, such as whether a listed field exists, are in
 //! [`capture`](crate::capture).
 
+use std::collections::HashMap;
+
 use darling::error::Accumulator;
 use darling::{Error, Result};
 use proc_macro2::Span;
 use syn::{Attribute, Ident, LitStr, Path};
 
 use crate::crate_path::CratePath;
-use crate::diagnostics;
+use crate::diagnostics::{self, Report};
 use crate::keys::{Key, VariantTable, hare_keys};
 use crate::occurrences::Occurrences;
 use crate::syntax::ident_name;
@@ -201,33 +203,13 @@ pub(crate) struct StructAttributes {
     pub(crate) triggers: Option<(bool, Span)>,
 }
 
-/// The parsed `#[hare(...)]` attributes of a field. `None` means that the key is absent.
+/// The parsed `#[hare(...)]` attributes of a field. An invalid value keeps its default.
 #[derive(Debug, Default)]
 pub(crate) struct FieldAttributes {
-    /// The span of the `sensitive` key.
-    pub(crate) sensitive: Option<Span>,
-    /// The span of the `tenant` key.
-    pub(crate) tenant: Option<Span>,
-    pub(crate) json_with: Option<JsonWith>,
-    pub(crate) renamed_from: Option<RenamedFrom>,
-}
-
-/// `json_with = path` on a field.
-#[derive(Debug)]
-pub(crate) struct JsonWith {
-    /// The span of the key.
-    pub(crate) span: Span,
-    /// `None` if the value is invalid.
-    pub(crate) function: Option<Path>,
-}
-
-/// `renamed_from("old_name")` on a field.
-#[derive(Debug)]
-pub(crate) struct RenamedFrom {
-    /// The span of the key.
-    pub(crate) span: Span,
-    /// Empty if the list is invalid.
-    pub(crate) names: Vec<LitStr>,
+    /// The span of the last occurrence of each of [`FIELD_KEYS`] that is present.
+    pub(crate) spans: HashMap<String, Span>,
+    pub(crate) json_with: Option<Path>,
+    pub(crate) renamed_from: Vec<LitStr>,
 }
 
 impl StructAttributes {
@@ -279,10 +261,7 @@ impl StructAttributes {
                 self.renamed_from = key.strings("\"OldName\", \"old_app.OldName\"")?
             }
             "removed_fields" => self.removed_fields = key.strings("\"old_field\"")?,
-            "history" => {
-                self.history = true;
-                key.expect_flag()?;
-            }
+            "history" => self.history = key.flag(errors),
             "before_undo" => self.before_undo = Some(key.path("function")?),
             "outbox" => self.outbox = Some(key.path("Entity")?),
             "outbox_columns" => self.outbox_columns = parse_outbox_columns(key, errors)?,
@@ -304,9 +283,8 @@ impl StructAttributes {
             "fields" => {
                 let fields = key.idents("a, b")?;
                 if fields.is_empty() {
-                    let message = "`fields` cannot be empty; for the primary key only, use \
-                                   `payload = \"keys\"`";
-                    return Err(diagnostics::error(key.span, message));
+                    let fix = "for the primary key only, use `payload = \"keys\"`";
+                    return Err(key.error(format!("cannot be empty; {fix}")));
                 }
                 self.columns = ColumnSelection::Fields(fields);
             }
@@ -322,25 +300,20 @@ impl StructAttributes {
             "uncaptured_columns" => self.uncaptured_columns = key.strings("\"column\"")?,
             "profile" => self.profile = Some(key.path("Type")?),
             "topic" => {
-                let template = parse_template(key, TemplateKind::Topic)?;
-                self.topic = Some(TopicSource::Template(template, key.string()?.span()));
+                let (template, span) = parse_template(key, TemplateKind::Topic)?;
+                self.topic = Some(TopicSource::Template(template, span));
             }
             "topic_with" => self.topic = Some(TopicSource::Function(key.path("function")?)),
             "ordering_key" => {
-                let template = parse_template(key, TemplateKind::OrderingKey)?;
-                let span = key.string()?.span();
+                let (template, span) = parse_template(key, TemplateKind::OrderingKey)?;
                 self.ordering_key = Some(OrderingKeySource::Template(template, span));
             }
-            "ordering_key_may_change" => {
-                self.ordering_key_may_change = true;
-                key.expect_flag()?;
-            }
+            "ordering_key_may_change" => self.ordering_key_may_change = key.flag(errors),
             "ordering_key_with" => {
                 self.ordering_key = Some(OrderingKeySource::Function(key.path("function")?))
             }
             "unordered" => {
-                self.ordering_key = Some(OrderingKeySource::Unordered);
-                key.expect_flag()?;
+                self.ordering_key = key.flag(errors).then_some(OrderingKeySource::Unordered)
             }
             "operation_format" => {
                 self.operation_format = Some(key.variant("operation format", OPERATION_FORMATS)?);
@@ -349,13 +322,7 @@ impl StructAttributes {
             "extend" => self.handler = Some(ChangeHandler::Extend(key.path("function")?)),
             "extend_many" => self.handler = Some(ChangeHandler::ExtendMany(key.path("function")?)),
             "sink" => self.handler = Some(ChangeHandler::Sink(key.path("Type")?)),
-            // Set the flag even if the key is malformed. The user's hooks presumably implement
-            // `CaptureBehavior`. Without the flag, the derive would generate a second impl, which
-            // would add a "conflicting implementations" error.
-            "hooks" => {
-                self.hooks = true;
-                key.expect_flag()?;
-            }
+            "hooks" => self.hooks = key.flag(errors),
             "no_shadow" => {
                 let listed = key.idents("insert, model_delete")?;
                 self.no_shadow =
@@ -384,31 +351,16 @@ impl FieldAttributes {
         let mut parsed = Self::default();
         let mut seen = Occurrences::default();
         for key in hare_keys(attributes, errors) {
+            if FIELD_KEYS.contains(&key.name.as_str()) {
+                seen.add(&key.name, key.span);
+                parsed.spans.insert(key.name.clone(), key.span);
+            }
             match key.name.as_str() {
-                "sensitive" => {
-                    seen.add(&key.name, key.span);
-                    errors.handle(key.expect_flag());
-                    parsed.sensitive = Some(key.span);
-                }
-                "tenant" => {
-                    seen.add(&key.name, key.span);
-                    errors.handle(key.expect_flag());
-                    parsed.tenant = Some(key.span);
-                }
-                "json_with" => {
-                    seen.add(&key.name, key.span);
-                    parsed.json_with = Some(JsonWith {
-                        span: key.span,
-                        function: errors.handle(key.path("function")),
-                    });
-                }
+                "sensitive" | "tenant" => _ = key.flag(errors),
+                "json_with" => parsed.json_with = errors.handle(key.path("function")),
                 "renamed_from" => {
-                    seen.add(&key.name, key.span);
                     let names = errors.handle(key.strings("\"old_name\""));
-                    parsed.renamed_from = Some(RenamedFrom {
-                        span: key.span,
-                        names: names.unwrap_or_default(),
-                    });
+                    parsed.renamed_from = names.unwrap_or_default();
                 }
                 "ignore" => errors.push(key.error(
                     "must be on the struct, and list the field: `#[hare(capture(ignore(views)))]`",
@@ -479,7 +431,7 @@ fn check_names(
             seen.add(&name, ident.span());
         } else {
             let message = diagnostics::unknown_name_message(&name, kind, known);
-            errors.push(diagnostics::error(ident.span(), message));
+            errors.report(ident.span(), message);
         }
     }
     seen.report_duplicates(errors);
@@ -488,9 +440,10 @@ fn check_names(
 
 /// Parses the string value of `key` as a template. All template errors point at the whole string
 /// literal.
-fn parse_template(key: &Key, kind: TemplateKind) -> Result<Template> {
+fn parse_template(key: &Key, kind: TemplateKind) -> Result<(Template, Span)> {
     let string = key.string()?;
     let to_error = |message| diagnostics::error(string.span(), message);
     template::parse(&string.value(), kind)
+        .map(|template| (template, string.span()))
         .map_err(|messages| Error::multiple(messages.into_iter().map(to_error).collect()))
 }

@@ -8,10 +8,10 @@ use darling::error::Accumulator;
 use proc_macro2::{Span, TokenStream};
 use quote::quote;
 use syn::spanned::Spanned;
-use syn::{ImplItem, ItemImpl, Path, Type, parse_quote_spanned};
+use syn::{Attribute, ImplItem, ItemImpl, Path, Type, parse_quote_spanned};
 
 use crate::crate_path::CratePath;
-use crate::diagnostics;
+use crate::diagnostics::Report;
 use crate::item::parse_item;
 use crate::keys::for_each_argument;
 use crate::syntax::{ident_name, path_ends_with};
@@ -27,7 +27,7 @@ const OTHER_ENTITY_TYPES: [&str; 4] = ["ActiveModelEx", "Entity", "Model", "Mode
 pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> TokenStream {
     let mut errors = Error::accumulator();
     let mut crate_path = CratePath::default();
-    errors.handle(for_each_argument(arguments, |key| {
+    errors.handle(for_each_argument(arguments, |key, _| {
         if key.name != "crate" {
             return Err(key.unknown_error("argument", &["crate"]));
         }
@@ -52,12 +52,8 @@ fn to_capture_behavior(
     crate_path: &Path,
     errors: &mut Accumulator,
 ) -> TokenStream {
-    let mut report = |span, problem: &str| {
-        errors.push(diagnostics::error(
-            span,
-            format!("{EXPECTED_ITEM}, {problem}"),
-        ))
-    };
+    let mut report =
+        |span, problem: &str| errors.report(span, format!("{EXPECTED_ITEM}, {problem}"));
     let Some((trait_path, _)) = item.trait_.as_mut() else {
         report(item.self_ty.span(), "not on an inherent impl");
         return quote!(#item);
@@ -65,10 +61,8 @@ fn to_capture_behavior(
     if let Some(last) = trait_path.segments.last()
         && last.ident != "ActiveModelBehavior"
     {
-        report(
-            last.ident.span(),
-            &format!("not on an impl of `{}`", ident_name(&last.ident)),
-        );
+        let name = ident_name(&last.ident);
+        report(last.ident.span(), &format!("not on an impl of `{name}`"));
         return quote!(#item);
     }
     if let Some((description, span)) = describe_wrong_self_type(&item.self_ty) {
@@ -101,15 +95,9 @@ fn to_capture_behavior(
 /// An `#[async_trait]` above `#[behavior]` has already run, so no `async fn` remains. An
 /// `#[async_trait]` below `#[behavior]` is still among the impl's attributes.
 fn needs_async_trait(item: &ItemImpl) -> bool {
-    let has_async_fn = item
-        .items
-        .iter()
-        .any(|member| matches!(member, ImplItem::Fn(method) if method.sig.asyncness.is_some()));
-    let has_async_trait = item
-        .attrs
-        .iter()
-        .any(|attribute| path_ends_with(attribute.path(), "async_trait"));
-    has_async_fn && !has_async_trait
+    let is_async = |it: &ImplItem| matches!(it, ImplItem::Fn(it) if it.sig.asyncness.is_some());
+    let is_async_trait = |it: &Attribute| path_ends_with(it.path(), "async_trait");
+    item.items.iter().any(is_async) && !item.attrs.iter().any(is_async_trait)
 }
 
 /// If `ty` is clearly not an active model, returns its description and span for an error message.

@@ -7,7 +7,7 @@ use quote::quote;
 use syn::{Data, DeriveInput, Field, Fields, Member, parse_quote};
 
 use crate::crate_path::CratePath;
-use crate::diagnostics;
+use crate::diagnostics::{self, Report};
 use crate::keys::hare_keys;
 
 pub(crate) fn expand(input: &DeriveInput) -> TokenStream {
@@ -30,7 +30,7 @@ pub(crate) fn expand(input: &DeriveInput) -> TokenStream {
         })),
         Data::Union(data) => {
             let message = "`ConnectionWrapper` can only be derived for a struct or an enum";
-            errors.push(diagnostics::error(data.union_token.span, message));
+            errors.report(data.union_token.span, message);
             Vec::new()
         }
     };
@@ -42,11 +42,8 @@ pub(crate) fn expand(input: &DeriveInput) -> TokenStream {
         if let Some((member, Field { ty, .. })) = errors.handle(found) {
             // Bounds on other types would be cyclic for a recursive type, and ambiguous for two
             // references that differ only in their lifetimes.
-            if input
-                .generics
-                .type_params()
-                .any(|parameter| mentions(quote!(#ty), &parameter.ident))
-            {
+            let mut parameters = input.generics.type_params();
+            if parameters.any(|parameter| mentions(quote!(#ty), &parameter.ident)) {
                 let bound = parse_quote!(#ty: #private::ConnectionWrapper);
                 generics.make_where_clause().predicates.push(bound);
             }
@@ -92,7 +89,7 @@ fn connection_field<'f>(
         let keys = hare_keys(&field.attrs, errors);
         for key in &keys {
             if key.name == "connection" {
-                errors.handle(key.expect_flag());
+                key.flag(errors);
             } else {
                 errors.push(key.unknown_error("attribute", &["connection"]));
             }

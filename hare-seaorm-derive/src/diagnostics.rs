@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use darling::Error;
+use darling::error::Accumulator;
 use proc_macro2::Span;
 
 /// The maximum number of names that a message lists, to keep it readable in a terminal. All capture
@@ -14,18 +15,26 @@ pub(crate) fn error(span: Span, message: impl Display) -> Error {
     Error::custom(message).with_span(&span)
 }
 
+/// Collects compile errors.
+pub(crate) trait Report {
+    /// Adds an [`error`] that points at `span`.
+    fn report(&mut self, span: Span, message: impl Display);
+}
+
+impl Report for Accumulator {
+    fn report(&mut self, span: Span, message: impl Display) {
+        self.push(error(span, message));
+    }
+}
+
 /// Returns a message such as "unknown attribute `topc`; did you mean `topic`?", where `kind` is
 /// "attribute". If no name in `known` is similar, the message lists the known names instead.
 pub(crate) fn unknown_name_message(name: &str, kind: &str, known: &[&str]) -> String {
+    let list = quoted_list(known);
     match suggest(name, known) {
         Some(suggestion) => format!("unknown {kind} `{name}`; did you mean `{suggestion}`?"),
-        None => {
-            let one_of = if known.len() == 1 { "" } else { "one of " };
-            format!(
-                "unknown {kind} `{name}`; expected {one_of}{}",
-                quoted_list(known)
-            )
-        }
+        None if known.len() == 1 => format!("unknown {kind} `{name}`; expected {list}"),
+        None => format!("unknown {kind} `{name}`; expected one of {list}"),
     }
 }
 

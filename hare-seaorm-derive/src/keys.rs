@@ -14,7 +14,7 @@ use syn::spanned::Spanned;
 use syn::{Attribute, Expr, Ident, Lit, LitStr, Meta, MetaList, Path, Token};
 
 use crate::crate_path::CratePath;
-use crate::diagnostics;
+use crate::diagnostics::{self, error};
 use crate::occurrences::Occurrences;
 use crate::syntax::ident_name;
 
@@ -35,18 +35,11 @@ impl Key {
     fn new(item: NestedMeta) -> Result<Self> {
         match item {
             NestedMeta::Meta(meta) => {
-                let span = meta.path().span();
-                let name = meta
-                    .path()
-                    .get_ident()
-                    .map(ident_name)
-                    .ok_or_else(|| diagnostics::error(span, "expected an identifier"))?;
+                let (name, span) = (meta.path().get_ident().map(ident_name), meta.path().span());
+                let name = name.ok_or_else(|| error(span, "expected an identifier"))?;
                 Ok(Self { name, span, meta })
             }
-            NestedMeta::Lit(literal) => Err(diagnostics::error(
-                literal.span(),
-                "expected an identifier, found a literal",
-            )),
+            NestedMeta::Lit(it) => Err(error(it.span(), "expected an identifier, found a literal")),
             NestedMeta::NameValueInvalidExpr(pair) => Err(pair.error),
         }
     }
@@ -58,22 +51,23 @@ impl Key {
 
     /// Like [`error`](Self::error), but located at `span`.
     fn error_at(&self, span: Span, problem: impl Display) -> Error {
-        diagnostics::error(span, format!("`{}` {problem}", self.name))
+        error(span, format!("`{}` {problem}", self.name))
     }
 
     /// Returns the error for a key whose name is not in `known`. `kind` is the noun for the key in
     /// the message, as in "unknown attribute".
     pub(crate) fn unknown_error(&self, kind: &str, known: &[&str]) -> Error {
         let message = diagnostics::unknown_name_message(&self.name, kind, known);
-        diagnostics::error(self.span, message)
+        error(self.span, message)
     }
 
-    /// Checks that the key is a bare name, without a value or a list.
-    pub(crate) fn expect_flag(&self) -> Result<()> {
-        match self.meta {
-            Meta::Path(_) => Ok(()),
-            Meta::List(_) | Meta::NameValue(_) => Err(self.error("does not take a value")),
+    /// Returns true, and reports an error unless the key is a bare name. A malformed flag still
+    /// counts, because its absence could cause further errors, such as a second impl of the hooks.
+    pub(crate) fn flag(&self, errors: &mut Accumulator) -> bool {
+        if !matches!(self.meta, Meta::Path(_)) {
+            errors.push(self.error("does not take a value"));
         }
+        true
     }
 
     /// Returns the Boolean in `name = false`, or true for a bare name.
@@ -132,10 +126,8 @@ impl Key {
         {
             return Ok(string);
         }
-        Err(self.error_at(
-            value.span(),
-            format!("expects a string literal: `{} = \"...\"`", self.name),
-        ))
+        let problem = format!("expects a string literal: `{} = \"...\"`", self.name);
+        Err(self.error_at(value.span(), problem))
     }
 
     /// Returns the string in `name = "value"`. Fails if it is empty or only whitespace.
@@ -161,13 +153,11 @@ impl Key {
     /// Returns the path in `crate = "some::path"`. As in serde, the path is quoted.
     pub(crate) fn crate_path(&self) -> Result<CratePath> {
         let string = self.string()?;
-        string
-            .parse_with(Path::parse_mod_style)
-            .map(CratePath)
-            .map_err(|_| {
-                let message = format!("`{}` is not a valid crate or module path", string.value());
-                diagnostics::error(string.span(), message)
-            })
+        let path = string.parse_with(Path::parse_mod_style).map_err(|_| {
+            let message = format!("`{}` is not a valid crate or module path", string.value());
+            error(string.span(), message)
+        });
+        path.map(CratePath)
     }
 
     /// Looks up the string of `name = "value"` in `table`, and returns the enum variant's name.
@@ -178,7 +168,7 @@ impl Key {
         find_variant(&string.value(), table).ok_or_else(|| {
             let known = table.iter().map(|(name, _)| *name).collect::<Vec<_>>();
             let message = diagnostics::unknown_name_message(&string.value(), kind, &known);
-            diagnostics::error(string.span(), message)
+            error(string.span(), message)
         })
     }
 
@@ -188,17 +178,10 @@ impl Key {
         let Meta::List(list) = &self.meta else {
             return Err(self.error(format!("expects a list: {example}")));
         };
-        parse_list(list, |item| {
-            let ident = match &item {
-                NestedMeta::Meta(Meta::Path(path)) => path.get_ident().cloned(),
-                _ => None,
-            };
-            ident.ok_or_else(|| {
-                diagnostics::error(
-                    item.span(),
-                    format!("expected an identifier, as in {example}"),
-                )
-            })
+        let expected = format!("expected an identifier, as in {example}");
+        parse_list(list, |item| match &item {
+            NestedMeta::Meta(Meta::Path(path)) if let Some(it) = path.get_ident() => Ok(it.clone()),
+            _ => Err(error(item.span(), &expected)),
         })
     }
 
@@ -209,15 +192,13 @@ impl Key {
         let Meta::List(list) = &self.meta else {
             return Err(self.error(format!("expects a list: {example}")));
         };
+        let expected = format!("expected a string literal, as in {example}");
         let strings = parse_list(list, |item| match item {
             NestedMeta::Lit(Lit::Str(string)) if string.value().trim().is_empty() => {
                 Err(self.error_at(string.span(), "cannot contain an empty name"))
             }
             NestedMeta::Lit(Lit::Str(string)) => Ok(string),
-            other => Err(diagnostics::error(
-                other.span(),
-                format!("expected a string literal, as in {example}"),
-            )),
+            other => Err(error(other.span(), &expected)),
         })?;
         if strings.is_empty() {
             return Err(self.error(format!("requires at least one name: {example}")));
@@ -254,7 +235,7 @@ pub(crate) fn find_variant(name: &str, table: VariantTable) -> Option<&'static s
 /// arguments in source order, followed by the errors for duplicate arguments.
 pub(crate) fn for_each_argument(
     arguments: TokenStream,
-    mut on_key: impl FnMut(&Key) -> Result<()>,
+    mut on_key: impl FnMut(&Key, &mut Accumulator) -> Result<()>,
 ) -> Result<()> {
     let items = NestedMeta::parse_meta_list(arguments)?;
     let mut errors = Error::accumulator();
@@ -262,7 +243,8 @@ pub(crate) fn for_each_argument(
     for item in items {
         if let Some(key) = errors.handle(Key::new(item)) {
             seen.add(&key.name, key.span);
-            errors.handle(on_key(&key));
+            let result = on_key(&key, &mut errors);
+            errors.handle(result);
         }
     }
     seen.report_duplicates(&mut errors);
@@ -281,10 +263,7 @@ pub(crate) fn hare_keys(attributes: &[Attribute], errors: &mut Accumulator) -> V
         }
         let items = match &attribute.meta {
             Meta::List(list) => parse_list(list, Ok),
-            _ => Err(diagnostics::error(
-                path.span(),
-                "`hare` expects a list: `#[hare(...)]`",
-            )),
+            _ => Err(error(path.span(), "`hare` expects a list: `#[hare(...)]`")),
         };
         for item in errors.handle(items).unwrap_or_default() {
             keys.extend(errors.handle(Key::new(item)));

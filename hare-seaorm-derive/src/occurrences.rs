@@ -3,7 +3,7 @@
 use darling::error::Accumulator;
 use proc_macro2::Span;
 
-use crate::diagnostics;
+use crate::diagnostics::{self, Report};
 
 /// Each name seen so far, with the spans of all its occurrences.
 ///
@@ -23,10 +23,7 @@ impl Occurrences {
     pub(crate) fn report_duplicates(&self, errors: &mut Accumulator) {
         for (name, spans) in self.0.iter().filter(|(_, spans)| spans.len() > 1) {
             for span in spans {
-                errors.push(diagnostics::error(
-                    *span,
-                    format!("`{name}` is specified more than once"),
-                ));
+                errors.report(*span, format!("`{name}` is specified more than once"));
             }
         }
     }

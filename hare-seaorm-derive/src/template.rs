@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::diagnostics;
+use crate::diagnostics::{quoted_list, suggest};
 use crate::keys::{VariantTable, find_variant};
 
 /// The maximum number of characters in a template's literal text. This is the size of the outbox's
@@ -154,30 +154,14 @@ pub(crate) fn invalid_placeholder_message(
 ) -> String {
     let mut known: Vec<&str> = kind.placeholders().iter().map(|(name, _)| *name).collect();
     known.extend_from_slice(columns);
-    let expected = expected_placeholders(&known);
-    if find_variant(name, kind.other().placeholders()).is_some() {
-        return format!(
-            "`{{{name}}}` can only be used in {} template; {expected}",
-            kind.other()
-        );
+    let placeholders: Vec<_> = known.iter().map(|name| format!("{{{name}}}")).collect();
+    let expected = format!("expected one of {}", quoted_list(&placeholders));
+    let other = kind.other();
+    if find_variant(name, other.placeholders()).is_some() {
+        return format!("`{{{name}}}` can only be used in {other} template; {expected}");
     }
-    match diagnostics::suggest(name, &known) {
-        Some(similar) => {
-            format!(
-                "unknown placeholder `{{{name}}}` in {kind} template; did you mean `{{{similar}}}`?"
-            )
-        }
-        None => format!("unknown placeholder `{{{name}}}` in {kind} template; {expected}"),
-    }
-}
-
-/// Returns a hint such as "expected one of `{app}`, `{model}`".
-fn expected_placeholders(names: &[&str]) -> String {
-    let placeholders: Vec<_> = names.iter().map(|name| format!("{{{name}}}")).collect();
-    format!(
-        "expected one of {}",
-        diagnostics::quoted_list(&placeholders)
-    )
+    let hint = suggest(name, &known).map_or(expected, |it| format!("did you mean `{{{it}}}`?"));
+    format!("unknown placeholder `{{{name}}}` in {kind} template; {hint}")
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use syn::{Field, Ident, LitStr, Path, Type};
 
 use super::secret_names::looks_secret;
 use crate::attributes::FieldAttributes;
-use crate::diagnostics;
+use crate::diagnostics::{self, Report};
 use crate::sea_orm::{SeaOrmAttributes, default_variant, is_relation};
 use crate::syntax::{ident_name, is_type_named};
 
@@ -90,7 +90,7 @@ impl ModelField {
         } else {
             let Some(variant) = sea_orm.column_variant(ident) else {
                 let message = format!("cannot derive a `Column` variant name from `{name}`");
-                errors.push(diagnostics::error(ident.span(), message));
+                errors.report(ident.span(), message);
                 return None;
             };
             FieldKind::Stored(Box::new(Column {
@@ -99,23 +99,19 @@ impl ModelField {
                 ty: field.ty.clone(),
                 variant,
                 is_primary_key: sea_orm.has("primary_key"),
-                is_sensitive: hare.sensitive.is_some(),
-                tenant: hare.tenant,
+                is_sensitive: hare.spans.contains_key("sensitive"),
+                tenant: hare.spans.get("tenant").copied(),
                 looks_secret: looks_secret(&name, &field.ty)
                     || (sea_orm.string_value("column_name"))
                         .is_some_and(|column| looks_secret(&column.value(), &field.ty)),
-                json_with: hare.json_with.as_ref().and_then(|key| key.function.clone()),
-                renamed_from: hare
-                    .renamed_from
-                    .as_ref()
-                    .map(|key| key.names.clone())
-                    .unwrap_or_default(),
+                json_with: hare.json_with.clone(),
+                renamed_from: hare.renamed_from.clone(),
                 former_column: sea_orm.string_value("renamed_from").cloned(),
             }))
         };
 
         let model_field = Self { name, kind };
-        model_field.check_attributes(&hare, sea_orm.has("primary_key"), errors);
+        model_field.check_attributes(&hare, errors);
         Some(model_field)
     }
 
@@ -123,47 +119,36 @@ impl ModelField {
     ///
     /// All keys require a stored column. `sensitive` and `json_with` are also not allowed on a
     /// primary key column.
-    fn check_attributes(
-        &self,
-        hare: &FieldAttributes,
-        is_primary_key: bool,
-        errors: &mut Accumulator,
-    ) {
+    fn check_attributes(&self, hare: &FieldAttributes, errors: &mut Accumulator) {
+        // Each key, with the reason to reject it on a primary key column.
+        let keys = [
+            (
+                "sensitive",
+                Some("every event contains the primary key in `pk`"),
+            ),
+            ("json_with", Some("its value must match the event's `pk`")),
+            ("renamed_from", None),
+            ("tenant", None),
+        ];
         let name = &self.name;
-        // `primary_key_objection` is the reason to reject the key on a primary key column, if any.
-        let mut check = |key: &str, span: Span, primary_key_objection: Option<&str>| {
+        for (key, objection) in keys {
+            let Some(&span) = hare.spans.get(key) else {
+                continue;
+            };
             let not_a_column =
                 |reason| format!("`{key}` can only be used on a column, but `{name}` {reason}");
-            let message = match &self.kind {
-                FieldKind::Stored(_) => match primary_key_objection {
-                    Some(reason) if is_primary_key => {
-                        format!(
-                            "`{key}` cannot be used on the primary key column `{name}`: {reason}"
-                        )
-                    }
-                    _ => return,
-                },
-                FieldKind::Ignored => not_a_column("is marked `#[sea_orm(ignore)]`"),
-                FieldKind::BelongsTo(_) | FieldKind::Undeclared => {
+            let message = match (&self.kind, objection) {
+                (FieldKind::Stored(column), Some(reason)) if column.is_primary_key => {
+                    format!("`{key}` cannot be used on the primary key column `{name}`: {reason}")
+                }
+                (FieldKind::Stored(_), _) => continue,
+                (FieldKind::Ignored, _) => not_a_column("is marked `#[sea_orm(ignore)]`"),
+                (FieldKind::BelongsTo(_) | FieldKind::Undeclared, _) => {
                     not_a_column("is a relation; annotate its foreign key columns instead")
                 }
-                FieldKind::Reverse => not_a_column("is a reverse relation"),
+                (FieldKind::Reverse, _) => not_a_column("is a reverse relation"),
             };
-            errors.push(diagnostics::error(span, message));
-        };
-        if let Some(span) = hare.sensitive {
-            let objection = "every event contains the primary key in `pk`";
-            check("sensitive", span, Some(objection));
-        }
-        if let Some(json_with) = &hare.json_with {
-            let objection = "its value must match the event's `pk`";
-            check("json_with", json_with.span, Some(objection));
-        }
-        if let Some(renamed_from) = &hare.renamed_from {
-            check("renamed_from", renamed_from.span, None);
-        }
-        if let Some(span) = hare.tenant {
-            check("tenant", span, None);
+            errors.report(span, message);
         }
     }
 }

@@ -18,6 +18,8 @@ pub(super) struct CheckedEntity<'a> {
     pub(super) vis: &'a Visibility,
     /// The path of `hare_seaorm::__private`.
     pub(super) private: TokenStream,
+    /// The path of its re-export of SeaORM.
+    pub(super) sea_orm: TokenStream,
     /// Whether the entity uses `#[sea_orm::model]`, and so has a `ModelEx` and an `ActiveModelEx`.
     pub(super) has_model_ex: bool,
     /// All columns of the table, in declaration order.

@@ -16,7 +16,7 @@ use self::columns::{Column, ModelField, stored_columns};
 use self::entity::{CheckedEntity, ResolvedApp};
 use self::package::Package;
 use crate::attributes::StructAttributes;
-use crate::diagnostics;
+use crate::diagnostics::Report;
 use crate::item::model_fields;
 use crate::sea_orm::SeaOrmAttributes;
 
@@ -38,12 +38,8 @@ const EXPECTED_ITEM: &str = "`ChangeCapture` can only be used on the `Model` str
 pub(crate) fn expand(input: &DeriveInput) -> TokenStream {
     let mut errors = Error::accumulator();
     // If the item is not a model, generate no impls. They would only cause more errors.
-    let fields = errors.handle(model_fields(
-        input,
-        EXPECTED_ITEM,
-        ", which must have fields",
-    ));
-    let output = fields.map(|fields| {
+    let fields = model_fields(input, EXPECTED_ITEM, ", which must have fields");
+    let output = errors.handle(fields).map(|fields| {
         if input.ident == "Model" && SeaOrmAttributes::parse(&input.attrs).has_model_ex() {
             captured_entity_assertion(&input.attrs)
         } else {
@@ -109,21 +105,18 @@ fn check_entity<'a>(
         }
     };
     let ignored = selection::ignored_columns(&attributes.ignored, &fields, conflict, errors);
-    let not_sensitive = attributes
-        .not_sensitive
-        .iter()
-        .filter_map(|entry| errors.handle(selection::resolve_entry(entry, &fields)))
-        .flatten()
-        .collect();
+    let not_sensitive = selection::resolve_entries(&attributes.not_sensitive, &fields, errors);
     renames::check_labels(&attributes, errors);
     renames::check_fields(&attributes, &stored, errors);
     let implied_fields = renames::add_former_columns(&attributes, &mut stored);
     tenant::check(&attributes, &stored, errors);
     triggers::check_conflicts(&attributes, &selected, errors);
     let app = resolve_app(&attributes, errors);
+    let private = attributes.crate_path.private_module();
     CheckedEntity {
         vis: &input.vis,
-        private: attributes.crate_path.private_module(),
+        sea_orm: quote!(#private::sea_orm),
+        private,
         has_model_ex: input.ident == "ModelEx",
         stored_columns: stored,
         implied_fields,
@@ -171,7 +164,7 @@ fn resolve_app(attributes: &StructAttributes, errors: &mut Accumulator) -> Resol
             quote!(const { #app })
         }
         (Err(problem), None) => {
-            errors.push(diagnostics::error(Span::call_site(), problem));
+            errors.report(Span::call_site(), problem);
             quote!("")
         }
     };

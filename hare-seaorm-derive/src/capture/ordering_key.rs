@@ -34,11 +34,8 @@ fn resolve(name: &str, fields: &[ModelField]) -> Result<Column, String> {
             .filter(|column| !column.is_sensitive)
             .map(|column| column.field_name.as_str())
             .collect();
-        return Err(invalid_placeholder_message(
-            name,
-            TemplateKind::OrderingKey,
-            &known,
-        ));
+        let message = invalid_placeholder_message(name, TemplateKind::OrderingKey, &known);
+        return Err(message);
     };
     let reason = match &field.kind {
         FieldKind::Stored(column) if column.is_sensitive => {

@@ -7,7 +7,7 @@ use syn::LitStr;
 
 use super::columns::Column;
 use crate::attributes::StructAttributes;
-use crate::diagnostics;
+use crate::diagnostics::Report;
 use crate::occurrences::Occurrences;
 
 /// Checks the entity's former names (`Loan`) and labels (`library.Loan`) in `renamed_from(...)`.
@@ -32,10 +32,7 @@ pub(super) fn check_labels(attributes: &StructAttributes, errors: &mut Accumulat
         } else {
             continue;
         };
-        errors.push(diagnostics::error(
-            literal.span(),
-            format!("`{former}` {problem}"),
-        ));
+        errors.report(literal.span(), format!("`{former}` {problem}"));
     }
     seen.report_duplicates(errors);
 }
@@ -63,7 +60,7 @@ pub(super) fn check_fields(
         if stored.iter().any(|column| column.field_name == former) {
             let message =
                 format!("`{key}` cannot list `{former}`, which is a current field of this entity");
-            errors.push(diagnostics::error(literal.span(), message));
+            errors.report(literal.span(), message);
         }
     }
     seen.report_duplicates(errors);

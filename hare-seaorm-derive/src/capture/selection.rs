@@ -7,7 +7,7 @@ use syn::Ident;
 
 use super::columns::{Column, FieldKind, ModelField, stored_columns};
 use crate::attributes::ColumnSelection;
-use crate::diagnostics;
+use crate::diagnostics::{self, Report};
 use crate::syntax::ident_name;
 
 /// Returns the *captured* columns, without duplicates: those that `selection` does not leave out.
@@ -21,16 +21,11 @@ pub(super) fn captured_columns(
     errors: &mut Accumulator,
 ) -> Vec<Column> {
     let stored = stored_columns(fields).cloned();
-    let resolve = |entry: &Ident| {
-        errors
-            .handle(resolve_entry(entry, fields))
-            .unwrap_or_default()
-    };
     match selection {
         ColumnSelection::Default => stored.collect(),
         ColumnSelection::Fields(entries) => {
             let mut selected = Vec::new();
-            for column in entries.iter().flat_map(resolve) {
+            for column in resolve_entries(entries, fields, errors) {
                 if !selected.contains(&column) {
                     selected.push(column);
                 }
@@ -38,7 +33,7 @@ pub(super) fn captured_columns(
             selected
         }
         ColumnSelection::Exclude(entries) => {
-            let excluded: Vec<_> = entries.iter().flat_map(resolve).collect();
+            let excluded = resolve_entries(entries, fields, errors);
             stored.filter(|column| !excluded.contains(column)).collect()
         }
     }
@@ -72,12 +67,22 @@ pub(super) fn ignored_columns(
             let is_key = column.is_primary_key.then_some(IS_KEY);
             if let Some(reason) = is_key.or_else(|| conflict(&column)) {
                 let message = format!("cannot ignore `{}`: {reason}", column.field_name);
-                errors.push(diagnostics::error(entry.span(), message));
+                errors.report(entry.span(), message);
             }
             ignored.push(column);
         }
     }
     ignored
+}
+
+/// Returns the columns that `entries` refer to. An invalid entry is reported and skipped.
+pub(super) fn resolve_entries(
+    entries: &[Ident],
+    fields: &[ModelField],
+    errors: &mut Accumulator,
+) -> Vec<Column> {
+    let resolve = |entry| errors.handle(resolve_entry(entry, fields));
+    entries.iter().filter_map(resolve).flatten().collect()
 }
 
 /// Returns the columns that an entry of `fields(...)`, `exclude(...)` or `ignore(...)` refers to.
@@ -117,14 +122,12 @@ pub(super) fn resolve_entry(entry: &Ident, fields: &[ModelField]) -> Result<Vec<
 
 /// Returns the column of each `Column` variant, or `None` if any variant matches no column.
 fn columns_by_variant(variants: &[Ident], fields: &[ModelField]) -> Option<Vec<Column>> {
-    variants
-        .iter()
-        .map(|variant| {
-            stored_columns(fields)
-                .find(|column| column.variant == *variant)
-                .cloned()
-        })
-        .collect()
+    let column = |variant: &Ident| {
+        stored_columns(fields)
+            .find(|it| it.variant == *variant)
+            .cloned()
+    };
+    variants.iter().map(column).collect()
 }
 
 #[cfg(test)]

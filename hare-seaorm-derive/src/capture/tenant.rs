@@ -5,7 +5,7 @@ use darling::error::Accumulator;
 
 use super::columns::Column;
 use crate::attributes::{StructAttributes, TopicSource};
-use crate::diagnostics;
+use crate::diagnostics::Report;
 use crate::template::Piece;
 
 /// Reports a second or `sensitive` tenant among `columns`, and a `{tenant}` without one.
@@ -17,7 +17,7 @@ pub(super) fn check(attributes: &StructAttributes, columns: &[Column], errors: &
             0 => "the tenant cannot be `sensitive`, because topics contain it; mark an id instead",
             _ => "an entity has only one tenant; remove `tenant` from one of the fields",
         };
-        errors.push(diagnostics::error(span, problem));
+        errors.report(span, problem);
     }
     if let Some(TopicSource::Template(template, span)) = &attributes.topic
         && template.contains(&Piece::Placeholder("Tenant"))
@@ -25,6 +25,6 @@ pub(super) fn check(attributes: &StructAttributes, columns: &[Column], errors: &
         && attributes.profile.is_none()
     {
         let problem = "`{tenant}` needs a tenant; mark its field with `#[hare(tenant)]`";
-        errors.push(diagnostics::error(*span, problem));
+        errors.report(*span, problem);
     }
 }

@@ -5,7 +5,7 @@ use darling::error::Accumulator;
 
 use super::columns::Column;
 use crate::attributes::{ChangeHandler, OrderingKeySource, StructAttributes, TopicSource};
-use crate::diagnostics;
+use crate::diagnostics::Report;
 
 /// Reports each conflict at the `triggers` key. `selected` are the columns that events contain.
 pub(super) fn check_conflicts(
@@ -18,7 +18,7 @@ pub(super) fn check_conflicts(
     };
     let mut reject = |option: &str, reason: &str| {
         let message = format!("`triggers` cannot be combined with `{option}`, because {reason}");
-        errors.push(diagnostics::error(span, message));
+        errors.report(span, message);
     };
     let has_json_with = selected.iter().any(|column| column.json_with.is_some());
     let functions = [

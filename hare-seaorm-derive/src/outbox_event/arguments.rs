@@ -8,7 +8,7 @@ use proc_macro2::{Span, TokenStream};
 use syn::{Ident, Path};
 
 use crate::crate_path::CratePath;
-use crate::diagnostics;
+use crate::diagnostics::Report;
 use crate::keys::{Key, for_each_argument};
 
 const ARGUMENT_NAMES: [&str; 6] = [
@@ -47,21 +47,21 @@ impl Arguments {
     /// Parses the arguments. An invalid argument is reported to `errors` and keeps its default.
     pub(super) fn parse(arguments: TokenStream, errors: &mut Accumulator) -> Self {
         let mut parsed = Self::default();
-        match for_each_argument(arguments, |key| parsed.apply(key)) {
+        match for_each_argument(arguments, |key, errors| parsed.apply(key, errors)) {
             // After an error, do not report a missing `table_name` as well. The invalid argument
             // may be a misspelled `table_name`.
             Err(error) => errors.push(error),
-            Ok(()) if parsed.table_name.is_empty() => errors.push(diagnostics::error(
+            Ok(()) if parsed.table_name.is_empty() => errors.report(
                 Span::call_site(),
                 "missing argument `table_name`: `#[outbox_event(table_name = \"...\")]`",
-            )),
+            ),
             Ok(()) => {}
         }
         parsed
     }
 
     /// Stores the value of one argument. Fails if the argument is unknown or malformed.
-    fn apply(&mut self, key: &Key) -> Result<()> {
+    fn apply(&mut self, key: &Key, errors: &mut Accumulator) -> Result<()> {
         match key.name.as_str() {
             "table_name" => self.table_name = key.non_blank_string()?,
             "schema_name" => self.schema_name = Some(key.non_blank_string()?),
@@ -73,13 +73,7 @@ impl Arguments {
                     columns: key.idents("tenant_id, idempotency_key")?,
                 });
             }
-            // Set the flag even if the key is malformed. The user presumably has an
-            // `impl ActiveModelBehavior`. Without the flag, the macro would generate a second impl,
-            // which would add a "conflicting implementations" error.
-            "hooks" => {
-                self.hooks = true;
-                key.expect_flag()?;
-            }
+            "hooks" => self.hooks = key.flag(errors),
             _ => return Err(key.unknown_error("argument", &ARGUMENT_NAMES)),
         }
         Ok(())

@@ -6,7 +6,7 @@ use quote::quote;
 use syn::{Field, FieldsNamed, Ident};
 
 use crate::crate_path::CratePath;
-use crate::diagnostics;
+use crate::diagnostics::Report;
 use crate::keys::hare_keys;
 use crate::sea_orm::{SeaOrmAttributes, default_variant, is_relation};
 use crate::syntax::{ident_name, is_type_named};
@@ -15,12 +15,8 @@ use crate::syntax::{ident_name, is_type_named};
 pub(crate) fn standard_column_names() -> Vec<String> {
     let fields = standard_fields(&CratePath::default(), false);
     let fields: FieldsNamed = syn::parse_quote!({ #fields });
-    fields
-        .named
-        .iter()
-        .filter_map(|field| field.ident.as_ref())
-        .map(ident_name)
-        .collect()
+    let idents = fields.named.iter().filter_map(|field| field.ident.as_ref());
+    idents.map(ident_name).collect()
 }
 
 /// Generates the struct fields of the standard columns, in the order of the built-in outbox.
@@ -133,8 +129,7 @@ impl ExtraField {
         let mut tenant = None;
         for key in hare_keys(&field.attrs, errors) {
             if key.name == "tenant" {
-                errors.handle(key.expect_flag());
-                tenant = Some(key.span);
+                tenant = key.flag(errors).then_some(key.span);
             } else {
                 errors.push(key.error("cannot be used on an outbox's fields; only `tenant` can"));
             }
@@ -142,16 +137,16 @@ impl ExtraField {
         field.attrs.retain(|it| !it.path().is_ident("hare"));
         let sea_orm = SeaOrmAttributes::parse(&field.attrs);
         if let Some(key) = sea_orm.find("primary_key") {
-            errors.push(diagnostics::error(
+            errors.report(
                 key.ident.span(),
                 "the primary key of an outbox is always `sequence`; remove `primary_key`",
-            ));
+            );
         }
         if let Some((span, column)) = find_collision(&ident, &sea_orm) {
-            errors.push(diagnostics::error(
+            errors.report(
                 span,
                 format!("`{column}` is a standard outbox column; remove or rename this field"),
-            ));
+            );
             return None;
         }
         let kind = if is_relation(&field.ty) {
@@ -163,7 +158,7 @@ impl ExtraField {
                 let message = format!(
                     "cannot derive a `Column` variant name from `{name}`; start it with a letter"
                 );
-                errors.push(diagnostics::error(ident.span(), message));
+                errors.report(ident.span(), message);
                 return None;
             };
             ExtraFieldKind::Column {
@@ -191,10 +186,8 @@ fn find_collision(ident: &Ident, sea_orm: &SeaOrmAttributes) -> Option<(Span, St
     let mut names = vec![(ident.span(), ident_name(ident))];
     names.extend(column_name.map(|name| (name.span(), name.value())));
     for (span, name) in names {
-        if let Some(column) = standard_columns
-            .iter()
-            .find(|column| column.eq_ignore_ascii_case(&name))
-        {
+        let is_same = |column: &&String| column.eq_ignore_ascii_case(&name);
+        if let Some(column) = standard_columns.iter().find(is_same) {
             return Some((span, column.clone()));
         }
     }

@@ -9,7 +9,7 @@ use super::arguments::ConflictArgument;
 use super::columns::{
     ExtraField, ExtraFieldKind, idempotency_index_attribute, standard_column_names,
 };
-use crate::diagnostics;
+use crate::diagnostics::{self, Report};
 use crate::occurrences::Occurrences;
 use crate::syntax::ident_name;
 
@@ -32,26 +32,25 @@ pub(super) fn resolve_columns(
     };
     let mut seen = Occurrences::default();
     let mut variants = Vec::new();
-    let mut has_idempotency_key = false;
     for entry in &conflict.columns {
         let name = ident_name(entry);
         seen.add(&name, entry.span());
         if name == IDEMPOTENCY_KEY {
-            has_idempotency_key = true;
             variants.push(key_variant(entry.span()));
         } else if let Some(variant) = errors.handle(add_to_index(entry, extra_fields)) {
             variants.push(variant);
         }
     }
     seen.report_duplicates(errors);
-    if !conflict.columns.is_empty() && !has_idempotency_key {
-        errors.push(diagnostics::error(
+    let is_key = |entry| ident_name(entry) == IDEMPOTENCY_KEY;
+    if !conflict.columns.is_empty() && !conflict.columns.iter().any(is_key) {
+        errors.report(
             conflict.span,
             format!(
                 "`conflict` must include `{IDEMPOTENCY_KEY}`; use `conflict()` for an outbox \
                  without idempotency keys"
             ),
-        ));
+        );
     }
     variants
 }

@@ -14,7 +14,7 @@ use syn::{Attribute, Data, DeriveInput};
 use self::arguments::Arguments;
 use self::columns::{ExtraField, ExtraFieldKind};
 use self::output::CheckedOutbox;
-use crate::diagnostics;
+use crate::diagnostics::{self, Report};
 use crate::item::{model_fields, parse_item};
 use crate::sea_orm::{SeaOrmAttributes, SeaOrmKey};
 use crate::syntax::path_ends_with;
@@ -74,7 +74,7 @@ fn check_outbox(
     for (index, (extra, span)) in tenants.enumerate() {
         if index > 0 || !matches!(extra.kind, ExtraFieldKind::Column { .. }) {
             let message = "`tenant` can only be used on one column of an outbox";
-            errors.push(diagnostics::error(span, message));
+            errors.report(span, message);
         }
     }
     Ok(CheckedOutbox {
@@ -106,10 +106,7 @@ fn check_struct_attribute(attribute: &Attribute, errors: &mut Accumulator) -> bo
         report_renaming_keys(attribute, errors);
         return true;
     };
-    errors.push(diagnostics::error(
-        path.span(),
-        format!("{reason}; remove this attribute"),
-    ));
+    errors.report(path.span(), format!("{reason}; remove this attribute"));
     false
 }
 
@@ -120,11 +117,11 @@ fn report_renaming_keys(attribute: &Attribute, errors: &mut Accumulator) {
     {
         if key == "table_name" || key == "schema_name" {
             let message = format!("`{key}` must be set in `#[outbox_event({key} = \"...\")]`");
-            errors.push(diagnostics::error(key.span(), message));
+            errors.report(key.span(), message);
         } else if key == "rename_all" {
             let message =
                 "`rename_all` cannot be used on an outbox; rename extra columns with `column_name`";
-            errors.push(diagnostics::error(key.span(), message));
+            errors.report(key.span(), message);
         }
     }
 }
@@ -136,17 +133,17 @@ fn report_derives(attribute: &Attribute, errors: &mut Accumulator) {
     let parsed = attribute.parse_nested_meta(|derive| {
         if path_ends_with(&derive.path, "ChangeCapture") {
             let message = format!("{OUTBOX_NOT_CAPTURABLE}; remove `ChangeCapture`");
-            errors.push(diagnostics::error(derive.path.span(), message));
+            errors.report(derive.path.span(), message);
         } else {
             has_other_derives = true;
         }
         Ok(())
     });
     if has_other_derives || parsed.is_err() {
-        errors.push(diagnostics::error(
+        errors.report(
             attribute.path().span(),
             "`outbox_event` already derives `Clone`, `Debug`, `PartialEq` and `DeriveEntityModel`; remove \
              this attribute and put other derives in `#[sea_orm(model_attrs(derive(...)))]`",
-        ));
+        );
     }
 }

@@ -12,6 +12,7 @@ use syn::{Attribute, Ident, LitStr, Visibility};
 use super::arguments::Arguments;
 use super::columns::{ExtraField, ExtraFieldKind, standard_fields};
 use crate::sea_orm::SeaOrmAttributes;
+use crate::syntax::{none, optional};
 
 /// Everything that code generation needs to know about a custom outbox.
 ///
@@ -31,7 +32,14 @@ impl CheckedOutbox {
     /// Generates the whole expansion of the attribute.
     pub(super) fn to_tokens(&self) -> TokenStream {
         let model = self.model_struct();
-        let behavior = self.default_behavior_impl();
+        let private = self.arguments.crate_path.private_module();
+        // With the `hooks` argument, the user provides this impl.
+        let behavior = (!self.arguments.hooks).then(|| {
+            quote! {
+                #[automatically_derived]
+                impl #private::sea_orm::ActiveModelBehavior for ActiveModel {}
+            }
+        });
         let outbox_entity = self.outbox_entity_impl();
         let outbox_event = self.outbox_event_impl();
         quote! {
@@ -49,15 +57,11 @@ impl CheckedOutbox {
     fn model_struct(&self) -> TokenStream {
         let private = self.arguments.crate_path.private_module();
         let sea_orm = quote!(#private::sea_orm);
-        let Self {
-            vis, attributes, ..
-        } = self;
+        let (vis, attributes) = (&self.vis, &self.attributes);
         let table_name = &self.arguments.table_name;
         let schema_name = self.arguments.schema_name.iter();
-        let standard = standard_fields(
-            &self.arguments.crate_path,
-            !self.conflict_columns.is_empty(),
-        );
+        let has_index = !self.conflict_columns.is_empty();
+        let standard = standard_fields(&self.arguments.crate_path, has_index);
         let extra_fields = self.extra_fields.iter().map(|extra| &extra.field);
         // SeaORM generates and registers an `Entity` only for a model with a `table_name`. It also
         // needs that name for the `Column::Table` variant of `table_iden`. The user's own
@@ -94,13 +98,9 @@ impl CheckedOutbox {
         let private = self.arguments.crate_path.private_module();
         let sea_orm = quote!(#private::sea_orm);
         let option = quote!(::core::option::Option);
-        let optional = |text: Option<String>| match text {
-            Some(text) => quote!(#option::Some(#text)),
-            None => quote!(#option::None),
-        };
         let vis = &self.vis;
         let table_name = &self.arguments.table_name;
-        let schema_name = optional(self.arguments.schema_name.clone());
+        let schema_name = optional(self.arguments.schema_name.as_ref());
         let attributes = SeaOrmAttributes::parse(&self.attributes);
         let comment = optional(attributes.string_value("comment").map(LitStr::value));
         quote! {
@@ -153,25 +153,13 @@ impl CheckedOutbox {
         }
     }
 
-    /// Generates an empty `impl ActiveModelBehavior`, or `None` if the `hooks` argument says that
-    /// the user provides the impl.
-    fn default_behavior_impl(&self) -> Option<TokenStream> {
-        let private = self.arguments.crate_path.private_module();
-        (!self.arguments.hooks).then(|| {
-            quote! {
-                #[automatically_derived]
-                impl #private::sea_orm::ActiveModelBehavior for ActiveModel {}
-            }
-        })
-    }
-
     /// Generates `impl OutboxEntity`, which provides the outbox's wakeup and special columns, and
     /// registers the outbox.
     fn outbox_entity_impl(&self) -> TokenStream {
         let private = self.arguments.crate_path.private_module();
         let wakeup_type = quote!(::std::sync::Arc<dyn #private::OutboxWakeup>);
         let wakeup_body = match &self.arguments.wakeup {
-            None => quote!(::core::option::Option::None),
+            None => none(),
             // Cache the wakeup, so that writers signal the same instance that the relays listen to.
             Some(path) => {
                 // Give `make` an explicit span. Inside `quote_spanned!`, a literal `make` would get

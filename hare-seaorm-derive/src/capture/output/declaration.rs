@@ -6,7 +6,7 @@
 //! items.
 
 use proc_macro2::{Span, TokenStream};
-use quote::{format_ident, quote, quote_spanned};
+use quote::{ToTokens, format_ident, quote, quote_spanned};
 use syn::spanned::Spanned;
 use syn::{Ident, Path};
 
@@ -15,6 +15,7 @@ use crate::attributes::{
 };
 use crate::capture::columns::Column;
 use crate::capture::entity::CheckedEntity;
+use crate::syntax::{none, optional};
 use crate::template::{self, Piece, Template, TemplateKind};
 
 const DEFAULT_TOPIC: &str = "{app}.{model}.{tenant}.{operation}";
@@ -22,40 +23,23 @@ const DEFAULT_TOPIC: &str = "{app}.{model}.{tenant}.{operation}";
 const FUNCTION_TOPIC: &str = "{app}.{model}.{operation}";
 const DEFAULT_ORDERING_KEY: &str = "{label}:{pk}";
 
-/// The two `Declaration` fields that define a topic or an ordering key.
-struct TemplatedFields {
-    /// The expression for `topic` or `ordering_key`.
-    template: TokenStream,
-    /// The expression for `topic_with` or `ordering_key_with`. It evaluates to an optional function
-    /// that overrides the template.
-    function: TokenStream,
-}
-
-/// The generated code for `extend`, `extend_many` or `sink`.
-struct HandlerTokens {
-    /// The expression for `Declaration::code`, which selects the method that the library calls.
-    kind: TokenStream,
-    /// The `extend_changes` or `sink_changes` method, or `None` if there is no handler or profile.
-    method: Option<TokenStream>,
-}
-
 impl CheckedEntity<'_> {
     /// Generates `impl CapturedEntity for Entity`, preceded by the checks of the profile, if any.
     pub(super) fn captured_entity_impl(&self) -> TokenStream {
-        let private = &self.private;
+        let (private, attributes) = (&self.private, &self.attributes);
         let outbox = self.outbox_type();
         let app = &self.app.expression;
-        let name = match &self.attributes.name {
+        let name = match &attributes.name {
             Some(name) => quote!(::std::string::String::from(#name)),
             None => quote!(#private::name_of_module(::core::module_path!())),
         };
-        let renamed_from = &self.attributes.renamed_from;
-        let removed_fields = &self.attributes.removed_fields;
+        let renamed_from = &attributes.renamed_from;
+        let removed_fields = &attributes.removed_fields;
         let former_fields = self.former_fields();
         let implied_fields = &self.implied_fields;
-        let history = self.flag(self.attributes.history, "HISTORY");
-        let triggers = self.triggers();
-        let payload = self.enum_option("Payload", self.attributes.payload, "PAYLOAD", "After");
+        let history = self.flag(attributes.history.then_some(true), "HISTORY");
+        let triggers = self.flag(attributes.triggers.map(|(value, _)| value), "TRIGGERS");
+        let payload = self.payload();
         let operations = self.operations();
         let stored = column_slice(&self.stored_columns);
         let types = self.stored_columns.iter().map(|column| &column.ty);
@@ -64,51 +48,21 @@ impl CheckedEntity<'_> {
         let compared = self.compared();
         let ignored = self.ignored_columns.iter().map(|column| &column.field_name);
         let coverage = self.coverage();
-        let tenant = match self.tenant() {
-            Some(field) => quote!(::core::option::Option::Some(#field)),
-            None => quote!(::core::option::Option::None),
-        };
+        let tenant = optional(self.tenant());
         let outbox_columns = self.outbox_columns();
-        let sensitive = column_slice(
-            self.stored_columns
-                .iter()
-                .filter(|column| column.is_sensitive),
-        );
-        let TemplatedFields {
-            template: topic,
-            function: topic_with,
-        } = self.topic();
-        let TemplatedFields {
-            template: ordering_key,
-            function: ordering_key_with,
-        } = self.ordering_key();
-        let ordering_key_may_change = self.flag(
-            self.attributes.ordering_key_may_change,
-            "ORDERING_KEY_MAY_CHANGE",
-        );
-        let envelope = self.enum_option(
-            "EnvelopeForm",
-            self.attributes.envelope,
-            "ENVELOPE",
-            "Plain",
-        );
-        let operation_format = self.enum_option(
-            "OperationFormat",
-            self.attributes.operation_format,
-            "OPERATION_FORMAT",
-            "Imperative",
-        );
-        let on_pool = self.enum_option("OnPool", self.attributes.on_pool, "ON_POOL", "Refuse");
-        let strategy = self.enum_option("Strategy", self.attributes.strategy, "STRATEGY", "Auto");
-        let HandlerTokens {
-            kind: handler_kind,
-            method: handler_method,
-        } = self.change_handler();
+        let sensitive = column_slice(self.stored_columns.iter().filter(|it| it.is_sensitive));
+        let (topic, topic_with) = self.topic();
+        let (ordering_key, ordering_key_with) = self.ordering_key();
+        let may_change = attributes.ordering_key_may_change.then_some(true);
+        let ordering_key_may_change = self.flag(may_change, "ORDERING_KEY_MAY_CHANGE");
+        let envelope = self.variant("EnvelopeForm", attributes.envelope, "ENVELOPE", "Plain");
+        let format = attributes.operation_format;
+        let format = self.variant("OperationFormat", format, "OPERATION_FORMAT", "Imperative");
+        let on_pool = self.variant("OnPool", attributes.on_pool, "ON_POOL", "Refuse");
+        let strategy = self.variant("Strategy", attributes.strategy, "STRATEGY", "Auto");
+        let (handler_kind, handler_method) = self.change_handler();
         let profile_checks = self.profile_checks();
-        let before_undo = match &self.attributes.before_undo {
-            Some(function) => quote!(::core::option::Option::Some(#function)),
-            None => quote!(::core::option::Option::None),
-        };
+        let before_undo = optional(attributes.before_undo.as_ref());
         quote! {
             #profile_checks
 
@@ -145,7 +99,7 @@ impl CheckedEntity<'_> {
                         ordering_key_may_change: #ordering_key_may_change,
                         code: #handler_kind,
                         envelope: #envelope,
-                        operation_format: #operation_format,
+                        operation_format: #format,
                         on_pool: #on_pool,
                         strategy: #strategy,
                         triggers: #triggers,
@@ -165,65 +119,67 @@ impl CheckedEntity<'_> {
 
     /// Generates the path of the outbox entity that receives the events.
     fn outbox_type(&self) -> TokenStream {
-        let private = &self.private;
         let crate_path = &self.attributes.crate_path.0;
-        match (&self.attributes.outbox, &self.attributes.profile) {
-            (Some(path), _) => quote!(#path),
-            (None, Some(profile)) => quote!(<#profile as #private::CaptureProfile>::Outbox),
-            (None, None) => quote!(#crate_path::outbox::Entity),
+        let explicit = self.attributes.outbox.as_ref();
+        self.inherited(explicit, "Outbox", quote!(#crate_path::outbox::Entity))
+    }
+
+    /// Generates the value of an option: `explicit` if the attribute sets it, or else the profile's
+    /// `item`, or `default` if there is no profile.
+    fn inherited(
+        &self,
+        explicit: Option<impl ToTokens>,
+        item: &str,
+        default: TokenStream,
+    ) -> TokenStream {
+        let item = format_ident!("{item}");
+        match (explicit, self.profile()) {
+            (Some(value), _) => quote!(#value),
+            (None, Some(profile)) => quote!(#profile::#item),
+            (None, None) => default,
         }
     }
 
-    /// Generates the value of an option whose type is the enum `enum_name`.
-    ///
-    /// The value is `explicit_variant` if the attribute sets one. Otherwise it is the profile's
-    /// constant `profile_constant`, or `default_variant` if there is no profile.
-    pub(super) fn enum_option(
-        &self,
-        enum_name: &str,
-        explicit_variant: Option<&str>,
-        profile_constant: &str,
-        default_variant: &str,
-    ) -> TokenStream {
-        let private = &self.private;
-        if explicit_variant.is_none()
-            && let Some(profile) = &self.attributes.profile
-        {
-            let constant = format_ident!("{profile_constant}");
-            return quote!(<#profile as #private::CaptureProfile>::#constant);
-        }
-        let ty = format_ident!("{enum_name}");
-        let variant = format_ident!("{}", explicit_variant.unwrap_or(default_variant));
-        quote!(#private::#ty::#variant)
+    /// Like [`inherited`](Self::inherited), for the variants of the library's enum `ty`.
+    fn variant(&self, ty: &str, explicit: Option<&str>, item: &str, default: &str) -> TokenStream {
+        let (private, ty) = (&self.private, format_ident!("{ty}"));
+        let path = |variant: &str| {
+            let variant = format_ident!("{variant}");
+            quote!(#private::#ty::#variant)
+        };
+        self.inherited(explicit.map(path), item, path(default))
+    }
+
+    pub(super) fn payload(&self) -> TokenStream {
+        self.variant("Payload", self.attributes.payload, "PAYLOAD", "After")
+    }
+
+    /// Generates the value of a Boolean option that is off by default.
+    fn flag(&self, explicit: Option<bool>, constant: &str) -> TokenStream {
+        self.inherited(explicit, constant, quote!(false))
+    }
+
+    /// Generates the qualified path of the profile's constants, if the entity has a profile.
+    pub(super) fn profile(&self) -> Option<TokenStream> {
+        let (private, profile) = (&self.private, self.attributes.profile.as_ref()?);
+        Some(quote!(<#profile as #private::CaptureProfile>))
     }
 
     /// Generates a slice of `(current name, former names)` with an entry for each renamed field.
     fn former_fields(&self) -> TokenStream {
-        let entries = self
-            .stored_columns
-            .iter()
-            .filter(|column| !column.renamed_from.is_empty())
-            .map(|column| {
-                let field_name = &column.field_name;
-                let former_names = &column.renamed_from;
-                quote!((#field_name, &[#(#former_names),*]))
-            });
+        let renamed = (self.stored_columns.iter()).filter(|column| !column.renamed_from.is_empty());
+        let entries = renamed.map(|column| {
+            let (field_name, former_names) = (&column.field_name, &column.renamed_from);
+            quote!((#field_name, &[#(#former_names),*]))
+        });
         quote!(&[#(#entries),*])
-    }
-
-    /// Generates a `bool` that is true if the attribute `is_set`, or the profile's `constant` is.
-    fn flag(&self, is_set: bool, constant: &str) -> TokenStream {
-        let (private, constant) = (&self.private, format_ident!("{constant}"));
-        match &self.attributes.profile {
-            Some(profile) if !is_set => quote!(<#profile as #private::CaptureProfile>::#constant),
-            _ => quote!(#is_set),
-        }
     }
 
     /// Generates the `Coverage`. The library applies the profile's lists at run time.
     fn coverage(&self) -> TokenStream {
         let private = &self.private;
-        let profile = self.enum_option("ProfileLists", None, "LISTS", "EMPTY");
+        let empty = quote!(#private::ProfileLists::EMPTY);
+        let profile = self.profile().map_or(empty, |it| quote!(#it::LISTS));
         let lists_fields = matches!(self.attributes.columns, ColumnSelection::Fields(_));
         let uncaptured_columns = &self.attributes.uncaptured_columns;
         quote! {
@@ -241,28 +197,14 @@ impl CheckedEntity<'_> {
         Some(&marked?.field_name)
     }
 
-    /// Generates the `bool` for `triggers`.
-    fn triggers(&self) -> TokenStream {
-        let private = &self.private;
-        match (self.attributes.triggers, &self.attributes.profile) {
-            (Some((value, _)), _) => quote!(#value),
-            (None, Some(profile)) => quote!(<#profile as #private::CaptureProfile>::TRIGGERS),
-            (None, None) => quote!(false),
-        }
-    }
-
     /// Generates an `Option` of the columns that `skip_unchanged` compares. It evaluates to `None`
     /// unless the attribute or the profile enables that option. `ignore` implies it.
     fn compared(&self) -> TokenStream {
-        let private = &self.private;
-        let columns = column_slice(&self.compared_columns);
-        let some = quote!(::core::option::Option::Some(#columns));
-        let none = quote!(::core::option::Option::None);
-        match &self.attributes.profile {
+        let some = optional(Some(column_slice(&self.compared_columns)));
+        let none = none();
+        match self.profile() {
             _ if self.attributes.skip_unchanged || !self.ignored_columns.is_empty() => some,
-            Some(profile) => quote! {
-                if <#profile as #private::CaptureProfile>::SKIP_UNCHANGED { #some } else { #none }
-            },
+            Some(profile) => quote!(if #profile::SKIP_UNCHANGED { #some } else { #none }),
             None => none,
         }
     }
@@ -292,15 +234,12 @@ impl CheckedEntity<'_> {
     /// Generates the `Operations` value that selects which operations produce events.
     fn operations(&self) -> TokenStream {
         let private = &self.private;
-        match (&self.attributes.operations, &self.attributes.profile) {
-            (Some(listed), _) => {
-                let [insert, update, delete] =
-                    OPERATIONS.map(|operation| listed.iter().any(|name| name == operation));
-                quote!(#private::Operations { insert: #insert, update: #update, delete: #delete })
-            }
-            (None, Some(profile)) => quote!(<#profile as #private::CaptureProfile>::OPERATIONS),
-            (None, None) => quote!(#private::Operations::ALL),
-        }
+        let explicit = self.attributes.operations.as_ref().map(|listed| {
+            let [insert, update, delete] =
+                OPERATIONS.map(|it| listed.iter().any(|name| name == it));
+            quote!(#private::Operations { insert: #insert, update: #update, delete: #delete })
+        });
+        self.inherited(explicit, "OPERATIONS", quote!(#private::Operations::ALL))
     }
 
     /// Generates compile-time checks of the profile's templates, or `None` if there is no profile.
@@ -311,7 +250,7 @@ impl CheckedEntity<'_> {
         let is_sink = matches!(self.attributes.handler, Some(ChangeHandler::Sink(_)));
         let inherits_topic = self.attributes.topic.is_none() && !is_sink;
         let tenant_check = self.tenant().filter(|_| inherits_topic).map(|_| {
-            let constants = quote!(<#profile as #private::CaptureProfile>);
+            let constants = self.profile();
             quote_spanned! {profile.span()=>
                 const _: () = #private::check_tenant_topic(#constants::TOPIC, #constants::TENANT);
             }
@@ -340,81 +279,60 @@ impl CheckedEntity<'_> {
     /// The generated expression evaluates to `None` if there is no profile, or if the profile
     /// defines no functions (`Functions = ()`).
     fn profile_function(&self, name: &str) -> TokenStream {
-        match self.profile_functions_path() {
-            Some(functions) => {
-                let name = format_ident!("{name}");
-                quote!((!#functions::ARE_NONE).then_some(#functions::#name::<Entity>))
+        let name = format_ident!("{name}");
+        self.profile_functions_path().map_or_else(
+            none,
+            |functions| quote!((!#functions::ARE_NONE).then_some(#functions::#name::<Entity>)),
+        )
+    }
+
+    /// Generates the `topic` template, and the optional function `topic_with` that overrides it.
+    fn topic(&self) -> (TokenStream, TokenStream) {
+        let private = &self.private;
+        let parsed = |text| self.built_in_template(text, TemplateKind::Topic);
+        match (&self.attributes.topic, self.profile()) {
+            (Some(TopicSource::Template(template, _)), _) => {
+                (self.template_pieces(template), none())
             }
-            None => quote!(::core::option::Option::None),
+            (Some(TopicSource::Function(function)), _) => (
+                parsed(FUNCTION_TOPIC),
+                self.user_function(function, "topic_of"),
+            ),
+            (None, Some(profile)) => (
+                quote!(::std::borrow::Cow::Owned(#private::topic_pieces(#profile::TOPIC))),
+                self.profile_function("topic"),
+            ),
+            (None, None) => (parsed(DEFAULT_TOPIC), none()),
         }
     }
 
-    /// Generates the `topic` and `topic_with` fields.
-    fn topic(&self) -> TemplatedFields {
+    /// Like [`topic`](Self::topic), for `ordering_key` and `ordering_key_with`. The template is an
+    /// `Option`, in which `None` means unordered.
+    fn ordering_key(&self) -> (TokenStream, TokenStream) {
         let private = &self.private;
-        let none = quote!(::core::option::Option::None);
-        let parsed = |text| {
-            let pieces = template::parse(text, TemplateKind::Topic);
-            self.template_pieces(&pieces.unwrap_or_default())
-        };
-        match (&self.attributes.topic, &self.attributes.profile) {
-            (Some(TopicSource::Template(template, _)), _) => TemplatedFields {
-                template: self.template_pieces(template),
-                function: none,
-            },
-            (Some(TopicSource::Function(function)), _) => TemplatedFields {
-                template: parsed(FUNCTION_TOPIC),
-                function: self.user_function(function, "topic_of"),
-            },
-            (None, Some(profile)) => TemplatedFields {
-                template: quote! {
-                    ::std::borrow::Cow::Owned(#private::topic_pieces(<#profile as #private::CaptureProfile>::TOPIC))
-                },
-                function: self.profile_function("topic"),
-            },
-            (None, None) => TemplatedFields {
-                template: parsed(DEFAULT_TOPIC),
-                function: none,
-            },
-        }
-    }
-
-    /// Generates the `ordering_key` and `ordering_key_with` fields.
-    ///
-    /// The `ordering_key` template is an `Option`, in which `None` means unordered.
-    fn ordering_key(&self) -> TemplatedFields {
-        let private = &self.private;
-        let none = quote!(::core::option::Option::None);
-        let some = |pieces: TokenStream| quote!(::core::option::Option::Some(#pieces));
-        let default_template = || {
-            let pieces = template::parse(DEFAULT_ORDERING_KEY, TemplateKind::OrderingKey);
-            some(self.template_pieces(&pieces.unwrap_or_default()))
-        };
-        match (&self.attributes.ordering_key, &self.attributes.profile) {
-            (Some(OrderingKeySource::Unordered), _) => TemplatedFields {
-                template: none.clone(),
-                function: none,
-            },
-            (Some(OrderingKeySource::Template(template, _)), _) => TemplatedFields {
-                template: some(self.template_pieces(template)),
-                function: none,
-            },
-            (Some(OrderingKeySource::Function(function)), _) => TemplatedFields {
-                template: default_template(),
-                function: self.user_function(function, "ordering_key_of"),
-            },
-            (None, Some(profile)) => TemplatedFields {
-                template: quote! {
-                    <#profile as #private::CaptureProfile>::ORDERING_KEY
+        let default = self.built_in_template(DEFAULT_ORDERING_KEY, TemplateKind::OrderingKey);
+        let default = optional(Some(default));
+        match (&self.attributes.ordering_key, self.profile()) {
+            (Some(OrderingKeySource::Unordered), _) => (none(), none()),
+            (Some(OrderingKeySource::Template(template, _)), _) => {
+                (optional(Some(self.template_pieces(template))), none())
+            }
+            (Some(OrderingKeySource::Function(function)), _) => {
+                (default, self.user_function(function, "ordering_key_of"))
+            }
+            (None, Some(profile)) => (
+                quote! {
+                    #profile::ORDERING_KEY
                         .map(|template| ::std::borrow::Cow::Owned(#private::ordering_key_pieces(template)))
                 },
-                function: self.profile_function("ordering_key"),
-            },
-            (None, None) => TemplatedFields {
-                template: default_template(),
-                function: none,
-            },
+                self.profile_function("ordering_key"),
+            ),
+            (None, None) => (default, none()),
         }
+    }
+
+    fn built_in_template(&self, text: &str, kind: TemplateKind) -> TokenStream {
+        self.template_pieces(&template::parse(text, kind).unwrap_or_default())
     }
 
     /// Generates `Some(closure)`, where the closure calls the user's `topic_with` or
@@ -431,94 +349,64 @@ impl CheckedEntity<'_> {
         quote!(::core::option::Option::Some(|#change: &#private::CapturedChange<Entity>| #call))
     }
 
-    /// Generates the code that passes a statement's changes to the entity's `extend`, `extend_many`
-    /// or `sink`. An entity that sets none of them falls back to its profile's `extend_many`, if
-    /// any.
-    fn change_handler(&self) -> HandlerTokens {
-        let private = &self.private;
-        // `db` and `changes` are the parameters that `handler_method` declares.
-        let db = hygienic_ident("db");
-        let changes = hygienic_ident("changes");
-        // Generates a closure that converts the handler's error to a `DbErr`. `option` names the
-        // capture option for the error message.
-        let error_mapper =
-            |option: &str| quote!(|error| #private::refused::<Entity>(#option, error));
-        let extensions_type = quote!(#private::Extensions<Self>);
-        let make_extend_method =
-            |body: TokenStream| self.handler_method("extend_changes", &extensions_type, &body);
-        match &self.attributes.handler {
-            Some(ChangeHandler::Extend(function)) => {
-                let to_db_err = error_mapper("extend");
-                let change = hygienic_ident("change");
-                let extensions = hygienic_ident("extensions");
+    /// Generates `Declaration::code`, and the method that passes a statement's changes to the
+    /// entity's `extend`, `extend_many` or `sink`. An entity that sets none of them falls back to
+    /// its profile's `extend_many`, if any.
+    fn change_handler(&self) -> (TokenStream, Option<TokenStream>) {
+        let Self {
+            private, sea_orm, ..
+        } = self;
+        let (db, changes) = (hygienic_ident("db"), hygienic_ident("changes"));
+        // Converts the handler's error to a `DbErr`, whose message names `option`.
+        let map_err =
+            |option: &str| quote!(map_err(|error| #private::refused::<Entity>(#option, error)));
+
+        let mut code = quote!(#private::Code::Extend);
+        let (mut name, mut ok_type) = (quote!(extend_changes), quote!(#private::Extensions<Self>));
+        let body = match (&self.attributes.handler, self.profile_functions_path()) {
+            (Some(ChangeHandler::Extend(function)), _) => {
+                let map_err = map_err("extend");
+                let (change, extensions) = (hygienic_ident("change"), hygienic_ident("extensions"));
                 let call = quote_spanned!(function.span()=> #function(#db, #change).await);
-                let body = quote! {
+                quote! {
                     let mut #extensions = ::std::vec::Vec::with_capacity(#changes.len());
                     for #change in #changes {
-                        #extensions.push(#call.map_err(#to_db_err)?);
+                        #extensions.push(#call.#map_err?);
                     }
                     ::core::result::Result::Ok(#extensions)
-                };
-                HandlerTokens {
-                    kind: quote!(#private::Code::Extend),
-                    method: Some(make_extend_method(body)),
                 }
             }
-            Some(ChangeHandler::ExtendMany(function)) => {
-                let to_db_err = error_mapper("extend_many");
+            (Some(ChangeHandler::ExtendMany(function)), _) => {
+                let map_err = map_err("extend_many");
                 let call = quote_spanned!(function.span()=> #function(#db, #changes).await);
-                let body = quote!(#call.map_err(#to_db_err));
-                HandlerTokens {
-                    kind: quote!(#private::Code::Extend),
-                    method: Some(make_extend_method(body)),
-                }
+                quote!(#call.#map_err)
             }
-            Some(ChangeHandler::Sink(sink)) => {
-                let to_db_err = error_mapper("sink");
+            (Some(ChangeHandler::Sink(sink)), _) => {
+                (code, name, ok_type) = (
+                    quote!(#private::Code::Sink),
+                    quote!(sink_changes),
+                    quote!(()),
+                );
+                let map_err = map_err("sink");
                 let call = quote_spanned!(sink.span()=> <#sink as #private::ChangeSink<Entity>>::write(#db, #changes));
-                let body = quote!(#call.await.map_err(#to_db_err));
-                HandlerTokens {
-                    kind: quote!(#private::Code::Sink),
-                    method: Some(self.handler_method("sink_changes", &quote!(()), &body)),
-                }
+                quote!(#call.await.#map_err)
             }
-            None => match self.profile_functions_path() {
-                Some(functions) => {
-                    let to_db_err = error_mapper("profile");
-                    let body =
-                        quote!(#functions::extend_many(#db, #changes).await.map_err(#to_db_err));
-                    HandlerTokens {
-                        kind: quote! {
-                            if #functions::ARE_NONE { #private::Code::None } else { #private::Code::Extend }
-                        },
-                        method: Some(make_extend_method(body)),
-                    }
-                }
-                None => HandlerTokens {
-                    kind: quote!(#private::Code::None),
-                    method: None,
-                },
-            },
-        }
-    }
-
-    /// Generates the `CapturedEntity` method `name`, which returns a boxed future of
-    /// `Result<ok_type, DbErr>`. `body` can refer to the method's parameters as
-    /// `hygienic_ident("db")` and `hygienic_ident("changes")`.
-    fn handler_method(&self, name: &str, ok_type: &TokenStream, body: &TokenStream) -> TokenStream {
-        let private = &self.private;
-        let sea_orm = quote!(#private::sea_orm);
-        let name = format_ident!("{name}");
-        let db = hygienic_ident("db");
-        let changes = hygienic_ident("changes");
-        quote! {
+            (None, Some(functions)) => {
+                code = quote!(if #functions::ARE_NONE { #private::Code::None } else { #code });
+                let map_err = map_err("profile");
+                quote!(#functions::extend_many(#db, #changes).await.#map_err)
+            }
+            (None, None) => return (quote!(#private::Code::None), None),
+        };
+        let method = quote! {
             fn #name<'c, C: #sea_orm::ConnectionTrait>(
                 #db: &'c C,
                 #changes: ::std::vec::Vec<#private::CapturedChange<Self>>,
             ) -> #private::BoxFuture<'c, ::core::result::Result<#ok_type, #sea_orm::DbErr>> {
                 ::std::boxed::Box::pin(async move { #body })
             }
-        }
+        };
+        (code, Some(method))
     }
 
     /// Generates a slice of `(field name, closure)` with an entry for each `json_with` column. The

@@ -4,7 +4,7 @@
 //! collide with the user's names nor trigger the user's lints.
 
 use proc_macro2::TokenStream;
-use quote::quote;
+use quote::{format_ident, quote};
 
 use super::entity::CheckedEntity;
 
@@ -69,47 +69,35 @@ impl CheckedEntity<'_> {
     /// so that each method can return the library's boxed future, without an `async` block of its
     /// own to compile and to allocate.
     fn active_model_behavior_impl(&self) -> TokenStream {
-        let private = &self.private;
-        let sea_orm = quote!(#private::sea_orm);
-        let hook = |name, parameters, arguments, ok_type| {
+        let (private, sea_orm) = (&self.private, &self.sea_orm);
+        let hook = |name: &str, receiver, value, ok_type| {
+            // Only the hooks of a save have the parameter `insert`.
+            let insert = Vec::from_iter(name.ends_with("_save").then(|| quote!(insert)));
+            let name = format_ident!("{name}");
             quote! {
                 fn #name<'db, 'future, C>(
-                    #parameters
+                    #receiver, db: &'db C #(, #insert: bool)*
                 ) -> #private::BoxFuture<'future, ::core::result::Result<#ok_type, #sea_orm::DbErr>>
                 where
                     C: #sea_orm::ConnectionTrait + 'future,
                     'db: 'future,
                     Self: 'future,
                 {
-                    #private::hooks::#name::<Self, C>(#arguments)
+                    #private::hooks::#name::<Self, C>(#value, db #(, #insert)*)
                 }
             }
         };
+        let method = |name| hook(name, quote!(self), quote!(self), quote!(Self));
         let hooks = [
+            method("before_save"),
             hook(
-                quote!(before_save),
-                quote!(self, db: &'db C, insert: bool),
-                quote!(self, db, insert),
-                quote!(Self),
-            ),
-            hook(
-                quote!(after_save),
-                quote!(model: Model, db: &'db C, insert: bool),
-                quote!(model, db, insert),
+                "after_save",
+                quote!(model: Model),
+                quote!(model),
                 quote!(Model),
             ),
-            hook(
-                quote!(before_delete),
-                quote!(self, db: &'db C),
-                quote!(self, db),
-                quote!(Self),
-            ),
-            hook(
-                quote!(after_delete),
-                quote!(self, db: &'db C),
-                quote!(self, db),
-                quote!(Self),
-            ),
+            method("before_delete"),
+            method("after_delete"),
         ];
         quote! {
             #[automatically_derived]

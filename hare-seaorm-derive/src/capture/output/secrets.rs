@@ -38,10 +38,9 @@ impl CheckedEntity<'_> {
     /// Generates the assertions that fail if events would expose `column` by mistake.
     pub(super) fn secret_assertions(&self, column: &Column) -> TokenStream {
         let (private, attributes, variant) = (&self.private, &self.attributes, &column.variant);
-        let profile = attributes.profile.as_ref();
-        let profile = profile.map(|path| quote!(<#path as #private::CaptureProfile>));
+        let profile = self.profile();
         let entry = quote!(Column::#variant.listed());
-        let payload = self.enum_option("Payload", attributes.payload, "PAYLOAD", "After");
+        let payload = self.payload();
         let has_rows = quote!(!::core::matches!(#payload, #private::Payload::Keys));
         let is_in_rows = self.selected_columns.contains(column) && column.json_with.is_none();
         let is_listed = is_in_rows && matches!(attributes.columns, ColumnSelection::Fields(_));
