@@ -267,13 +267,8 @@ impl BypassDetector {
     /// Counts another run of a known bypass, or logs and stores a new one. A new bypass is neither
     /// logged nor stored once the detector holds [`MAX_RECORDED_BYPASSES`].
     fn record(&self, bypass: &Bypass) {
-        let Bypass {
-            table,
-            entities,
-            kind,
-            sql,
-            ..
-        } = bypass;
+        let (table, entities, kind, sql) =
+            (&bypass.table, &bypass.entities, &bypass.kind, &bypass.sql);
         let mut found = self.found.lock();
         let is_same =
             |known: &&mut Bypass| known.table == *table && known.kind == *kind && known.sql == *sql;

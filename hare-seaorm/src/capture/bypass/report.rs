@@ -25,15 +25,9 @@ pub struct Bypass {
 
 impl fmt::Display for Bypass {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            table, kind, sql, ..
-        } = self;
+        let (table, kind, sql, times) = (&self.table, self.kind, &self.sql, self.times);
         let entities = self.entities.join(", ");
-        write!(
-            f,
-            "{kind} on `{table}` ({entities}), {} times: {sql}",
-            self.times
-        )
+        write!(f, "{kind} on `{table}` ({entities}), {times} times: {sql}")
     }
 }
 

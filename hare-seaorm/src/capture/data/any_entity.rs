@@ -333,10 +333,8 @@ impl AnyEntity {
         let columns = columns.filter(move |column| column.needs_selected_form(backend));
         columns.map(move |column| {
             let name = Fragment::of_expr(name(column), backend);
-            (
-                column.select_form(name.as_str(), backend),
-                column.form_alias(),
-            )
+            let form = column.select_form(name.as_str(), backend);
+            (form, column.form_alias())
         })
     }
 
@@ -349,6 +347,13 @@ impl AnyEntity {
             .map(|(column, value)| column.stored_form(row, || value.clone()))
             .collect::<Result<_, _>>()?;
         Ok(key.with_stored_forms(stored_forms))
+    }
+}
+
+/// Writes the label.
+impl fmt::Display for AnyEntity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.label)
     }
 }
 

@@ -71,6 +71,11 @@ impl Column {
         self.cast_for_select(self.expr())
     }
 
+    /// Like [`select_expr`](Self::select_expr), in a statement that may give the table an alias.
+    pub(crate) fn aliased_select_expr(&self, alias: Option<&str>) -> Expr {
+        self.cast_for_select(self.aliased_expr(alias))
+    }
+
     /// Wraps `expr`, which yields a value of this column, in any cast that the model needs to
     /// decode it.
     pub(crate) fn cast_for_select(&self, expr: Expr) -> Expr {

@@ -93,6 +93,12 @@ impl Deref for Key {
 
 /// Returns true for an integer, text or bytes, which are normally stored as sqlx binds them.
 pub(crate) fn is_stored_as_bound(value: &Value) -> bool {
+    use Value::{Bytes, Enum, String, Uuid};
+    is_integer(value) || matches!(value, String(_) | Enum(_) | Bytes(_) | Uuid(_))
+}
+
+/// Returns true for a value of any integer type, including its NULL.
+pub(crate) fn is_integer(value: &Value) -> bool {
     matches!(
         value,
         Value::TinyInt(_)
@@ -103,10 +109,6 @@ pub(crate) fn is_stored_as_bound(value: &Value) -> bool {
             | Value::SmallUnsigned(_)
             | Value::Unsigned(_)
             | Value::BigUnsigned(_)
-            | Value::String(_)
-            | Value::Enum(_)
-            | Value::Bytes(_)
-            | Value::Uuid(_)
     )
 }
 

@@ -319,7 +319,7 @@ impl Column {
     )),
     expect(unused_variables, reason = "only a driver has rows")
 )]
-fn backend_of(row: &QueryResult) -> Option<DbBackend> {
+pub(super) fn backend_of(row: &QueryResult) -> Option<DbBackend> {
     let backends = [
         None,
         #[cfg(feature = "sqlx-mysql")]

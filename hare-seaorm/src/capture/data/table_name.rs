@@ -3,8 +3,9 @@
 use std::fmt;
 
 use sea_orm::sea_query::TableRef;
-use sea_orm::{DbBackend, EntityTrait};
+use sea_orm::{DbBackend, DbErr, EntityTrait};
 
+use crate::connection::{Conn, MysqlIndex};
 use crate::store;
 
 /// The name of a table, with its schema if one is specified.
@@ -22,6 +23,12 @@ impl TableName {
             schema: entity.schema_name().map(str::to_owned),
             table: entity.table_name().to_owned(),
         }
+    }
+
+    /// Reads the table's indexes on MariaDB or MySQL.
+    pub(crate) async fn mysql_indexes(&self, conn: Conn<'_>) -> Result<Vec<MysqlIndex>, DbErr> {
+        let schema = self.schema.as_deref();
+        conn.mysql_indexes(schema, &self.table).await
     }
 
     /// Returns true for `hare_history`, in any schema.

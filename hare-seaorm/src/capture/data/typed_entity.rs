@@ -32,8 +32,9 @@ pub(crate) trait TypedEntity: Send + Sync {
     /// Returns `None` if the key is composite, or if its type cannot represent `id`.
     fn generated_key(&self, id: u64) -> Option<Value>;
 
-    /// Builds the `CapturedChange` that the entity's callbacks receive. This clones the rows.
-    fn captured_change(&self, change: ChangeParts<'_>) -> AnyChange;
+    /// Builds the `CapturedChange` that the entity's callbacks receive. This clones `rows`, which
+    /// are the before and the after image.
+    fn captured_change(&self, facts: ChangeFacts, rows: [Option<RowParts<'_>>; 2]) -> AnyChange;
 
     /// Runs the entity's `extend` or `extend_many` function on `changes`.
     fn extend<'c>(
@@ -71,15 +72,13 @@ pub(crate) struct UndoParts {
     pub(crate) assigned: BTreeMap<&'static str, Expr>,
 }
 
-/// The parts of a change from which a `CapturedChange` is built.
-pub(crate) struct ChangeParts<'a> {
+/// The contents of a `CapturedChange`, except for its rows.
+pub(crate) struct ChangeFacts {
     pub(crate) operation: Operation,
     pub(crate) key: Key,
     pub(crate) previous_key: Option<Key>,
     pub(crate) changed: Option<Vec<&'static str>>,
     pub(crate) tenant: Option<Value>,
-    pub(crate) before: Option<RowParts<'a>>,
-    pub(crate) after: Option<RowParts<'a>>,
     /// The ordering key, if its template has columns.
     pub(crate) column_key: Option<String>,
     pub(crate) is_snapshot: bool,

@@ -62,10 +62,7 @@ pub trait CaptureBehavior: ActiveModelTrait {
     /// Runs before an insert or update, and returns the model to write.
     ///
     /// `insert` is `true` for an insert.
-    async fn before_save<C>(self, db: &C, insert: bool) -> Result<Self, DbErr>
-    where
-        C: ConnectionTrait,
-    {
+    async fn before_save<C: ConnectionTrait>(self, db: &C, insert: bool) -> Result<Self, DbErr> {
         let _ = (db, insert);
         Ok(self)
     }
@@ -73,32 +70,23 @@ pub trait CaptureBehavior: ActiveModelTrait {
     /// Runs after an insert or update, and returns the model that the caller receives.
     ///
     /// `insert` is `true` for an insert. Changes to `model` do not affect the event.
-    async fn after_save<C>(
+    async fn after_save<C: ConnectionTrait>(
         model: <Self::Entity as EntityTrait>::Model,
         db: &C,
         insert: bool,
-    ) -> Result<<Self::Entity as EntityTrait>::Model, DbErr>
-    where
-        C: ConnectionTrait,
-    {
+    ) -> Result<<Self::Entity as EntityTrait>::Model, DbErr> {
         let _ = (db, insert);
         Ok(model)
     }
 
     /// Runs before a delete.
-    async fn before_delete<C>(self, db: &C) -> Result<Self, DbErr>
-    where
-        C: ConnectionTrait,
-    {
+    async fn before_delete<C: ConnectionTrait>(self, db: &C) -> Result<Self, DbErr> {
         let _ = db;
         Ok(self)
     }
 
     /// Runs after a delete.
-    async fn after_delete<C>(self, db: &C) -> Result<Self, DbErr>
-    where
-        C: ConnectionTrait,
-    {
+    async fn after_delete<C: ConnectionTrait>(self, db: &C) -> Result<Self, DbErr> {
         let _ = db;
         Ok(self)
     }

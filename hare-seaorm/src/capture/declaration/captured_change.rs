@@ -2,15 +2,15 @@
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::{FromValueTuple, ValueType};
-use sea_orm::{EntityTrait, PrimaryKeyTrait, Value};
+use sea_orm::{EntityTrait, PrimaryKeyTrait};
 
 use super::CapturedEntity;
 use crate::capture::data::any_model::EntityModel;
-use crate::capture::data::key::{Key, value_tuple};
+use crate::capture::data::key::value_tuple;
 use crate::capture::data::operation::Operation;
 use crate::capture::data::row::Row;
 use crate::capture::data::row_change::{RowChange, Snapshot};
-use crate::capture::data::typed_entity::{ChangeParts, RowParts};
+use crate::capture::data::typed_entity::{ChangeFacts, RowParts};
 use crate::capture::event::tenant::typed_tenant;
 use crate::error::Error;
 use crate::json::JsonText;
@@ -27,33 +27,21 @@ use crate::json::JsonText;
 /// The `fields`, `exclude` and `sensitive` options apply only to the [`envelope`](Self::envelope),
 /// so take care not to leak those columns from your own code.
 pub struct CapturedChange<E: EntityTrait> {
-    operation: Operation,
-    key: Key,
-    previous_key: Option<Key>,
-    changed: Option<Vec<&'static str>>,
-    tenant: Option<Value>,
+    facts: ChangeFacts,
     before: Option<TypedRow<E>>,
     after: Option<TypedRow<E>>,
-    /// The ordering key, if its template has columns.
-    column_key: Option<String>,
-    is_snapshot: bool,
-    occurred_at: DateTimeUtc,
 }
 
 impl<E: CapturedEntity> CapturedChange<E> {
-    /// Creates a change with clones of the rows in `change`, which must belong to the entity `E`.
-    pub(super) fn from_parts(change: ChangeParts<'_>) -> Self {
+    /// Creates a change with clones of the before and the after image, which must be rows of `E`.
+    pub(super) fn from_parts(
+        facts: ChangeFacts,
+        [before, after]: [Option<RowParts<'_>>; 2],
+    ) -> Self {
         Self {
-            operation: change.operation,
-            key: change.key,
-            previous_key: change.previous_key,
-            changed: change.changed,
-            tenant: change.tenant,
-            before: change.before.map(TypedRow::from_parts),
-            after: change.after.map(TypedRow::from_parts),
-            column_key: change.column_key,
-            is_snapshot: change.is_snapshot,
-            occurred_at: change.occurred_at,
+            facts,
+            before: before.map(TypedRow::from_parts),
+            after: after.map(TypedRow::from_parts),
         }
     }
 
@@ -65,14 +53,14 @@ impl<E: CapturedEntity> CapturedChange<E> {
     fn to_row_change<'r>(&self, before: Option<&'r Row>, after: Option<&'r Row>) -> RowChange<'r> {
         RowChange {
             entity: E::captured(),
-            operation: self.operation,
-            key: self.key.clone(),
-            previous_key: self.previous_key.clone(),
-            changed: self.changed.clone(),
+            operation: self.facts.operation,
+            key: self.facts.key.clone(),
+            previous_key: self.facts.previous_key.clone(),
+            changed: self.facts.changed.clone(),
             before,
             after,
             old_row: None,
-            snapshot: self.is_snapshot.then_some(&Snapshot {
+            snapshot: self.facts.is_snapshot.then_some(&Snapshot {
                 topic: None,
                 recipient: None,
                 skips_history: false,
@@ -82,13 +70,13 @@ impl<E: CapturedEntity> CapturedChange<E> {
 
     /// Returns the operation. A [snapshot](Self::is_snapshot) is reported as an insert.
     pub fn operation(&self) -> Operation {
-        self.operation
+        self.facts.operation
     }
 
     /// Returns `true` if a [`backfill`](crate::capture::backfill()) emitted this change for an
     /// existing row.
     pub fn is_snapshot(&self) -> bool {
-        self.is_snapshot
+        self.facts.is_snapshot
     }
 
     /// Returns the entity's label, such as `library.Loan`.
@@ -99,7 +87,7 @@ impl<E: CapturedEntity> CapturedChange<E> {
     /// Returns the row's primary key, as stored in the database.
     pub fn pk(&self) -> <E::PrimaryKey as PrimaryKeyTrait>::ValueType {
         // The values came from this entity's key columns, so the conversion does not panic.
-        FromValueTuple::from_value_tuple(value_tuple(self.key.to_vec()))
+        FromValueTuple::from_value_tuple(value_tuple(self.facts.key.to_vec()))
     }
 
     /// Returns the row's tenant, as in `change.tenant::<i32>()?`, with every `payload` option.
@@ -110,14 +98,14 @@ impl<E: CapturedEntity> CapturedChange<E> {
     ///
     /// Returns [`Error::Unsupported`] if `T` is not the type of the field, without its `Option`.
     pub fn tenant<T: ValueType>(&self) -> Result<Option<T>, Error> {
-        typed_tenant(E::captured(), self.tenant.as_ref())
+        typed_tenant(E::captured(), self.facts.tenant.as_ref())
     }
 
     /// Returns the field names of the columns that an update set, including sensitive columns.
     ///
     /// Returns `None` for an insert, a delete or a snapshot.
     pub fn changed(&self) -> Option<&[&'static str]> {
-        self.changed.as_deref()
+        self.facts.changed.as_deref()
     }
 
     /// Returns the row before the change.
@@ -147,7 +135,7 @@ impl<E: CapturedEntity> CapturedChange<E> {
     /// The rows of one statement normally share a timestamp. The events of a large write are built
     /// in chunks, each of which has its own.
     pub fn occurred_at(&self) -> DateTimeUtc {
-        self.occurred_at
+        self.facts.occurred_at
     }
 
     /// Returns the envelope, which is the JSON object that describes this change in an event.
@@ -161,7 +149,7 @@ impl<E: CapturedEntity> CapturedChange<E> {
         let before = self.before.as_ref().map(TypedRow::to_row);
         let after = self.after.as_ref().map(TypedRow::to_row);
         let change = self.to_row_change(before.as_ref(), after.as_ref());
-        let text = change.envelope(self.occurred_at)?;
+        let text = change.envelope(self.facts.occurred_at)?;
         Ok(JsonText::from_trusted(text))
     }
 
@@ -176,7 +164,7 @@ impl<E: CapturedEntity> CapturedChange<E> {
     /// Returns [`Error::Validation`] if a tenant's topic is too long.
     pub fn templated_topic(&self) -> Result<String, Error> {
         let change = self.to_row_change(None, None);
-        change.templated_topic(self.tenant.as_ref())
+        change.templated_topic(self.facts.tenant.as_ref())
     }
 
     /// Returns the ordering key that the entity's template produces.
@@ -187,7 +175,7 @@ impl<E: CapturedEntity> CapturedChange<E> {
     ///
     /// Returns [`Error::Validation`] if the primary key cannot be formatted as text.
     pub fn templated_ordering_key(&self) -> Result<Option<String>, Error> {
-        match &self.column_key {
+        match &self.facts.column_key {
             Some(key) => Ok(Some(key.clone())),
             None => self.to_row_change(None, None).templated_ordering_key(),
         }
@@ -198,9 +186,9 @@ impl<E: CapturedEntity> CapturedChange<E> {
 impl<E: EntityTrait> std::fmt::Debug for CapturedChange<E> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("CapturedChange")
-            .field("operation", &self.operation)
-            .field("changed", &self.changed)
-            .field("occurred_at", &self.occurred_at)
+            .field("operation", &self.facts.operation)
+            .field("changed", &self.facts.changed)
+            .field("occurred_at", &self.facts.occurred_at)
             .finish_non_exhaustive()
     }
 }

@@ -30,8 +30,8 @@ use crate::capture::data::outbox_column::OutboxColumn;
 use crate::capture::data::row::Row;
 use crate::capture::data::table_name::TableName;
 use crate::capture::data::typed_entity::{
-    AdditionsPerChange, AnyChange, BeforeUndo, CallbackFuture, ChangeCallback, ChangeParts,
-    TypedEntity,
+    AdditionsPerChange, AnyChange, BeforeUndo, CallbackFuture, ChangeCallback, ChangeFacts,
+    RowParts, TypedEntity,
 };
 use crate::capture::data::value_kind::ValueKind;
 use crate::connection::CallbackConn;
@@ -391,8 +391,8 @@ impl<E: CapturedEntity> TypedEntity for EntityAdapter<E> {
         key.into_value_tuple().into_iter().exactly_one().ok()
     }
 
-    fn captured_change(&self, change: ChangeParts<'_>) -> AnyChange {
-        Box::new(CapturedChange::<E>::from_parts(change))
+    fn captured_change(&self, facts: ChangeFacts, rows: [Option<RowParts<'_>>; 2]) -> AnyChange {
+        Box::new(CapturedChange::<E>::from_parts(facts, rows))
     }
 
     fn extend<'c>(

@@ -2,7 +2,6 @@
 
 use super::write::Write;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
 use crate::capture::sql::Assignment;
 
 /// Returns the field names of the columns that an UPDATE assigns.
@@ -12,12 +11,5 @@ pub(super) fn updated_fields(entity: &AnyEntity, update: &Write) -> Vec<&'static
 
 /// Returns the field names of the columns that an upsert assigns on a conflict.
 pub(super) fn upserted_fields(entity: &AnyEntity, assignments: &[Assignment]) -> Vec<&'static str> {
-    entity.fields_where(|column| is_assigned(column, assignments))
-}
-
-/// Returns true if an upsert assigns `column` on a conflict.
-fn is_assigned(column: &Column, assignments: &[Assignment]) -> bool {
-    assignments
-        .iter()
-        .any(|assignment| assignment.column == column.name)
+    entity.fields_where(|column| assignments.iter().any(|it| it.column == column.name))
 }

@@ -97,15 +97,8 @@ pub(super) fn reject_second_write(
     entity: &AnyEntity,
     write: &Write,
 ) -> Result<(), Error> {
-    if !entity.uses_triggers(conn.backend()) {
-        return Ok(());
-    }
-    let tables = write.tables.iter();
-    if tables
-        .filter(|name| name.table == entity.table.table)
-        .count()
-        < 2
-    {
+    let own = (write.tables.iter()).filter(|name| name.table == entity.table.table);
+    if !entity.uses_triggers(conn.backend()) || own.count() < 2 {
         return Ok(());
     }
     Err(Error::unsupported(

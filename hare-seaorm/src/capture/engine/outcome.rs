@@ -27,13 +27,10 @@ pub(crate) struct Outcome {
 impl Outcome {
     /// Counts the rows of a `RETURNING` clause, and keeps them only if `mode` requires it.
     pub(super) fn from_rows(rows: Vec<QueryResult>, mode: ResultMode) -> Self {
+        let keeps_rows = mode == ResultMode::Rows;
         Self {
             affected: rows.len() as u64,
-            rows: if mode == ResultMode::Rows {
-                rows
-            } else {
-                Vec::new()
-            },
+            rows: if keeps_rows { rows } else { Vec::new() },
             ..Self::default()
         }
     }
@@ -51,11 +48,9 @@ impl Outcome {
     /// # Errors
     /// Returns an error if the model cannot represent a row, because it holds a MySQL zero date.
     pub(super) fn add_reloaded_rows(&mut self, rows: Vec<RowOrKey>) -> Result<(), Error> {
-        for row in rows {
-            if let RowOrKey::Row(row) = row {
-                row.reject_zero_date()?;
-                self.reloaded_rows.push(row);
-            }
+        for row in rows.into_iter().filter_map(RowOrKey::into_row) {
+            row.reject_zero_date()?;
+            self.reloaded_rows.push(row);
         }
         Ok(())
     }

@@ -78,15 +78,13 @@ pub(super) async fn reject_missed_events(
     target: &TableName,
 ) -> Result<(), DbErr> {
     // Triggers emit their events whichever statement changes the rows.
-    let lacks_triggers =
-        |other: &AnyEntity| !(other.has_triggers && conn.backend() == DbBackend::Postgres);
+    let lacks_triggers = |other: &AnyEntity| !other.uses_triggers(conn.backend());
     let reject = |other: &AnyEntity| {
         Error::unsupported(
-            format!("a write of `{}` redirected to `{target}`", entity.label),
+            format!("a write of `{entity}` redirected to `{target}`"),
             format!(
-                "it may change rows of `{}` without their events; use an entity that is declared \
-                 on `{target}`, or run a sea-query statement on a `hare_seaorm::Connection`",
-                other.label
+                "it may change rows of `{other}` without their events; use an entity that is declared \
+                 on `{target}`, or run a sea-query statement on a `hare_seaorm::Connection`"
             ),
         )
     };

@@ -162,9 +162,7 @@ impl<'a> Selection<'a> {
             read.has_primary_key = known && !self.key.is_empty();
             return Ok(());
         }
-        let indexes = conn
-            .mysql_indexes(table.schema.as_deref(), &table.table)
-            .await?;
+        let indexes = table.mysql_indexes(conn).await?;
         let is_known_key = |index: &MysqlIndex| {
             let mut parts = index.parts.iter();
             index.name == "PRIMARY"
@@ -218,14 +216,10 @@ impl LockedWrite<'_> {
             }
         }
         let columns = key.iter().cloned().map(Expr::col).collect();
-        let is_locked = row_list(facts.backend, columns, keys);
-        within_bind_limit(
-            facts.table,
-            is_locked,
-            self.is_long,
-            facts.backend,
-            |is_locked| restrict(&clauses, is_locked, access, facts.backend),
-        )
+        let backend = facts.backend;
+        let is_locked = row_list(backend, columns, keys);
+        let restrict = |is_locked| restrict(&clauses, is_locked, access, backend);
+        within_bind_limit(facts.table, is_locked, self.is_long, backend, restrict)
     }
 
     fn access(&self) -> Access {

@@ -114,11 +114,7 @@ async fn lock_and_emit(
     // A backfill returns no rows to its caller, hence `Count`. Whole rows are read only if the
     // events contain them.
     let whole_rows = ResultMode::Count.needs_whole_rows(entity);
-    let reader = Reader {
-        conn,
-        entity,
-        whole_rows,
-    };
+    let reader = Reader::new(conn, entity, whole_rows);
     let mut rows = Vec::new();
     for has_key in shards::split_for_keys(conn, entity, keys).await? {
         let condition = has_key.add(spec.condition.clone());
@@ -147,11 +143,7 @@ async fn lock_rows(
     condition: Condition,
     on_locked: OnLocked,
 ) -> Result<Vec<RowOrKey>, DbErr> {
-    let Reader {
-        conn,
-        entity,
-        whole_rows,
-    } = reader;
+    let (conn, entity, whole_rows) = (reader.conn, reader.entity, reader.whole_rows);
     let mut select =
         select_for_update(conn, entity, condition, LockFor::Update, whole_rows).await?;
     if on_locked == OnLocked::Skip

@@ -52,10 +52,8 @@ impl StatementOutput {
             let affected = rows.len() as u64;
             return Ok((Self::Rows(rows), affected));
         }
-        Ok(Self::of_result(
-            conn.execute_raw(statement).await?,
-            returns_rows,
-        ))
+        let result = conn.execute_raw(statement).await?;
+        Ok(Self::of_result(result, returns_rows))
     }
 
     fn of_result(result: ExecResult, returns_rows: bool) -> (Self, u64) {
@@ -71,7 +69,6 @@ impl StatementOutput {
 
 /// The arguments of [`run`], shared by all of its attempts.
 struct CascadingWrite {
-    table: TableName,
     write: Write,
     cascades: Cascades,
     returns_rows: bool,
@@ -87,7 +84,7 @@ impl CascadingWrite {
     ) -> WriteFacts<'a> {
         WriteFacts {
             backend,
-            table: &self.table,
+            table: &self.cascades.table,
             operation: self.write.operation,
             clauses: Some(clauses),
             is_captured: false,
@@ -163,22 +160,19 @@ async fn reject_cascading_insert(
 /// Returns [`Error::Retryable`] if the statement keeps affecting other rows than were locked.
 pub(crate) async fn run(
     conn: Conn<'_>,
-    table: TableName,
     write: Write,
     cascades: Cascades,
     returns_rows: bool,
 ) -> Result<StatementOutput, DbErr> {
-    write.check_syntax(&table)?;
-    let request = Arc::new(CascadingWrite {
-        table,
+    write.check_syntax(&cascades.table)?;
+    let request = &Arc::new(CascadingWrite {
         write,
         cascades,
         returns_rows,
     });
-    let request = &request;
     let Cascades { keys, table, cause } = &request.cascades;
     let entities = &keys.reachable_entities(table, cause);
-    retry_mismatches(conn, &request.table, |attempt| {
+    retry_mismatches(conn, table, |attempt| {
         retry_deadlocks(conn, entities, move || {
             let request = Arc::clone(request);
             atomic_or_undo(conn, move |conn| {
@@ -196,13 +190,8 @@ async fn run_attempt(
     request: Arc<CascadingWrite>,
     attempt: Attempt,
 ) -> Result<Written<StatementOutput>, Failure> {
-    let CascadingWrite {
-        table,
-        write,
-        cascades,
-        returns_rows,
-    } = &*request;
-    let backend = conn.backend();
+    let (write, cascades, returns_rows) = (&request.write, &request.cascades, request.returns_rows);
+    let (backend, table) = (conn.backend(), &cascades.table);
     let clauses = supported_clauses(table, write)?;
     if clauses.alias.is_some() {
         shards::reject_if_distributed(conn, table).await?;
@@ -242,9 +231,9 @@ async fn run_attempt(
         .with_clause(write.returning.clone());
     // Only the other databases have `RETURNING`, and the checks of `execute` are for MySQL.
     let (output, affected) = if backend == DbBackend::MySql {
-        StatementOutput::of_result(locked_write.execute(conn, sql).await?, *returns_rows)
+        StatementOutput::of_result(locked_write.execute(conn, sql).await?, returns_rows)
     } else {
-        StatementOutput::of(conn, write, sql, *returns_rows).await?
+        StatementOutput::of(conn, write, sql, returns_rows).await?
     };
 
     let counts = locked_write.counts(affected);
@@ -335,15 +324,10 @@ fn restrict_with_nulls(
             .map(|column| Fragment::of_expr(column.is_null(), backend));
         Fragment::joined(" OR ", nulls.chain([list])).parenthesized()
     });
-    within_bind_limit(
-        table,
-        Fragment::joined(" AND ", lists),
-        write.is_long,
-        backend,
-        |lists| {
-            let mut restricted = clauses.clone();
-            restricted.filter.and(lists);
-            restricted
-        },
-    )
+    let lists = Fragment::joined(" AND ", lists);
+    within_bind_limit(table, lists, write.is_long, backend, |lists| {
+        let mut restricted = clauses.clone();
+        restricted.filter.and(lists);
+        restricted
+    })
 }

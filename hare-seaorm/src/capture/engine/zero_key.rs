@@ -69,8 +69,8 @@ pub(crate) async fn reject_replaced_zero(
         {
             return Err(Error::unsupported(
                 format!(
-                    "an insert of `{}` with 0 in the AUTO_INCREMENT column `{}`",
-                    entity.label, column.name
+                    "an insert of `{entity}` with 0 in the AUTO_INCREMENT column `{}`",
+                    column.name
                 ),
                 "the database replaces 0 with a generated key, so the row cannot be read back; \
                  set another key, or add NO_AUTO_VALUE_ON_ZERO to `sql_mode` to store 0",

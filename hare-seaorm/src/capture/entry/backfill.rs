@@ -21,7 +21,6 @@ use crate::capture::data::row_change::Snapshot;
 use crate::capture::declaration::CapturedEntity;
 use crate::capture::engine::backfill_position::{Emitted, Position};
 use crate::capture::engine::batches::split_into_batches;
-use crate::capture::engine::checkpoint::Checkpoint;
 use crate::capture::engine::find::keys::MAX_CHUNK_ROWS;
 use crate::capture::engine::find::paging::{Cursor, Page, Pager};
 use crate::capture::engine::route;
@@ -162,7 +161,7 @@ pub struct Backfill<'c, E: CapturedEntity> {
 impl<'c, E: CapturedEntity> Backfill<'c, E> {
     /// Emits only the rows that match `condition`. Multiple filters are combined with `AND`.
     pub fn filter(mut self, condition: impl IntoCondition) -> Self {
-        self.scan.condition = self.scan.condition.add(condition.into_condition());
+        self.scan.spec.condition = self.scan.spec.condition.add(condition.into_condition());
         self
     }
 
@@ -170,7 +169,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     ///
     /// Use a separate topic to initialise one consumer without sending the events to the others.
     pub fn topic(mut self, topic: impl Into<String>) -> Self {
-        self.scan.snapshot.topic = Some(topic.into());
+        self.scan.spec.snapshot.topic = Some(topic.into());
         self
     }
 
@@ -182,7 +181,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     /// This has no effect on an entity without the option. The backfill fails if the entity's
     /// outbox is `hare_history`.
     pub fn without_history(mut self) -> Self {
-        self.scan.snapshot.skips_history = true;
+        self.scan.spec.snapshot.skips_history = true;
         self
     }
 
@@ -211,7 +210,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     /// the cases that `after` lists. It can also repeat rows if the primary key or the entity's
     /// module has changed, or if JSON cannot represent the key exactly.
     pub fn resume_from(mut self, checkpoint: &str) -> Self {
-        self.scan.emitted = Position::parse(Some(checkpoint)).emitted(self.scan.entity);
+        self.scan.emitted = Position::parse(Some(checkpoint)).emitted(self.scan.spec.entity);
         self
     }
 
@@ -294,7 +293,7 @@ impl<E: CapturedEntity> fmt::Debug for Backfill<'_, E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Backfill")
             .field("entity", &E::captured().label)
-            .field("topic", &self.scan.snapshot.topic)
+            .field("topic", &self.scan.spec.snapshot.topic)
             .finish_non_exhaustive()
     }
 }
@@ -341,10 +340,7 @@ impl<E: CapturedEntity> Progress<E> {
 
 /// The backfill of one table, without the entity's Rust type.
 pub(super) struct TableScan {
-    entity: &'static AnyEntity,
-    condition: Condition,
-    pub(super) snapshot: Snapshot,
-    pub(super) checkpoint: Option<Arc<Checkpoint>>,
+    pub(super) spec: BackfillSpec,
     /// The rows that earlier runs have emitted.
     pub(super) emitted: Emitted,
     /// Whether each batch must report a key in field order, for [`Progress::last`]. The first page
@@ -360,10 +356,12 @@ impl TableScan {
     /// Creates a scan of all rows, with the default options.
     pub(super) fn new(entity: &'static AnyEntity) -> Self {
         Self {
-            entity,
-            condition: Condition::all(),
-            snapshot: Snapshot::default(),
-            checkpoint: None,
+            spec: BackfillSpec {
+                entity,
+                condition: Condition::all(),
+                snapshot: Snapshot::default(),
+                checkpoint: None,
+            },
             emitted: Emitted::default(),
             reports_key: false,
             batch_size: 1_000,
@@ -382,17 +380,12 @@ impl TableScan {
         conn: Conn<'_>,
         on_batch: &mut (dyn FnMut(u64, Emitted) -> BoxFuture<'f, ()> + Send),
     ) -> Result<u64, DbErr> {
-        let entity = self.entity;
+        let entity = self.spec.entity;
         if conn.is_mock() {
             return Ok(0);
         }
-        check_preconditions(conn, entity, &self.snapshot, self.memory_budget)?;
-        let spec = Arc::new(BackfillSpec {
-            entity,
-            condition: self.condition,
-            snapshot: self.snapshot,
-            checkpoint: self.checkpoint,
-        });
+        check_preconditions(conn, &self.spec, self.memory_budget)?;
+        let spec = Arc::new(self.spec);
         let rate_limit = self.rows_per_second.map(NonZeroU32::get);
         let page_size = match rate_limit {
             Some(rows_per_second) => self.batch_size.min(rows_per_second as usize),
@@ -442,7 +435,10 @@ impl TableScan {
                 return Ok(total_rows);
             }
             match index_pass.take() {
-                Some(next) => pass = next.skipping(page.end),
+                Some(next) => {
+                    pass = next;
+                    pass.pager.skip_to(page.end);
+                }
                 None => pass.cursor = page.end,
             }
         }
@@ -454,14 +450,6 @@ struct Pass<'c> {
     pager: Pager<'c>,
     /// `None` starts at the first row.
     cursor: Option<Cursor>,
-}
-
-impl Pass<'_> {
-    /// Omits the rows up to `cursor` in field order.
-    fn skipping(mut self, cursor: Option<Cursor>) -> Self {
-        self.pager = self.pager.skipping(cursor);
-        self
-    }
 }
 
 /// Returns the pass that reads the first page, and any pass that replaces it afterwards.
@@ -492,13 +480,14 @@ async fn plan_passes<'c>(
         Some((_, key)) => pager.locate(key).await?,
         None => None,
     };
-    let index_pass = Pass { pager, cursor };
+    let mut index_pass = Pass { pager, cursor };
     // A run that resumes after a bare key must also advance that key, or repeatedly interrupted
     // runs would never finish.
     if reports_key && (emitted.by_fields.is_none() || emitted.by_index.is_none()) {
         return Ok((field_pass, Some(index_pass)));
     }
-    Ok((index_pass.skipping(field_pass.cursor), None))
+    index_pass.pager.skip_to(field_pass.cursor);
+    Ok((index_pass, None))
 }
 
 async fn read_page(
@@ -518,16 +507,16 @@ async fn read_page(
 /// options are valid.
 fn check_preconditions(
     conn: Conn<'_>,
-    entity: &AnyEntity,
-    snapshot: &Snapshot,
+    spec: &BackfillSpec,
     memory_budget: usize,
 ) -> Result<(), DbErr> {
+    let (entity, snapshot) = (spec.entity, &spec.snapshot);
     match conn.kind() {
         Kind::Pool(_) => {}
         Kind::Unknown(type_name) => return Err(unknown_connection(type_name).into()),
         Kind::Transaction(_) | Kind::CapturingTransaction(_) => {
             return Err(Error::unsupported(
-                format!("a backfill of `{}` in a transaction", entity.label),
+                format!("a backfill of `{entity}` in a transaction"),
                 "it would lock every row until the transaction ends; pass the pool instead, so \
                  that each batch commits separately",
             )
@@ -539,12 +528,12 @@ fn check_preconditions(
     route::check_capture(conn, entity)?;
     if !entity.is_selected() {
         let reason = "its profile's `ENTITIES` leaves it out; list it there";
-        return Err(Error::cannot(format!("backfill `{}`", entity.label), reason).into());
+        return Err(Error::cannot(format!("backfill `{entity}`"), reason).into());
     }
     if snapshot.skips_history && entity.outbox.table.is_history() && entity.code != Code::Sink {
         let reason = "its only outbox is `hare_history`; remove `without_history()`, or give the \
                       entity another outbox and the `history` option";
-        let action = format!("backfill `{}` without history", entity.label);
+        let action = format!("backfill `{entity}` without history");
         return Err(Error::cannot(action, reason).into());
     }
     if let Some(topic) = &snapshot.topic {
@@ -552,7 +541,7 @@ fn check_preconditions(
     }
     if memory_budget == 0 {
         return Err(Error::validation(
-            format!("the memory budget of a backfill of `{}`", entity.label),
+            format!("the memory budget of a backfill of `{entity}`"),
             "it is 0; pass at least 1 byte, or `usize::MAX` for no limit",
         )
         .into());

@@ -88,8 +88,7 @@ pub fn before_save<'a, A, C>(
     insert: bool,
 ) -> BoxFuture<'a, Result<A, DbErr>>
 where
-    A: ActiveModelTrait + CaptureBehavior + Send + 'static,
-    A::Entity: CapturedEntity,
+    A: CaptureBehavior<Entity: CapturedEntity> + Send + 'static,
     ModelOf<A>: IntoActiveModel<A> + 'static,
     C: ConnectionTrait,
 {
@@ -163,8 +162,7 @@ pub fn after_save<'a, A, C>(
     insert: bool,
 ) -> BoxFuture<'a, Result<ModelOf<A>, DbErr>>
 where
-    A: ActiveModelTrait + CaptureBehavior + Send + 'static,
-    A::Entity: CapturedEntity,
+    A: CaptureBehavior<Entity: CapturedEntity> + Send + 'static,
     C: ConnectionTrait,
 {
     Box::pin(async move {
@@ -195,8 +193,7 @@ where
 /// with every column `Unchanged`, and [`after_delete`] uses it as the before image.
 pub fn before_delete<'a, A, C>(active_model: A, db: &'a C) -> BoxFuture<'a, Result<A, DbErr>>
 where
-    A: ActiveModelTrait + CaptureBehavior + Send + 'static,
-    A::Entity: CapturedEntity,
+    A: CaptureBehavior<Entity: CapturedEntity> + Send + 'static,
     ModelOf<A>: IntoActiveModel<A> + 'static,
     C: ConnectionTrait,
 {
@@ -244,8 +241,7 @@ where
 /// hook. Implements `ActiveModelBehavior::after_delete`.
 pub fn after_delete<'a, A, C>(active_model: A, db: &'a C) -> BoxFuture<'a, Result<A, DbErr>>
 where
-    A: ActiveModelTrait + CaptureBehavior + TryIntoModel<ModelOf<A>> + Send + 'static,
-    A::Entity: CapturedEntity,
+    A: CaptureBehavior<Entity: CapturedEntity> + TryIntoModel<ModelOf<A>> + Send + 'static,
     C: ConnectionTrait,
 {
     Box::pin(async move {
@@ -339,7 +335,7 @@ fn checked_hook_mode<'c>(
 }
 
 fn unsupported_on_pool(entity: &AnyEntity, operation: Operation, reason: &str) -> DbErr {
-    let what = format!("a generic {operation} of `{}` on a pool", entity.label);
+    let what = format!("a generic {operation} of `{entity}` on a pool");
     Error::unsupported(what, reason).into()
 }
 
@@ -409,10 +405,8 @@ async fn reject_cascading_delete(
     key: &Key,
 ) -> Result<(), DbErr> {
     let would_cascade = if lookup_needs_transaction(conn) {
-        adapt(conn, || {
-            would_delete_cascade_on_pool(conn, entity, key.clone())
-        })
-        .await?
+        let check = || would_delete_cascade_on_pool(conn, entity, key.clone());
+        adapt(conn, check).await?
     } else {
         would_delete_cascade(conn, entity, key).await?
     };
@@ -425,7 +419,7 @@ async fn reject_cascading_delete(
         "that cascades to captured rows"
     };
     Err(Error::unsupported(
-        format!("a generic delete of `{}` {cascade}", entity.label),
+        format!("a generic delete of `{entity}` {cascade}"),
         "call the entity's own method, or run the generic code on a `hare_seaorm::Connection` or \
          in one of its transactions",
     )

@@ -2,7 +2,7 @@
 
 use futures_util::future::BoxFuture;
 use sea_orm::sea_query::{Query, SelectStatement};
-use sea_orm::{ActiveModelTrait, ConnectionTrait, DbErr, IntoActiveModel};
+use sea_orm::{ConnectionTrait, DbErr, IntoActiveModel};
 
 use super::methods::{self, ModelOf};
 use crate::capture::declaration::CapturedEntity;
@@ -72,8 +72,7 @@ pub fn update_each<'c, A, C>(
     models: impl IntoIterator<Item = A>,
 ) -> BoxFuture<'c, Result<Vec<ModelOf<A>>, DbErr>>
 where
-    A: ActiveModelTrait + CaptureBehavior + Send + 'static,
-    A::Entity: CapturedEntity,
+    A: CaptureBehavior<Entity: CapturedEntity> + Send + 'static,
     ModelOf<A>: IntoActiveModel<A> + 'static,
     C: ConnectionTrait,
 {
@@ -126,8 +125,7 @@ where
 async fn update_in_order<A, C>(db: &C, models: Vec<A>) -> Result<Vec<ModelOf<A>>, DbErr>
 where
     C: ConnectionTrait,
-    A: ActiveModelTrait + CaptureBehavior + Send + 'static,
-    A::Entity: CapturedEntity,
+    A: CaptureBehavior<Entity: CapturedEntity> + Send + 'static,
     ModelOf<A>: IntoActiveModel<A> + 'static,
 {
     let mut rows = Vec::with_capacity(models.len());
@@ -216,7 +214,7 @@ where
     let column_mismatch = insert.select_from(select).err();
     Box::pin(async move {
         if let Some(error) = column_mismatch {
-            let what = format!("an insert into `{}` from a SELECT", entity.label);
+            let what = format!("an insert into `{entity}` from a SELECT");
             return Err(Error::validation(what, error.to_string()).into());
         }
         let conn = Conn::new(db);

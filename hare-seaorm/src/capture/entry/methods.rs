@@ -24,8 +24,7 @@ pub(super) type ModelOf<A> = <<A as ActiveModelTrait>::Entity as EntityTrait>::M
 /// Inserts the row and returns it as stored. Implements `ActiveModel::insert`.
 pub fn insert<'a, A, C>(active_model: A, db: &'a C) -> BoxFuture<'a, Result<ModelOf<A>, DbErr>>
 where
-    A: ActiveModelTrait + CaptureBehavior + Send + 'static,
-    A::Entity: CapturedEntity,
+    A: CaptureBehavior<Entity: CapturedEntity> + Send + 'static,
     ModelOf<A>: IntoActiveModel<A> + 'static,
     C: ConnectionTrait,
 {
@@ -48,8 +47,7 @@ where
 /// Updates the row and returns it as stored. Implements `ActiveModel::update`.
 pub fn update<'a, A, C>(active_model: A, db: &'a C) -> BoxFuture<'a, Result<ModelOf<A>, DbErr>>
 where
-    A: ActiveModelTrait + CaptureBehavior + Send + 'static,
-    A::Entity: CapturedEntity,
+    A: CaptureBehavior<Entity: CapturedEntity> + Send + 'static,
     ModelOf<A>: IntoActiveModel<A> + 'static,
     C: ConnectionTrait,
 {
@@ -96,8 +94,7 @@ pub fn update_without_returning<'a, A, C>(
     db: &'a C,
 ) -> BoxFuture<'a, Result<UpdateResult, DbErr>>
 where
-    A: ActiveModelTrait + CaptureBehavior + Send + 'static,
-    A::Entity: CapturedEntity,
+    A: CaptureBehavior<Entity: CapturedEntity> + Send + 'static,
     C: ConnectionTrait,
 {
     Box::pin(async move {
@@ -119,8 +116,7 @@ where
 /// Implements `ActiveModel::save`.
 pub fn save<'a, A, C>(active_model: A, db: &'a C) -> BoxFuture<'a, Result<A, DbErr>>
 where
-    A: ActiveModelTrait + CaptureBehavior + Send + 'static,
-    A::Entity: CapturedEntity,
+    A: CaptureBehavior<Entity: CapturedEntity> + Send + 'static,
     ModelOf<A>: IntoActiveModel<A> + 'static,
     C: ConnectionTrait,
 {
@@ -135,8 +131,7 @@ where
 /// Deletes the row by its primary key. Implements `ActiveModel::delete` and `Model::delete`.
 pub fn delete<'a, A, C>(active_model: A, db: &'a C) -> BoxFuture<'a, Result<DeleteResult, DbErr>>
 where
-    A: ActiveModelTrait + CaptureBehavior + Send + 'static,
-    A::Entity: CapturedEntity,
+    A: CaptureBehavior<Entity: CapturedEntity> + Send + 'static,
     C: ConnectionTrait,
 {
     Box::pin(async move {

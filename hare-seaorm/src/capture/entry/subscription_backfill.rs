@@ -85,8 +85,8 @@ pub(crate) async fn run<'f>(
         }
         let mut scan = TableScan::new(entity);
         scan.emitted = checkpoint.position().emitted(entity);
-        scan.checkpoint = Some(Arc::clone(&checkpoint));
-        scan.snapshot.recipient = Some(Recipient {
+        scan.spec.checkpoint = Some(Arc::clone(&checkpoint));
+        scan.spec.snapshot.recipient = Some(Recipient {
             subscription_id,
             topics: topics.clone(),
         });
@@ -136,9 +136,7 @@ async fn wait_for_prepared_rows(conn: Conn<'_>) -> Result<(), Error> {
 /// Returns the entities that write events to `outbox`.
 fn writers_of(outbox: &TableName) -> impl Iterator<Item = &'static AnyEntity> {
     registry::all().filter(move |entity| {
-        let operations = entity.operations;
-        let is_captured = operations.insert || operations.update || operations.delete;
-        is_captured && entity.code != Code::Sink && entity.outbox.table == *outbox
+        entity.operations.any() && entity.code != Code::Sink && entity.outbox.table == *outbox
     })
 }
 

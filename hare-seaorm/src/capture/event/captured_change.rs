@@ -4,32 +4,31 @@ use sea_orm::prelude::DateTimeUtc;
 
 use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
-use crate::capture::data::typed_entity::{AnyChange, ChangeParts};
+use crate::capture::data::typed_entity::{AnyChange, ChangeFacts};
 
-impl<'a> RowChange<'a> {
+impl RowChange<'_> {
     /// Returns the `CapturedChange` that the entity's callbacks receive.
     ///
     /// The result contains clones of the images, unless the entity's payload mode is `"keys"`.
     pub(crate) fn to_captured_change(&self, occurred_at: DateTimeUtc) -> AnyChange {
         let has_images = self.entity.has_images();
-        let image = |row: Option<&'a Row>| row.filter(|_| has_images).map(Row::parts);
+        let rows = [self.before, self.after].map(|row| row.filter(|_| has_images).map(Row::parts));
         // The result may have no row to render the key from. If rendering fails, so does `draft`.
         let column_key = if self.entity.ordering_indexes.is_empty() {
             None
         } else {
             self.templated_ordering_key().ok().flatten()
         };
-        self.entity.typed.captured_change(ChangeParts {
+        let facts = ChangeFacts {
             operation: self.operation,
             key: self.key.clone(),
             previous_key: self.previous_key.clone(),
             changed: self.changed.clone(),
             tenant: self.tenant(),
-            before: image(self.before),
-            after: image(self.after),
             column_key,
             is_snapshot: self.snapshot.is_some(),
             occurred_at,
-        })
+        };
+        self.entity.typed.captured_change(facts, rows)
     }
 }

@@ -56,7 +56,7 @@ pub(crate) fn key_change_error(entity: &AnyEntity, column: &Column) -> Error {
              row, delete it and insert it again in one transaction",
             column.field
         );
-        return Error::validation(format!("an update of `{}`", entity.label), reason);
+        return Error::validation(format!("an update of `{entity}`"), reason);
     }
     let key = if column.is_key { "primary" } else { "ordering" };
     let what = format!("`{}`, which is part of the {key} key", column.field);
@@ -69,7 +69,7 @@ fn refusal(entity: &AnyEntity, changed: &str) -> Error {
          stale copy; delete the row and insert one with a new primary key, or accept that with \
          `ordering_key_may_change` in `#[hare(capture(...))]`"
     );
-    Error::validation(format!("an update of `{}`", entity.label), reason)
+    Error::validation(format!("an update of `{entity}`"), reason)
 }
 
 /// Fails if `change` is an update for whose old row the entity's function computes another key than

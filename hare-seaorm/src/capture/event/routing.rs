@@ -202,7 +202,7 @@ pub(crate) fn nullable_text(value: &Value, what: impl Display) -> Result<Option<
 
 fn unread_field_error(entity: &AnyEntity, field: &str) -> Error {
     Error::cannot(
-        format!("route an event of `{}`", entity.label),
+        format!("route an event of `{entity}`"),
         format!("the field `{field}` was not read; this is a bug in hare-seaorm"),
     )
 }

@@ -53,7 +53,7 @@ pub(crate) fn typed_tenant<T: ValueType>(
     entity: &AnyEntity,
     value: Option<&Value>,
 ) -> Result<Option<T>, Error> {
-    let what = || format!("read the tenant of a change of `{}`", entity.label);
+    let what = || format!("read the tenant of a change of `{entity}`");
     match (entity.tenant(), value) {
         (None, _) => Ok(None),
         (_, Some(value)) if *value == value.as_null() => Ok(None),

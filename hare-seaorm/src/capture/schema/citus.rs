@@ -101,12 +101,8 @@ pub(crate) async fn read_layout(
     table: &TableName,
 ) -> Result<Option<Layout>, DbErr> {
     let name = quoted(DbBackend::Postgres, table_ref(table));
-    let layouts = read(
-        conn,
-        "WHERE p.logicalrelid = to_regclass($1)",
-        vec![name.into()],
-    )
-    .await?;
+    let filter = "WHERE p.logicalrelid = to_regclass($1)";
+    let layouts = read(conn, filter, vec![name.into()]).await?;
     Ok(layouts.into_values().next())
 }
 

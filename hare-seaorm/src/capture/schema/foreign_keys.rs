@@ -342,12 +342,7 @@ pub(crate) enum ParentChange {
 impl ParentChange {
     /// Returns an update that sets `columns` to values that are not known in advance.
     pub(crate) fn update_of(columns: &[String]) -> Self {
-        Self::Update(
-            columns
-                .iter()
-                .map(|column| (column.clone(), None))
-                .collect(),
-        )
+        Self::Update(columns.iter().map(|name| (name.clone(), None)).collect())
     }
 
     pub(crate) fn operation(&self) -> Operation {

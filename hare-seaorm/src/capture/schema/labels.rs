@@ -41,9 +41,7 @@ impl LabelUse {
     /// possibly `hare_history`. The result is empty if the entity has a sink or captures no
     /// operations.
     fn all_of(entity: &AnyEntity) -> Vec<Self> {
-        let operations = entity.operations;
-        let is_captured = operations.insert || operations.update || operations.delete;
-        if !is_captured || entity.code == Code::Sink {
+        if !entity.operations.any() || entity.code == Code::Sink {
             return Vec::new();
         }
         entity

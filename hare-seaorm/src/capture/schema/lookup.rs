@@ -218,11 +218,9 @@ pub(crate) async fn check_upsert_and_read_indexes(
     entity: &AnyEntity,
     updated: &[String],
 ) -> Result<Vec<MysqlIndex>, DbErr> {
-    let table = &entity.table;
-    let read_indexes = || conn.mysql_indexes(table.schema.as_deref(), &table.table);
     let cause = ParentChange::update_of(updated);
     if !catalog::may_change_a_key(entity, &cause) {
-        let indexes = read_indexes().await?;
+        let indexes = entity.table.mysql_indexes(conn).await?;
         if updated.is_empty() || !catalog::may_assign_indexed_column(&indexes, &cause) {
             return Ok(indexes);
         }
@@ -233,15 +231,12 @@ pub(crate) async fn check_upsert_and_read_indexes(
     }
     // Read the indexes after taking the lock, even if they were read above. The lock may have
     // waited for an `ALTER TABLE` that changed them.
-    read_indexes().await
+    entity.table.mysql_indexes(conn).await
 }
 
 fn cascading_upsert_error(entity: &AnyEntity) -> Error {
     Error::unsupported(
-        format!(
-            "an upsert of `{}` that changes a column referenced by captured rows",
-            entity.label
-        ),
+        format!("an upsert of `{entity}` that changes a column referenced by captured rows"),
         "`ON UPDATE` would also change the referencing rows, which cannot be determined in \
          advance; update the row in a separate statement",
     )

@@ -126,12 +126,8 @@ pub(crate) async fn is_same_table(
         DbBackend::Postgres => {
             let sql = "SELECT to_regclass(quote_ident($1)) = \
                        to_regclass(quote_ident($2) || '.' || quote_ident($1))";
-            is_true(
-                conn,
-                sql,
-                vec![first.table.as_str().into(), schema.as_str().into()],
-            )
-            .await
+            let names = vec![first.table.as_str().into(), schema.as_str().into()];
+            is_true(conn, sql, names).await
         }
         DbBackend::MySql => {
             let sql = format!("SELECT {}", is_current_mysql_database("?"));

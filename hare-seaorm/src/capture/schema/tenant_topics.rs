@@ -53,7 +53,7 @@ pub fn tenant_topics<E: CapturedEntity>(tenant: impl Into<Value>) -> Result<Vec<
     if let Some(error) = &entity.config_error {
         return Err(error.clone().into());
     }
-    required_topics(&[entity], &tenant.into(), &format!("`{}`", entity.label))
+    required_topics(&[entity], &tenant.into(), &format!("`{entity}`"))
 }
 
 /// Returns the [`tenant_topics`] of every entity of this program whose topics have `{tenant}`.

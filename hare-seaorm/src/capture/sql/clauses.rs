@@ -7,7 +7,7 @@ use sea_orm::sea_query::{Expr, ReturningClause};
 use super::row_filter::RowFilter;
 use super::subqueries::subquery_tables;
 use crate::connection::backticked;
-use crate::sql::{Fragment, Token, TokenCursor, Tokenizer, starts_with_keyword};
+use crate::sql::{Fragment, QualifiedName, Token, TokenCursor, Tokenizer, starts_with_keyword};
 
 /// The keywords that start the clauses after the target table, in the order of a statement.
 const KEYWORDS: [&str; 6] = ["JOIN", "SET", "FROM", "WHERE", "ORDER", "LIMIT"];
@@ -79,13 +79,8 @@ impl Clauses {
     /// Returns a MySQL condition that holds if the `ORDER BY` and `LIMIT` can select only rows that
     /// match `is_chosen`. Returns `None` unless the statement has both clauses.
     pub(crate) fn sorts_first(&self, is_chosen: Fragment) -> Option<Fragment> {
-        let RowFilter {
-            condition,
-            order,
-            limit,
-            ..
-        } = self.filter.clone();
-        if order.is_empty() || limit.is_empty() {
+        let filter = self.filter.clone();
+        if !filter.has_order() || !filter.has_limit() {
             return None;
         }
         let table = ["UPDATE", "DELETE FROM"]
@@ -99,10 +94,10 @@ impl Clauses {
                 Fragment::text("AS hare_chosen FROM"),
                 table,
                 Fragment::text("WHERE"),
-                condition.unwrap_or_else(|| Fragment::text("TRUE")),
-                order,
+                filter.condition.unwrap_or_else(|| Fragment::text("TRUE")),
+                filter.order,
                 Fragment::text(", hare_chosen DESC"),
-                limit,
+                filter.limit,
                 Fragment::text(") AS hare_first)"),
             ],
         ))
@@ -165,15 +160,11 @@ impl Clauses {
 
     /// Returns true if this is a sorted UPDATE with a subquery on its own table.
     pub(crate) fn sorts_and_reads_itself(&self) -> bool {
-        let RowFilter {
-            condition,
-            order,
-            table,
-            ..
-        } = &self.filter;
-        let clauses = [&self.set, order].into_iter().chain(condition);
-        let mut tables = clauses.flat_map(subquery_tables);
-        !self.set.is_empty() && !order.is_empty() && tables.any(|name| name.last() == table.last())
+        let filter = &self.filter;
+        let clauses = [&self.set, &filter.order].into_iter();
+        let mut tables = clauses.chain(&filter.condition).flat_map(subquery_tables);
+        let is_own = |name: QualifiedName| name.last() == filter.table.last();
+        !self.set.is_empty() && filter.has_order() && tables.any(is_own)
     }
 
     /// Returns true if the statement needs a `FULLTEXT` index, which an index hint would exclude.
@@ -187,36 +178,24 @@ impl Clauses {
 
     /// Returns the number of bound values.
     pub(crate) fn parameter_count(&self) -> usize {
-        let filter = &self.filter;
-        let clauses = [
-            &self.with,
-            &self.join,
-            &self.set,
-            &self.from,
-            &filter.order,
-            &filter.limit,
-        ];
-        let clauses = clauses.into_iter().chain(&filter.condition);
+        let RowFilter { order, limit, .. } = &self.filter;
+        let clauses = [&self.with, &self.join, &self.set, &self.from, order, limit];
+        let clauses = clauses.into_iter().chain(&self.filter.condition);
         clauses.map(|clause| clause.parameters().len()).sum()
     }
 
     /// Joins the clauses to a statement.
     pub(crate) fn into_sql(self, returning: Option<ReturningClause>) -> Fragment {
         let returning = returning.map(|clause| Fragment::of_returning(clause, self.backend));
-        let RowFilter {
-            condition,
-            order,
-            limit,
-            ..
-        } = self.filter;
-        let condition = condition.map(|sql| Fragment::text("WHERE ").followed_by(sql));
+        let condition =
+            (self.filter.condition).map(|sql| Fragment::text("WHERE ").followed_by(sql));
         // SQLite is the only database that has both `RETURNING` and `LIMIT`, and it needs this
         // order: <https://www.sqlite.org/lang_update.html>.
         let clauses = [self.with, self.target, self.join, self.set, self.from]
             .into_iter()
             .chain(condition)
             .chain(returning)
-            .chain([order, limit]);
+            .chain([self.filter.order, self.filter.limit]);
         Fragment::joined(" ", clauses.filter(|clause| !clause.is_empty()))
     }
 }

@@ -2,6 +2,7 @@
 
 use sea_orm::{DbBackend, Value};
 
+use crate::capture::data::key::is_integer;
 use crate::sql::{Fragment, PARAMETER_MARKER};
 
 impl Fragment {
@@ -49,14 +50,7 @@ impl Fragment {
 fn simple_literal(value: &Value, backend: DbBackend) -> Option<String> {
     let is_simple = |c: char| c.is_ascii_alphanumeric() || " +-./:@_".contains(c);
     match value {
-        Value::TinyInt(_)
-        | Value::SmallInt(_)
-        | Value::Int(_)
-        | Value::BigInt(_)
-        | Value::TinyUnsigned(_)
-        | Value::SmallUnsigned(_)
-        | Value::Unsigned(_)
-        | Value::BigUnsigned(_) => Some(value.to_string()),
+        _ if is_integer(value) => Some(value.to_string()),
         Value::String(Some(text)) if text.chars().all(is_simple) => Some(format!("'{text}'")),
         Value::Uuid(Some(id)) if backend == DbBackend::Postgres => {
             Some(format!("CAST('{id}' AS uuid)"))

@@ -77,14 +77,11 @@ impl InsertParts {
         let (target, _) = conflict_clause.split_at_keyword(&["WHERE", "DO UPDATE"]);
         let target = parse_column_list(&target).unwrap_or_default();
         for Assignment { column, expr } in assignments {
+            let count = assignments.iter().filter(|it| it.column == *column).count();
             match AssignedValue::of(&table, column, expr.as_str(), backend) {
                 AssignedValue::Existing => continue,
                 // The database decides which of several assignments wins.
-                _ if assignments
-                    .iter()
-                    .filter(|other| other.column == *column)
-                    .count()
-                    > 1 => {}
+                _ if count > 1 => {}
                 AssignedValue::ExistingAsInteger => self.converted_columns.push(column.clone()),
                 AssignedValue::Proposed
                     if backend == DbBackend::MySql || target.contains(column) =>

@@ -26,7 +26,7 @@ pub(crate) use assigned_value::{may_change, table_after};
 pub(crate) use clauses::Clauses;
 pub(crate) use insert_parts::{Assignment, Conflict, InsertParts};
 pub(crate) use placeholders::numbered_statement;
-pub(crate) use quote::{MAX_IDENTIFIER_LEN, literal, quoted, quoted_table, regclass};
+pub(crate) use quote::{MAX_IDENTIFIER_LEN, expr_text, literal, quoted, quoted_table, regclass};
 pub(crate) use redact::redact_literals;
 pub(crate) use row_filter::{MAX_LIMIT, RowFilter};
 pub(crate) use subqueries::{Sources, with_locking_subqueries, without_shared_locks};

@@ -1,6 +1,7 @@
 //! Quotes identifiers and literals for PostgreSQL.
 
 use sea_orm::DbBackend;
+use sea_orm::sea_query::{Expr, Query, QueryBuilder};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::store::sql::table;
@@ -29,4 +30,10 @@ pub(crate) fn literal(text: &str) -> String {
 /// Returns an expression for the OID of the entity's table.
 pub(crate) fn regclass(entity: &AnyEntity) -> String {
     format!("to_regclass({})", literal(&quoted_table(entity)))
+}
+
+/// Returns the text of `expr`, with its values as literals.
+pub(crate) fn expr_text(expr: Expr, builder: impl QueryBuilder) -> String {
+    let mut select = Query::select().expr(expr).to_string(builder);
+    select.split_off("SELECT ".len())
 }

@@ -241,17 +241,17 @@ impl Setup {
     /// Plans the change to the table that all of `sharing` are declared on, or returns a problem.
     fn step(&self, sharing: &[(&'static AnyEntity, Table)]) -> Result<Option<Step>, String> {
         let (entity, table) = &sharing[0];
+        let step = |script| Step {
+            label: entity.label.clone(),
+            table: entity.table.to_string(),
+            script,
+        };
         if self.action == Action::Remove {
-            return Ok(Some(Step {
-                label: entity.label.clone(),
-                table: entity.table.to_string(),
-                script: script::remove(entity, table, self.lock_timeout),
-            }));
+            return Ok(Some(step(script::remove(entity, table, self.lock_timeout))));
         }
         if let Some((other, _)) = sharing.get(1) {
             let reason = format!(
-                "`{}` has them on the same table: set `triggers` on only one of them",
-                entity.label
+                "`{entity}` has them on the same table: set `triggers` on only one of them"
             );
             return Err(refusal(other, &reason));
         }
@@ -260,11 +260,8 @@ impl Setup {
             Status::of(entity, table, &function),
             Status::Working { warnings } if warnings.is_empty()
         );
-        Ok((!is_current).then(|| Step {
-            label: entity.label.clone(),
-            table: entity.table.to_string(),
-            script: script::install(entity, table, &function, self.lock_timeout),
-        }))
+        Ok((!is_current)
+            .then(|| step(script::install(entity, table, &function, self.lock_timeout))))
     }
 }
 

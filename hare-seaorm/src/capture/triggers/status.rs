@@ -45,7 +45,7 @@ impl Status {
             )));
         }
         let Some(table) = Table::read(conn, entity).await? else {
-            return Ok(Self::not_installed(entity));
+            return Ok(Self::Absent(not_installed(entity)));
         };
         let status = match (&table.viewed, Function::new(entity, &table)) {
             (Some(viewed), _) => Self::of_view(entity, &table, viewed),
@@ -63,18 +63,14 @@ impl Status {
         })
     }
 
-    fn not_installed(entity: &AnyEntity) -> Self {
-        Self::Absent(not_installed(entity))
-    }
-
     /// The triggers of `viewed` may be those of a newer entity, so their events are not compared.
     fn of_view(entity: &AnyEntity, view: &Table, viewed: &ViewedTable) -> Self {
         let message = |state: &str| {
             let name = &viewed.short_name;
             format!(
-                "`{}` of `{}` is a view of `{name}`, whose capture triggers {state}: {REFRESH} in \
+                "`{}` of `{entity}` is a view of `{name}`, whose capture triggers {state}: {REFRESH} in \
                  a process whose entity is on `{name}` and captures the same operations",
-                entity.table, entity.label
+                entity.table
             )
         };
         if !viewed.is_enabled {
@@ -90,13 +86,11 @@ impl Status {
     }
 
     pub(super) fn of(entity: &AnyEntity, table: &Table, needed: &Function) -> Self {
-        let message = |state: &str| {
-            let label = &entity.label;
-            format!("the capture triggers of `{label}` {state}: {REFRESH}")
-        };
+        let message =
+            |state: &str| format!("the capture triggers of `{entity}` {state}: {REFRESH}");
         let stale = message("are stale, so raw SQL can fail or produce outdated events");
         if !table.was_installed() {
-            return Self::not_installed(entity);
+            return Self::Absent(not_installed(entity));
         }
         if table.triggers.iter().any(|trigger| !trigger.is_enabled) {
             return Self::Broken(message("are disabled, so raw SQL can lack events"));
@@ -171,22 +165,20 @@ pub(crate) async fn are_enabled(conn: Conn<'_>, entity: &AnyEntity) -> Result<bo
 
 pub(super) fn not_installed(entity: &AnyEntity) -> String {
     format!(
-        "the capture triggers of `{}` are not installed, so raw SQL fails or has no events: run \
-         `capture::triggers::install` once every process has the `triggers` option",
-        entity.label
+        "the capture triggers of `{entity}` are not installed, so raw SQL fails or has no events: run \
+         `capture::triggers::install` once every process has the `triggers` option"
     )
 }
 
 pub(super) fn behind_view(entity: &AnyEntity, viewed: &ViewedTable) -> String {
     let name = &viewed.short_name;
     format!(
-        "`{}` of `{}` is a view of `{name}`, whose capture triggers this process can neither \
+        "`{}` of `{entity}` is a view of `{name}`, whose capture triggers this process can neither \
          verify nor refresh: finish the rename by declaring the entity on `{name}`",
-        entity.table, entity.label
+        entity.table
     )
 }
 
 pub(super) fn refusal(entity: &AnyEntity, reason: &str) -> String {
-    let label = &entity.label;
-    format!("`{label}` cannot have capture triggers, because {reason}")
+    format!("`{entity}` cannot have capture triggers, because {reason}")
 }

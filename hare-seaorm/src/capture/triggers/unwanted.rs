@@ -89,9 +89,8 @@ pub(crate) async fn warnings(
             && table.was_installed()
         {
             let warning = format!(
-                "the profile's `ENTITIES` leaves out `{}`, but its capture triggers still produce \
-                 events: run `capture::triggers::remove` with `only` for this entity",
-                entity.label
+                "the profile's `ENTITIES` leaves out `{entity}`, but its capture triggers still produce \
+                 events: run `capture::triggers::remove` with `only` for this entity"
             );
             warnings.push((entity.label.clone(), warning));
         }

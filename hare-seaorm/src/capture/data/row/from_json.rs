@@ -134,7 +134,7 @@ fn unwrap_document<'a>(column: &Column, text: &'a str) -> Option<&'a str> {
 /// Returns the error for a column of an upsert's conflicting row that cannot be decoded.
 fn decode_error(entity: &AnyEntity, column: &Column) -> Error {
     Error::cannot(
-        format!("capture an upsert of `{}`", entity.label),
+        format!("capture an upsert of `{entity}`"),
         format!(
             "the column `{}` of a conflicting row has a value that the field's type cannot hold; \
              correct the value or change the field's type",

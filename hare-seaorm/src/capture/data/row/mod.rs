@@ -132,29 +132,20 @@ impl Row {
     }
 
     fn stored_form(&self, column: &Column) -> Option<StoredForm> {
-        self.stored_forms
-            .iter()
-            .find(|(name, _)| *name == column.name)
-            .map(|(_, form)| form.clone())
+        named(&self.stored_forms, column.name).cloned()
     }
 
     /// Returns the stored text of a JSON column or a zero date, as JSON.
     ///
     /// Returns `None` if events should use the model's value for `field`.
     pub(crate) fn document(&self, field: &str) -> Option<&JsonText> {
-        self.documents
-            .iter()
-            .find(|(name, _)| *name == field)
-            .map(|(_, text)| text)
+        named(&self.documents, field)
     }
 
     /// Returns the stored text of one of the [`compared_json_columns`]. Returns `None` for SQL
     /// NULL, and can return it for the document `null`.
     pub(crate) fn compared_document(&self, field: &str) -> Option<&JsonText> {
-        self.compared_documents
-            .iter()
-            .find(|(name, _)| *name == field)
-            .map(|(_, text)| text)
+        named(&self.compared_documents, field)
     }
 
     /// Returns true if a number in a JSON column has other digits in the model than in the
@@ -197,21 +188,20 @@ impl Row {
         let Some(field) = self.zero_date_field else {
             return Ok(());
         };
-        let stored = self
-            .document(field)
-            .map(JsonText::as_str)
-            .unwrap_or_default();
+        let stored = self.document(field).map_or("", JsonText::as_str);
+        let table = &self.entity.table.table;
         Err(Error::cannot(
-            format!(
-                "load a row of the table `{}` into a model",
-                self.entity.table.table
-            ),
+            format!("load a row of the table `{table}` into a model"),
             format!(
                 "the field `{field}` contains {stored}, which no Rust date type can hold; store a \
                  valid date or NULL, or write the row with `update_many` or `delete_many`"
             ),
         ))
     }
+}
+
+fn named<'a, T>(entries: &'a [(&str, T)], name: &str) -> Option<&'a T> {
+    Some(&entries.iter().find(|entry| entry.0 == name)?.1)
 }
 
 /// Builds a `SELECT` on the entity's table, without a `WHERE` clause.
@@ -242,10 +232,7 @@ pub(crate) fn select_rows_as(
             let table = alias.unwrap_or(&entity.table.table);
             zero_dates::select_column(&mut select, table, column, placeholder);
         } else {
-            select.expr_as(
-                column.cast_for_select(column.aliased_expr(alias)),
-                column.name,
-            );
+            select.expr_as(column.aliased_select_expr(alias), column.name);
         }
     }
     for (sql, name) in entity.key_forms(backend, |column| column.aliased_expr(alias)) {

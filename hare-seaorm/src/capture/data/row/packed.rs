@@ -44,11 +44,7 @@ impl RowPacker {
     /// value.
     pub(crate) fn pack(&mut self, row: &Row) -> Option<Vec<u8>> {
         let is_same_entity = |other: &Row| other.entity.id == row.entity.id;
-        let prototype = self.prototypes.iter().position(is_same_entity);
-        let prototype = prototype.unwrap_or_else(|| {
-            self.prototypes.push(row.clone());
-            self.prototypes.len() - 1
-        });
+        let prototype = intern(&mut self.prototypes, row, is_same_entity);
         let mut out = Vec::new();
         write_field(&mut out, INDEX, &prototype.to_le_bytes())?;
         for column in row.entity.model_columns() {
@@ -125,11 +121,7 @@ impl RowPacker {
         let Some(conversion) = conversion.flatten() else {
             return write_field(out, ABSENT, &[]);
         };
-        let known = self.conversions.iter().position(|it| *it == conversion);
-        let index = known.unwrap_or_else(|| {
-            self.conversions.push(conversion);
-            self.conversions.len() - 1
-        });
+        let index = intern(&mut self.conversions, &conversion, |it| *it == conversion);
         write_field(out, INDEX, &index.to_le_bytes())
     }
 
@@ -171,6 +163,14 @@ impl RowPacker {
             _ => self.kept.get(read_index(content)?).cloned(),
         }
     }
+}
+
+/// Returns the index of the entry of `list` that `is_same` accepts. Adds `item` if there is none.
+fn intern<T: Clone>(list: &mut Vec<T>, item: &T, is_same: impl Fn(&T) -> bool) -> usize {
+    list.iter().position(is_same).unwrap_or_else(|| {
+        list.push(item.clone());
+        list.len() - 1
+    })
 }
 
 /// Like `==`, which would ignore a decimal's scale and a timestamp's offset.

@@ -7,11 +7,12 @@
 //! replaces a zero date with a valid *placeholder* for the model, and returns the original text in
 //! an extra column for the event.
 
-use sea_orm::QueryResult;
 use sea_orm::sea_query::{ArrayType, Expr, SelectStatement};
+use sea_orm::{DbBackend, QueryResult};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
+use crate::capture::data::stored_form::backend_of;
 use crate::connection::backticked;
 use crate::error::Error;
 use crate::json::JsonText;
@@ -63,11 +64,7 @@ pub(super) fn select_column(
 /// The result is empty if `row` is not from MariaDB or MySQL, or if its statement was not built
 /// with [`select_column`].
 pub(super) fn read(entity: &AnyEntity, row: &QueryResult) -> Vec<(&'static str, JsonText)> {
-    #[cfg(feature = "sqlx-mysql")]
-    let is_mysql = row.try_as_mysql_row().is_some();
-    #[cfg(not(feature = "sqlx-mysql"))]
-    let is_mysql = false;
-    if !is_mysql {
+    if backend_of(row) != Some(DbBackend::MySql) {
         return Vec::new();
     }
     entity
@@ -89,8 +86,7 @@ pub(super) fn reject_in_key(
         if entity.key().any(|column| column.field == *field) {
             return Err(Error::cannot(
                 format!(
-                    "capture a row of `{}` with {} in the primary key field `{field}`",
-                    entity.label,
+                    "capture a row of `{entity}` with {} in the primary key field `{field}`",
                     date.as_str()
                 ),
                 "no Rust date type can hold this value, so an event cannot identify the row; set a \

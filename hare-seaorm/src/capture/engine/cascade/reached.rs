@@ -284,9 +284,8 @@ fn convert_to_column_type(column: &Column, value: &Value) -> Value {
 fn unknown_key_error(entity: &AnyEntity, column: &str) -> Error {
     Error::unsupported(
         format!(
-            "using an expression or a default to change a key that `{}` references through \
-             `{column}`",
-            entity.label
+            "using an expression or a default to change a key that `{entity}` references through \
+             `{column}`"
         ),
         "`ON UPDATE` would give the referencing rows primary keys that are not known in advance, \
          so they could not be read back; set the key to a value",
@@ -295,10 +294,7 @@ fn unknown_key_error(entity: &AnyEntity, column: &str) -> Error {
 
 fn row_not_found_error(entity: &AnyEntity) -> Error {
     Error::unsupported(
-        format!(
-            "a key change that cascades to `{}` and is stored in a different format",
-            entity.label
-        ),
+        format!("a key change that cascades to `{entity}` and is stored in a different format"),
         "the referencing rows were not found under their new primary keys after `ON UPDATE`; set \
          the key in the format that the database stores",
     )

@@ -48,7 +48,7 @@ impl VisitedRows {
     /// Records a row to which the statement applies `operation` directly.
     pub(super) fn exclude(&mut self, row: &Row, foreign_keys: &[String], operation: Operation) {
         self.captured
-            .entry(VisitKey::new(row, operation))
+            .entry(visit_key(row, operation))
             .and_modify(|visited| visited.hash = None)
             .or_insert_with(|| VisitedRow {
                 hash: Some(hash_of(row, foreign_keys)),
@@ -84,7 +84,7 @@ impl VisitedRows {
         change: &ParentChange,
     ) -> Result<Visit, Error> {
         let hash = hash_of(row, foreign_keys);
-        let recorded = match self.captured.entry(VisitKey::new(row, change.operation())) {
+        let recorded = match self.captured.entry(visit_key(row, change.operation())) {
             Entry::Vacant(entry) => {
                 let assigned = change.assigned().to_vec();
                 entry.insert(VisitedRow {
@@ -115,7 +115,7 @@ impl VisitedRows {
     /// Returns the columns that foreign keys assign in `row`, or an empty slice if none does.
     pub(super) fn assigned_columns(&self, row: &Row) -> &[AssignedColumn] {
         self.captured
-            .get(&VisitKey::new(row, Operation::Update))
+            .get(&visit_key(row, Operation::Update))
             .map(|visited| visited.assigned.as_slice())
             .unwrap_or_default()
     }
@@ -140,19 +140,8 @@ fn hash_of(row: &Row, foreign_keys: &[String]) -> u64 {
 
 /// Identifies a row and the operation on it. One foreign key can update a row that another deletes,
 /// so the two operations are tracked separately.
-#[derive(PartialEq, Eq, Hash)]
-struct VisitKey {
-    entity: TypeId,
-    operation: Operation,
-    primary_key: Key,
-}
+type VisitKey = (TypeId, Operation, Key);
 
-impl VisitKey {
-    fn new(row: &Row, operation: Operation) -> Self {
-        Self {
-            entity: row.entity.id,
-            operation,
-            primary_key: row.key(),
-        }
-    }
+fn visit_key(row: &Row, operation: Operation) -> VisitKey {
+    (row.entity.id, operation, row.key())
 }

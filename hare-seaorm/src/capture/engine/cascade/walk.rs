@@ -159,9 +159,8 @@ impl<'w> Walk<'w> {
                         self.visit_uncaptured(&children, index.as_deref()).await?
                     };
                     if has_rows && child.is(table, keys.backend) {
-                        self.record_own_rows(
-                            is_captured && children.effect == ParentChange::Delete,
-                        );
+                        let is_delete = children.effect == ParentChange::Delete;
+                        self.record_own_rows(is_captured && is_delete);
                     }
                 }
             }
@@ -215,15 +214,10 @@ impl<'w> Walk<'w> {
         if self.conn.backend() != DbBackend::MySql || children.parents == 1 {
             return Ok(None);
         }
-        if let Some((_, index)) = self
-            .indexes
-            .iter()
-            .find(|(known, _)| std::ptr::eq(*known, key))
-        {
+        if let Some((_, index)) = self.indexes.iter().find(|it| std::ptr::eq(it.0, key)) {
             return Ok(index.clone());
         }
-        let TableName { schema, table } = &key.child.name;
-        let indexes = self.conn.mysql_indexes(schema.as_deref(), table).await?;
+        let indexes = key.child.name.mysql_indexes(self.conn).await?;
         let index = indexes.into_iter().find(|index| {
             let mut parts = index.parts.iter().zip(&key.columns);
             index.parts.len() >= key.columns.len() && parts.all(|(part, name)| part.is_on(name))
@@ -245,10 +239,8 @@ impl<'w> Walk<'w> {
         for (key, effect) in keys.leading_to_events(table, cause).into_iter().rev() {
             let tuples = parents.get(&key.referenced).map_or(&[][..], Vec::as_slice);
             let columns = scalar_or_tuple(key.child_operands());
-            for chunk in tuples
-                .chunks(values_per_list(keys.backend, key.columns.len()))
-                .rev()
-            {
+            let length = values_per_list(keys.backend, key.columns.len());
+            for chunk in tuples.chunks(length).rev() {
                 let operands = chunk
                     .iter()
                     .map(|tuple| scalar_or_tuple(key.operands(tuple.clone())));
@@ -271,12 +263,7 @@ impl<'w> Walk<'w> {
         children: &Children<'w>,
         index: Option<&str>,
     ) -> Result<bool, DbErr> {
-        let Children {
-            key,
-            condition,
-            effect,
-            ..
-        } = children;
+        let (key, condition, effect) = (children.key, &children.condition, &children.effect);
         let keys = &self.cascades.keys;
         let table = &key.child.name;
         let entities: Vec<_> = key.child.entities(keys.backend).collect();
@@ -313,12 +300,7 @@ impl<'w> Walk<'w> {
         children: &Children<'w>,
         index: Option<&str>,
     ) -> Result<bool, DbErr> {
-        let Children {
-            key,
-            condition,
-            effect,
-            ..
-        } = children;
+        let (key, condition, effect) = (children.key, &children.condition, &children.effect);
         let table = &key.child.name;
         let lock_for = children.lock(self.conn, LockFor::Delete).await?;
         let mut locked = UncapturedRows::new(&self.cascades.keys, table, effect);

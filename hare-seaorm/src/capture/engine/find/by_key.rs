@@ -33,11 +33,7 @@ pub(crate) async fn read_by_keys(
     whole_rows: bool,
     lock_for: Option<LockFor>,
 ) -> Result<HashMap<Key, RowOrKey>, DbErr> {
-    let reader = Reader {
-        conn,
-        entity,
-        whole_rows,
-    };
+    let reader = Reader::new(conn, entity, whole_rows);
     let mut found = HashMap::with_capacity(keys.len());
     for chunk in keys.chunks(keys_per_chunk(entity)) {
         for row in reader.read_chunk(chunk, lock_for).await? {
@@ -86,20 +82,11 @@ pub(crate) async fn existing_keys(
 ) -> Result<HashSet<Key>, DbErr> {
     // On MySQL, one SELECT can read many whole rows, but reading only keys takes one per key.
     let whole_rows = conn.backend() == DbBackend::MySql && entity.needs_row_values();
-    let reader = Reader {
-        conn,
-        entity,
-        whole_rows,
-    };
+    let reader = Reader::new(conn, entity, whole_rows);
     let mut existing = HashSet::new();
     for chunk in keys.chunks(keys_per_chunk(entity)) {
-        existing.extend(
-            reader
-                .read_chunk(chunk, None)
-                .await?
-                .iter()
-                .map(RowOrKey::key),
-        );
+        let rows = reader.read_chunk(chunk, None).await?;
+        existing.extend(rows.iter().map(RowOrKey::key));
     }
     Ok(existing)
 }
@@ -111,11 +98,7 @@ impl Reader<'_> {
         keys: &[Key],
         lock_for: Option<LockFor>,
     ) -> Result<Vec<RowOrKey>, DbErr> {
-        let Self {
-            conn,
-            entity,
-            whole_rows,
-        } = *self;
+        let (conn, entity, whole_rows) = (self.conn, self.entity, self.whole_rows);
         let backend = conn.backend();
         if backend == DbBackend::MySql {
             let keys = keys.iter().unique().cloned().collect_vec();

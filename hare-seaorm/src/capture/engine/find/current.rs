@@ -87,8 +87,7 @@ impl CurrentRead<'_> {
         conn: Conn<'_>,
         consume: &mut (dyn FnMut(QueryResult) -> Result<(), DbErr> + Send),
     ) -> Result<(), DbErr> {
-        let TableName { schema, table } = self.table;
-        let indexes = conn.mysql_indexes(schema.as_deref(), table).await?;
+        let indexes = self.table.mysql_indexes(conn).await?;
         if let Some(primary) = indexes.into_iter().find(|index| index.name == "PRIMARY") {
             self.key = Vec::from_iter(primary.parts.into_iter().filter_map(|part| part.column));
         }
@@ -137,13 +136,10 @@ impl CurrentRead<'_> {
         };
         let forms = self.key.iter().map(form).join(", ");
         let key = Expr::cust(format!("CAST(CONCAT_WS(',', {forms}) AS CHAR)"));
-        let filter = &self.clauses.filter;
+        let (filter, alias) = (&self.clauses.filter, self.clauses.alias.as_deref());
         let select = Query::select()
             .expr_as(key, KEY_ALIAS)
-            .from(with_alias(
-                table_ref(self.table),
-                self.clauses.alias.as_deref(),
-            ))
+            .from(with_alias(table_ref(self.table), alias))
             .cond_where(filter.to_condition(BACKEND))
             .take();
         let mut sql = Fragment::of(&select, BACKEND).with_clause(self.order.clone());
@@ -180,10 +176,7 @@ pub(crate) async fn collect(
     let get = Statement::from_string(BACKEND, "SELECT CAST(@hare_keys AS CHAR)");
     let row = conn.query_one_raw(get).await?;
     let json: Option<String> = row.map_or(Ok(None), |row| row.try_get_by_index(0))?;
-    if json
-        .as_ref()
-        .is_some_and(|json| json.len() > MAX_KEPT_BYTES)
-    {
+    if json.as_ref().map_or(0, String::len) > MAX_KEPT_BYTES {
         attribution::keeping_facts(conn.execute_unprepared("SET @hare_keys = NULL")).await?;
     }
     match json.and_then(|json| serde_json::from_str::<(usize, Vec<String>)>(&json).ok()) {

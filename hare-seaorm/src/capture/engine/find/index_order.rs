@@ -6,11 +6,12 @@
 //! Tested in `tests/capture/bulk/key_order.rs`.
 
 use itertools::Itertools;
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, Value};
+use sea_orm::{DbBackend, DbErr, Value};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::same_name;
 use crate::capture::sql::numbered_statement;
+use crate::connection::CatalogScope::OneTable;
 use crate::connection::Conn;
 use crate::store::sql::table;
 
@@ -66,9 +67,7 @@ async fn unique_indexes(
     let name = &entity.table;
     let (sql, values): (_, Vec<Value>) = match backend {
         DbBackend::MySql => {
-            let indexes = conn
-                .mysql_indexes(name.schema.as_deref(), &name.table)
-                .await?;
+            let indexes = name.mysql_indexes(conn).await?;
             return Ok(indexes
                 .into_iter()
                 .filter(|index| index.is_unique)
@@ -86,10 +85,7 @@ async fn unique_indexes(
         ),
     };
     let statement = numbered_statement(backend, sql, &values);
-    let mut parts: Vec<(i64, Option<String>)> = Vec::new();
-    for row in conn.query_all_raw(statement).await? {
-        parts.push((row.try_get_by_index(0)?, row.try_get_by_index(1)?));
-    }
+    let parts: Vec<(i64, Option<String>)> = conn.catalog_rows(statement, OneTable).await?;
     Ok(parts
         .chunk_by(|a, b| a.0 == b.0)
         .map(|index| index.iter().map(|(_, column)| column.clone()).collect())

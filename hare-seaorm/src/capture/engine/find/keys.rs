@@ -174,7 +174,7 @@ pub(crate) fn order_by_key<'s>(
 /// Returns the error for rows that cannot be distinguished by the key that `entity` declares.
 pub(crate) fn non_unique_key(entity: &AnyEntity) -> Error {
     Error::cannot(
-        format!("identify a row of `{}`", entity.label),
+        format!("identify a row of `{entity}`"),
         format!(
             "its primary key (`{}`) is not unique in `{}`; mark every column of the table's key \
              with `#[sea_orm(primary_key)]`",
@@ -230,10 +230,7 @@ impl DistinctKeys {
             return Ok(());
         }
         Err(Error::unsupported(
-            format!(
-                "a write to two rows of `{}` with the same primary key",
-                entity.label
-            ),
+            format!("a write to two rows of `{entity}` with the same primary key"),
             "the database stores that key in two formats, such as a time with and without its time \
              zone, or two encodings of a character; use raw SQL inside `without_capture` to \
              delete one of the rows or change its key",

@@ -74,15 +74,11 @@ impl Target<'_> {
         let mut locked = LockedRows::default();
         let subqueries = Subqueries::of_filter(conn, self.clauses, self.is_on_pool).await?;
         if subqueries == Subqueries::MayStartSnapshot {
-            let filter = &self.clauses.filter;
+            let (filter, alias) = (&self.clauses.filter, self.clauses.alias.as_deref());
             let read = CurrentRead {
                 table: &entity.table,
                 clauses: self.clauses,
-                order: filter.order_and_limit(
-                    entity,
-                    self.clauses.alias.as_deref(),
-                    conn.backend(),
-                ),
+                order: filter.order_and_limit(entity, alias, conn.backend()),
                 key: entity.key().map(|column| column.name.to_owned()).collect(),
                 columns: &entity.columns,
                 select: self.select(self.reader.whole_rows),

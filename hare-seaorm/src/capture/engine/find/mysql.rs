@@ -47,11 +47,8 @@ impl Index<'_> {
     /// Returns true if every column of `entity` is in the primary key or in this index.
     fn covers(&self, entity: &AnyEntity) -> bool {
         entity.columns.iter().all(|column| {
-            column.is_key
-                || self
-                    .columns
-                    .iter()
-                    .any(|name| name.eq_ignore_ascii_case(column.name))
+            let mut indexed = self.columns.iter();
+            column.is_key || indexed.any(|name| name.eq_ignore_ascii_case(column.name))
         })
     }
 }
@@ -150,11 +147,7 @@ impl Reader<'_> {
         keys: &[T],
         condition: impl Fn(&[T]) -> Condition + Sync,
     ) -> Result<Vec<RowOrKey>, DbErr> {
-        let Self {
-            conn,
-            entity,
-            whole_rows,
-        } = *self;
+        let (conn, entity, whole_rows) = (self.conn, self.entity, self.whole_rows);
         let select_keys = |keys: &[T]| {
             let mut select = select_rows(entity, DbBackend::MySql, whole_rows);
             select.cond_where(condition(keys)).lock_shared().take()

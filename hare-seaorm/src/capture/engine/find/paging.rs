@@ -50,20 +50,14 @@ impl<'c> Pager<'c> {
             DbBackend::MySql if !has_integer_key => mysql_comparisons(conn, entity).await?,
             _ => HashMap::new(),
         };
-        let comparison = |column: &Column| {
-            comparisons
-                .get(&column.name.to_lowercase())
-                .cloned()
-                .unwrap_or(Comparison::Plain)
-        };
-        let columns = entity
-            .key()
-            .map(|column| (column, comparison(column)))
-            .collect();
+        let columns = entity.key().map(|column| {
+            let comparison = comparisons.get(&column.name.to_lowercase());
+            (column, comparison.cloned().unwrap_or(Comparison::Plain))
+        });
         Ok(Self {
             conn,
             entity,
-            columns,
+            columns: columns.collect(),
             order: (0..entity.key().len()).collect(),
             skipped: None,
         })
@@ -74,18 +68,16 @@ impl<'c> Pager<'c> {
     pub(crate) async fn in_index_order(&self) -> Result<Option<Self>, DbErr> {
         let order = differing_index_order(self.conn, self.entity).await?;
         Ok(order.map(|order| Self {
-            conn: self.conn,
-            entity: self.entity,
             columns: self.columns.clone(),
             order,
             skipped: None,
+            ..*self
         }))
     }
 
     /// Omits the rows up to `cursor` in field order from every page.
-    pub(crate) fn skipping(mut self, cursor: Option<Cursor>) -> Self {
+    pub(crate) fn skip_to(&mut self, cursor: Option<Cursor>) {
         self.skipped = cursor;
-        self
     }
 
     /// Returns the positions of the key's fields, in the order in which this pager sorts by them.
@@ -143,17 +135,14 @@ impl<'c> Pager<'c> {
         for (index, column) in self.ordinal_columns() {
             select.expr_as(ordinal(column), ordinal_alias(index));
         }
-        let after = after.map(|cursor| self.sorts_after(cursor));
+        let after = after.map(|cursor| self.sorts_after(self.order.iter().copied(), cursor));
         select.cond_where(Condition::all().add(condition.clone()).add_option(after));
         if let Some(skipped) = &self.skipped {
             // `COALESCE` hides the comparison from the planner. It could otherwise choose an index
             // on the first field, and sort the remaining rows for every page.
-            let remaining = Expr::from(self.sorts_after_in(0..self.columns.len(), skipped));
-            select.and_where(
-                Func::cust("COALESCE")
-                    .args([remaining, Expr::cust("1 = 0")])
-                    .into(),
-            );
+            let remaining = Expr::from(self.sorts_after(0..self.columns.len(), skipped));
+            let hidden = Func::cust("COALESCE").args([remaining, Expr::cust("1 = 0")]);
+            select.and_where(hidden.into());
         }
         for &index in &self.order {
             select.order_by_expr(self.columns[index].0.expr(), Order::Asc);
@@ -181,15 +170,9 @@ impl<'c> Pager<'c> {
     /// sorts first.
     pub(super) async fn scan_for(&self, mut missing: HashSet<&Key>) -> Result<HashSet<Key>, DbErr> {
         let mut stored = HashSet::new();
-        let mut after = None;
+        let (all, size, mut after) = (Condition::all(), keys_per_chunk(self.entity), None);
         while !missing.is_empty() {
-            let page = self
-                .page(
-                    &Condition::all(),
-                    after.as_ref(),
-                    keys_per_chunk(self.entity),
-                )
-                .await?;
+            let page = self.page(&all, after.as_ref(), size).await?;
             stored.extend(page.keys.into_iter().filter(|key| missing.remove(key)));
             after = page.end;
             if after.is_none() {
@@ -199,12 +182,8 @@ impl<'c> Pager<'c> {
         Ok(stored)
     }
 
-    /// Returns a condition that matches the rows that sort after `cursor`.
-    fn sorts_after(&self, cursor: &Cursor) -> Condition {
-        self.sorts_after_in(self.order.iter().copied(), cursor)
-    }
-
-    fn sorts_after_in(&self, order: impl Iterator<Item = usize>, cursor: &Cursor) -> Condition {
+    /// Returns a condition that matches the rows that sort after `cursor` by the fields in `order`.
+    fn sorts_after(&self, order: impl Iterator<Item = usize>, cursor: &Cursor) -> Condition {
         let parts = order.map(|index| (&self.columns[index], &cursor.0[index]));
         if self.conn.backend() != DbBackend::MySql {
             let (columns, values) = parts
@@ -326,6 +305,7 @@ fn operands(column: &Column, comparison: &Comparison, value: &Expr) -> (Expr, Ex
 
 /// Returns two conditions for MySQL: that `column` equals `value`, and that it sorts after `value`.
 fn compare_on_mysql(column: &Column, comparison: &Comparison, value: &Expr) -> (Expr, Expr) {
+    let compare = |left: Expr| (left.clone().eq(value.clone()), left.gt(value.clone()));
     match (comparison, value) {
         (Comparison::Enum(members), Expr::Value(value @ Value::BigUnsigned(Some(current)))) => {
             // List all later ordinals. MySQL can use an index for `IN` on an `ENUM`, but not for
@@ -336,14 +316,8 @@ fn compare_on_mysql(column: &Column, comparison: &Comparison, value: &Expr) -> (
                 column.expr().is_in(later),
             )
         }
-        (Comparison::Set, _) => (
-            ordinal(column).eq(value.clone()),
-            ordinal(column).gt(value.clone()),
-        ),
-        _ => (
-            column.expr().eq(value.clone()),
-            column.expr().gt(value.clone()),
-        ),
+        (Comparison::Set, _) => compare(ordinal(column)),
+        _ => compare(column.expr()),
     }
 }
 
@@ -375,10 +349,8 @@ async fn postgres_comparisons(
     let table = table::quoted(DbBackend::Postgres, entity.table_ref.clone());
     let statement = Statement::from_sql_and_values(DbBackend::Postgres, sql, [table.into()]);
     let mut comparisons = HashMap::new();
-    for row in conn.query_all_raw(statement).await? {
-        let name: String = row.try_get_by_index(0)?;
-        let column_type = row.try_get_by_index(1)?;
-        let is_visible: bool = row.try_get_by_index(2)?;
+    let rows = conn.catalog_rows::<(String, String, bool)>(statement, CatalogScope::OneTable);
+    for (name, column_type, is_visible) in rows.await? {
         let comparison = if is_visible {
             Comparison::Cast(column_type)
         } else {
@@ -404,20 +376,11 @@ async fn mysql_comparisons(
         "SELECT CAST(COLUMN_NAME AS CHAR), CAST(COLUMN_TYPE AS CHAR) FROM information_schema.COLUMNS \
          WHERE TABLE_SCHEMA = {schema} AND TABLE_NAME = ?"
     );
-    let values = table
-        .schema
-        .iter()
-        .chain([&table.table])
-        .cloned()
-        .map(Value::from);
-    let statement = Statement::from_sql_and_values(DbBackend::MySql, sql, values);
+    let names = table.schema.iter().chain([&table.table]).cloned();
+    let statement = Statement::from_sql_and_values(DbBackend::MySql, sql, names.map(Value::from));
     let mut comparisons = HashMap::new();
-    for row in conn
-        .query_catalog(statement, CatalogScope::OneTable)
-        .await?
-    {
-        let name: String = row.try_get_by_index(0)?;
-        let column_type: String = row.try_get_by_index(1)?;
+    let rows = conn.catalog_rows::<(String, String)>(statement, CatalogScope::OneTable);
+    for (name, column_type) in rows.await? {
         if column_type.starts_with("enum(") {
             // The type looks like `enum('a','b')`. A member that contains `','` makes the count too
             // high. That is harmless, because the count is only used as an upper bound on the

@@ -21,13 +21,18 @@ pub(crate) struct Reader<'c> {
     pub(crate) whole_rows: bool,
 }
 
-impl Reader<'_> {
+impl<'c> Reader<'c> {
+    pub(crate) fn new(conn: Conn<'c>, entity: &'static AnyEntity, whole_rows: bool) -> Self {
+        Self {
+            conn,
+            entity,
+            whole_rows,
+        }
+    }
+
     /// Returns a copy of this reader that reads only primary keys.
     pub(super) fn keys_only(self) -> Self {
-        Self {
-            whole_rows: false,
-            ..self
-        }
+        Self::new(self.conn, self.entity, false)
     }
 
     /// Decodes one row of a query result, which must contain the columns that this reader reads.

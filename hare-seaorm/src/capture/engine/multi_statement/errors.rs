@@ -7,7 +7,7 @@ use crate::error::Error;
 /// noun phrase, such as "a delete with a WITH clause".
 pub(super) fn unsupported_statement(entity: &AnyEntity, description: &str) -> Error {
     Error::unsupported(
-        format!("{description} on `{}`", entity.label),
+        format!("{description} on `{entity}`"),
         "the affected rows cannot be determined in advance; use a plain statement that identifies them by a \
          WHERE condition or by primary key",
     )
@@ -19,9 +19,8 @@ pub(super) fn concurrent_change_error(entity: &AnyEntity, description: &str) -> 
     Error::Retryable {
         what: "a bulk write",
         reason: format!(
-            "{description} of `{}` did not match the rows that it had locked, because of a concurrent change, and \
-             was rolled back",
-            entity.label
+            "{description} of `{entity}` did not match the rows that it had locked, because of a concurrent change, and \
+             was rolled back"
         ),
         source: None,
     }
@@ -30,10 +29,7 @@ pub(super) fn concurrent_change_error(entity: &AnyEntity, description: &str) -> 
 /// Returns the error for an inserted row that is not found under its expected key.
 pub(super) fn inserted_row_not_found(entity: &AnyEntity) -> Error {
     Error::unsupported(
-        format!(
-            "an insert of `{}` whose row cannot be read back by its key",
-            entity.label
-        ),
+        format!("an insert of `{entity}` whose row cannot be read back by its key"),
         "the database stored the primary key in a different format; set the key in the format that the \
          database stores",
     )

@@ -58,13 +58,8 @@ async fn run_on_mysql(
     parts: &InsertParts,
 ) -> Result<Written<Outcome>, Failure> {
     let Writer { conn, entity, .. } = *writer;
-    let inserted = insert_and_read(
-        &writer.reader(),
-        &writer.plan.write,
-        parts,
-        writer.attempt.is_on_pool,
-    )
-    .await?;
+    let (write, is_on_pool) = (&writer.plan.write, writer.attempt.is_on_pool);
+    let inserted = insert_and_read(&writer.reader(), write, parts, is_on_pool).await?;
     let events = insert_events(entity, &inserted.rows);
     Ok(emit(conn, events, inserted.into_outcome(entity, writer.mode)?).await?)
 }

@@ -46,23 +46,22 @@ pub(super) async fn insert_and_read(
 ) -> Result<InsertedRows, Failure> {
     let Reader { conn, entity, .. } = *reader;
     let mut selected = None;
+    let without_values = |key_source| {
+        vec![RowGroup {
+            rows: &[],
+            key_source,
+        }]
+    };
     let groups = match (&parts.select, &parts.rows) {
         (Some(select), _) => {
             let read = SelectedKeys::read(conn, entity, parts, select, is_on_pool).await?;
-            let keys = selected.insert(read).to_look_up();
-            vec![RowGroup {
-                rows: &[],
-                key_source: KeySource::Explicit(keys),
-            }]
+            without_values(KeySource::Explicit(selected.insert(read).to_look_up()))
         }
         (None, Some(rows)) => {
             let zero = ZeroKey::of(conn, entity, parts).await?;
             group_by_key_source(entity, parts, rows, zero)?
         }
-        (None, None) => vec![RowGroup {
-            rows: &[],
-            key_source: KeySource::Generated,
-        }],
+        (None, None) => without_values(KeySource::Generated),
     };
     let is_single_group = groups.len() == 1;
     if !is_single_group {
@@ -78,20 +77,20 @@ pub(super) async fn insert_and_read(
             conn.execute_raw(time.apply(conn.backend().build(&insert)))
                 .await?
         };
-        let source = match group.key_source {
-            KeySource::Explicit(_) => IdSource::LastRow,
-            KeySource::Generated => IdSource::Generated,
-        };
-        let rows = match group.key_source {
+        let (rows, source) = match group.key_source {
             KeySource::Explicit(keys) => {
                 if parts.select.is_some() && result.rows_affected() != keys.len() as u64 {
                     return Err(Mismatch::followed_by(Next::StartOver));
                 }
                 check_explicit_keys(reader, &keys, &result).await?;
-                read_by_explicit_keys(reader, &keys).await?
+                (
+                    read_by_explicit_keys(reader, &keys).await?,
+                    IdSource::LastRow,
+                )
             }
             KeySource::Generated => {
-                read_by_generated_keys(reader, &result, result.rows_affected()).await?
+                let rows = read_by_generated_keys(reader, &result, result.rows_affected()).await?;
+                (rows, IdSource::Generated)
             }
         };
         inserted.add(conn, rows, result, source);
@@ -117,10 +116,7 @@ pub(super) fn build_insert(
         .into_table(entity.table_ref.clone())
         .columns(columns.iter().cloned());
     for row in rows {
-        insert.values_panic(
-            row.iter()
-                .map(|value| value.clone().into_expr(DbBackend::MySql)),
-        );
+        insert.values_panic(row.iter().map(|it| it.clone().into_expr(DbBackend::MySql)));
     }
     insert
 }
@@ -200,13 +196,9 @@ pub(super) async fn read_by_generated_keys(
     count: u64,
 ) -> Result<Vec<RowOrKey>, DbErr> {
     let entity = reader.entity;
-    if result.last_insert_id() == 0 {
-        return Err(computed_key_error(entity).into());
-    }
-    let Some(first_key) = entity.typed.generated_key(result.last_insert_id()) else {
-        return Err(computed_key_error(entity).into());
-    };
-    let Some(column) = entity.key().next() else {
+    let first_id = Some(result.last_insert_id()).filter(|id| *id != 0);
+    let first_key = first_id.and_then(|id| entity.typed.generated_key(id));
+    let Some((first_key, column)) = first_key.zip(entity.key().next()) else {
         return Err(computed_key_error(entity).into());
     };
     // The keys are joined with `OR`. MariaDB would not use the index for an `IN` list that mixes
@@ -237,10 +229,7 @@ pub(super) async fn read_by_generated_keys(
 /// `AUTO_INCREMENT`.
 fn computed_key_error(entity: &AnyEntity) -> Error {
     Error::unsupported(
-        format!(
-            "an insert of `{}` with a primary key that the database computes",
-            entity.label
-        ),
+        format!("an insert of `{entity}` with a primary key that the database computes"),
         "this database does not return inserted rows, so they must be read back by key; set the primary key \
          to a value, or make it AUTO_INCREMENT",
     )

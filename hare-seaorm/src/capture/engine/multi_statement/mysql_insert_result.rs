@@ -83,10 +83,7 @@ impl InsertedRows {
     ) -> Result<Outcome, Error> {
         if mode == ResultMode::Result && self.statements > 1 {
             return Err(Error::unsupported(
-                format!(
-                    "returning the result of a multi-statement insert of `{}`",
-                    entity.label
-                ),
+                format!("returning the result of a multi-statement insert of `{entity}`"),
                 "this database does not report which rows were written by an upsert or by an \
                  insert that mixes explicit and generated keys, so the insert is split; use the \
                  entity's own `insert_many`, or one insert per kind of row",
@@ -111,10 +108,7 @@ pub(super) fn reject_split_of_id_reader(entity: &AnyEntity, write: &Write) -> Re
         return Ok(());
     }
     Err(Error::unsupported(
-        format!(
-            "`LAST_INSERT_ID()` in a multi-statement insert of `{}`",
-            entity.label
-        ),
+        format!("`LAST_INSERT_ID()` in a multi-statement insert of `{entity}`"),
         "each statement could change its value; read the id first, and bind it as a value",
     ))
 }

@@ -53,8 +53,7 @@ impl SelectedKeys {
         {
             return Err(Error::unsupported(
             format!(
-                "an insert of `{}` from a SELECT without the primary key",
-                entity.label
+                "an insert of `{entity}` from a SELECT without the primary key"
             ),
             "this database does not return inserted rows, so they must be read back by key; include the \
              primary key in the SELECT",

@@ -207,7 +207,7 @@ async fn check_upsert(
 fn reject_upsert_from_select(entity: &AnyEntity, parts: &InsertParts) -> Result<(), Error> {
     if parts.conflict != Conflict::Fails && parts.rows.is_none() {
         return Err(Error::unsupported(
-            format!("an upsert of `{}` from a SELECT", entity.label),
+            format!("an upsert of `{entity}` from a SELECT"),
             "this database does not report which rows are new; select the rows first and insert \
              them as values",
         ));
@@ -219,7 +219,7 @@ fn reject_upsert_from_select(entity: &AnyEntity, parts: &InsertParts) -> Result<
 /// insert, as for an entity with one table per year.
 fn redirected_insert(entity: &AnyEntity) -> Error {
     Error::unsupported(
-        format!("an insert of `{}` into a different table", entity.label),
+        format!("an insert of `{entity}` into a different table"),
         "capture has to read the rows of this statement, and can only read them from the entity's \
          own table; use `sea_orm::Insert` on a plain connection, which produces no events",
     )
@@ -236,8 +236,8 @@ fn reject_key_change(
     match entity.key().find(|column| is_changed(column.name)) {
         Some(column) => Err(Error::unsupported(
             format!(
-                "an upsert of `{}`{place} that changes the primary key column `{}`",
-                entity.label, column.name
+                "an upsert of `{entity}`{place} that changes the primary key column `{}`",
+                column.name
             ),
             "the original row cannot be identified afterwards; remove the key from the columns to update",
         )),

@@ -1,10 +1,11 @@
 //! Builds the SQL with which MySQL writes a row as JSON, in a statement that returns no rows.
 
 use sea_orm::DbBackend;
-use sea_orm::sea_query::{ArrayType, MysqlQueryBuilder, Query};
+use sea_orm::sea_query::{ArrayType, MysqlQueryBuilder};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
+use crate::capture::sql::expr_text;
 use crate::json::mysql_json_object;
 
 /// Returns SQL for a JSON object with the `columns` of a row of `table`, and the stored forms of
@@ -39,11 +40,7 @@ pub(super) fn json_object<'c>(
 
 /// Returns SQL for the value of `column` in a row of `table`, as the model reads it.
 pub(super) fn field_value(table: &str, column: &Column) -> String {
-    // To get the expression as text, render it as a SELECT and remove the keyword.
-    let value = Query::select()
-        .expr(column.cast_for_select(column.aliased_expr(Some(table))))
-        .to_string(MysqlQueryBuilder)
-        .split_off("SELECT ".len());
+    let value = expr_text(column.aliased_select_expr(Some(table)), MysqlQueryBuilder);
     if column.is_nullable_json() {
         // Wrap the value in an array, which distinguishes the document `null` from SQL NULL.
         format!("CONCAT('[', CAST({value} AS CHAR), ']')")

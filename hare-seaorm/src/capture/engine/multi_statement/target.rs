@@ -51,11 +51,7 @@ pub(super) fn target_of<'c>(
         && clauses.filter.volatility != Volatility::Volatile
         && !clauses.filter.names_one_key(entity);
     Ok(Target {
-        reader: Reader {
-            conn,
-            entity,
-            whole_rows,
-        },
+        reader: Reader::new(conn, entity, whole_rows),
         clauses,
         lock_for,
         is_on_pool: attempt.is_on_pool,

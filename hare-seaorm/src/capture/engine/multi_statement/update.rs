@@ -24,7 +24,7 @@ use crate::capture::engine::cascade::{DependentRows, OwnRows};
 use crate::capture::engine::emit::{EventBatch, build_events};
 use crate::capture::engine::find::keys::non_unique_key;
 use crate::capture::engine::find::{
-    LockedRows, Reader, RowOrKey, Spool, Target, existing_keys, read_after_cascade,
+    LockedRows, RowOrKey, Spool, Target, existing_keys, read_after_cascade,
 };
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::path::{Path, Reason};
@@ -51,7 +51,7 @@ pub(super) async fn run(
         Path::Returning => {
             let statement = writer.marked(clauses.clone(), &cascade);
             let (after, outcome) = writer.query(statement, writer.reader()).await?;
-            (Images::after(after), outcome)
+            (Images::new(Spool::default(), after), outcome)
         }
         Path::ReadBack => update.run_on_one_row().await?,
         _ => update.run_on_locked_rows(locked, &mut cascade).await?,
@@ -79,7 +79,6 @@ pub(super) async fn run(
 }
 
 /// The rows that an update has written.
-#[derive(Default)]
 struct Images {
     before: Spool,
     after: Spool,
@@ -88,10 +87,11 @@ struct Images {
 }
 
 impl Images {
-    fn after(after: Spool) -> Self {
+    fn new(before: Spool, after: Spool) -> Self {
         Self {
+            before,
             after,
-            ..Self::default()
+            before_indexes: Vec::new(),
         }
     }
 }
@@ -142,9 +142,7 @@ impl<'s> Update<'s> {
         locked: Option<LockedRows>,
         cascade: &mut DependentRows,
     ) -> Result<(Images, Outcome), Failure> {
-        let Self {
-            writer, clauses, ..
-        } = *self;
+        let (writer, clauses) = (self.writer, self.clauses);
         self.reject_computed_key()?;
         let target = writer.target(clauses)?;
         if let Some(statement) = self.statement_that_follows_read() {
@@ -170,10 +168,7 @@ impl<'s> Update<'s> {
             let after = self.read_after_images(&target, &mut locked, scope, counts);
             (after.await?, outcome)
         };
-        let mut images = Images {
-            before: locked.rows,
-            ..Images::after(after)
-        };
+        let mut images = Images::new(locked.rows, after);
         // The walk has excluded the locked rows. If the statement did not select one of them after
         // all, a change by the cascade would get no event.
         if cascade.own_rows != OwnRows::None
@@ -217,10 +212,7 @@ impl<'s> Update<'s> {
         let path = Path::Locked(Scope::Original, Reason::BeforeImages);
         path.log(&writer.entity.table, Operation::Update, None);
         let (before, returned) = target.read_before(statement).await?;
-        let mut images = Images {
-            before,
-            ..Images::default()
-        };
+        let mut images = Images::new(before, Spool::default());
         images.after.extend(writer.reader().read_all(&returned)?)?;
         let mut outcome = Outcome::from_rows(returned, writer.mode);
         outcome.result = writer.last_exec_result().await?;
@@ -240,10 +232,7 @@ impl<'s> Update<'s> {
                 return Err(key_change_error(entity, column));
             }
             return Err(Error::unsupported(
-                format!(
-                    "changing the primary key of `{}` with an expression",
-                    entity.label
-                ),
+                format!("changing the primary key of `{entity}` with an expression"),
                 "the new keys are not known in advance, so the rows could not be read back; set the key to \
                  a value",
             ));
@@ -253,9 +242,7 @@ impl<'s> Update<'s> {
 
     /// Runs the caller's statement on MySQL, and reads its one row back.
     async fn run_on_one_row(&self) -> Result<(Images, Outcome), DbErr> {
-        let Self {
-            writer, clauses, ..
-        } = *self;
+        let (writer, clauses) = (self.writer, self.clauses);
         let target = writer.target(clauses)?;
         let outcome = Outcome::from_result(writer.plan.write.execute(writer.conn).await?);
         let mut after = Spool::default();
@@ -266,7 +253,7 @@ impl<'s> Update<'s> {
                 return Err(updated_row_not_found(writer.entity).into());
             }
         }
-        Ok((Images::after(after), outcome))
+        Ok((Images::new(Spool::default(), after), outcome))
     }
 
     /// Verifies that an update on MySQL wrote exactly the `locked` rows, or none, and reads them.
@@ -325,11 +312,7 @@ impl<'s> Update<'s> {
     async fn pair(&self, images: &mut Images, scope: Scope) -> Result<(), Failure> {
         let entity = self.writer.entity;
         let skipped = self.skipped_keys(images).await?;
-        let Images {
-            before,
-            after,
-            before_indexes,
-        } = images;
+        let Images { before, after, .. } = images;
         // A randomly keyed hash of 128 bits stands for each key. A map of the keys themselves would
         // take most of a large update's memory.
         let state = RandomState::new();
@@ -349,15 +332,11 @@ impl<'s> Update<'s> {
         if candidates.windows(2).any(|pair| pair[0].0 == pair[1].0) {
             return Err(non_unique_key(entity).into());
         }
-        before_indexes.reserve_exact(after.len());
+        let mut before_indexes = Vec::with_capacity(after.len());
         for range in after.chunks(entity) {
             for key in after.keys(range)? {
                 let found = candidates.binary_search_by_key(&fingerprint(&key), |entry| entry.0);
-                before_indexes.push(
-                    found
-                        .ok()
-                        .and_then(|position| candidates[position].1.take()),
-                );
+                before_indexes.push(found.ok().and_then(|at| candidates[at].1.take()));
             }
         }
         if scope == Scope::Original && self.writer.has_returning() && before_indexes.contains(&None)
@@ -367,6 +346,7 @@ impl<'s> Update<'s> {
         if after.len() > before.len() {
             return Err(non_unique_key(entity).into());
         }
+        images.before_indexes = before_indexes;
         Ok(())
     }
 
@@ -395,21 +375,15 @@ impl<'s> Update<'s> {
     /// Replaces each returned row with its current version. If a row references itself or another
     /// updated row, the foreign key changes it again after the UPDATE has returned it.
     async fn reload_after_cascade(&self, mut returned: Spool) -> Result<Spool, DbErr> {
-        let Reader {
-            conn,
-            entity,
-            whole_rows,
-        } = self.writer.reader();
+        let Writer { conn, entity, .. } = *self.writer;
+        let whole_rows = self.writer.reader().whole_rows;
         let mut reloaded = Spool::default();
         for range in returned.chunks(entity) {
             let keys = returned.keys(range.clone())?;
             let mut current = read_after_cascade(conn, entity, &keys, whole_rows).await?;
             for (index, key) in range.zip(&keys) {
-                reloaded.push(
-                    current
-                        .remove(key)
-                        .map_or_else(|| returned.take(index), Ok)?,
-                )?;
+                let row = current.remove(key).map_or_else(|| returned.take(index), Ok);
+                reloaded.push(row?)?;
             }
         }
         Ok(reloaded)
@@ -472,11 +446,7 @@ impl<'s> Update<'s> {
     /// only in these parts. Pairing by the whole new key could fail, because the database may store
     /// an assigned value in a different format.
     fn unassigned_key_parts(&self, key: &[Value]) -> Key {
-        let is_assigned = |index: usize| {
-            self.key_assignments
-                .iter()
-                .any(|assignment| assignment.index == index)
-        };
+        let is_assigned = |index: usize| self.key_assignments.iter().any(|it| it.index == index);
         (0..key.len())
             .filter(|&index| !is_assigned(index))
             .map(|index| key[index].clone())
@@ -488,8 +458,7 @@ impl<'s> Update<'s> {
 fn updated_row_not_found(entity: &AnyEntity) -> Error {
     Error::unsupported(
         format!(
-            "changing the primary key of `{}` to a value that is stored in a different format",
-            entity.label
+            "changing the primary key of `{entity}` to a value that is stored in a different format"
         ),
         "the row was not found under its new key; set the key in the format that the database stores",
     )

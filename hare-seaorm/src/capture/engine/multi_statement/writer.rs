@@ -40,11 +40,8 @@ impl<'w> Writer<'w> {
     /// Returns a reader for whole rows if the caller or the events need them, and for keys
     /// otherwise.
     pub(super) fn reader(&self) -> Reader<'_> {
-        Reader {
-            conn: self.conn,
-            entity: self.entity,
-            whole_rows: self.mode.needs_whole_rows(self.entity),
-        }
+        let whole_rows = self.mode.needs_whole_rows(self.entity);
+        Reader::new(self.conn, self.entity, whole_rows)
     }
 
     /// Returns a `RETURNING` clause with the columns that the [reader](Self::reader) needs.
@@ -64,10 +61,8 @@ impl<'w> Writer<'w> {
 
     /// Adds the [`mark`] to a statement that also changes the rows of `cascade`.
     pub(super) fn marked(&self, statement: Clauses, cascade: &DependentRows) -> Clauses {
-        statement.and_where(mark::expr(
-            self.conn,
-            cascade.entities().chain([self.entity]),
-        ))
+        let entities = cascade.entities().chain([self.entity]);
+        statement.and_where(mark::expr(self.conn, entities))
     }
 
     /// Returns `true` if `RETURNING` can be used on this database.
@@ -189,9 +184,8 @@ impl<'w> Writer<'w> {
             // An unqualified column could also belong to a table of the `FROM` clause.
             let qualifier = self.plan.write.qualifier();
             let columns = entity.columns_to_read(reader.whole_rows);
-            Query::returning().exprs(
-                columns.map(|column| column.cast_for_select(column.aliased_expr(Some(&qualifier)))),
-            )
+            Query::returning()
+                .exprs(columns.map(|column| column.aliased_select_expr(Some(&qualifier))))
         } else {
             entity.returning(backend, reader.whole_rows)
         };

@@ -19,13 +19,12 @@
 //! <https://github.com/postgres/postgres/blob/master/src/backend/executor/README>). The statement
 //! thus keeps its own plan, and needs neither a join nor a unique key.
 
-use sea_orm::sea_query::{Expr, PostgresQueryBuilder, Query};
+use sea_orm::sea_query::{Expr, PostgresQueryBuilder};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::value_kind::ValueKind;
-use crate::capture::sql::Assignment;
-use crate::capture::sql::quoted;
+use crate::capture::sql::{Assignment, expr_text, quoted};
 
 /// The SQL to save instead of the old row's JSON ([`image`]) when it only matters whether the row
 /// existed.
@@ -109,10 +108,7 @@ fn row_identity(mut parts: Vec<String>) -> String {
 /// proposed value. Returns `None` for any other assignment.
 fn value_after_update(table: &str, column: &Column, assignments: &[Assignment]) -> Option<String> {
     let name = quoted(column.name);
-    let Some(assignment) = assignments
-        .iter()
-        .find(|assignment| assignment.column == column.name)
-    else {
+    let Some(assignment) = assignments.iter().find(|it| it.column == column.name) else {
         return Some(format!("{table}.{name}"));
     };
     let excluded = format!("\"excluded\".{name}");
@@ -130,7 +126,7 @@ pub(crate) fn image<'c>(
     encode: impl Fn(&ValueKind, &str) -> Option<String>,
 ) -> Option<String> {
     let member = |column: &Column| {
-        let value = encode(column.kind.as_ref()?, &old_value(table, column)?)?;
+        let value = encode(column.kind.as_ref()?, &old_value(table, column))?;
         Some(format!("{value} AS {}", quoted(column.field)))
     };
     let members = columns.map(member).collect::<Option<Vec<_>>>()?;
@@ -141,11 +137,8 @@ pub(crate) fn image<'c>(
 }
 
 /// Returns SQL for a column of the old row, in the form that the model reads.
-pub(crate) fn old_value(table: &str, column: &Column) -> Option<String> {
+pub(crate) fn old_value(table: &str, column: &Column) -> String {
     let stored = Expr::cust(format!("{table}.{}", quoted(column.name)));
-    // To get the expression as text, render it as a SELECT and remove the keyword.
-    let select = Query::select()
-        .expr(column.cast_for_select(stored))
-        .to_string(PostgresQueryBuilder);
-    Some(format!("({})", select.strip_prefix("SELECT ")?))
+    let value = expr_text(column.cast_for_select(stored), PostgresQueryBuilder);
+    format!("({value})")
 }

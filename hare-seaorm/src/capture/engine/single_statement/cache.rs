@@ -101,29 +101,19 @@ impl StatementCache {
         if let Some(kind) = *self.table_kind.lock() {
             return Ok(kind);
         }
-        let Some(table) = inspect_table(conn, entity).await? else {
+        let Some((kind, cascades_on_delete)) = inspect_table(conn, entity).await? else {
             // Cache nothing, because a migration may still create it as a view.
             return Ok(TableKind::Ordinary);
         };
         self.cascades_on_delete
-            .fetch_or(table.cascades_on_delete, Ordering::Relaxed);
-        self.set_table_kind(table.kind);
-        Ok(table.kind)
+            .fetch_or(cascades_on_delete, Ordering::Relaxed);
+        self.set_table_kind(kind);
+        Ok(kind)
     }
 
-    /// Returns true if the guard of `statement` has fired before. All guarded upserts of an entity
-    /// share one flag.
-    pub(super) fn has_guard_fired(&self, statement: &CachedStatement) -> bool {
-        self.guard_flag(statement).load(Ordering::Relaxed)
-    }
-
-    /// Records that the guard of `statement` has fired. The record is never reset.
-    pub(super) fn mark_guard_fired(&self, statement: &CachedStatement) {
-        self.guard_flag(statement).store(true, Ordering::Relaxed);
-    }
-
-    /// Returns the flag that records whether the guard of `statement` has fired.
-    fn guard_flag<'a>(&'a self, statement: &'a CachedStatement) -> &'a AtomicBool {
+    /// Returns the flag that records whether the guard of `statement` has fired. It is never reset.
+    /// All guarded upserts of an entity share one flag.
+    pub(super) fn guard_flag<'a>(&'a self, statement: &'a CachedStatement) -> &'a AtomicBool {
         if statement.is_guarded_upsert {
             &self.upsert_guard_fired
         } else {

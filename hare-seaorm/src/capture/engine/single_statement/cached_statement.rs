@@ -9,7 +9,6 @@ use sea_orm::DbBackend;
 
 use super::event::{EventSpec, insert_prefix, select_events};
 use super::outbox_columns;
-use super::returned::ReturnedColumns;
 use super::rewrite::RewrittenWrite;
 use super::target::Target;
 use super::template::Template;
@@ -57,7 +56,13 @@ impl CachedStatement {
             return None;
         }
         let target = Target::declared(entity);
-        let event_rows = select_all_events(entity, &target, &write.returned, &captured)?;
+        let mut event_rows = Template::default();
+        for (index, event) in captured.iter().enumerate() {
+            if index > 0 {
+                event_rows.push(" UNION ALL ");
+            }
+            event_rows.append(select_events(entity, &target, &write.returned, event)?);
+        }
 
         let aliases: Vec<String> = write.returned.aliases().collect();
         let mut sql = Template::from_text(format!(
@@ -103,24 +108,6 @@ impl CachedStatement {
             guard_fired: AtomicBool::new(false),
         })
     }
-}
-
-/// Returns a query for the outbox rows of all `events`, or `None` if a value can only be encoded in
-/// Rust.
-fn select_all_events(
-    entity: &AnyEntity,
-    target: &Target,
-    returned: &ReturnedColumns<'_>,
-    events: &[&EventSpec],
-) -> Option<Template> {
-    let mut sql = Template::default();
-    for (index, event) in events.iter().enumerate() {
-        if index > 0 {
-            sql.push(" UNION ALL ");
-        }
-        sql.append(select_events(entity, target, returned, event)?);
-    }
-    Some(sql)
 }
 
 /// Returns the INSERT of the event `rows` into the outbox.

@@ -57,7 +57,7 @@ pub(super) fn fall_back_or_fail(
         return Err(refusal.into());
     }
     if is_rejected_by_extension(&error) {
-        let what = format!("this write of `{}` in one statement", entity.label);
+        let what = format!("this write of `{entity}` in one statement");
         let reason = format!(
             "if it works without capture on a Citus table or a TimescaleDB hypertable, \
              {PORTABLE_HINT} ({error})"

@@ -10,15 +10,7 @@ use crate::capture::data::operation::Operation;
 use crate::capture::data::options::{EnvelopeForm, Payload};
 use crate::capture::engine::write::{Action, Write};
 use crate::error::Error;
-use crate::json::{EncodeError, MAX_JSON_DEPTH, check_depth, write_value};
-
-/// The limit that a document exceeds.
-enum DepthViolation {
-    /// The document is too deep for a column of any event.
-    Column(EncodeError),
-    /// The document is too deep only because a CloudEvent adds one more level.
-    CloudEvent(EncodeError),
-}
+use crate::json::{MAX_JSON_DEPTH, check_depth, write_value};
 
 /// Checks the depth of the JSON documents among the `parameters` of `write`.
 ///
@@ -40,8 +32,16 @@ pub(super) fn check_json_depth(
         if !matches!(parameter, Value::Json(Some(_))) {
             continue;
         }
-        let Err(violation) = check_document(entity, parameter) else {
-            continue;
+        // In a CloudEvent, the document is nested in three objects, as in
+        // `{"data": {"after": {"column": ...}}}`. One bracket stands for each object.
+        let mut text = "[[[".to_owned();
+        // `write_value` ignores these brackets. It checks the document's own depth, against a limit
+        // that leaves room for the two objects of a plain event.
+        let (error, fits_plain_event) = match write_value(&mut text, parameter) {
+            Err(error) => (error, false),
+            Ok(()) if entity.envelope != EnvelopeForm::CloudEvents => continue,
+            Ok(()) if let Err(error) = check_depth(&text, MAX_JSON_DEPTH) => (error, true),
+            Ok(()) => continue,
         };
         let fields = fields_set_to(entity, write, parameter);
         let image_field = fields
@@ -50,27 +50,11 @@ pub(super) fn check_json_depth(
         if image_field.is_none() && !fields.is_empty() {
             continue;
         }
-        return Err(match (violation, image_field) {
-            (DepthViolation::CloudEvent(error), _) => error.into_validation("the CloudEvent"),
-            (DepthViolation::Column(error), Some(field)) => {
-                error.into_validation(format!("the column `{field}`"))
-            }
-            (DepthViolation::Column(error), None) => error.into_validation("a JSON document"),
+        return Err(match image_field {
+            _ if fits_plain_event => error.into_validation("the CloudEvent"),
+            Some(field) => error.into_validation(format!("the column `{field}`")),
+            None => error.into_validation("a JSON document"),
         });
-    }
-    Ok(())
-}
-
-/// Checks that `document` would fit into an event of the entity.
-fn check_document(entity: &AnyEntity, document: &Value) -> Result<(), DepthViolation> {
-    // In a CloudEvent, the document is nested in three objects, as in
-    // `{"data": {"after": {"column": ...}}}`. One bracket stands for each object.
-    let mut text = "[[[".to_owned();
-    // `write_value` ignores these brackets. It checks the document's own depth, against a limit
-    // that leaves room for the two objects of a plain event.
-    write_value(&mut text, document).map_err(DepthViolation::Column)?;
-    if entity.envelope == EnvelopeForm::CloudEvents {
-        check_depth(&text, MAX_JSON_DEPTH).map_err(DepthViolation::CloudEvent)?;
     }
     Ok(())
 }

@@ -41,10 +41,8 @@ pub(super) fn topic(
     };
     sql.push("concat(");
     sql.push_constant(&spell(&start));
-    sql.push(&format!(
-        ", {}, ",
-        tenant_segment(returned, entity.tenant()?)?
-    ));
+    let tenant = tenant_segment(returned, entity.tenant()?)?;
+    sql.push(&format!(", {tenant}, "));
     sql.push_constant(&spell(&end));
     sql.push(")");
     Some(sql)
@@ -52,15 +50,11 @@ pub(super) fn topic(
 
 /// Returns SQL for the tenant's [segment](crate::capture::event::tenant::segment).
 fn tenant_segment(returned: &ReturnedColumns<'_>, column: &Column) -> Option<String> {
-    let (kind, value) = (
-        column.kind.as_ref()?,
-        returned.value(RowVersion::Written, column)?,
-    );
+    let kind = column.kind.as_ref()?;
+    let value = returned.value(RowVersion::Written, column)?;
     // A regular expression fails under a nondeterministic collation.
-    let text = format!(
-        "concat({}) COLLATE \"C\"",
-        key_column_text(returned, column)?
-    );
+    let text = key_column_text(returned, column)?;
+    let text = format!("concat({text}) COLLATE \"C\"");
     let encoding = if kind.is_integer() || kind.element == ArrayType::Uuid {
         String::new()
     } else {
@@ -102,6 +96,7 @@ pub(super) fn ordering_key(
     returned: &ReturnedColumns<'_>,
     operation: Operation,
 ) -> Option<Template> {
+    let operation_text = operation.past_tense();
     let mut segments = Vec::new();
     let mut null_checks = Vec::new();
     for piece in pieces {
@@ -114,12 +109,7 @@ pub(super) fn ordering_key(
                 null_checks.push(format!("{value} IS NULL"));
                 Segment::Columns(vec![column])
             }
-            _ => Segment::Literal(piece_text(
-                entity,
-                &entity.label,
-                operation.past_tense(),
-                piece,
-            )?),
+            _ => Segment::Literal(piece_text(entity, &entity.label, operation_text, piece)?),
         });
     }
     let key = limited_text(returned, &segments)?;
@@ -200,12 +190,8 @@ fn concat_segments(returned: &ReturnedColumns<'_>, segments: &[Segment<'_>]) -> 
         match segment {
             Segment::Literal(text) => sql.push_constant(text),
             Segment::Columns(columns) => {
-                for (column_index, column) in columns.iter().enumerate() {
-                    if column_index > 0 {
-                        sql.push(", ':', ");
-                    }
-                    sql.push(&key_column_text(returned, column)?);
-                }
+                let texts = columns.iter().map(|it| key_column_text(returned, it));
+                sql.push(&texts.collect::<Option<Vec<_>>>()?.join(", ':', "));
             }
         }
     }

@@ -42,6 +42,8 @@ mod template;
 pub(crate) mod trigger_event;
 mod unchanged;
 
+use std::sync::atomic::Ordering;
+
 use sea_orm::{ConnectionTrait, DbErr};
 
 use self::assemble::{AssembledStatement, assemble};
@@ -92,7 +94,7 @@ pub(super) async fn run(conn: Conn<'_>, request: &Request<'_>) -> Result<Attempt
     let Some(cached) = cache.get_or_build(shape, request) else {
         return Ok(Attempt::Fallback(Fallback::Statement));
     };
-    if cache.has_guard_fired(&cached) {
+    if cache.guard_flag(&cached).load(Ordering::Relaxed) {
         return Ok(Attempt::Fallback(Fallback::Cascade));
     }
     if upsert_may_cascade(conn, entity, &cached.upserted_columns).await? {
@@ -115,7 +117,7 @@ pub(super) async fn run(conn: Conn<'_>, request: &Request<'_>) -> Result<Attempt
         Err(error) => guard::is_guard_error(error),
     };
     if guard_fired {
-        cache.mark_guard_fired(&cached);
+        cache.guard_flag(&cached).store(true, Ordering::Relaxed);
         return Ok(Attempt::Fallback(Fallback::Cascade));
     }
     match result {

@@ -1,20 +1,17 @@
 //! SQL that copies values from the written row to the custom columns of its outbox. This module is
 //! the counterpart of `capture/event/outbox_columns.rs`.
 
-use sea_orm::sea_query::{ArrayType, Expr, PostgresQueryBuilder, Query};
+use sea_orm::sea_query::{ArrayType, Expr, PostgresQueryBuilder};
 
 use super::returned::{ReturnedColumns, RowVersion};
 use super::target::Target;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::sql::quoted;
+use crate::capture::sql::{expr_text, quoted};
 
 /// Returns the quoted names of the entity's `outbox_columns`, each preceded by a comma.
 pub(super) fn names(entity: &AnyEntity) -> String {
-    join(
-        entity
-            .outbox_columns()
-            .map(|(target, _)| quoted(target.name)),
-    )
+    let columns = entity.outbox_columns();
+    join(columns.map(|(target, _)| quoted(target.name)))
 }
 
 /// Returns aliases for the [`values`], each preceded by a comma. Unlike the [`names`], they cannot
@@ -48,11 +45,8 @@ pub(super) fn values(
             values.push(format!("CAST({value} AS {column_type})"));
             continue;
         }
-        // To get the expression as text, render it as a SELECT and remove the keyword.
-        let select = Query::select()
-            .expr((target.save_as)(Expr::cust(value)))
-            .to_string(PostgresQueryBuilder);
-        values.push(select.strip_prefix("SELECT ")?.to_owned());
+        let saved = (target.save_as)(Expr::cust(value));
+        values.push(expr_text(saved, PostgresQueryBuilder));
     }
     Some(join(values.into_iter()))
 }

@@ -75,7 +75,7 @@ impl<'e> ReturnedColumns<'e> {
         let old = self
             .old
             .iter()
-            .map(|column| column.cast_for_select(column.aliased_expr(Some("old"))));
+            .map(|column| column.aliased_select_expr(Some("old")));
         Query::returning().exprs(written.chain(old).chain(extra))
     }
 

@@ -124,13 +124,8 @@ fn rewrite_upsert<'e>(
     let assignments = parts.assignments();
     let table = quoted(&write.qualifier());
     let mut returned = ReturnedColumns::new(entity, shape.mode);
-    let saved = save_old_row(
-        entity,
-        &table,
-        upserted_fields(entity, assignments),
-        assigns_key,
-        &mut returned,
-    )?;
+    let fields = upserted_fields(entity, assignments);
+    let saved = save_old_row(entity, &table, fields, assigns_key, &mut returned)?;
     let old_row = OldRowSql::of_upsert(entity, &table, assignments, &saved.text);
 
     let was = Expr::cust(old_row.returning);
@@ -184,7 +179,7 @@ fn rewrite_update<'e>(
     let mut returned = ReturnedColumns::new(entity, shape.mode);
     // An unqualified column could also belong to a table of the `FROM` clause.
     let qualifier = write.qualifier();
-    let written = |column: &Column| column.cast_for_select(column.aliased_expr(Some(&qualifier)));
+    let written = |column: &Column| column.aliased_select_expr(Some(&qualifier));
 
     if entity.needs_old_rows() || assigns_key {
         let table = quoted(&qualifier);
@@ -204,12 +199,8 @@ fn rewrite_update<'e>(
         }
     }
 
-    let event = EventSpec::for_update(
-        entity,
-        &mut returned,
-        Changed::Assigned(fields),
-        assigns_key,
-    )?;
+    let changed = Changed::Assigned(fields);
+    let event = EventSpec::for_update(entity, &mut returned, changed, assigns_key)?;
     let mut postconditions = Vec::new();
     if entity.has_fixed_columns() {
         let fixed = entity.fixed_columns();

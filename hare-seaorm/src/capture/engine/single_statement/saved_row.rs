@@ -56,7 +56,7 @@ pub(super) fn save_old_row<'e>(
         part_count += 1;
         format!("split_part(\"hare_written\".\"was\", chr(1), {part_count})")
     };
-    let old_value = |column: &Column| old_row::old_value(table, column);
+    let old_value = |column: &Column| Some(old_row::old_value(table, column));
     let mut changes = None;
     if entity.skips_unchanged() {
         let old = Fingerprints::of(entity, old_value)?;
@@ -128,7 +128,7 @@ impl BeforeImage {
         // character can separate the two parts. The second part may be empty, but must exist if
         // fingerprints follow it.
         let entries = if has_entries {
-            exact::entries(entity, |column| old_row::old_value(table, column))?
+            exact::entries(entity, |column| Some(old_row::old_value(table, column)))?
         } else {
             "''".to_owned()
         };

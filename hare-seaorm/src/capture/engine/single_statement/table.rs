@@ -9,13 +9,6 @@ use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::sql::quoted_table;
 use crate::connection::{Conn, attribution};
 
-/// The properties of a table that decide whether a write to it can be a single statement.
-pub(super) struct TableInfo {
-    pub(super) kind: TableKind,
-    /// Whether deleting a row triggers a foreign key action that changes other rows.
-    pub(super) cascades_on_delete: bool,
-}
-
 /// Whether a table can be written inside a `WITH` clause, and with which restriction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TableKind {
@@ -28,7 +21,8 @@ pub(super) enum TableKind {
     HasRules,
 }
 
-/// Queries the catalog for the entity's table. Returns `None` if it does not exist.
+/// Queries the catalog for the entity's table. Returns its kind, and whether deleting a row
+/// triggers a foreign key action that changes other rows. Returns `None` if it does not exist.
 ///
 /// This has to run before the entity's first write, because just attempting the write is unsafe:
 ///
@@ -39,7 +33,7 @@ pub(super) enum TableKind {
 pub(super) async fn inspect_table(
     conn: Conn<'_>,
     entity: &AnyEntity,
-) -> Result<Option<TableInfo>, DbErr> {
+) -> Result<Option<(TableKind, bool)>, DbErr> {
     let query = Query::select()
         // Also true for a view, which PostgreSQL implements as a rule.
         .expr(Expr::cust("c.relhasrules"))
@@ -69,8 +63,5 @@ pub(super) async fn inspect_table(
     } else {
         TableKind::Ordinary
     };
-    Ok(Some(TableInfo {
-        kind,
-        cascades_on_delete: !has_no_cascade,
-    }))
+    Ok(Some((kind, !has_no_cascade)))
 }

@@ -41,14 +41,14 @@ pub(crate) fn insert_event(
     } else {
         EventSpec::for_all_rows(operation)
     };
-    let values = returned.columns().map(|(version, column)| {
+    let mut values = returned.columns().map(|(version, column)| {
         let is_old = version == RowVersion::Old || operation == Operation::Delete;
         old_value(if is_old { "old" } else { "new" }, column)
     });
     let mut sql = Template::from_text(format!(
         "WITH \"hare_written\" ({}) AS (SELECT {}{clauses})",
         returned.aliases().join(", "),
-        values.collect::<Option<Vec<_>>>()?.join(", ")
+        values.join(", ")
     ));
     let rows = select_events(entity, target, &returned, &event)?;
     let insert = insert_events(entity, target, rows, event.changes.is_some(), &mut sql);
@@ -74,8 +74,8 @@ impl KeyChecks {
     /// Returns `None` if a value can only be encoded in Rust. Each check also requires `condition`.
     pub(crate) fn new(entity: &AnyEntity, condition: &str) -> Option<Self> {
         let columns = checked_columns(entity, true);
-        let old = fingerprints(columns.clone(), |column| old_value("old", column))?;
-        let new = fingerprints(columns, |column| old_value("new", column))?;
+        let old = fingerprints(columns.clone(), |column| Some(old_value("old", column)))?;
+        let new = fingerprints(columns, |column| Some(old_value("new", column)))?;
         let update = reject_differences(entity, condition, &old, &new);
         // A move to another primary key emits a delete and an insert, so it needs no check.
         let old = &old[..entity.fixed_columns().count()];
@@ -86,7 +86,9 @@ impl KeyChecks {
             });
         }
         let identity = |row: &str| {
-            let key = fingerprint(entity.key(), &|column: &Column| old_value(row, column))?;
+            let key = fingerprint(entity.key(), &|column: &Column| {
+                Some(old_value(row, column))
+            })?;
             Some(format!("concat({STATEMENT_ID}, hare_table, {key})"))
         };
         let (old_identity, new_identity) = (identity("old")?, identity("new")?);

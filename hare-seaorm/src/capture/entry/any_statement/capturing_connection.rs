@@ -6,7 +6,6 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 use super::target::target_entity;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
-use crate::capture::data::table_name::TableName;
 use crate::capture::engine::capture_off;
 use crate::capture::engine::plan::Plan;
 use crate::capture::engine::run::{Handled, run};
@@ -88,21 +87,18 @@ impl<'a> CapturingConnection<'a> {
         statement: DataStatement<'_>,
         returns: ReturnKind,
     ) -> Result<Handled<StatementOutput>, DbErr> {
-        let call = PlainCall::returning_rows(returns == ReturnKind::Rows);
-        let result = self.plan_and_run(statement, returns).await;
-        result.map_err(|error| call.convert(error))
+        let returns_rows = returns == ReturnKind::Rows;
+        let result = self.plan_and_run(statement, returns_rows).await;
+        result.map_err(|error| PlainCall::returning_rows(returns_rows).convert(error))
     }
 
     async fn plan_and_run(
         &self,
         statement: DataStatement<'_>,
-        returns: ReturnKind,
+        returns_rows: bool,
     ) -> Result<Handled<StatementOutput>, DbErr> {
-        if self.conn.is_mock() {
-            return Ok(Handled::Passthrough);
-        }
         let is_from_builder = matches!(self.source, EntitySource::Builder { .. });
-        if !is_from_builder && !self.conn.captures_statements() {
+        if self.conn.is_mock() || (!is_from_builder && !self.conn.captures_statements()) {
             return Ok(Handled::Passthrough);
         }
         let Some(mut write) = Write::of(statement, self.conn.backend()) else {
@@ -115,27 +111,37 @@ impl<'a> CapturingConnection<'a> {
         if capture_off::checks_with_clauses(self.conn) {
             write.check_with_clause(self.conn, is_from_builder).await?;
         }
+        let table = match self.source {
+            EntitySource::Builder { entity, .. } => &entity.table,
+            EntitySource::Table if let Some(table) = write.tables.first() => table,
+            EntitySource::Table => return Ok(Handled::Passthrough),
+        };
         if is_capture_off() {
-            return Box::pin(self.run_without_capture(write, returns)).await;
+            let output = Box::pin(capture_off::run(self.conn, table, &write, returns_rows)).await?;
+            return Ok(output.map_or(Handled::Passthrough, Handled::Captured));
         }
-        let table = write.tables.first().cloned();
-        let (entity, mode) = match (self.source, table) {
-            (EntitySource::Builder { entity, mode }, _) => (entity, mode),
-            (EntitySource::Table, None) => return Ok(Handled::Passthrough),
-            (EntitySource::Table, Some(name)) => match resolve_table(self.conn, &name).await? {
-                Some(table) => (
-                    target_entity(self.conn, table, statement)?,
-                    ResultMode::Result,
-                ),
-                None => return self.run_on_uncaptured_table(name, write, returns).await,
-            },
+        let (entity, mode) = match self.source {
+            EntitySource::Builder { entity, mode } => (entity, mode),
+            EntitySource::Table => {
+                let Some(captured) = resolve_table(self.conn, table).await? else {
+                    // A write to an uncaptured table can still cascade to captured rows.
+                    let cascades = uncaptured::look_up_cascades(self.conn, table, &write).await?;
+                    let Some(cascades) = cascades else {
+                        return Ok(Handled::Passthrough);
+                    };
+                    let output = uncaptured::run(self.conn, write, cascades, returns_rows).await?;
+                    return Ok(Handled::Captured(output));
+                };
+                let entity = target_entity(self.conn, captured, statement)?;
+                (entity, ResultMode::Result)
+            }
         };
         let has_returning = !write.returning.is_empty();
         let mut returning_check = Ok(());
         if !is_from_builder {
             // The statement may say `public.loan` where the entity says `loan`, or vice versa.
             write.tables[0].clone_from(&entity.table);
-            if returns == ReturnKind::Rows && has_returning {
+            if returns_rows && has_returning {
                 returning_check = check_returning(entity, &write, self.conn.backend());
             }
         }
@@ -145,58 +151,16 @@ impl<'a> CapturingConnection<'a> {
         // Report an unsupported `RETURNING` clause only now that the write is known to be captured.
         // A statement that produces no events may have any clause.
         returning_check?;
-        let output = match returns {
-            ReturnKind::ExecResult => {
-                let outcome = run(self.conn, plan, mode).await?;
-                StatementOutput::Result(outcome.into_result(self.conn).await?)
-            }
-            ReturnKind::Rows if !has_returning => {
-                run(self.conn, plan, ResultMode::Count).await?;
-                StatementOutput::Rows(Vec::new())
-            }
-            ReturnKind::Rows => {
-                StatementOutput::Rows(run(self.conn, plan, ResultMode::Rows).await?.rows)
-            }
+        let output = if !returns_rows {
+            let outcome = run(self.conn, plan, mode).await?;
+            StatementOutput::Result(outcome.into_result(self.conn).await?)
+        } else if has_returning {
+            StatementOutput::Rows(run(self.conn, plan, ResultMode::Rows).await?.rows)
+        } else {
+            run(self.conn, plan, ResultMode::Count).await?;
+            StatementOutput::Rows(Vec::new())
         };
         Ok(Handled::Captured(output))
-    }
-
-    /// Implements [`run`](Self::run) inside `without_capture`.
-    async fn run_without_capture(
-        &self,
-        write: Write,
-        returns: ReturnKind,
-    ) -> Result<Handled<StatementOutput>, DbErr> {
-        let conn = self.conn;
-        let table = match self.source {
-            EntitySource::Builder { entity, .. } => Some(&entity.table),
-            EntitySource::Table => write.tables.first(),
-        };
-        let Some(table) = table else {
-            return Ok(Handled::Passthrough);
-        };
-        let output = capture_off::run(conn, table, &write, returns == ReturnKind::Rows).await?;
-        Ok(output.map_or(Handled::Passthrough, Handled::Captured))
-    }
-
-    /// Runs a write to an uncaptured table, and emits events for the captured rows that it cascades
-    /// to.
-    ///
-    /// Returns [`Handled::Passthrough`], without running the write, if the write cannot cascade to
-    /// captured rows.
-    async fn run_on_uncaptured_table(
-        &self,
-        table: TableName,
-        write: Write,
-        returns: ReturnKind,
-    ) -> Result<Handled<StatementOutput>, DbErr> {
-        let Some(cascades) = uncaptured::look_up_cascades(self.conn, &table, &write).await? else {
-            return Ok(Handled::Passthrough);
-        };
-        let returns_rows = returns == ReturnKind::Rows;
-        uncaptured::run(self.conn, table, write, cascades, returns_rows)
-            .await
-            .map(Handled::Captured)
     }
 }
 
@@ -223,10 +187,7 @@ fn check_returning(entity: &AnyEntity, write: &Write, backend: DbBackend) -> Res
         return Ok(());
     }
     Err(Error::unsupported(
-        format!(
-            "a custom RETURNING clause in a statement on `{}`",
-            entity.label
-        ),
+        format!("a custom RETURNING clause in a statement on `{entity}`"),
         "capture uses RETURNING to build the events; use SeaORM's `exec_with_returning`, or read \
          the rows afterwards",
     ))

@@ -33,11 +33,7 @@ pub(super) fn target_entity(
     let preferred_id = conn
         .preferred_entity()
         .or_else(|| expected::take_entity(&build_statement(statement, conn.backend())));
-    let preferred = table
-        .entities
-        .iter()
-        .find(|entity| Some(entity.id) == preferred_id);
-    if let Some(entity) = preferred {
+    if let Some(entity) = table.entities.iter().find(|it| Some(it.id) == preferred_id) {
         return Ok(*entity);
     }
     let captures_operation = |operations: Operations| match statement {
@@ -54,9 +50,8 @@ pub(super) fn target_entity(
         (Some(first), Some(second)) => Err(Error::unsupported(
             format!("a statement on the table `{}`", table.name),
             format!(
-                "the table is captured by both `{}` and `{}`, and the statement does not identify \
-                 the entity; use the entity's own method",
-                first.label, second.label
+                "the table is captured by both `{first}` and `{second}`, and the statement does not identify \
+                 the entity; use the entity's own method"
             ),
         )
         .into()),
@@ -67,9 +62,7 @@ pub(super) fn target_entity(
             let mut entities = table.entities.iter();
             let checking =
                 entities.find(|entity| entity.has_fixed_columns() || entity.has_fixed_key());
-            checking.or(table.entities.first()).copied().ok_or_else(|| {
-                DbErr::Custom("internal error: a captured table has no entity".to_owned())
-            })
+            Ok(*checking.unwrap_or(&table.entities[0]))
         }
     }
 }

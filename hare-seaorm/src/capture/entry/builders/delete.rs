@@ -43,11 +43,7 @@ impl_query_filter!(DeleteMany<E: EntityTrait>, DeleteStatement);
 
 impl<E: CapturedEntity> DeleteOne<E> {
     /// Creates a builder that deletes the row of `model`.
-    pub fn new<A, M>(model: M) -> Self
-    where
-        A: ActiveModelTrait<Entity = E>,
-        M: IntoActiveModel<A>,
-    {
+    pub fn new<A: ActiveModelTrait<Entity = E>, M: IntoActiveModel<A>>(model: M) -> Self {
         Self {
             inner: sea_orm::Delete::one(model),
         }
@@ -65,21 +61,18 @@ impl<E: CapturedEntity> DeleteOne<E> {
     }
 
     /// Deletes the row and returns the number of deleted rows.
-    pub fn exec<'a, C>(self, db: &'a C) -> BoxFuture<'a, Result<DeleteResult, DbErr>>
-    where
-        C: ConnectionTrait,
-    {
+    pub fn exec<'a, C: ConnectionTrait>(
+        self,
+        db: &'a C,
+    ) -> BoxFuture<'a, Result<DeleteResult, DbErr>> {
         Box::pin(async move { self.validate()?.exec(db).await })
     }
 
     /// Deletes the row and returns it, or `None` if no row matched. Requires `RETURNING` support.
-    pub fn exec_with_returning<'a, C>(
+    pub fn exec_with_returning<'a, C: ConnectionTrait>(
         self,
         db: &'a C,
-    ) -> BoxFuture<'a, Result<Option<E::Model>, DbErr>>
-    where
-        C: ConnectionTrait,
-    {
+    ) -> BoxFuture<'a, Result<Option<E::Model>, DbErr>> {
         Box::pin(async move { self.validate()?.exec_with_returning(db).await })
     }
 }
@@ -94,10 +87,7 @@ impl<E: CapturedEntity> TryFrom<DeleteOne<E>> for ValidatedDeleteOne<E> {
 
 impl<E: CapturedEntity> ValidatedDeleteOne<E> {
     /// Creates a builder that deletes the row with the primary key `key`.
-    pub fn by_id<T>(key: T) -> Self
-    where
-        T: Into<<E::PrimaryKey as PrimaryKeyTrait>::ValueType>,
-    {
+    pub fn by_id<T: Into<<E::PrimaryKey as PrimaryKeyTrait>::ValueType>>(key: T) -> Self {
         Self {
             inner: <E as EntityTrait>::delete_by_id(key),
         }

@@ -143,11 +143,7 @@ macro_rules! shared_methods {
     };
 }
 
-impl<A> Insert<A>
-where
-    A: ActiveModelTrait + Send,
-    A::Entity: CapturedEntity,
-{
+impl<A: ActiveModelTrait<Entity: CapturedEntity> + Send> Insert<A> {
     /// Creates a builder that inserts `model`.
     pub fn one<M: IntoActiveModel<A>>(model: M) -> Self {
         Self {
@@ -168,10 +164,8 @@ where
     }
 }
 
-impl<A> Insert<A>
+impl<A: ActiveModelTrait<Entity: CapturedEntity> + Send> Insert<A>
 where
-    A: ActiveModelTrait + Send,
-    A::Entity: CapturedEntity,
     ModelOf<A>: IntoActiveModel<A>,
 {
     delegate_exec! {
@@ -190,17 +184,9 @@ where
     }
 }
 
-impl<A> InsertMany<A>
-where
-    A: ActiveModelTrait + Send,
-    A::Entity: CapturedEntity,
-{
+impl<A: ActiveModelTrait<Entity: CapturedEntity> + Send> InsertMany<A> {
     /// Creates a builder that inserts `models`.
-    pub fn many<M, I>(models: I) -> Self
-    where
-        M: IntoActiveModel<A>,
-        I: IntoIterator<Item = M>,
-    {
+    pub fn many<M: IntoActiveModel<A>, I: IntoIterator<Item = M>>(models: I) -> Self {
         let mut models = models.into_iter().peekable();
         Self {
             is_empty: models.peek().is_none(),
@@ -223,10 +209,8 @@ where
     }
 }
 
-impl<A> InsertMany<A>
+impl<A: ActiveModelTrait<Entity: CapturedEntity> + Send> InsertMany<A>
 where
-    A: ActiveModelTrait + Send,
-    A::Entity: CapturedEntity,
     ModelOf<A>: IntoActiveModel<A>,
 {
     delegate_exec! {
@@ -247,22 +231,14 @@ where
     }
 }
 
-impl<A> TryInsert<A>
-where
-    A: ActiveModelTrait + Send,
-    A::Entity: CapturedEntity,
-{
+impl<A: ActiveModelTrait<Entity: CapturedEntity> + Send> TryInsert<A> {
     /// Creates a builder that inserts `model`.
     pub fn one<M: IntoActiveModel<A>>(model: M) -> Self {
         Insert::one(model).try_insert()
     }
 
     /// Creates a builder that inserts `models`.
-    pub fn many<M, I>(models: I) -> Self
-    where
-        M: IntoActiveModel<A>,
-        I: IntoIterator<Item = M>,
-    {
+    pub fn many<M: IntoActiveModel<A>, I: IntoIterator<Item = M>>(models: I) -> Self {
         InsertMany::many(models).try_insert()
     }
 
@@ -315,10 +291,8 @@ where
     }
 }
 
-impl<A> TryInsert<A>
+impl<A: ActiveModelTrait<Entity: CapturedEntity> + Send> TryInsert<A>
 where
-    A: ActiveModelTrait + Send,
-    A::Entity: CapturedEntity,
     ModelOf<A>: IntoActiveModel<A>,
 {
     delegate_exec! {

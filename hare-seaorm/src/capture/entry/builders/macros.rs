@@ -44,13 +44,10 @@ macro_rules! impl_query_filter {
 macro_rules! define_exec {
     ($(#[$attribute:meta])* fn exec -> $output:ty = $capture:ident) => {
         $(#[$attribute])*
-        pub fn exec<'a, C>(
+        pub fn exec<'a, C: sea_orm::ConnectionTrait>(
             self,
             db: &'a C,
-        ) -> futures_util::future::BoxFuture<'a, Result<$output, sea_orm::DbErr>>
-        where
-            C: sea_orm::ConnectionTrait,
-        {
+        ) -> futures_util::future::BoxFuture<'a, Result<$output, sea_orm::DbErr>> {
             use $crate::capture::engine::run::Handled;
             use $crate::connection::Conn;
 
@@ -72,13 +69,10 @@ macro_rules! define_exec {
 macro_rules! define_exec_with_returning {
     ($(#[$attribute:meta])* fn exec_with_returning -> $output:ty) => {
         $(#[$attribute])*
-        pub fn exec_with_returning<'a, C>(
+        pub fn exec_with_returning<'a, C: sea_orm::ConnectionTrait>(
             self,
             db: &'a C,
-        ) -> futures_util::future::BoxFuture<'a, Result<$output, sea_orm::DbErr>>
-        where
-            C: sea_orm::ConnectionTrait,
-        {
+        ) -> futures_util::future::BoxFuture<'a, Result<$output, sea_orm::DbErr>> {
             use $crate::capture::engine::write::ResultMode;
             use $crate::capture::entry::any_statement::CapturingConnection;
 

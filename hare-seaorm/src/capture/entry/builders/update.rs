@@ -50,11 +50,7 @@ impl_query_filter!(ValidatedUpdateOne<A: ActiveModelTrait>, UpdateStatement);
 impl_query_trait!(UpdateMany<E: EntityTrait>, UpdateStatement);
 impl_query_filter!(UpdateMany<E: EntityTrait>, UpdateStatement);
 
-impl<A> UpdateOne<A>
-where
-    A: ActiveModelTrait + Send,
-    A::Entity: CapturedEntity,
-{
+impl<A: ActiveModelTrait<Entity: CapturedEntity> + Send> UpdateOne<A> {
     /// Creates a builder that updates the columns that are set in `model`.
     pub fn new(model: A) -> Self {
         Self {
@@ -106,8 +102,7 @@ where
 
 impl<A> TryFrom<UpdateOne<A>> for ValidatedUpdateOne<A>
 where
-    A: ActiveModelTrait + Send,
-    A::Entity: CapturedEntity,
+    A: ActiveModelTrait<Entity: CapturedEntity> + Send,
 {
     type Error = DbErr;
 
@@ -116,11 +111,7 @@ where
     }
 }
 
-impl<A> ValidatedUpdateOne<A>
-where
-    A: ActiveModelTrait + Send,
-    A::Entity: CapturedEntity,
-{
+impl<A: ActiveModelTrait<Entity: CapturedEntity> + Send> ValidatedUpdateOne<A> {
     /// Updates the row and returns the number of affected rows.
     ///
     /// # Errors
@@ -171,19 +162,13 @@ impl<E: CapturedEntity> UpdateMany<E> {
     }
 
     /// Assigns the values of the columns that are set in `model`.
-    pub fn set<A>(mut self, model: A) -> Self
-    where
-        A: ActiveModelTrait<Entity = E>,
-    {
+    pub fn set<A: ActiveModelTrait<Entity = E>>(mut self, model: A) -> Self {
         self.inner = self.inner.set(model);
         self
     }
 
     /// Sets a column to an expression.
-    pub fn col_expr<T>(mut self, column: T, expr: SimpleExpr) -> Self
-    where
-        T: IntoIden,
-    {
+    pub fn col_expr<T: IntoIden>(mut self, column: T, expr: SimpleExpr) -> Self {
         self.inner = self.inner.col_expr(column, expr);
         self
     }

@@ -86,9 +86,7 @@ pub(crate) async fn may_be_referenced_on_mysql(
     if *cause == ParentChange::Delete {
         return Ok(true);
     }
-    let indexes = conn
-        .mysql_indexes(table.schema.as_deref(), &table.table)
-        .await?;
+    let indexes = table.mysql_indexes(conn).await?;
     Ok(may_assign_indexed_column(&indexes, cause))
 }
 

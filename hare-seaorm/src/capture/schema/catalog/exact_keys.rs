@@ -21,9 +21,7 @@ pub(crate) async fn columns_changed_by_upsert(
     let mut matched = parts.matched_columns.clone();
     if backend == DbBackend::MySql && !matched.is_empty() {
         // MySQL has no conflict target, so the conflict can be on any unique index.
-        let mut indexes = conn
-            .mysql_indexes(table.schema.as_deref(), &table.table)
-            .await?;
+        let mut indexes = table.mysql_indexes(conn).await?;
         indexes.retain(|index| index.is_unique);
         matched.retain(|column| {
             !indexes.is_empty()

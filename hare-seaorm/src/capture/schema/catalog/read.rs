@@ -140,7 +140,7 @@ async fn read_postgres(conn: Conn<'_>, filter: &str) -> Result<Vec<ForeignKey>, 
     let statement = Statement::from_string(conn.backend(), sql);
     let mut columns = Vec::new();
     for row in &conn.query_all_raw(statement).await? {
-        let mut column = KeyColumn::decode(row, Actions::decode(row, 9)?)?;
+        let mut column = KeyColumn::decode(row, decode_actions(row, 9)?)?;
         let is_kept_on_delete: bool = row.try_get_by_index(11)?;
         let child_is_view: bool = row.try_get_by_index(12)?;
         if is_kept_on_delete {
@@ -191,7 +191,11 @@ async fn read_mysql(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
         .dedup()
         .collect_vec();
     let placeholders = ", ?".repeat(schemas.len());
-    let values = || schemas.iter().cloned().map(Value::from);
+    let query = |sql: String| {
+        let values = schemas.iter().cloned().map(Value::from);
+        let query = Statement::from_sql_and_values(conn.backend(), sql, values);
+        conn.query_catalog_for_write(query, CatalogScope::ManyTables)
+    };
 
     // Read the keys' actions first and their columns in a second query, because joining the two
     // `information_schema` tables is slow.
@@ -201,13 +205,9 @@ async fn read_mysql(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
          FROM information_schema.referential_constraints \
          WHERE constraint_schema IN (DATABASE(){placeholders}) AND @@foreign_key_checks"
     );
-    let query = Statement::from_sql_and_values(conn.backend(), sql, values());
     let mut actions_by_id: HashMap<String, Actions> = HashMap::new();
-    for row in &conn
-        .query_catalog_for_write(query, CatalogScope::ManyTables)
-        .await?
-    {
-        actions_by_id.insert(row.try_get_by_index(0)?, Actions::decode(row, 1)?);
+    for row in &query(sql).await? {
+        actions_by_id.insert(row.try_get_by_index(0)?, decode_actions(row, 1)?);
     }
 
     // Filter by `table_schema`. With a filter on `constraint_schema`, the server would open the
@@ -226,17 +226,13 @@ async fn read_mysql(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
         child_is_visible = registry::is_current_mysql_database("table_schema"),
         parent_is_visible = registry::is_current_mysql_database("referenced_table_schema"),
     );
-    let query = Statement::from_sql_and_values(conn.backend(), sql, values());
     let mut columns = Vec::new();
-    for row in &conn
-        .query_catalog_for_write(query, CatalogScope::ManyTables)
-        .await?
-    {
+    for row in &query(sql).await? {
         // Mark the actions as hidden if the first query did not return this key. MariaDB shows a
         // key's columns to a role with any privilege on the table. It shows the actions only to a
         // role with a database-level privilege other than `SELECT`.
         let id: String = row.try_get_by_index(0)?;
-        let actions = actions_by_id.get(&id).copied().unwrap_or(Actions::HIDDEN);
+        let actions = *actions_by_id.get(&id).unwrap_or(&[Action::Hidden; 2]);
         let mut column = KeyColumn::decode(row, actions)?;
         for table in [&mut column.key.child, &mut column.key.parent] {
             table.has_case_sensitive_name = row.try_get_by_index(9)?;
@@ -278,7 +274,7 @@ pub(super) async fn read_sqlite(conn: Conn<'_>, database: &str) -> Result<Vec<Fo
     let statement = numbered_statement(conn.backend(), &sql, &[database.into()]);
     let mut columns = Vec::new();
     for row in &conn.query_all_raw(statement).await? {
-        let mut column = KeyColumn::decode(row, Actions::decode(row, 9)?)?;
+        let mut column = KeyColumn::decode(row, decode_actions(row, 9)?)?;
         column.key.comparisons = vec![decode_sqlite_comparison(row)?];
         columns.push(column);
     }
@@ -331,7 +327,7 @@ impl KeyColumn {
     /// | 4 to 6 | The parent table |
     /// | 7 | The child's column |
     /// | 8 | The parent's column |
-    fn decode(row: &QueryResult, actions: Actions) -> Result<Self, DbErr> {
+    fn decode(row: &QueryResult, [on_delete, on_update]: Actions) -> Result<Self, DbErr> {
         // The parent's column is NULL only on SQLite, if the key is declared as `REFERENCES parent`
         // without columns and the parent has no matching primary key column.
         let referenced: Option<String> = row.try_get_by_index(8)?;
@@ -341,8 +337,8 @@ impl KeyColumn {
             parent: decode_table(row, 4)?,
             referenced: vec![referenced.unwrap_or_default()],
             comparisons: vec![Comparison::default()],
-            on_delete: actions.on_delete,
-            on_update: actions.on_update,
+            on_delete,
+            on_update,
             kept_on_delete: Vec::new(),
             has_citus: false,
         };
@@ -381,36 +377,20 @@ fn decode_table(row: &QueryResult, index: usize) -> Result<Table, DbErr> {
     })
 }
 
-/// The `ON DELETE` and `ON UPDATE` actions of a foreign key.
-#[derive(Clone, Copy)]
-struct Actions {
-    on_delete: Action,
-    on_update: Action,
-}
+/// The `ON DELETE` and the `ON UPDATE` action of a foreign key.
+type Actions = [Action; 2];
 
-impl Actions {
-    const HIDDEN: Self = Self {
-        on_delete: Action::Hidden,
-        on_update: Action::Hidden,
-    };
-
-    /// Decodes `ON DELETE` from the result column at `index`, and `ON UPDATE` from the next one.
-    fn decode(row: &QueryResult, index: usize) -> Result<Self, DbErr> {
-        let on_delete: String = row.try_get_by_index(index)?;
-        let on_update: String = row.try_get_by_index(index + 1)?;
-        Ok(Self {
-            on_delete: parse_action(&on_delete),
-            on_update: parse_action(&on_update),
-        })
-    }
-}
-
-/// Parses an action from its SQL keywords or from PostgreSQL's one-character code.
-fn parse_action(text: &str) -> Action {
-    match text {
+/// Decodes the result column at `index` and the next one. Each has the SQL keywords of an action,
+/// or PostgreSQL's one-character code.
+fn decode_actions(row: &QueryResult, index: usize) -> Result<Actions, DbErr> {
+    let texts: [String; 2] = [
+        row.try_get_by_index(index)?,
+        row.try_get_by_index(index + 1)?,
+    ];
+    Ok(texts.map(|text| match text.as_str() {
         "CASCADE" | "c" => Action::Cascade,
         "SET NULL" | "n" => Action::SetNull,
         "SET DEFAULT" | "d" => Action::SetDefault,
         _ => Action::Restrict,
-    }
+    }))
 }

@@ -20,13 +20,13 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TransactionTrait};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TransactionTrait, TryGetableMany};
 
 use super::read::read_sqlite;
 use crate::capture::data::table_name::TableName;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys};
 use crate::capture::sql::quoted;
-use crate::connection::{Conn, Kind, attribution, run_to_completion};
+use crate::connection::{CatalogScope, Conn, Kind, attribution, run_to_completion};
 use crate::error::is_sqlite_read_only;
 use crate::logs::Chain;
 
@@ -237,7 +237,7 @@ async fn load(conn: Conn<'_>, database: &str) -> Result<Entry, DbErr> {
         let schema = quoted(database);
         let sql =
             format!("SELECT lower(tbl_name) FROM {schema}.sqlite_schema WHERE type IN ({types})");
-        read_names(conn, sql)
+        read_rows::<String>(conn, sql)
     };
     let (tables, triggered) = (names("'table', 'view'").await?, names("'trigger'").await?);
     let entry = Entry {
@@ -270,19 +270,13 @@ async fn read_text(conn: Conn<'_>, database: &str) -> Result<(i32, String), DbEr
             FROM {}.sqlite_schema) FROM pragma_schema_version",
         quoted(database)
     );
-    let rows = conn
-        .query_all_raw(Statement::from_string(SQLITE, sql))
-        .await?;
-    rows.first()
-        .ok_or_else(missing_row)?
-        .try_get_many_by_index()
+    let first = read_rows(conn, sql).await?.into_iter().next();
+    first.ok_or_else(missing_row)
 }
 
-async fn read_names(conn: Conn<'_>, sql: impl Into<String>) -> Result<Vec<String>, DbErr> {
-    let rows = conn
-        .query_all_raw(Statement::from_string(SQLITE, sql))
-        .await?;
-    rows.iter().map(|row| row.try_get_by_index(0)).collect()
+async fn read_rows<T: TryGetableMany>(conn: Conn<'_>, sql: String) -> Result<Vec<T>, DbErr> {
+    let query = Statement::from_string(SQLITE, sql);
+    conn.catalog_rows(query, CatalogScope::ManyTables).await
 }
 
 /// Returns the foreign keys of all databases.
@@ -291,7 +285,7 @@ async fn with_other_databases(conn: Conn<'_>, main: Arc<Schema>) -> Result<Keys,
     let sql = "SELECT name FROM pragma_database_list \
         WHERE name <> 'temp' OR EXISTS (SELECT 1 FROM temp.sqlite_schema) \
         ORDER BY name <> 'temp', seq";
-    let databases = read_names(conn, sql).await?;
+    let databases: Vec<String> = read_rows(conn, sql.to_owned()).await?;
     if databases.len() == 1 {
         return Ok(Keys::OfMain(main));
     }

@@ -15,7 +15,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
 use crate::capture::engine::emit::emit;
 use crate::capture::engine::find::keys::DistinctKeys;
-use crate::capture::engine::find::{LockFor, Reader, read_by_keys};
+use crate::capture::engine::find::{LockFor, read_by_keys};
 use crate::capture::engine::multi_statement::errors::inserted_row_not_found;
 use crate::capture::engine::multi_statement::writer::Writer;
 use crate::capture::engine::outcome::Outcome;
@@ -60,11 +60,7 @@ pub(crate) async fn run_with_exec_result(
     writer: &Writer<'_>,
     parts: &InsertParts,
 ) -> Result<Written<Outcome>, DbErr> {
-    let Reader {
-        conn,
-        entity,
-        whole_rows,
-    } = writer.reader();
+    let (conn, entity, whole_rows) = (writer.conn, writer.entity, writer.reader().whole_rows);
     let keys = dry_run(writer, entity.returning(conn.backend(), false)).await?;
     let before_images = if parts.may_update() {
         read_before_images(writer, &keys).await?
@@ -98,10 +94,7 @@ async fn dry_run(writer: &Writer<'_>, returning: ReturningClause) -> Result<Vec<
     conn.execute_unprepared(&format!("SAVEPOINT {DRY_RUN_SAVEPOINT}"))
         .await?;
     let rows = writer.query_all(returning).await?;
-    let keys: Vec<Key> = rows
-        .iter()
-        .map(|row| entity.read_key(row))
-        .collect::<Result<_, _>>()?;
+    let keys: Vec<Key> = rows.iter().map(|row| entity.read_key(row)).try_collect()?;
     DistinctKeys::default().check(entity, &keys)?;
     let rollback =
         format!("ROLLBACK TO SAVEPOINT {DRY_RUN_SAVEPOINT}; RELEASE SAVEPOINT {DRY_RUN_SAVEPOINT}");
@@ -119,10 +112,7 @@ async fn read_before_images(writer: &Writer<'_>, keys: &[Key]) -> Result<BeforeI
 /// Returns the error for a key that is written twice, whose first after image cannot be read back.
 fn repeated_key_error(entity: &AnyEntity) -> Error {
     Error::unsupported(
-        format!(
-            "returning the result of an upsert of `{}` that writes the same key twice",
-            entity.label
-        ),
+        format!("returning the result of an upsert of `{entity}` that writes the same key twice"),
         "the rows are read after the statement, when the first write has already been \
          overwritten; use the entity's own `insert_many`",
     )

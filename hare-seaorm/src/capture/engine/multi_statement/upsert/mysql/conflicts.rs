@@ -160,7 +160,7 @@ fn merge_hint(entity: &AnyEntity) -> Option<String> {
 /// Returns the error for conflicting rows that do not fit in the session variables.
 fn too_large_error(entity: &AnyEntity) -> Error {
     Error::unsupported(
-        format!("an upsert of `{}` with this many rows", entity.label),
+        format!("an upsert of `{entity}` with this many rows"),
         "the updated rows do not fit in `max_allowed_packet`; upsert fewer rows at a time, or raise that \
          setting",
     )

@@ -53,14 +53,10 @@ pub(crate) async fn run(
     let rows = parts.rows.as_deref().unwrap_or_default();
     let zero = ZeroKey::of(conn, entity, parts).await?;
     let indexes = insert.indexes.as_deref().unwrap_or_default();
+    // Use `Count` instead of `writer.mode`, to read whole rows only if the events need them.
+    let whole_rows = ResultMode::Count.needs_whole_rows(entity);
     let upsert = Upsert {
-        reader: Reader {
-            conn,
-            entity,
-            // Pass `Count` instead of `writer.mode`, so that whole rows are read only if the events
-            // need them.
-            whole_rows: ResultMode::Count.needs_whole_rows(entity),
-        },
+        reader: Reader::new(conn, entity, whole_rows),
         parts,
         zero,
         sets_id: LastResultUse::of(writer.plan.write.body.as_str(), DbBackend::MySql).sets_id,
@@ -316,20 +312,13 @@ impl Upsert<'_> {
         };
         let mut found = Vec::new();
         for (key, conditions) in self.unique_keys.iter().zip(conditions_by_key) {
-            let columns: Vec<&str> = key
-                .columns
-                .iter()
-                .map(|column| column.name.as_str())
-                .collect();
+            let columns = Vec::from_iter(key.columns.iter().map(|column| column.name.as_str()));
             let index = Index {
                 name: &key.name,
                 columns: &columns,
             };
-            found.extend(
-                self.reader
-                    .read_by_unique_key(index, &conditions, any_of)
-                    .await?,
-            );
+            let rows = self.reader.read_by_unique_key(index, &conditions, any_of);
+            found.extend(rows.await?);
         }
         Ok(found)
     }
@@ -337,15 +326,11 @@ impl Upsert<'_> {
     /// Returns the after images of the conflicting rows with these keys. The map is empty if the
     /// upsert skips conflicting rows.
     async fn read_updated_rows(&self, keys: &[Key]) -> Result<HashMap<Key, RowOrKey>, DbErr> {
-        let Reader {
-            conn,
-            entity,
-            whole_rows,
-        } = self.reader;
+        let Reader { conn, entity, .. } = self.reader;
         if !self.parts.may_update() {
             return Ok(HashMap::new());
         }
-        if whole_rows {
+        if self.reader.whole_rows {
             let found = read_by_keys(conn, entity, keys, true, None).await?;
             if !keys.iter().all(|key| found.contains_key(key)) {
                 return Err(missed_rows(&entity.table).into());

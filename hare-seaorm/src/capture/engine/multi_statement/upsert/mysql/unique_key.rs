@@ -58,10 +58,7 @@ impl UniqueKey {
         });
         let Some(columns) = columns.collect::<Option<Vec<_>>>() else {
             return Err(Error::unsupported(
-                format!(
-                    "an upsert of `{}`, whose table has a unique key on an expression,",
-                    entity.label
-                ),
+                format!("an upsert of `{entity}`, whose table has a unique key on an expression,"),
                 "the inserted rows cannot be looked up by that key",
             ));
         };
