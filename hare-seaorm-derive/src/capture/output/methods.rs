@@ -48,8 +48,8 @@ impl CheckedEntity<'_> {
     fn write_methods(&self) -> [Method; 5] {
         let insert = "Inserts the row and writes its outbox event atomically.";
         let update = "Updates the row and writes its outbox event atomically.";
-        let save = "Inserts the row, or updates it if its primary key is set, and writes its outbox \
-                    event atomically.";
+        let save = "Inserts the row, or updates it if its primary key is set, and writes its \
+                    outbox event atomically.";
         let count = "Updates the row and writes its outbox event atomically, without returning the \
                      model.";
         let sea_orm = &self.sea_orm;
@@ -133,8 +133,8 @@ impl CheckedEntity<'_> {
             M: #sea_orm::ActiveModelTrait<Entity = Entity>,
             #write_bounds
         };
-        let delete = "Deletes this row's links from a junction table, and writes their events if the \
-                      junction entity is captured.";
+        let delete = "Deletes this row's links from a junction table, and writes their events if \
+                      the junction entity is captured.";
         let delete_self = "Like `delete_links`, for a self-referencing relation.";
         let establish = "Links this row to related rows through a junction table, and writes the \
                          events of the links if the junction entity is captured.";

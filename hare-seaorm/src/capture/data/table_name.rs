@@ -26,9 +26,11 @@ impl TableName {
     }
 
     /// Reads the table's indexes on MariaDB or MySQL.
-    pub(crate) async fn mysql_indexes(&self, conn: Conn<'_>) -> Result<Vec<MysqlIndex>, DbErr> {
-        let schema = self.schema.as_deref();
-        conn.mysql_indexes(schema, &self.table).await
+    pub(crate) fn mysql_indexes(
+        &self,
+        conn: Conn<'_>,
+    ) -> impl Future<Output = Result<Vec<MysqlIndex>, DbErr>> {
+        conn.mysql_indexes(self.schema.as_deref(), &self.table)
     }
 
     /// Returns true for `hare_history`, in any schema.

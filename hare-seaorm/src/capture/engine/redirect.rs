@@ -83,8 +83,9 @@ pub(super) async fn reject_missed_events(
         Error::unsupported(
             format!("a write of `{entity}` redirected to `{target}`"),
             format!(
-                "it may change rows of `{other}` without their events; use an entity that is declared \
-                 on `{target}`, or run a sea-query statement on a `hare_seaorm::Connection`"
+                "it may change rows of `{other}` without their events; use an entity that is \
+                 declared on `{target}`, or run a sea-query statement on a \
+                 `hare_seaorm::Connection`"
             ),
         )
     };

@@ -102,8 +102,9 @@ pub(crate) async fn in_recent_events(
         let key = event.envelope["pk"].to_string();
         if let Some(later) = latest.get(&key).filter(|later| later.duplicates(&event)) {
             return Ok(Some(format!(
-                "the events {} and {} of `{entity}` look like duplicates from the library and a trigger, \
-                 written at {}: deploy the `triggers` option to every process that writes `{}`",
+                "the events {} and {} of `{entity}` look like duplicates from the library and a \
+                 trigger, written at {}: deploy the `triggers` option to every process that writes \
+                 `{}`",
                 event.id, later.id, later.created_at, entity.table
             )));
         }

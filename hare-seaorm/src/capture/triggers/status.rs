@@ -68,8 +68,9 @@ impl Status {
         let message = |state: &str| {
             let name = &viewed.short_name;
             format!(
-                "`{}` of `{entity}` is a view of `{name}`, whose capture triggers {state}: {REFRESH} in \
-                 a process whose entity is on `{name}` and captures the same operations",
+                "`{}` of `{entity}` is a view of `{name}`, whose capture triggers {state}: \
+                 {REFRESH} in a process whose entity is on `{name}` and captures the same \
+                 operations",
                 entity.table
             )
         };
@@ -165,8 +166,8 @@ pub(crate) async fn are_enabled(conn: Conn<'_>, entity: &AnyEntity) -> Result<bo
 
 pub(super) fn not_installed(entity: &AnyEntity) -> String {
     format!(
-        "the capture triggers of `{entity}` are not installed, so raw SQL fails or has no events: run \
-         `capture::triggers::install` once every process has the `triggers` option"
+        "the capture triggers of `{entity}` are not installed, so raw SQL fails or has no events: \
+         run `capture::triggers::install` once every process has the `triggers` option"
     )
 }
 

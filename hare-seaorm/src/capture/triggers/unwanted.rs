@@ -89,8 +89,8 @@ pub(crate) async fn warnings(
             && table.was_installed()
         {
             let warning = format!(
-                "the profile's `ENTITIES` leaves out `{entity}`, but its capture triggers still produce \
-                 events: run `capture::triggers::remove` with `only` for this entity"
+                "the profile's `ENTITIES` leaves out `{entity}`, but its capture triggers still \
+                 produce events: run `capture::triggers::remove` with `only` for this entity"
             );
             warnings.push((entity.label.clone(), warning));
         }

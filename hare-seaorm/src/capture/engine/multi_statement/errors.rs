@@ -19,8 +19,8 @@ pub(super) fn concurrent_change_error(entity: &AnyEntity, description: &str) -> 
     Error::Retryable {
         what: "a bulk write",
         reason: format!(
-            "{description} of `{entity}` did not match the rows that it had locked, because of a concurrent change, and \
-             was rolled back"
+            "{description} of `{entity}` did not match the rows that it had locked, because of a \
+             concurrent change, and was rolled back"
         ),
         source: None,
     }

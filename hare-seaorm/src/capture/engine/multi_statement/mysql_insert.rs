@@ -46,22 +46,23 @@ pub(super) async fn insert_and_read(
 ) -> Result<InsertedRows, Failure> {
     let Reader { conn, entity, .. } = *reader;
     let mut selected = None;
-    let without_values = |key_source| {
-        vec![RowGroup {
-            rows: &[],
-            key_source,
-        }]
-    };
     let groups = match (&parts.select, &parts.rows) {
         (Some(select), _) => {
             let read = SelectedKeys::read(conn, entity, parts, select, is_on_pool).await?;
-            without_values(KeySource::Explicit(selected.insert(read).to_look_up()))
+            let keys = selected.insert(read).to_look_up();
+            vec![RowGroup {
+                rows: &[],
+                key_source: KeySource::Explicit(keys),
+            }]
         }
         (None, Some(rows)) => {
             let zero = ZeroKey::of(conn, entity, parts).await?;
             group_by_key_source(entity, parts, rows, zero)?
         }
-        (None, None) => without_values(KeySource::Generated),
+        (None, None) => vec![RowGroup {
+            rows: &[],
+            key_source: KeySource::Generated,
+        }],
     };
     let is_single_group = groups.len() == 1;
     if !is_single_group {
@@ -83,10 +84,8 @@ pub(super) async fn insert_and_read(
                     return Err(Mismatch::followed_by(Next::StartOver));
                 }
                 check_explicit_keys(reader, &keys, &result).await?;
-                (
-                    read_by_explicit_keys(reader, &keys).await?,
-                    IdSource::LastRow,
-                )
+                let rows = read_by_explicit_keys(reader, &keys).await?;
+                (rows, IdSource::LastRow)
             }
             KeySource::Generated => {
                 let rows = read_by_generated_keys(reader, &result, result.rows_affected()).await?;

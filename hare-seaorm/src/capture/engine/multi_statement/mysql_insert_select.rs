@@ -47,18 +47,11 @@ impl SelectedKeys {
         select: &Fragment,
         is_on_pool: bool,
     ) -> Result<Self, DbErr> {
-        if entity
-            .key()
-            .any(|column| parts.position(column.name).is_none())
-        {
-            return Err(Error::unsupported(
-            format!(
-                "an insert of `{entity}` from a SELECT without the primary key"
-            ),
-            "this database does not return inserted rows, so they must be read back by key; include the \
-             primary key in the SELECT",
-        )
-        .into());
+        if entity.key().any(|key| parts.position(key.name).is_none()) {
+            let what = format!("an insert of `{entity}` from a SELECT without the primary key");
+            let reason = "this database does not return inserted rows, so they must be read back \
+                          by key; include the primary key in the SELECT";
+            return Err(Error::unsupported(what, reason).into());
         }
         let backend = conn.backend();
         let columns = parts.columns.iter().map(|name| backticked(name)).join(", ");

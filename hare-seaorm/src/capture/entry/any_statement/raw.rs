@@ -22,9 +22,9 @@ pub(super) async fn check_raw(conn: Conn<'_>, sql: &str) -> Result<(), DbErr> {
             if !entity.uses_triggers(conn.backend()) || !are_enabled(conn, entity).await? {
                 let what = format!("a raw {} on `{}`", table.kind, table.name);
                 let reason = format!(
-                    "it can change rows of `{entity}` without an event; use the entity's methods, or on \
-                     PostgreSQL its `triggers` option and `capture::triggers::install`; to write \
-                     without events, run it inside `hare_seaorm::without_capture`"
+                    "it can change rows of `{entity}` without an event; use the entity's methods, \
+                     or on PostgreSQL its `triggers` option and `capture::triggers::install`; to \
+                     write without events, run it inside `hare_seaorm::without_capture`"
                 );
                 return Err(Error::unsupported(what, reason).into());
             }

@@ -50,8 +50,8 @@ pub(super) fn target_entity(
         (Some(first), Some(second)) => Err(Error::unsupported(
             format!("a statement on the table `{}`", table.name),
             format!(
-                "the table is captured by both `{first}` and `{second}`, and the statement does not identify \
-                 the entity; use the entity's own method"
+                "the table is captured by both `{first}` and `{second}`, and the statement does \
+                 not identify the entity; use the entity's own method"
             ),
         )
         .into()),

@@ -26,7 +26,7 @@ use super::read::read_sqlite;
 use crate::capture::data::table_name::TableName;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys};
 use crate::capture::sql::quoted;
-use crate::connection::{CatalogScope, Conn, Kind, attribution, run_to_completion};
+use crate::connection::{Conn, Kind, attribution, run_to_completion};
 use crate::error::is_sqlite_read_only;
 use crate::logs::Chain;
 
@@ -276,7 +276,8 @@ async fn read_text(conn: Conn<'_>, database: &str) -> Result<(i32, String), DbEr
 
 async fn read_rows<T: TryGetableMany>(conn: Conn<'_>, sql: String) -> Result<Vec<T>, DbErr> {
     let query = Statement::from_string(SQLITE, sql);
-    conn.catalog_rows(query, CatalogScope::ManyTables).await
+    let rows = conn.query_all_raw(query).await?;
+    rows.iter().map(T::try_get_many_by_index).collect()
 }
 
 /// Returns the foreign keys of all databases.
