@@ -20,20 +20,16 @@ use super::extension::Extension;
 use super::restrictions::restrict;
 use super::undo_write::UndoWrite;
 use super::{CapturedEntity, JsonForm, UndoFunction};
-use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_model::{AnyModel, EntityModel, expect_downcast};
-use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::data::column::{Column, JsonWith, TypedColumn};
-use crate::capture::data::key::Key;
-use crate::capture::data::options::{Code, Piece};
 use crate::capture::data::outbox_column::OutboxColumn;
-use crate::capture::data::row::Row;
-use crate::capture::data::table_name::TableName;
 use crate::capture::data::typed_entity::{
-    AdditionsPerChange, AnyChange, BeforeUndo, CallbackFuture, ChangeCallback, ChangeFacts,
-    RowParts, TypedEntity,
+    AdditionsPerChange, BeforeUndo, CallbackFuture, ChangeCallback, ChangeFacts, RowParts,
+    TypedEntity,
 };
-use crate::capture::data::value_kind::ValueKind;
+use crate::capture::data::{
+    AnyChange, AnyEntity, AnyOutbox, Code, Key, Piece, Row, TableName, ValueKind,
+};
 use crate::connection::CallbackConn;
 use crate::error::Error;
 use crate::outbox::OutboxEntity;

@@ -27,15 +27,13 @@ pub use self::derive_support::{
 };
 use self::extension::Extension;
 use self::undo_write::UndoWrite;
-use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::coverage::Coverage;
-use crate::capture::data::operation::{Operation, Operations};
 use crate::capture::data::operation_format::OperationFormat;
-use crate::capture::data::options::{Code, EnvelopeForm, OnPool, Payload, Piece, Strategy};
 use crate::capture::data::outbox_column::OutboxColumn;
-use crate::capture::data::row::Row;
-use crate::capture::data::row_change::RowChange;
-use crate::capture::data::value_kind::ValueKind;
+use crate::capture::data::{
+    AnyEntity, Code, EnvelopeForm, OnPool, Operation, Operations, Payload, Piece, Row, RowChange,
+    Strategy, ValueKind,
+};
 use crate::error::Error;
 use crate::json::JsonText;
 use crate::outbox::OutboxEntity;

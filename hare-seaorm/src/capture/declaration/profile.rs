@@ -6,9 +6,8 @@ use super::CapturedEntity;
 use super::captured_change::CapturedChange;
 use super::extension::{BoxError, Extension};
 use crate::capture::data::coverage::{Entities, ProfileColumn, ProfileEntity, ProfileLists};
-use crate::capture::data::operation::Operations;
 use crate::capture::data::operation_format::OperationFormat;
-use crate::capture::data::options::{EnvelopeForm, OnPool, Payload, Strategy};
+use crate::capture::data::{EnvelopeForm, OnPool, Operations, Payload, Strategy};
 use crate::error::Error;
 use crate::outbox::OutboxEntity;
 

@@ -13,10 +13,8 @@
 use sea_orm::sea_query::ArrayType;
 
 use super::tenant;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
 use crate::capture::data::coverage::{fields_of, is_library_table};
-use crate::capture::data::operation::Operations;
+use crate::capture::data::{AnyEntity, Column, Operations};
 use crate::error::ConfigError;
 
 /// Removes the operations and columns that `entity` must not capture.

@@ -2,8 +2,7 @@
 
 use sea_orm::sea_query::ArrayType;
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::{Code, Piece};
+use crate::capture::data::{AnyEntity, Code, Piece};
 use crate::capture::event::tenant::is_separator;
 
 /// Removes `{tenant}` from `template`, with the separator after it, or else the one before it.

@@ -1,7 +1,7 @@
 //! Inspects the columns that an UPDATE or an upsert assigns.
 
 use super::write::Write;
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::sql::Assignment;
 
 /// Returns the field names of the columns that an UPDATE assigns.

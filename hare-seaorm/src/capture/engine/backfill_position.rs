@@ -7,9 +7,7 @@
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
-use crate::capture::data::row::value_from_json;
+use crate::capture::data::{AnyEntity, Key, value_from_json};
 use crate::json::write_value;
 
 /// The rows of one table that a backfill has emitted: those up to either of two keys.

@@ -14,10 +14,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use super::find::keys::{keys_per_list, matches_keys};
 use super::write::ResultMode;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::key::Key;
-use crate::capture::data::row::select_rows;
+use crate::capture::data::{AnyEntity, Column, Key, select_rows};
 use crate::connection::Conn;
 
 /// The memory that a row needs regardless of its columns: the envelope, topic and keys of its

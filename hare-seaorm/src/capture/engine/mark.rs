@@ -18,8 +18,7 @@ use sea_orm::sea_query::Expr;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
 use super::write::Write;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::operation::Operation;
+use crate::capture::data::{AnyEntity, Operation};
 use crate::capture::schema::registry;
 use crate::capture::sql::regclass;
 use crate::connection::Conn;

@@ -4,7 +4,7 @@ use sea_orm::{ConnectionTrait, DbErr, ExecResult, FromQueryResult, QueryResult, 
 
 use super::find::RowOrKey;
 use super::write::ResultMode;
-use crate::capture::data::row::Row;
+use crate::capture::data::Row;
 use crate::capture::declaration::CapturedEntity;
 use crate::connection::Conn;
 use crate::error::Error;

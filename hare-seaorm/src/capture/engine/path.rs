@@ -17,8 +17,7 @@ use sea_orm::DbBackend;
 
 use super::cascade::OwnRows;
 use super::scope::Scope;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{Operation, TableName};
 use crate::capture::sql::Clauses;
 
 /// The way in which a write obtains the rows for its events.

@@ -4,9 +4,7 @@ use sea_orm::{DbBackend, DbErr};
 
 use super::citus::adapt;
 use super::scope::{Failure, Mismatch, Next, Scope};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Code;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{AnyEntity, Code, TableName};
 use crate::connection::{Conn, Kind};
 use crate::error::{ErrorClass, is_newer_than_snapshot};
 use crate::logs::Chain;

@@ -8,9 +8,7 @@ use sea_orm::DbErr;
 use sea_orm::sea_query::{Query, TableRef};
 
 use super::write::{Action, Write};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::options::Code;
+use crate::capture::data::{AnyEntity, Code, Operation};
 use crate::connection::{Conn, Kind, check_driver, unknown_connection};
 use crate::context::is_capture_off;
 use crate::error::Error;

@@ -18,8 +18,7 @@ use super::restrict::{Access, exceeds_packet, restrict, row_list, within_bind_li
 use super::retry::Attempt;
 use super::scope::{Counts, Failure, Mismatch, Scope};
 use super::write::Write;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{Operation, TableName};
 use crate::capture::sql::{Clauses, RowFilter, Volatility};
 use crate::connection::{Conn, LastResultUse, MysqlIndex, backticked};
 use crate::error::{Error, ErrorClass};

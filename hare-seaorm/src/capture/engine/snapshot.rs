@@ -22,9 +22,7 @@ use super::find::mysql::Index;
 use super::find::{LockFor, Reader, RowOrKey, select_for_update, shards};
 use super::retry::retry_deadlocks;
 use super::write::ResultMode;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
-use crate::capture::data::row_change::{RowChange, Snapshot};
+use crate::capture::data::{AnyEntity, Key, RowChange, Snapshot};
 use crate::connection::{Conn, attribution};
 use crate::transaction::{Written, atomic};
 

@@ -12,10 +12,7 @@ use sea_orm::sea_query::{
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, Value};
 
 use super::written_tables::{check_with_clause, tables_of};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{AnyEntity, Column, Operation, TableName};
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::sql::{Clauses, InsertParts, may_change, table_after};
 use crate::connection::{Conn, DataStatement};

@@ -8,9 +8,7 @@ use sea_orm::sea_query::TableName as QueryTableName;
 use sea_orm::sea_query::audit::{AccessType, AuditTrait, QueryAccessAudit};
 use sea_orm::{DbBackend, DbErr, Statement};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::table_name::{TableName, same_name};
+use crate::capture::data::{AnyEntity, Operation, TableName, same_name};
 use crate::capture::schema::catalog::all_foreign_keys;
 use crate::capture::schema::foreign_keys::{Action, ForeignKeys, ParentChange};
 use crate::capture::schema::lookup::cascades_of_uncaptured;

@@ -9,9 +9,7 @@
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, Value};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::key::Key;
+use crate::capture::data::{AnyEntity, Column, Key};
 use crate::capture::sql::InsertParts;
 use crate::connection::Conn;
 use crate::error::Error;

@@ -14,10 +14,8 @@ use sea_orm::sea_query::{FromValueTuple, IntoCondition, IntoValueTuple};
 use sea_orm::{Condition, ConnectionTrait, DbErr, EntityTrait, PrimaryKeyTrait};
 use tokio::time::{Instant, sleep_until};
 
-use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::{Key, value_tuple};
-use crate::capture::data::options::Code;
-use crate::capture::data::row_change::Snapshot;
+use crate::capture::data::{AnyEntity, Code, Snapshot};
 use crate::capture::declaration::CapturedEntity;
 use crate::capture::engine::backfill_position::{Emitted, Position};
 use crate::capture::engine::batches::split_into_batches;

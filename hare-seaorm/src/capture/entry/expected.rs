@@ -24,8 +24,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use parking_lot::Mutex;
 use sea_orm::{ActiveModelTrait, Delete, Insert, QueryTrait, Statement, Update, Value};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::operation::Operation;
+use crate::capture::data::{AnyEntity, Operation};
 use crate::capture::declaration::CapturedEntity;
 use crate::capture::schema::registry;
 use crate::connection::Conn;

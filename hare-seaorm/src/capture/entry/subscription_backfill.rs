@@ -16,10 +16,8 @@ use uuid::Uuid;
 
 use super::backfill::TableScan;
 use super::backfill_order::parents_first;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Code;
 use crate::capture::data::row_change::Recipient;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{AnyEntity, Code, TableName};
 use crate::capture::engine::backfill_position::{Emitted, entity_id};
 use crate::capture::engine::checkpoint::Checkpoint;
 use crate::capture::engine::find::paging::Pager;

@@ -16,9 +16,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
-use crate::capture::data::row::Row;
+use crate::capture::data::{AnyEntity, Key, Row};
 use crate::connection::attribution::Origin;
 
 /// The capacity of [`KEPT`] and of [`IMPATIENT`], beyond which the oldest entry is evicted.

@@ -2,9 +2,8 @@
 
 use sea_orm::prelude::DateTimeUtc;
 
-use crate::capture::data::row::Row;
-use crate::capture::data::row_change::RowChange;
 use crate::capture::data::typed_entity::{AnyChange, ChangeFacts};
+use crate::capture::data::{Row, RowChange};
 
 impl RowChange<'_> {
     /// Returns the `CapturedChange` that the entity's callbacks receive.

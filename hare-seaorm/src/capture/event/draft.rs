@@ -4,9 +4,7 @@ use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use super::cloud_events::CloudEvent;
-use crate::capture::data::options::EnvelopeForm;
-use crate::capture::data::row_change::RowChange;
-use crate::capture::data::typed_entity::AnyChange;
+use crate::capture::data::{AnyChange, EnvelopeForm, RowChange};
 use crate::error::Error;
 use crate::store::write::insert::NewEvent;
 

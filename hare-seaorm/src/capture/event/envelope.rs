@@ -7,10 +7,7 @@ use sea_orm::Value;
 use sea_orm::prelude::DateTimeUtc;
 
 use super::exact::{EXACT, write_exact};
-use crate::capture::data::column::Column;
-use crate::capture::data::options::Payload;
-use crate::capture::data::row::Row;
-use crate::capture::data::row_change::RowChange;
+use crate::capture::data::{Column, Payload, Row, RowChange};
 use crate::error::Error;
 use crate::json::{EncodeError, write_document, write_string, write_value};
 use crate::store::history::ERASED_FIELDS;

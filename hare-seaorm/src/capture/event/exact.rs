@@ -14,8 +14,7 @@
 
 use sea_orm::Value;
 
-use crate::capture::data::column::Column;
-use crate::capture::data::row::Row;
+use crate::capture::data::{Column, Row};
 use crate::error::Error;
 use crate::json::{has_time_of_day, nanosecond_time, write_string};
 

@@ -12,11 +12,7 @@ use sea_orm::prelude::DateTimeUtc;
 
 use super::routing::column_text;
 use super::unchanged::{has_same_value, is_same};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::key::Key;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::row_change::RowChange;
+use crate::capture::data::{AnyEntity, Column, Key, Operation, RowChange};
 use crate::error::Error;
 
 impl RowChange<'_> {

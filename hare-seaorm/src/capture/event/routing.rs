@@ -17,13 +17,7 @@ use sha2::{Digest, Sha256};
 
 use super::envelope::SNAPSHOT;
 use super::tenant::{NO_TENANT, is_separator, segment};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::key::Key;
-use crate::capture::data::options::Piece;
-use crate::capture::data::row::Row;
-use crate::capture::data::row_change::RowChange;
-use crate::capture::data::typed_entity::AnyChange;
+use crate::capture::data::{AnyChange, AnyEntity, Column, Key, Piece, Row, RowChange};
 use crate::error::Error;
 use crate::event::topics::{TopicPattern, quote};
 use crate::json::write_value;

@@ -11,10 +11,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use sea_orm::Value;
 use sea_orm::sea_query::ValueType;
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::row::value_from_json;
-use crate::capture::data::row_change::RowChange;
+use crate::capture::data::{AnyEntity, Column, RowChange, value_from_json};
 use crate::error::Error;
 use crate::json::write_string;
 

@@ -12,10 +12,7 @@
 
 use sea_orm::Value;
 
-use crate::capture::data::column::Column;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::row::Row;
-use crate::capture::data::row_change::RowChange;
+use crate::capture::data::{Column, Operation, Row, RowChange};
 use crate::json::{nanosecond_time, write_value};
 
 /// Where the event of a change goes.

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use parking_lot::RwLock;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany, Value};
 
-use crate::capture::data::table_name::{TableName, table_ref};
+use crate::capture::data::{TableName, table_ref};
 use crate::connection::{Conn, Extension, attribution};
 use crate::store::sql::table::quoted;
 

@@ -11,9 +11,7 @@ use sea_orm::sea_query::{BinOper, Expr, ExprTrait, Func};
 use sea_orm::{DbBackend, Value};
 
 use super::registry;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::table_name::{TableName, same_name};
+use crate::capture::data::{AnyEntity, Operation, TableName, same_name};
 
 /// The foreign keys of a database that can delete or update child rows.
 #[derive(Debug, PartialEq, Eq)]

@@ -10,9 +10,7 @@ use std::collections::BTreeMap;
 use itertools::Itertools;
 
 use super::registration::all;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Code;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{AnyEntity, Code, TableName};
 
 /// Returns one error message for each label that `entities` use for different tables in the same
 /// outbox.

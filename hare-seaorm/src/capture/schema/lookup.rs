@@ -37,9 +37,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use super::foreign_keys::{ForeignKeys, ParentChange};
 use super::{catalog, registry};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Code;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{AnyEntity, Code, TableName};
 use crate::capture::sql::quoted_table;
 use crate::connection::{
     Conn, Kind, MysqlIndex, SESSION_FINGERPRINT, attribution, unknown_connection,

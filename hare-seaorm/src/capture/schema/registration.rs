@@ -2,8 +2,7 @@
 //!
 //! The macros submit a [`Registered`] or a [`RegisteredOutbox`] for each to [`inventory`].
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::any_outbox::AnyOutbox;
+use crate::capture::data::{AnyEntity, AnyOutbox};
 use crate::capture::declaration::CapturedEntity;
 use crate::outbox::OutboxEntity;
 

@@ -11,8 +11,7 @@ use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, EntityTrait, Statement, Value};
 
 pub(crate) use super::registration::{all, on_library_tables};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::table_name::{TableName, same_name};
+use crate::capture::data::{AnyEntity, TableName, same_name};
 use crate::connection::Conn;
 
 /// A table and the captured entities that are declared on it.

@@ -7,8 +7,7 @@ use itertools::Itertools;
 use sea_orm::Value;
 
 use super::registration;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Code;
+use crate::capture::data::{AnyEntity, Code};
 use crate::capture::declaration::CapturedEntity;
 use crate::capture::event::routing::{nullable_text, topics_for_label};
 use crate::capture::event::tenant::segment;

@@ -3,7 +3,7 @@
 use sea_orm::DbBackend;
 use sea_orm::sea_query::{Expr, Query, QueryBuilder};
 
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::store::sql::table;
 
 /// The length in bytes beyond which PostgreSQL truncates an identifier

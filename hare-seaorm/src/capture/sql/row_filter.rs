@@ -6,8 +6,7 @@ use sea_orm::{Condition, DbBackend, Value};
 
 use super::subqueries::{Sources, with_locking_subqueries};
 use super::volatility::Volatility;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::table_name::same_name;
+use crate::capture::data::{AnyEntity, same_name};
 use crate::sql::{
     Fragment, PARAMETER_MARKER, QualifiedName, Token, TokenCursor, Tokenizer, starts_with_keyword,
 };

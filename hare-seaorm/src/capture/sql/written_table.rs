@@ -10,9 +10,8 @@ use itertools::Itertools;
 use sea_orm::DbBackend;
 
 use super::assigned_value::column_reference;
-use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{AnyEntity, TableName};
 use crate::sql::{QualifiedName, Token, TokenCursor, Tokenizer, starts_with_keyword};
 
 /// The keywords that start the optional last clauses of an UPDATE or DELETE.

@@ -10,9 +10,8 @@ use serde_json::Value;
 
 use super::catalog::{ROW_TRIGGER, Table};
 use super::session::ORIGIN_HEADER;
-use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{Delete, Insert, Update};
-use crate::capture::data::options::EnvelopeForm;
+use crate::capture::data::{AnyEntity, EnvelopeForm};
 use crate::capture::event::routing::topic_parts;
 use crate::capture::schema::registry;
 use crate::capture::sql::{literal, quoted_table};

@@ -11,7 +11,7 @@ use super::function::Function;
 use super::script;
 use super::status::{Status, behind_view, not_installed, refusal};
 use super::unwanted::LibraryTriggers;
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::schema::registry;
 use crate::connection::{Conn, attribution};
 use crate::error::{ConfigError, Error, is_retryable};

@@ -9,7 +9,7 @@ use super::function::{
 use super::script::{covers_operations, is_complete};
 use super::session::SWITCH;
 use super::view::table_behind;
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::schema::registry::is_true;
 use crate::capture::sql::quoted_table;
 use crate::connection::Conn;

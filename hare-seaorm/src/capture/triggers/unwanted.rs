@@ -7,7 +7,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 use serde_json::Value;
 
 use super::catalog::{ROW_TRIGGER, Table};
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::data::coverage::OUTBOX_SIGNATURE;
 use crate::capture::schema::registry;
 use crate::connection::Conn;

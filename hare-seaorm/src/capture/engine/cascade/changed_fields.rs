@@ -3,9 +3,7 @@
 
 use sea_orm::DbBackend;
 
-use crate::capture::data::column::Column;
-use crate::capture::data::row::Row;
-use crate::capture::data::table_name::same_name;
+use crate::capture::data::{Column, Row, same_name};
 use crate::capture::schema::lookup::Cascades;
 
 impl Cascades {

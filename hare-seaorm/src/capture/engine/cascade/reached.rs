@@ -7,12 +7,7 @@ use sea_orm::{Condition, DbBackend, DbErr, Value};
 
 use super::changed_fields::differing_fields;
 use super::visited::{Visit, VisitedRows};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::key::Key;
-use crate::capture::data::row::{Row, value_from_json};
-use crate::capture::data::row_change::RowChange;
-use crate::capture::data::table_name::same_name;
+use crate::capture::data::{AnyEntity, Column, Key, Row, RowChange, same_name, value_from_json};
 use crate::capture::engine::emit::{EventBatch, build_events};
 use crate::capture::engine::find::keys::{DistinctKeys, non_unique_key};
 use crate::capture::engine::find::mysql::{query_preferring_index, select_all_rows};

@@ -6,11 +6,7 @@ use itertools::Itertools;
 use sea_orm::DbBackend;
 use sea_orm::sea_query::Expr;
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::key::Key;
-use crate::capture::data::row::Row;
-use crate::capture::data::table_name::same_name;
+use crate::capture::data::{AnyEntity, Column, Key, Row, same_name};
 use crate::capture::schema::foreign_keys::{ForeignKeys, ParentChange};
 
 /// Maps each list of referenced columns to the tuples of values that the parent rows have in them.

@@ -7,8 +7,7 @@ use sea_orm::sea_query::{Expr, Query, SelectStatement};
 use sea_orm::{Condition, DbBackend, DbErr, QueryResult, Value};
 
 use super::referenced_values::ReferencedValues;
-use crate::capture::data::stored_form::StoredForm;
-use crate::capture::data::table_name::{TableName, table_ref, with_alias};
+use crate::capture::data::{StoredForm, TableName, table_ref, with_alias};
 use crate::capture::engine::find::current::CurrentRead;
 use crate::capture::engine::find::mysql::{
     for_each_locked_row, query_preferring_index, select_all_rows,

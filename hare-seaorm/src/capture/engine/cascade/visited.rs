@@ -6,10 +6,7 @@ use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::uncaptured_rows::UncapturedRow;
-use crate::capture::data::key::Key;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::row::Row;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{Key, Operation, Row, TableName};
 use crate::capture::engine::find::keys::non_unique_key;
 use crate::capture::schema::foreign_keys::{AssignedColumn, ParentChange};
 use crate::error::Error;

@@ -10,8 +10,7 @@ use super::dependent_rows::{DependentRows, OwnRows, SpooledBatch};
 use super::reached::{ReachedBatch, required_lock};
 use super::referenced_values::{Parents, ReferencedValues};
 use super::uncaptured_rows::UncapturedRows;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{AnyEntity, TableName};
 use crate::capture::engine::find::keys::{
     ambiguous_rows, chunk_rows, keys_per_list, matches_any, matches_keys, scalar_or_tuple,
     values_per_list,

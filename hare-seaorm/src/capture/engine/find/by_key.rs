@@ -11,9 +11,7 @@ use super::mysql::Index;
 use super::paging::Pager;
 use super::reader::{Reader, RowOrKey};
 use super::shards;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
-use crate::capture::data::row::select_rows;
+use crate::capture::data::{AnyEntity, Key, select_rows};
 use crate::connection::Conn;
 
 /// Reads the rows of `keys`, or only their keys if `whole_rows` is false. A key without a row is

@@ -8,8 +8,7 @@
 use itertools::Itertools;
 use sea_orm::{DbBackend, DbErr, Value};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::table_name::same_name;
+use crate::capture::data::{AnyEntity, same_name};
 use crate::capture::sql::numbered_statement;
 use crate::connection::CatalogScope::OneTable;
 use crate::connection::Conn;

@@ -7,9 +7,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, Order, Value};
 
 use super::by_key::resolve_stored_keys;
 use super::keys::matches_keys;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::row::{Row, json_columns, select_rows};
+use crate::capture::data::{AnyEntity, Column, Row, json_columns, select_rows};
 use crate::capture::schema::catalog::may_have_sqlite_triggers;
 use crate::connection::Conn;
 use crate::error::lacks_rowid;

@@ -16,10 +16,8 @@ use itertools::Itertools;
 use sea_orm::sea_query::{Expr, ExprTrait, Order, SelectStatement};
 use sea_orm::{Condition, DbBackend, Value};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
 use crate::capture::data::key::{Key, is_stored_as_bound};
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{AnyEntity, Column, TableName};
 use crate::error::Error;
 use crate::store::write::insert::BIND_LIMIT;
 

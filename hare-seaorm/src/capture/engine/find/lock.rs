@@ -3,9 +3,7 @@
 use sea_orm::sea_query::{Expr, LockType, Query, SelectStatement};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::row::select_rows;
-use crate::capture::data::table_name::{TableName, table_ref, with_alias};
+use crate::capture::data::{AnyEntity, TableName, select_rows, table_ref, with_alias};
 use crate::capture::schema::citus::known_layout;
 use crate::capture::schema::lookup::acquire_sqlite_write_lock;
 use crate::connection::{Conn, Kind};

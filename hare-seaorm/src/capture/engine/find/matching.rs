@@ -15,7 +15,7 @@ use super::reader::{Reader, RowOrKey};
 use super::report::{Report, Subqueries};
 use super::shards;
 use super::spool::Spool;
-use crate::capture::data::key::Key;
+use crate::capture::data::Key;
 use crate::capture::data::row::select_rows_as;
 use crate::capture::schema::lookup::acquire_sqlite_write_lock;
 use crate::capture::sql::{Clauses, MAX_LIMIT};

@@ -19,8 +19,7 @@ use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult, Stateme
 
 use super::keys::{order_by_key, padded, values_per_list};
 use super::reader::{Reader, RowOrKey};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::row::select_rows;
+use crate::capture::data::{AnyEntity, select_rows};
 use crate::capture::sql::{MAX_LIMIT, without_shared_locks};
 use crate::connection::Conn;
 use crate::error::{is_unknown_index, is_unlockable_catalog};

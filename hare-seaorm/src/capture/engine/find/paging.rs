@@ -19,11 +19,7 @@ use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult, Stateme
 
 use super::index_order::differing_index_order;
 use super::keys::{keys_per_chunk, scalar_or_tuple};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::key::Key;
-use crate::capture::data::row::select_rows;
-use crate::capture::data::value_kind::ValueKind;
+use crate::capture::data::{AnyEntity, Column, Key, ValueKind, select_rows};
 use crate::connection::{CatalogScope, Conn};
 use crate::store::sql::table;
 

@@ -3,11 +3,7 @@
 use sea_orm::sea_query::SelectStatement;
 use sea_orm::{ConnectionTrait, DbErr, QueryResult};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::row::Row;
-use crate::capture::data::row_change::RowChange;
+use crate::capture::data::{AnyEntity, Key, Operation, Row, RowChange};
 use crate::connection::Conn;
 
 /// Reads rows of one entity on a connection.

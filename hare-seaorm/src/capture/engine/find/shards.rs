@@ -19,9 +19,7 @@ use sea_orm::sea_query::{
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany};
 
 use super::keys::{MAX_CHUNK_ROWS, keys_per_list, matches_keys};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
-use crate::capture::data::table_name::{TableName, table_ref};
+use crate::capture::data::{AnyEntity, Key, TableName, table_ref};
 use crate::capture::schema::citus::{self, Layout, current_layout};
 use crate::connection::{Conn, attribution};
 use crate::error::Error;

@@ -11,9 +11,8 @@ use sea_orm::Value;
 use super::keys::{DistinctKeys, chunk_rows, keys_per_chunk};
 use super::reader::RowOrKey;
 use super::spill_file::{Record, SpillFile};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
 use crate::capture::data::row::{Row, RowPacker};
+use crate::capture::data::{AnyEntity, Key};
 use crate::error::Error;
 
 /// The bytes that the spill file may keep in memory, for each row of a chunk.

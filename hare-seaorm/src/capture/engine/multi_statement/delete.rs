@@ -14,8 +14,7 @@ use itertools::Itertools;
 use sea_orm::DbErr;
 
 use super::writer::Writer;
-use crate::capture::data::key::Key;
-use crate::capture::data::operation::Operation;
+use crate::capture::data::{Key, Operation};
 use crate::capture::engine::cascade::{DependentRows, OwnRows};
 use crate::capture::engine::emit::build_events;
 use crate::capture::engine::find::keys::non_unique_key;

@@ -1,6 +1,6 @@
 //! Errors that several kinds of write share.
 
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::error::Error;
 
 /// Returns the error for a statement whose affected rows cannot be determined. `description` is a

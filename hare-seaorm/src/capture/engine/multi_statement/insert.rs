@@ -9,7 +9,7 @@ use super::mysql_insert::insert_and_read;
 use super::resolve::ResolvedInsert;
 use super::upsert;
 use super::writer::Writer;
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::engine::emit::{EventBatch, build_events, emit};
 use crate::capture::engine::find::RowOrKey;
 use crate::capture::engine::outcome::Outcome;

@@ -4,7 +4,7 @@
 
 use sea_orm::{DbBackend, ExecResult};
 
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::engine::find::RowOrKey;
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::{ResultMode, Write};

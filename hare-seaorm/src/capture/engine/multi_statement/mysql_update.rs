@@ -8,8 +8,7 @@ use itertools::Itertools;
 use sea_orm::sea_query::Expr;
 use sea_orm::{ConnectionTrait, DbErr};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
+use crate::capture::data::{AnyEntity, Column};
 use crate::capture::engine::find::keys::{keys_per_list, matches_unqualified};
 use crate::capture::engine::find::mysql::{Index, query_by_index, select_all_rows};
 use crate::capture::engine::find::{DIGEST_ALIAS, LockedRows, Reader, Spool, Target, sort_like};

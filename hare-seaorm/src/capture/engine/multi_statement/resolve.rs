@@ -13,7 +13,7 @@ use sea_orm::{DbBackend, DbErr};
 
 use super::errors::unsupported_statement;
 use super::target::target_of;
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::engine::find::LockedRows;
 use crate::capture::engine::plan::{CascadeLookup, Plan};
 use crate::capture::engine::retry::Attempt;

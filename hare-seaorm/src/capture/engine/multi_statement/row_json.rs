@@ -3,8 +3,7 @@
 use sea_orm::DbBackend;
 use sea_orm::sea_query::{ArrayType, MysqlQueryBuilder};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
+use crate::capture::data::{AnyEntity, Column};
 use crate::capture::sql::expr_text;
 use crate::json::mysql_json_object;
 

@@ -4,7 +4,7 @@ use sea_orm::DbBackend;
 
 use super::errors::unsupported_statement;
 use super::mysql_update::digest;
-use crate::capture::data::operation::Operation;
+use crate::capture::data::Operation;
 use crate::capture::engine::find::{LockFor, Reader, Target};
 use crate::capture::engine::plan::Plan;
 use crate::capture::engine::retry::Attempt;

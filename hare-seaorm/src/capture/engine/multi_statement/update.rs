@@ -16,9 +16,7 @@ use sea_orm::{DbBackend, DbErr, Value};
 
 use super::mysql_update::read_if_changed;
 use super::writer::Writer;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
-use crate::capture::data::operation::Operation;
+use crate::capture::data::{AnyEntity, Key, Operation};
 use crate::capture::engine::assignments::updated_fields;
 use crate::capture::engine::cascade::{DependentRows, OwnRows};
 use crate::capture::engine::emit::{EventBatch, build_events};

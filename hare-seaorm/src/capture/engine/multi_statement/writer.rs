@@ -4,8 +4,7 @@ use sea_orm::sea_query::{Expr, Query, ReturningClause};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, Statement};
 
 use super::target::target_of;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::operation::Operation;
+use crate::capture::data::{AnyEntity, Operation};
 use crate::capture::engine::cascade::{DependentRows, OwnRows};
 use crate::capture::engine::find::keys::list_item;
 use crate::capture::engine::find::{LockedRows, Reader, Spool, Target};

@@ -9,8 +9,7 @@
 
 use sea_orm::sea_query::ArrayType;
 
-use crate::capture::data::column::Column;
-use crate::capture::data::value_kind::ValueKind;
+use crate::capture::data::{Column, ValueKind};
 use crate::capture::sql::MAX_IDENTIFIER_LEN;
 
 /// An upper bound on the length of a value's text, for the types that [`is_short`] accepts. It

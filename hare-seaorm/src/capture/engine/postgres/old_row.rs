@@ -21,9 +21,7 @@
 
 use sea_orm::sea_query::{Expr, PostgresQueryBuilder};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::value_kind::ValueKind;
+use crate::capture::data::{AnyEntity, Column, ValueKind};
 use crate::capture::sql::{Assignment, expr_text, quoted};
 
 /// The SQL to save instead of the old row's JSON ([`image`]) when it only matters whether the row

@@ -17,8 +17,7 @@ use super::request::Request;
 use super::rewrite::rewrite;
 use super::shape::StatementShape;
 use super::table::{TableKind, inspect_table};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Strategy;
+use crate::capture::data::{AnyEntity, Strategy};
 use crate::capture::engine::postgres::json::is_encodable;
 use crate::connection::Conn;
 

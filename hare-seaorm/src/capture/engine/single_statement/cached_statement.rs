@@ -12,7 +12,7 @@ use super::outbox_columns;
 use super::rewrite::RewrittenWrite;
 use super::target::Target;
 use super::template::Template;
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::engine::mark;
 use crate::capture::engine::write::ResultMode;
 use crate::capture::event::routing::topic_parts;

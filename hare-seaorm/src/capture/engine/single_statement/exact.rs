@@ -8,9 +8,7 @@
 
 use itertools::Itertools;
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::options::Payload;
+use crate::capture::data::{AnyEntity, Column, Payload};
 
 /// Returns true if an event of the entity may need `hare_exact`.
 pub(super) fn is_possible(entity: &AnyEntity) -> bool {

@@ -9,8 +9,7 @@ use super::key_change;
 use super::request::{Attempt, Fallback};
 use super::table::TableKind;
 use super::target::declared_name;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::any_outbox::AnyOutbox;
+use crate::capture::data::{AnyEntity, AnyOutbox};
 use crate::capture::engine::emit::WRITING_EVENT;
 use crate::connection::{Conn, Kind};
 use crate::error::{

@@ -5,9 +5,7 @@
 
 use sea_orm::Value;
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::options::{EnvelopeForm, Payload};
+use crate::capture::data::{AnyEntity, EnvelopeForm, Operation, Payload};
 use crate::capture::engine::write::{Action, Write};
 use crate::error::Error;
 use crate::json::{MAX_JSON_DEPTH, check_depth, write_value};

@@ -12,8 +12,7 @@ use sea_orm::DbErr;
 
 use super::returned::{ReturnedColumns, RowVersion};
 use super::unchanged::fingerprint;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
+use crate::capture::data::{AnyEntity, Column};
 use crate::capture::engine::postgres::json::json_of;
 use crate::capture::event::key_change::key_change_error;
 use crate::capture::sql::literal;

@@ -5,10 +5,7 @@ use sea_orm::sea_query::ArrayType;
 
 use super::returned::{ReturnedColumns, RowVersion};
 use super::template::Template;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::options::Piece;
+use crate::capture::data::{AnyEntity, Column, Operation, Piece};
 use crate::capture::engine::postgres::json::{MAX_SHORT_VALUE_CHARS, is_short};
 use crate::capture::event::routing::{
     LONG_KEY_PREFIX_CHARS, ROW_KEY, piece_text, shorten, topic_parts,

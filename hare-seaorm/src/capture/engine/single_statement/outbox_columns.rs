@@ -5,7 +5,7 @@ use sea_orm::sea_query::{ArrayType, Expr, PostgresQueryBuilder};
 
 use super::returned::{ReturnedColumns, RowVersion};
 use super::target::Target;
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::sql::{expr_text, quoted};
 
 /// Returns the quoted names of the entity's `outbox_columns`, each preceded by a comma.

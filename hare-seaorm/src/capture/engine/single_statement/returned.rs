@@ -4,9 +4,7 @@ use std::iter::repeat;
 
 use sea_orm::sea_query::{Expr, Query, ReturningClause};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::options::Payload;
+use crate::capture::data::{AnyEntity, Column, Payload};
 use crate::capture::engine::postgres::json::json_of;
 use crate::capture::engine::write::ResultMode;
 

@@ -9,10 +9,7 @@ use super::event::{Changed, EventSpec, JsonImage};
 use super::returned::{ReturnedColumns, RowVersion};
 use super::unchanged::{ChangeConditions, Fingerprints};
 use super::{exact, key_change};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::options::Payload;
+use crate::capture::data::{AnyEntity, Column, Operation, Payload};
 use crate::capture::engine::postgres::json::json_of;
 use crate::capture::engine::postgres::old_row::{self, PLACEHOLDER_IMAGE};
 

@@ -3,7 +3,7 @@
 use sea_orm::sea_query::{Expr, Query};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, TryGetableMany};
 
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::schema::catalog::no_cascade_condition;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::sql::quoted_table;

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use sea_orm::DbBackend;
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::any_outbox::AnyOutbox;
+use crate::capture::data::{AnyEntity, AnyOutbox};
 use crate::store::sql::table;
 
 /// The quoted names of an entity's outbox and history table. A trigger has a fixed `search_path`,

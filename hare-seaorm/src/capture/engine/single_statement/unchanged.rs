@@ -9,8 +9,7 @@
 use sea_orm::sea_query::ArrayType;
 
 use super::returned::{ReturnedColumns, RowVersion};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
+use crate::capture::data::{AnyEntity, Column};
 use crate::capture::engine::postgres::json::json_of;
 
 /// SQL for the fingerprints of one version of a row. Neither text is NULL or contains `chr(1)`.

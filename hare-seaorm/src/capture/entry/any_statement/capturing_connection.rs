@@ -4,8 +4,7 @@ use sea_orm::sea_query::Query;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use super::target::target_entity;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
+use crate::capture::data::{AnyEntity, Column};
 use crate::capture::engine::capture_off;
 use crate::capture::engine::plan::Plan;
 use crate::capture::engine::run::{Handled, run};

@@ -2,8 +2,7 @@
 
 use sea_orm::DbErr;
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::operation::Operations;
+use crate::capture::data::{AnyEntity, Operations};
 use crate::capture::engine::written_tables::build_statement;
 use crate::capture::entry::expected;
 use crate::capture::schema::registry::CapturedTable;

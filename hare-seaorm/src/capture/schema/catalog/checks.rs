@@ -7,9 +7,7 @@ use sea_orm::sea_query::{Expr, Query};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, Value};
 
 use super::cache::is_mysql_version_refused;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{AnyEntity, Column, TableName};
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::sql::{literal, numbered_statement, regclass};
 use crate::connection::{Conn, MysqlIndex};

@@ -6,7 +6,7 @@
 
 use sea_orm::{DbBackend, DbErr, Statement, Value};
 
-use crate::capture::data::table_name::{TableName, same_name, table_ref};
+use crate::capture::data::{TableName, same_name, table_ref};
 use crate::capture::sql::{InsertParts, numbered_statement};
 use crate::connection::{CatalogScope, Conn};
 use crate::store::sql::table::quoted;

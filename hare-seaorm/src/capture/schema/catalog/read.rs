@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
 
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::TableName;
 use crate::capture::schema::foreign_keys::{Action, Comparison, ForeignKey, ForeignKeys, Table};
 use crate::capture::schema::registry;
 use crate::capture::sql::definition::column_collation;

@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TransactionTrait, TryGetableMany};
 
 use super::read::read_sqlite;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::TableName;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys};
 use crate::capture::sql::quoted;
 use crate::connection::{Conn, Kind, attribution, run_to_completion};

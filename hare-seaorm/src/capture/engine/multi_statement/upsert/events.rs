@@ -2,8 +2,7 @@
 
 use std::collections::HashMap;
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
+use crate::capture::data::{AnyEntity, Key};
 use crate::capture::engine::assignments::upserted_fields;
 use crate::capture::engine::emit::{EventBatch, build_events};
 use crate::capture::engine::find::RowOrKey;

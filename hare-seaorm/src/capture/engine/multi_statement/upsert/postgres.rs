@@ -7,8 +7,7 @@ use sea_orm::sea_query::{ColumnType, Expr, Query};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use super::events::{BeforeImages, UpsertedRow, upsert_events};
-use crate::capture::data::row::{Row, key_from_json};
-use crate::capture::data::value_kind::ValueKind;
+use crate::capture::data::{Row, ValueKind, key_from_json};
 use crate::capture::engine::emit::emit;
 use crate::capture::engine::find::RowOrKey;
 use crate::capture::engine::multi_statement::writer::Writer;

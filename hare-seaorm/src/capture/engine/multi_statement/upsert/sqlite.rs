@@ -11,8 +11,7 @@ use sea_orm::sea_query::ReturningClause;
 use sea_orm::{ConnectionTrait, DbErr};
 
 use super::events::{BeforeImages, UpsertedRow, upsert_events};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
+use crate::capture::data::{AnyEntity, Key};
 use crate::capture::engine::emit::emit;
 use crate::capture::engine::find::keys::DistinctKeys;
 use crate::capture::engine::find::{LockFor, read_by_keys};

@@ -13,8 +13,7 @@
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, Statement};
 use serde_json::value::RawValue;
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
+use crate::capture::data::{AnyEntity, Column};
 use crate::capture::engine::multi_statement::errors::unsupported_statement;
 use crate::capture::engine::multi_statement::row_json::{field_value, json_object, row_json};
 use crate::capture::engine::multi_statement::statement_time::StatementTime;

@@ -15,9 +15,7 @@ use sea_orm::{Condition, DbBackend, DbErr, ExecResult};
 
 use self::conflicts::{ConflictingRow, Recording, execute_recording_conflicts, read_conflicts};
 use self::unique_key::UniqueKey;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
-use crate::capture::data::row::{Row, key_from_json};
+use crate::capture::data::{AnyEntity, Key, Row, key_from_json};
 use crate::capture::engine::assignments::upserted_fields;
 use crate::capture::engine::emit::{EventBatch, build_events, emit};
 use crate::capture::engine::find::keys::{DistinctKeys, missed_rows, padded};

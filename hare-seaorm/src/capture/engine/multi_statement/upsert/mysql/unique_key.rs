@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use sea_orm::sea_query::{Expr, ExprTrait};
 use sea_orm::{Condition, DbBackend};
 
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::engine::zero_key::ZeroKey;
 use crate::capture::sql::InsertParts;
 use crate::connection::MysqlIndex;
