@@ -6,7 +6,7 @@ use syn::{Field, Ident, LitStr, Path, Type};
 
 use super::secret_names::looks_secret;
 use crate::attributes::FieldAttributes;
-use crate::diagnostics::{self, Report};
+use crate::diagnostics::Report;
 use crate::sea_orm::{SeaOrmAttributes, default_variant, is_relation};
 use crate::syntax::{ident_name, is_type_named};
 
@@ -194,6 +194,7 @@ mod tests {
     use syn::parse_quote;
 
     use super::*;
+    use crate::diagnostics;
 
     /// Returns a line for each field: its name, followed by its `Column` variant, its foreign key
     /// columns or its kind.
