@@ -16,8 +16,9 @@ use super::outcome::Outcome;
 use super::route::check_permission;
 use super::uncaptured::StatementOutput;
 use super::write::{Action, ResultMode, Write};
-use crate::capture::data::{AnyEntity, TableName, table_ref};
 #[cfg(feature = "rbac")]
+use crate::capture::data::table_ref;
+use crate::capture::data::{AnyEntity, TableName};
 use crate::capture::schema::registry;
 use crate::connection::Conn;
 use crate::context::is_capture_off;

@@ -277,7 +277,7 @@ async fn read_text(conn: Conn<'_>, database: &str) -> Result<(i32, String), DbEr
 async fn read_rows<T: TryGetableMany>(conn: Conn<'_>, sql: String) -> Result<Vec<T>, DbErr> {
     let query = Statement::from_string(SQLITE, sql);
     let rows = conn.query_all_raw(query).await?;
-    rows.iter().map(T::try_get_many_by_index).collect()
+    rows.iter().map(|row| row.try_get_many_by_index()).collect()
 }
 
 /// Returns the foreign keys of all databases.
