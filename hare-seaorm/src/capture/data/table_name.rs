@@ -3,8 +3,9 @@
 use std::fmt;
 
 use sea_orm::sea_query::TableRef;
-use sea_orm::{DbBackend, EntityTrait};
+use sea_orm::{DbBackend, DbErr, EntityTrait};
 
+use crate::connection::{Conn, MysqlIndex};
 use crate::store;
 
 /// The name of a table, with its schema if one is specified.
@@ -22,6 +23,14 @@ impl TableName {
             schema: entity.schema_name().map(str::to_owned),
             table: entity.table_name().to_owned(),
         }
+    }
+
+    /// Reads the table's indexes on MariaDB or MySQL.
+    pub(crate) fn mysql_indexes(
+        &self,
+        conn: Conn<'_>,
+    ) -> impl Future<Output = Result<Vec<MysqlIndex>, DbErr>> {
+        conn.mysql_indexes(self.schema.as_deref(), &self.table)
     }
 
     /// Returns true for `hare_history`, in any schema.

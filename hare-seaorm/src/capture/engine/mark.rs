@@ -18,8 +18,7 @@ use sea_orm::sea_query::Expr;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
 use super::write::Write;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::operation::Operation;
+use crate::capture::data::{AnyEntity, Operation};
 use crate::capture::schema::registry;
 use crate::capture::sql::regclass;
 use crate::connection::Conn;
@@ -97,15 +96,8 @@ pub(super) fn reject_second_write(
     entity: &AnyEntity,
     write: &Write,
 ) -> Result<(), Error> {
-    if !entity.uses_triggers(conn.backend()) {
-        return Ok(());
-    }
-    let tables = write.tables.iter();
-    if tables
-        .filter(|name| name.table == entity.table.table)
-        .count()
-        < 2
-    {
+    let own = (write.tables.iter()).filter(|name| name.table == entity.table.table);
+    if !entity.uses_triggers(conn.backend()) || own.count() < 2 {
         return Ok(());
     }
     Err(Error::unsupported(

@@ -12,8 +12,7 @@ use super::route::is_captured;
 use super::uncaptured::look_up_cascades;
 use super::write::Write;
 use super::written_tables::tables_of;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::table_name::{TableName, same_name};
+use crate::capture::data::{AnyEntity, TableName, same_name};
 use crate::capture::schema::lookup::acquire_sqlite_write_lock;
 use crate::capture::schema::registry::{is_same_table, resolve_table};
 use crate::connection::{Conn, DataStatement};
@@ -78,15 +77,14 @@ pub(super) async fn reject_missed_events(
     target: &TableName,
 ) -> Result<(), DbErr> {
     // Triggers emit their events whichever statement changes the rows.
-    let lacks_triggers =
-        |other: &AnyEntity| !(other.has_triggers && conn.backend() == DbBackend::Postgres);
+    let lacks_triggers = |other: &AnyEntity| !other.uses_triggers(conn.backend());
     let reject = |other: &AnyEntity| {
         Error::unsupported(
-            format!("a write of `{}` redirected to `{target}`", entity.label),
+            format!("a write of `{entity}` redirected to `{target}`"),
             format!(
-                "it may change rows of `{}` without their events; use an entity that is declared \
-                 on `{target}`, or run a sea-query statement on a `hare_seaorm::Connection`",
-                other.label
+                "it may change rows of `{other}` without their events; use an entity that is \
+                 declared on `{target}`, or run a sea-query statement on a \
+                 `hare_seaorm::Connection`"
             ),
         )
     };

@@ -9,9 +9,7 @@
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, Value};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::key::Key;
+use crate::capture::data::{AnyEntity, Column, Key};
 use crate::capture::sql::InsertParts;
 use crate::connection::Conn;
 use crate::error::Error;
@@ -69,8 +67,8 @@ pub(crate) async fn reject_replaced_zero(
         {
             return Err(Error::unsupported(
                 format!(
-                    "an insert of `{}` with 0 in the AUTO_INCREMENT column `{}`",
-                    entity.label, column.name
+                    "an insert of `{entity}` with 0 in the AUTO_INCREMENT column `{}`",
+                    column.name
                 ),
                 "the database replaces 0 with a generated key, so the row cannot be read back; \
                  set another key, or add NO_AUTO_VALUE_ON_ZERO to `sql_mode` to store 0",

@@ -12,11 +12,7 @@ use sea_orm::prelude::DateTimeUtc;
 
 use super::routing::column_text;
 use super::unchanged::{has_same_value, is_same};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::key::Key;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::row_change::RowChange;
+use crate::capture::data::{AnyEntity, Column, Key, Operation, RowChange};
 use crate::error::Error;
 
 impl RowChange<'_> {
@@ -56,7 +52,7 @@ pub(crate) fn key_change_error(entity: &AnyEntity, column: &Column) -> Error {
              row, delete it and insert it again in one transaction",
             column.field
         );
-        return Error::validation(format!("an update of `{}`", entity.label), reason);
+        return Error::validation(format!("an update of `{entity}`"), reason);
     }
     let key = if column.is_key { "primary" } else { "ordering" };
     let what = format!("`{}`, which is part of the {key} key", column.field);
@@ -69,7 +65,7 @@ fn refusal(entity: &AnyEntity, changed: &str) -> Error {
          stale copy; delete the row and insert one with a new primary key, or accept that with \
          `ordering_key_may_change` in `#[hare(capture(...))]`"
     );
-    Error::validation(format!("an update of `{}`", entity.label), reason)
+    Error::validation(format!("an update of `{entity}`"), reason)
 }
 
 /// Fails if `change` is an update for whose old row the entity's function computes another key than

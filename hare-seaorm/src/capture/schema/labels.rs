@@ -10,9 +10,7 @@ use std::collections::BTreeMap;
 use itertools::Itertools;
 
 use super::registration::all;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Code;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{AnyEntity, Code, TableName};
 
 /// Returns one error message for each label that `entities` use for different tables in the same
 /// outbox.
@@ -41,9 +39,7 @@ impl LabelUse {
     /// possibly `hare_history`. The result is empty if the entity has a sink or captures no
     /// operations.
     fn all_of(entity: &AnyEntity) -> Vec<Self> {
-        let operations = entity.operations;
-        let is_captured = operations.insert || operations.update || operations.delete;
-        if !is_captured || entity.code == Code::Sink {
+        if !entity.operations.any() || entity.code == Code::Sink {
             return Vec::new();
         }
         entity

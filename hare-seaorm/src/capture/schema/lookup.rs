@@ -37,9 +37,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use super::foreign_keys::{ForeignKeys, ParentChange};
 use super::{catalog, registry};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Code;
-use crate::capture::data::table_name::TableName;
+use crate::capture::data::{AnyEntity, Code, TableName};
 use crate::capture::sql::quoted_table;
 use crate::connection::{
     Conn, Kind, MysqlIndex, SESSION_FINGERPRINT, attribution, unknown_connection,
@@ -218,11 +216,9 @@ pub(crate) async fn check_upsert_and_read_indexes(
     entity: &AnyEntity,
     updated: &[String],
 ) -> Result<Vec<MysqlIndex>, DbErr> {
-    let table = &entity.table;
-    let read_indexes = || conn.mysql_indexes(table.schema.as_deref(), &table.table);
     let cause = ParentChange::update_of(updated);
     if !catalog::may_change_a_key(entity, &cause) {
-        let indexes = read_indexes().await?;
+        let indexes = entity.table.mysql_indexes(conn).await?;
         if updated.is_empty() || !catalog::may_assign_indexed_column(&indexes, &cause) {
             return Ok(indexes);
         }
@@ -233,15 +229,12 @@ pub(crate) async fn check_upsert_and_read_indexes(
     }
     // Read the indexes after taking the lock, even if they were read above. The lock may have
     // waited for an `ALTER TABLE` that changed them.
-    read_indexes().await
+    entity.table.mysql_indexes(conn).await
 }
 
 fn cascading_upsert_error(entity: &AnyEntity) -> Error {
     Error::unsupported(
-        format!(
-            "an upsert of `{}` that changes a column referenced by captured rows",
-            entity.label
-        ),
+        format!("an upsert of `{entity}` that changes a column referenced by captured rows"),
         "`ON UPDATE` would also change the referencing rows, which cannot be determined in \
          advance; update the row in a separate statement",
     )

@@ -11,8 +11,7 @@ use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, EntityTrait, Statement, Value};
 
 pub(crate) use super::registration::{all, on_library_tables};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::table_name::{TableName, same_name};
+use crate::capture::data::{AnyEntity, TableName, same_name};
 use crate::connection::Conn;
 
 /// A table and the captured entities that are declared on it.
@@ -126,12 +125,8 @@ pub(crate) async fn is_same_table(
         DbBackend::Postgres => {
             let sql = "SELECT to_regclass(quote_ident($1)) = \
                        to_regclass(quote_ident($2) || '.' || quote_ident($1))";
-            is_true(
-                conn,
-                sql,
-                vec![first.table.as_str().into(), schema.as_str().into()],
-            )
-            .await
+            let names = vec![first.table.as_str().into(), schema.as_str().into()];
+            is_true(conn, sql, names).await
         }
         DbBackend::MySql => {
             let sql = format!("SELECT {}", is_current_mysql_database("?"));

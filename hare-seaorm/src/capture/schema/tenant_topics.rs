@@ -7,8 +7,7 @@ use itertools::Itertools;
 use sea_orm::Value;
 
 use super::registration;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Code;
+use crate::capture::data::{AnyEntity, Code};
 use crate::capture::declaration::CapturedEntity;
 use crate::capture::event::routing::{nullable_text, topics_for_label};
 use crate::capture::event::tenant::segment;
@@ -53,7 +52,7 @@ pub fn tenant_topics<E: CapturedEntity>(tenant: impl Into<Value>) -> Result<Vec<
     if let Some(error) = &entity.config_error {
         return Err(error.clone().into());
     }
-    required_topics(&[entity], &tenant.into(), &format!("`{}`", entity.label))
+    required_topics(&[entity], &tenant.into(), &format!("`{entity}`"))
 }
 
 /// Returns the [`tenant_topics`] of every entity of this program whose topics have `{tenant}`.

@@ -10,9 +10,8 @@ use serde_json::Value;
 
 use super::catalog::{ROW_TRIGGER, Table};
 use super::session::ORIGIN_HEADER;
-use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{Delete, Insert, Update};
-use crate::capture::data::options::EnvelopeForm;
+use crate::capture::data::{AnyEntity, EnvelopeForm};
 use crate::capture::event::routing::topic_parts;
 use crate::capture::schema::registry;
 use crate::capture::sql::{literal, quoted_table};
@@ -102,9 +101,10 @@ pub(crate) async fn in_recent_events(
         let key = event.envelope["pk"].to_string();
         if let Some(later) = latest.get(&key).filter(|later| later.duplicates(&event)) {
             return Ok(Some(format!(
-                "the events {} and {} of `{}` look like duplicates from the library and a trigger, \
-                 written at {}: deploy the `triggers` option to every process that writes `{}`",
-                event.id, later.id, entity.label, later.created_at, entity.table
+                "the events {} and {} of `{entity}` look like duplicates from the library and a \
+                 trigger, written at {}: deploy the `triggers` option to every process that writes \
+                 `{}`",
+                event.id, later.id, later.created_at, entity.table
             )));
         }
         latest.insert(key, event);

@@ -7,7 +7,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 use serde_json::Value;
 
 use super::catalog::{ROW_TRIGGER, Table};
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::data::coverage::OUTBOX_SIGNATURE;
 use crate::capture::schema::registry;
 use crate::connection::Conn;
@@ -89,9 +89,8 @@ pub(crate) async fn warnings(
             && table.was_installed()
         {
             let warning = format!(
-                "the profile's `ENTITIES` leaves out `{}`, but its capture triggers still produce \
-                 events: run `capture::triggers::remove` with `only` for this entity",
-                entity.label
+                "the profile's `ENTITIES` leaves out `{entity}`, but its capture triggers still \
+                 produce events: run `capture::triggers::remove` with `only` for this entity"
             );
             warnings.push((entity.label.clone(), warning));
         }

@@ -7,12 +7,7 @@ use sea_orm::{Condition, DbBackend, DbErr, Value};
 
 use super::changed_fields::differing_fields;
 use super::visited::{Visit, VisitedRows};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::key::Key;
-use crate::capture::data::row::{Row, value_from_json};
-use crate::capture::data::row_change::RowChange;
-use crate::capture::data::table_name::same_name;
+use crate::capture::data::{AnyEntity, Column, Key, Row, RowChange, same_name, value_from_json};
 use crate::capture::engine::emit::{EventBatch, build_events};
 use crate::capture::engine::find::keys::{DistinctKeys, non_unique_key};
 use crate::capture::engine::find::mysql::{query_preferring_index, select_all_rows};
@@ -284,9 +279,8 @@ fn convert_to_column_type(column: &Column, value: &Value) -> Value {
 fn unknown_key_error(entity: &AnyEntity, column: &str) -> Error {
     Error::unsupported(
         format!(
-            "using an expression or a default to change a key that `{}` references through \
-             `{column}`",
-            entity.label
+            "using an expression or a default to change a key that `{entity}` references through \
+             `{column}`"
         ),
         "`ON UPDATE` would give the referencing rows primary keys that are not known in advance, \
          so they could not be read back; set the key to a value",
@@ -295,10 +289,7 @@ fn unknown_key_error(entity: &AnyEntity, column: &str) -> Error {
 
 fn row_not_found_error(entity: &AnyEntity) -> Error {
     Error::unsupported(
-        format!(
-            "a key change that cascades to `{}` and is stored in a different format",
-            entity.label
-        ),
+        format!("a key change that cascades to `{entity}` and is stored in a different format"),
         "the referencing rows were not found under their new primary keys after `ON UPDATE`; set \
          the key in the format that the database stores",
     )

@@ -11,9 +11,7 @@ use super::mysql::Index;
 use super::paging::Pager;
 use super::reader::{Reader, RowOrKey};
 use super::shards;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
-use crate::capture::data::row::select_rows;
+use crate::capture::data::{AnyEntity, Key, select_rows};
 use crate::connection::Conn;
 
 /// Reads the rows of `keys`, or only their keys if `whole_rows` is false. A key without a row is
@@ -33,11 +31,7 @@ pub(crate) async fn read_by_keys(
     whole_rows: bool,
     lock_for: Option<LockFor>,
 ) -> Result<HashMap<Key, RowOrKey>, DbErr> {
-    let reader = Reader {
-        conn,
-        entity,
-        whole_rows,
-    };
+    let reader = Reader::new(conn, entity, whole_rows);
     let mut found = HashMap::with_capacity(keys.len());
     for chunk in keys.chunks(keys_per_chunk(entity)) {
         for row in reader.read_chunk(chunk, lock_for).await? {
@@ -86,20 +80,11 @@ pub(crate) async fn existing_keys(
 ) -> Result<HashSet<Key>, DbErr> {
     // On MySQL, one SELECT can read many whole rows, but reading only keys takes one per key.
     let whole_rows = conn.backend() == DbBackend::MySql && entity.needs_row_values();
-    let reader = Reader {
-        conn,
-        entity,
-        whole_rows,
-    };
+    let reader = Reader::new(conn, entity, whole_rows);
     let mut existing = HashSet::new();
     for chunk in keys.chunks(keys_per_chunk(entity)) {
-        existing.extend(
-            reader
-                .read_chunk(chunk, None)
-                .await?
-                .iter()
-                .map(RowOrKey::key),
-        );
+        let rows = reader.read_chunk(chunk, None).await?;
+        existing.extend(rows.iter().map(RowOrKey::key));
     }
     Ok(existing)
 }
@@ -111,11 +96,7 @@ impl Reader<'_> {
         keys: &[Key],
         lock_for: Option<LockFor>,
     ) -> Result<Vec<RowOrKey>, DbErr> {
-        let Self {
-            conn,
-            entity,
-            whole_rows,
-        } = *self;
+        let (conn, entity, whole_rows) = (self.conn, self.entity, self.whole_rows);
         let backend = conn.backend();
         if backend == DbBackend::MySql {
             let keys = keys.iter().unique().cloned().collect_vec();

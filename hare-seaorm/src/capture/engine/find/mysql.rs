@@ -19,8 +19,7 @@ use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult, Stateme
 
 use super::keys::{order_by_key, padded, values_per_list};
 use super::reader::{Reader, RowOrKey};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::row::select_rows;
+use crate::capture::data::{AnyEntity, select_rows};
 use crate::capture::sql::{MAX_LIMIT, without_shared_locks};
 use crate::connection::Conn;
 use crate::error::{is_unknown_index, is_unlockable_catalog};
@@ -47,11 +46,8 @@ impl Index<'_> {
     /// Returns true if every column of `entity` is in the primary key or in this index.
     fn covers(&self, entity: &AnyEntity) -> bool {
         entity.columns.iter().all(|column| {
-            column.is_key
-                || self
-                    .columns
-                    .iter()
-                    .any(|name| name.eq_ignore_ascii_case(column.name))
+            let mut indexed = self.columns.iter();
+            column.is_key || indexed.any(|name| name.eq_ignore_ascii_case(column.name))
         })
     }
 }
@@ -150,11 +146,7 @@ impl Reader<'_> {
         keys: &[T],
         condition: impl Fn(&[T]) -> Condition + Sync,
     ) -> Result<Vec<RowOrKey>, DbErr> {
-        let Self {
-            conn,
-            entity,
-            whole_rows,
-        } = *self;
+        let (conn, entity, whole_rows) = (self.conn, self.entity, self.whole_rows);
         let select_keys = |keys: &[T]| {
             let mut select = select_rows(entity, DbBackend::MySql, whole_rows);
             select.cond_where(condition(keys)).lock_shared().take()

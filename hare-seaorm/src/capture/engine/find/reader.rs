@@ -3,11 +3,7 @@
 use sea_orm::sea_query::SelectStatement;
 use sea_orm::{ConnectionTrait, DbErr, QueryResult};
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::row::Row;
-use crate::capture::data::row_change::RowChange;
+use crate::capture::data::{AnyEntity, Key, Operation, Row, RowChange};
 use crate::connection::Conn;
 
 /// Reads rows of one entity on a connection.
@@ -21,13 +17,18 @@ pub(crate) struct Reader<'c> {
     pub(crate) whole_rows: bool,
 }
 
-impl Reader<'_> {
+impl<'c> Reader<'c> {
+    pub(crate) fn new(conn: Conn<'c>, entity: &'static AnyEntity, whole_rows: bool) -> Self {
+        Self {
+            conn,
+            entity,
+            whole_rows,
+        }
+    }
+
     /// Returns a copy of this reader that reads only primary keys.
     pub(super) fn keys_only(self) -> Self {
-        Self {
-            whole_rows: false,
-            ..self
-        }
+        Self::new(self.conn, self.entity, false)
     }
 
     /// Decodes one row of a query result, which must contain the columns that this reader reads.

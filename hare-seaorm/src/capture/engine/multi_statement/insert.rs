@@ -9,7 +9,7 @@ use super::mysql_insert::insert_and_read;
 use super::resolve::ResolvedInsert;
 use super::upsert;
 use super::writer::Writer;
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::engine::emit::{EventBatch, build_events, emit};
 use crate::capture::engine::find::RowOrKey;
 use crate::capture::engine::outcome::Outcome;
@@ -58,13 +58,8 @@ async fn run_on_mysql(
     parts: &InsertParts,
 ) -> Result<Written<Outcome>, Failure> {
     let Writer { conn, entity, .. } = *writer;
-    let inserted = insert_and_read(
-        &writer.reader(),
-        &writer.plan.write,
-        parts,
-        writer.attempt.is_on_pool,
-    )
-    .await?;
+    let (write, is_on_pool) = (&writer.plan.write, writer.attempt.is_on_pool);
+    let inserted = insert_and_read(&writer.reader(), write, parts, is_on_pool).await?;
     let events = insert_events(entity, &inserted.rows);
     Ok(emit(conn, events, inserted.into_outcome(entity, writer.mode)?).await?)
 }

@@ -17,10 +17,7 @@ use sea_orm::{DbBackend, DbErr};
 use super::errors::{inserted_row_not_found, unsupported_statement};
 use super::mysql_update::digest_of;
 use super::row_json::row_json;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::key::Key;
-use crate::capture::data::row::key_from_json;
+use crate::capture::data::{AnyEntity, Column, Key, key_from_json};
 use crate::capture::engine::find::current::{KEY_ALIAS, collect};
 use crate::capture::engine::find::mysql::query_locked_rows;
 use crate::capture::engine::find::{DIGEST_ALIAS, RowOrKey, Subqueries};
@@ -47,19 +44,11 @@ impl SelectedKeys {
         select: &Fragment,
         is_on_pool: bool,
     ) -> Result<Self, DbErr> {
-        if entity
-            .key()
-            .any(|column| parts.position(column.name).is_none())
-        {
-            return Err(Error::unsupported(
-            format!(
-                "an insert of `{}` from a SELECT without the primary key",
-                entity.label
-            ),
-            "this database does not return inserted rows, so they must be read back by key; include the \
-             primary key in the SELECT",
-        )
-        .into());
+        if entity.key().any(|key| parts.position(key.name).is_none()) {
+            let what = format!("an insert of `{entity}` from a SELECT without the primary key");
+            let reason = "this database does not return inserted rows, so they must be read back \
+                          by key; include the primary key in the SELECT";
+            return Err(Error::unsupported(what, reason).into());
         }
         let backend = conn.backend();
         let columns = parts.columns.iter().map(|name| backticked(name)).join(", ");

@@ -4,7 +4,7 @@ use sea_orm::DbBackend;
 
 use super::errors::unsupported_statement;
 use super::mysql_update::digest;
-use crate::capture::data::operation::Operation;
+use crate::capture::data::Operation;
 use crate::capture::engine::find::{LockFor, Reader, Target};
 use crate::capture::engine::plan::Plan;
 use crate::capture::engine::retry::Attempt;
@@ -51,11 +51,7 @@ pub(super) fn target_of<'c>(
         && clauses.filter.volatility != Volatility::Volatile
         && !clauses.filter.names_one_key(entity);
     Ok(Target {
-        reader: Reader {
-            conn,
-            entity,
-            whole_rows,
-        },
+        reader: Reader::new(conn, entity, whole_rows),
         clauses,
         lock_for,
         is_on_pool: attempt.is_on_pool,

@@ -9,8 +9,7 @@ use super::key_change;
 use super::request::{Attempt, Fallback};
 use super::table::TableKind;
 use super::target::declared_name;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::any_outbox::AnyOutbox;
+use crate::capture::data::{AnyEntity, AnyOutbox};
 use crate::capture::engine::emit::WRITING_EVENT;
 use crate::connection::{Conn, Kind};
 use crate::error::{
@@ -57,7 +56,7 @@ pub(super) fn fall_back_or_fail(
         return Err(refusal.into());
     }
     if is_rejected_by_extension(&error) {
-        let what = format!("this write of `{}` in one statement", entity.label);
+        let what = format!("this write of `{entity}` in one statement");
         let reason = format!(
             "if it works without capture on a Citus table or a TimescaleDB hypertable, \
              {PORTABLE_HINT} ({error})"

@@ -42,6 +42,8 @@ mod template;
 pub(crate) mod trigger_event;
 mod unchanged;
 
+use std::sync::atomic::Ordering;
+
 use sea_orm::{ConnectionTrait, DbErr};
 
 use self::assemble::{AssembledStatement, assemble};
@@ -52,8 +54,7 @@ use self::shape::StatementShape;
 use self::table::TableKind;
 use super::outcome::Outcome;
 use super::write::ResultMode;
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::operation::Operation;
+use crate::capture::data::{AnyEntity, Operation};
 use crate::capture::schema::catalog::may_change_a_key;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::upsert_may_cascade;
@@ -92,7 +93,7 @@ pub(super) async fn run(conn: Conn<'_>, request: &Request<'_>) -> Result<Attempt
     let Some(cached) = cache.get_or_build(shape, request) else {
         return Ok(Attempt::Fallback(Fallback::Statement));
     };
-    if cache.has_guard_fired(&cached) {
+    if cache.guard_flag(&cached).load(Ordering::Relaxed) {
         return Ok(Attempt::Fallback(Fallback::Cascade));
     }
     if upsert_may_cascade(conn, entity, &cached.upserted_columns).await? {
@@ -115,7 +116,7 @@ pub(super) async fn run(conn: Conn<'_>, request: &Request<'_>) -> Result<Attempt
         Err(error) => guard::is_guard_error(error),
     };
     if guard_fired {
-        cache.mark_guard_fired(&cached);
+        cache.guard_flag(&cached).store(true, Ordering::Relaxed);
         return Ok(Attempt::Fallback(Fallback::Cascade));
     }
     match result {

@@ -9,10 +9,7 @@ use super::event::{Changed, EventSpec, JsonImage};
 use super::returned::{ReturnedColumns, RowVersion};
 use super::unchanged::{ChangeConditions, Fingerprints};
 use super::{exact, key_change};
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
-use crate::capture::data::operation::Operation;
-use crate::capture::data::options::Payload;
+use crate::capture::data::{AnyEntity, Column, Operation, Payload};
 use crate::capture::engine::postgres::json::json_of;
 use crate::capture::engine::postgres::old_row::{self, PLACEHOLDER_IMAGE};
 
@@ -56,7 +53,7 @@ pub(super) fn save_old_row<'e>(
         part_count += 1;
         format!("split_part(\"hare_written\".\"was\", chr(1), {part_count})")
     };
-    let old_value = |column: &Column| old_row::old_value(table, column);
+    let old_value = |column: &Column| Some(old_row::old_value(table, column));
     let mut changes = None;
     if entity.skips_unchanged() {
         let old = Fingerprints::of(entity, old_value)?;
@@ -128,7 +125,7 @@ impl BeforeImage {
         // character can separate the two parts. The second part may be empty, but must exist if
         // fingerprints follow it.
         let entries = if has_entries {
-            exact::entries(entity, |column| old_row::old_value(table, column))?
+            exact::entries(entity, |column| Some(old_row::old_value(table, column)))?
         } else {
             "''".to_owned()
         };

@@ -6,7 +6,7 @@
 
 use sea_orm::{DbBackend, DbErr, Statement, Value};
 
-use crate::capture::data::table_name::{TableName, same_name, table_ref};
+use crate::capture::data::{TableName, same_name, table_ref};
 use crate::capture::sql::{InsertParts, numbered_statement};
 use crate::connection::{CatalogScope, Conn};
 use crate::store::sql::table::quoted;
@@ -21,9 +21,7 @@ pub(crate) async fn columns_changed_by_upsert(
     let mut matched = parts.matched_columns.clone();
     if backend == DbBackend::MySql && !matched.is_empty() {
         // MySQL has no conflict target, so the conflict can be on any unique index.
-        let mut indexes = conn
-            .mysql_indexes(table.schema.as_deref(), &table.table)
-            .await?;
+        let mut indexes = table.mysql_indexes(conn).await?;
         indexes.retain(|index| index.is_unique);
         matched.retain(|column| {
             !indexes.is_empty()

@@ -13,8 +13,7 @@
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, Statement};
 use serde_json::value::RawValue;
 
-use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
+use crate::capture::data::{AnyEntity, Column};
 use crate::capture::engine::multi_statement::errors::unsupported_statement;
 use crate::capture::engine::multi_statement::row_json::{field_value, json_object, row_json};
 use crate::capture::engine::multi_statement::statement_time::StatementTime;
@@ -160,7 +159,7 @@ fn merge_hint(entity: &AnyEntity) -> Option<String> {
 /// Returns the error for conflicting rows that do not fit in the session variables.
 fn too_large_error(entity: &AnyEntity) -> Error {
     Error::unsupported(
-        format!("an upsert of `{}` with this many rows", entity.label),
+        format!("an upsert of `{entity}` with this many rows"),
         "the updated rows do not fit in `max_allowed_packet`; upsert fewer rows at a time, or raise that \
          setting",
     )

@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use sea_orm::sea_query::{Expr, ExprTrait};
 use sea_orm::{Condition, DbBackend};
 
-use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::AnyEntity;
 use crate::capture::engine::zero_key::ZeroKey;
 use crate::capture::sql::InsertParts;
 use crate::connection::MysqlIndex;
@@ -58,10 +58,7 @@ impl UniqueKey {
         });
         let Some(columns) = columns.collect::<Option<Vec<_>>>() else {
             return Err(Error::unsupported(
-                format!(
-                    "an upsert of `{}`, whose table has a unique key on an expression,",
-                    entity.label
-                ),
+                format!("an upsert of `{entity}`, whose table has a unique key on an expression,"),
                 "the inserted rows cannot be looked up by that key",
             ));
         };
