@@ -11,6 +11,7 @@ use sea_orm::{
     Set, TransactionTrait, Unchanged,
 };
 
+use crate::entities::undo_losing;
 use crate::library::*;
 
 async fn changes_of(t: &TestDb, request: &str) -> Vec<Change> {
@@ -549,6 +550,7 @@ async fn undo_refuses_to_restore_values_that_events_omit(t: Library) {
 
 #[on_every_backend]
 async fn undoing_an_insert_does_not_cascade_to_rows_added_later(t: Library) {
+    t.create_table(label::Entity).await;
     let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
     let changes = changes_of(&t, "one").await;
     let label = label::ActiveModel {
@@ -560,6 +562,7 @@ async fn undoing_an_insert_does_not_cascade_to_rows_added_later(t: Library) {
     .unwrap();
     let reason = refused_undo(&t, &changes).await;
     assert!(reason.contains("archive_label"), "{reason}");
+    assert_eq!(t.count("archive_label").await, 1);
     label.delete(&t.db).await.unwrap();
     let book = add_book(&t.db, shelf.id, "Theirs").await;
     let reason = refused_undo(&t, &changes).await;
@@ -567,6 +570,19 @@ async fn undoing_an_insert_does_not_cascade_to_rows_added_later(t: Library) {
     book.delete(&t.db).await.unwrap();
     history::undo(&changes, &t.db).await.unwrap();
     assert_eq!(t.count("archive_shelf").await, 0);
+}
+
+#[on_every_backend]
+async fn undoing_a_delete_that_can_cascade_to_an_uncaptured_table_is_a_loss(t: Library) {
+    t.create_table(label::Entity).await;
+    let shelf = add_shelf(&t.db, "cellar").await;
+    let label = format!("INSERT INTO archive_label (shelf_id) VALUES ({})", shelf.id);
+    t.execute(&label).await;
+    in_request("one", shelf.delete(&t.db)).await.unwrap();
+    let changes = changes_of(&t, "one").await;
+    let reason = undo_losing(&t, &changes, "archive_label.shelf_id").await;
+    assert!(reason.contains("no entity of that table"), "{reason}");
+    assert_eq!(t.count("archive_shelf").await, 1);
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]

@@ -248,7 +248,7 @@ pub(super) async fn check_restored(
                     let candidates = [Candidate { column, recorded }];
                     let test = are_stamps(conn, entity, &restored.key, current, &candidates, &[]);
                     if !Box::pin(test).await? {
-                        losses.add(entity, &restored.change, column.name, OVERWRITTEN);
+                        losses.add(&entity.table, &restored.change, column.name, OVERWRITTEN);
                     }
                 }
             }

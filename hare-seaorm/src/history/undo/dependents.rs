@@ -2,7 +2,7 @@
 //!
 //! Nothing links the events of a cascade to their cause. They are written at about the same time,
 //! and an event's id starts with its time, so a range of the index of ids has them all. Tested in
-//! `tests/history/family.rs`.
+//! `tests/history/{family,undo}.rs`.
 
 use std::collections::HashSet;
 
@@ -29,8 +29,11 @@ const WINDOW: u128 = 60_000 << 80;
 const MISSING: &str = "the foreign key may have deleted or unlinked rows together with a restored \
     row, and their changes are not part of the undo, so add them to the list";
 
-/// Adds a loss for each entity whose rows were deleted or unlinked together with a row that `steps`
-/// restore, unless those events are all `undone`.
+const UNCAPTURED: &str = "the foreign key may have deleted or unlinked rows together with a \
+    restored row, and no entity of that table records such changes";
+
+/// Adds a loss for each table whose rows may have been deleted or unlinked together with a row that
+/// `steps` restore, unless those changes have events that are all `undone`.
 pub(super) async fn report_missing(
     conn: Conn<'_>,
     steps: &[Step],
@@ -50,14 +53,19 @@ pub(super) async fn report_missing(
             step.operation == Operation::Insert && key.parent.is(&step.entity.table, backend)
         };
         let parents = steps.iter().filter(restores_parent).collect_vec();
-        for child in key.child.entities(backend) {
-            if !parents.is_empty()
-                && child.code != Code::Sink
-                && child.operations.contains(operation)
-                && let Some(change) =
-                    find(conn, key, steps, &parents, child, operation, undone).await?
+        let Some(parent) = parents.first() else {
+            continue;
+        };
+        let records = |it: &&AnyEntity| it.code != Code::Sink && it.operations.contains(operation);
+        let children = key.child.entities(backend).filter(records).collect_vec();
+        let (table, column) = (&key.child.name, &key.columns[0]);
+        if children.is_empty() {
+            losses.add(table, &parent.change, column, UNCAPTURED);
+        }
+        for child in children {
+            if let Some(change) = find(conn, key, steps, &parents, child, operation, undone).await?
             {
-                losses.add(child, &change, &key.columns[0], MISSING);
+                losses.add(&child.table, &change, column, MISSING);
             }
         }
     }

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::parsed_change::ParsedChange;
 use super::step::Step;
 use super::unwritable::Tables;
-use crate::capture::{Action, AnyEntity, Column, ForeignKey, Operation, same_name};
+use crate::capture::{Action, Column, ForeignKey, Operation, TableName, same_name};
 use crate::error::Error;
 use crate::history::change::Change;
 use crate::history::change::keys::is_respelling;
@@ -36,12 +36,12 @@ pub(super) struct Losses {
 impl Losses {
     pub(super) fn add(
         &mut self,
-        entity: &AnyEntity,
+        table: &TableName,
         change: &Change,
         column: &str,
         reason: &'static str,
     ) {
-        let name = format!("{}.{column}", entity.table.table);
+        let name = format!("{}.{column}", table.table);
         let loss = (change.event_id, reason);
         self.columns.entry(name).or_insert(loss);
     }
@@ -51,7 +51,7 @@ impl Losses {
     pub(super) fn add_unmapped(&mut self, parsed: &ParsedChange, tables: &Tables) {
         if parsed.change.changed.as_ref().is_none_or(Vec::is_empty) {
             for column in &tables[&parsed.entity.id].unmapped {
-                self.add(parsed.entity, &parsed.change, column, UNMAPPED);
+                self.add(&parsed.entity.table, &parsed.change, column, UNMAPPED);
             }
         }
     }
@@ -67,7 +67,7 @@ impl Losses {
         for step in steps {
             for column in step.entity.model_columns() {
                 if let Some(reason) = loss_reason(step, column, tables, foreign_keys, backend) {
-                    self.add(step.entity, &step.change, column.name, reason);
+                    self.add(&step.entity.table, &step.change, column.name, reason);
                 }
             }
         }
