@@ -13,7 +13,7 @@ use hare_seaorm::{
 use hare_seaorm_tests::shop::outbox::billing;
 use hare_seaorm_tests::shop::{customer, line, widget};
 use hare_seaorm_tests::subscriptions::{assert_error, empty_relay, flush};
-use hare_seaorm_tests::{TestDb, logs, on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::{Set, Unchanged};
 use serde_json::{Value as Json, json};
 use tokio::sync::mpsc;
@@ -37,8 +37,7 @@ async fn a_handler_receives_the_models_of_its_entity(t: Notebook) {
     let search = Subscription::typed("search", move |change: EntityChange<note::Entity>| {
         let is_sent = sender.send(change).is_ok();
         async move { Ok::<_, io::Error>(is_sent) }
-    })
-    .skip_unknown_labels();
+    });
     let relay =
         OutboxRelay::with_subscriptions(t.db.clone()).subscribe(search.start_at(Start::Backfill));
     relay.flush(100).await.unwrap();
@@ -194,7 +193,8 @@ async fn the_delivery_keeps_the_handlers_error_and_fails_other_events(t: Noteboo
     let other = update_event(&t, "other.Note", json!(1), json!({})).await;
     let error = delivery.deliver(&other).await.unwrap_err();
     assert!(!error.is_unavailable() && !error.is_permanent(), "{error}");
-    delivery.skip_other_events().deliver(&other).await.unwrap();
+    let delivery = delivery.skip_labels(["other.Note"]);
+    delivery.deliver(&other).await.unwrap();
 }
 
 #[on_backends(sqlite)]
@@ -235,8 +235,7 @@ fn notes() -> (
 }
 
 #[on_backends(sqlite)]
-async fn only_an_unknown_label_is_reported_or_fails(t: Notebook) {
-    logs::listen();
+async fn an_unknown_label_fails_unless_it_is_listed(t: Notebook) {
     let unknown = update_event(&t, "other.Note", json!(1), json!({})).await;
     let known = update_event(&t, "shop.Widget", json!(1), json!({})).await;
     let message = OutboxMessage::new("cars", &json!({"model": "secret", "operation": "update"}));
@@ -245,20 +244,18 @@ async fn only_an_unknown_label_is_reported_or_fails(t: Notebook) {
         .unwrap()
         .event;
 
-    let lenient = notes().0.skip_other_events();
-    for event in [&unknown, &known, &custom, &unknown] {
-        lenient.deliver(event).await.unwrap();
-    }
-    let lines = logs::take_own("hare.unknown_label_skipped");
-    assert!(
-        lines.len() == 1 && lines[0].text.contains("other.Note"),
-        "{lines:?}"
-    );
+    let (delivery, mut received) = notes();
+    let delivery = delivery.skip_other_events().skip_labels(["other.Memo"]);
+    delivery.deliver(&known).await.unwrap();
+    delivery.deliver(&custom).await.unwrap();
+    assert!(!delivery.deliver(&unknown).await.unwrap_err().is_permanent());
 
-    let strict = lenient.strict();
-    strict.deliver(&known).await.unwrap();
-    strict.deliver(&custom).await.unwrap();
-    assert!(!strict.deliver(&unknown).await.unwrap_err().is_permanent());
+    let delivery = delivery.skip_labels(["other.Note", "notebook.Note"]);
+    delivery.deliver(&unknown).await.unwrap();
+    assert!(received.is_empty());
+    let own = update_event(&t, "notebook.Note", json!(1), json!({"id": 1, "text": "a"})).await;
+    delivery.deliver(&own).await.unwrap();
+    received.try_recv().unwrap();
 }
 
 #[on_backends(sqlite)]

@@ -8,7 +8,7 @@ use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use serde_json::Value as Json;
 use tokio::process::Command;
 
-use self::Outcome::{Handled, Skipped, Unmatched, Waits};
+use self::Outcome::{Handled, Unmatched, Waits};
 
 const OLD: &str = env!("CARGO_BIN_EXE_shop-old");
 const NEW: &str = env!("CARGO_BIN_EXE_shop-new");
@@ -20,8 +20,6 @@ enum Outcome {
     Handled(&'static str),
     /// The event stays pending, with an error that names this fix.
     Waits(&'static str),
-    /// The relay skips the event, and warns of its label.
-    Skipped,
     /// The relay reports that it does not have the event's topic.
     Unmatched,
 }
@@ -30,7 +28,7 @@ const AS_IS: Outcome = Handled("");
 const ROLL_FORWARD: Outcome = Waits("deploy that version");
 
 /// Each case, with the outcomes of an old event in a new relay and of a new event in an old relay.
-const CASES: [(&str, Outcome, Outcome); 24] = [
+const CASES: [(&str, Outcome, Outcome); 23] = [
     ("add_option", Handled("note: None"), AS_IS),
     ("add_column", Waits(".default_value(Column::Note,"), AS_IS),
     ("add_with_default", Handled(r#"note: "none""#), AS_IS),
@@ -56,9 +54,8 @@ const CASES: [(&str, Outcome, Outcome); 24] = [
     ("module_with_name", AS_IS, AS_IS),
     ("module_and_topics", Unmatched, Unmatched),
     ("module_declared", AS_IS, Unmatched),
-    ("module_lenient", Skipped, Skipped),
     ("module_strict", Waits("`renamed_from`"), ROLL_FORWARD),
-    ("label_lenient", AS_IS, Skipped),
+    ("label_declared", AS_IS, ROLL_FORWARD),
     ("rename_table", AS_IS, AS_IS),
     ("table_in_topic", Unmatched, Unmatched),
     ("rename_app", Unmatched, Unmatched),
@@ -67,7 +64,6 @@ const CASES: [(&str, Outcome, Outcome); 24] = [
 
 struct Event {
     stored: Model,
-    label: String,
     case: String,
     writer: &'static str,
     /// Whether a relay has handled or reported it.
@@ -93,13 +89,6 @@ impl Event {
             Handled(model) => count(output, &[&call, model]),
             _ if output.contains(&call) => 0,
             Waits(_) => 1,
-            Skipped => {
-                let replay = format!("relay.subscription({:?}).await?.replay()", self.case);
-                count(
-                    output,
-                    &["hare.unknown_label_skipped", &self.label, &replay],
-                )
-            }
             Unmatched => {
                 count(output, &["hare.topic_unsubscribed", topic])
                     + count(output, &["hare.subscription_topics_undeclared", topic])
@@ -164,7 +153,6 @@ impl Shop {
             let payload: Json = stored.payload.parse().unwrap();
             let kind = |side: &str| payload[side]["kind"].as_str();
             self.events.push(Event {
-                label: payload["model"].as_str().unwrap().to_owned(),
                 case: kind("after").or(kind("before")).unwrap().to_owned(),
                 stored,
                 writer,
@@ -294,7 +282,7 @@ async fn undelivered_events_under_a_former_label_cause_a_warning(shop: Shop) {
     let report = shop.run(NEW, &["check"]).await;
     for label in [
         "module_declared.Order",
-        "label_lenient.Order",
+        "label_declared.Order",
         "app_declared.Order",
     ] {
         assert_eq!(
@@ -312,7 +300,10 @@ async fn undelivered_events_under_a_former_label_cause_a_warning(shop: Shop) {
     assert_eq!(count(&shop.run(NEW, &["check"]).await, &[WARNING]), 0);
 
     // One event is pending in its subscription, and another is a dead letter.
-    for (label, dead) in [("module_declared", "NULL"), ("label_lenient", "created_at")] {
+    for (label, dead) in [
+        ("module_declared", "NULL"),
+        ("label_declared", "created_at"),
+    ] {
         let update = format!(
             "UPDATE hare_delivery SET published_at = NULL, dead_lettered_at = {dead} \
              WHERE ordering_key = '{label}.Order:1'"

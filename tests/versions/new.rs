@@ -60,19 +60,15 @@ program::cases! {
         app = "module_declared",
         renamed_from("Order")
     ) {};
-    module_lenient::purchase in "orders" (
-        app = "module_lenient",
-        topic = "module_lenient.order.{operation}"
-    ) {}.skip_unknown_labels();
     module_strict::purchase in "orders" (
         app = "module_strict",
         topic = "module_strict.order.{operation}"
     ) {};
-    label_lenient::purchase in "orders" (
-        app = "label_lenient",
-        topic = "label_lenient.order.{operation}",
+    label_declared::purchase in "orders" (
+        app = "label_declared",
+        topic = "label_declared.order.{operation}",
         renamed_from("Order")
-    ) {}.skip_unknown_labels();
+    ) {};
     rename_table::order in "purchases" (app = "rename_table") {};
     table_in_topic::order in "purchases" (
         app = "table_in_topic",

@@ -52,18 +52,14 @@ program::cases! {
     module_with_name::order in "orders" (app = "module_with_name") {};
     module_and_topics::order in "orders" (app = "module_and_topics") {};
     module_declared::order in "orders" (app = "module_declared") {};
-    module_lenient::order in "orders" (
-        app = "module_lenient",
-        topic = "module_lenient.order.{operation}"
-    ) {}.skip_unknown_labels();
     module_strict::order in "orders" (
         app = "module_strict",
         topic = "module_strict.order.{operation}"
     ) {};
-    label_lenient::order in "orders" (
-        app = "label_lenient",
-        topic = "label_lenient.order.{operation}"
-    ) {}.skip_unknown_labels();
+    label_declared::order in "orders" (
+        app = "label_declared",
+        topic = "label_declared.order.{operation}"
+    ) {};
     rename_table::order in "orders" (app = "rename_table") {};
     table_in_topic::order in "orders" (
         app = "table_in_topic",

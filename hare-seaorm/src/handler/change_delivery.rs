@@ -134,8 +134,8 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
     /// Counts custom events and the changes of other entities as delivered, without a call.
     ///
     /// By default such an event fails, because a direct relay is its only consumer and skipping it
-    /// would lose it. A label that no entity of this process declares causes the warning
-    /// `hare.unknown_label_skipped`, unless the delivery is [`strict`](Self::strict).
+    /// would lose it. A change whose label no entity of this process declares still fails, unless
+    /// [`skip_labels`](Self::skip_labels) lists it.
     #[must_use]
     pub fn skip_other_events(mut self) -> Self {
         if let Some(changes) = self.inner.changes_mut() {
@@ -144,13 +144,12 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
         self
     }
 
-    /// Fails the changes with an unknown label even with
-    /// [`skip_other_events`](Self::skip_other_events), like
-    /// [`Subscription::strict`](crate::Subscription::strict).
+    /// Counts the changes with one of these labels as delivered, like
+    /// [`Subscription::skip_labels`](crate::Subscription::skip_labels).
     #[must_use]
-    pub fn strict(mut self) -> Self {
+    pub fn skip_labels(mut self, labels: impl IntoIterator<Item: Into<String>>) -> Self {
         if let Some(changes) = self.inner.changes_mut() {
-            changes.is_strict = true;
+            (changes.skipped_labels).extend(labels.into_iter().map(Into::into));
         }
         self
     }

@@ -1,7 +1,6 @@
 //! Selects the events for a handler of changes, by their label and the handler's conditions.
 
 use std::any::TypeId;
-use std::sync::Arc;
 
 use derive_where::derive_where;
 use sea_orm::{ColumnTrait, Value};
@@ -16,12 +15,8 @@ use crate::capture::{AnyEntity, CapturedEntity, Operation, all_captured};
 use crate::delivery::DeliveryError;
 use crate::error::ConfigError;
 use crate::inbox::change::ReceivedChange;
-use crate::logs::KeyedWarningLatch;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::quote;
-
-/// The maximum number of unknown labels that one delivery warns about.
-const MAX_REPORTED_LABELS: usize = 1_000;
 
 /// Decides whether a handler of one entity's changes gets an event, skips it or fails it. It is
 /// public only because a sealed trait names it.
@@ -31,13 +26,10 @@ pub struct ChangeFilter {
     subject: Subject,
     rows: Rows,
     pub(super) skips_other_events: bool,
-    pub(crate) is_strict: bool,
-    /// The name of the subscription that it was created for.
-    pub(super) subscription: Option<String>,
+    /// The labels of other services, whose changes are skipped.
+    pub(crate) skipped_labels: Vec<String>,
     #[derive_where(skip)]
     conditions: Conditions,
-    #[derive_where(skip)]
-    reported_labels: Arc<KeyedWarningLatch<String, MAX_REPORTED_LABELS>>,
 }
 
 impl ChangeFilter {
@@ -50,10 +42,8 @@ impl ChangeFilter {
             },
             rows,
             skips_other_events: false,
-            is_strict: false,
-            subscription: None,
+            skipped_labels: Vec::new(),
             conditions: Conditions::default(),
-            reported_labels: Arc::default(),
         }
     }
 
@@ -105,6 +95,9 @@ impl ChangeFilter {
     /// Skips or fails an event that is not a change of the entity.
     fn skip(&self, event: &impl OutboxEvent, label: Option<String>) -> Result<(), String> {
         let own = &self.entity().label;
+        if (label.as_ref()).is_some_and(|label| self.skipped_labels.contains(label)) {
+            return Ok(());
+        }
         // A custom event can have the members that `label_of` looks for.
         let unknown = label.filter(|label| {
             !all_captured().any(|entity| has_label(entity, label))
@@ -114,28 +107,16 @@ impl ChangeFilter {
                     .is_ok()
         });
         match unknown {
-            Some(label) if self.is_strict || !self.skips_other_events => Err(format!(
+            Some(label) => Err(format!(
                 "the event is a change of {}, which no entity of this process declares: if it \
                  belongs to `{own}`, add the label to `renamed_from`; {DEPLOY_WRITER}; if another \
-                 service wrote it, {}",
+                 service wrote it, pass the label to `skip_labels`",
                 quote(&label),
-                if self.subscription.is_some() {
-                    "call `skip_unknown_labels`"
-                } else if self.is_strict {
-                    "remove `strict`"
-                } else {
-                    "call `skip_other_events`"
-                },
             )),
             None if !self.skips_other_events => Err(format!(
                 "the event is not a change of `{own}`: route its topic to another delivery, or \
                  call `skip_other_events`"
             )),
-            // Warn here and not in `deliver`, which a replay does not call for a skipped event.
-            Some(label) => {
-                self.warn_of_label(event, &label);
-                Ok(())
-            }
             None => Ok(()),
         }
     }
@@ -155,30 +136,6 @@ impl ChangeFilter {
             "the field `{}` {reason}, so it is always `NotSet`: remove its `default_value`",
             column.field
         ))
-    }
-
-    fn warn_of_label(&self, event: &impl OutboxEvent, label: &str) {
-        let label = quote(label);
-        if !self.reported_labels.allows(label.clone()) {
-            return;
-        }
-        let subscription = self.subscription.as_deref();
-        tracing::warn!(
-            name: "hare.unknown_label_skipped",
-            subscription, entity = self.entity().label, label, sequence = event.sequence(),
-            "skipping the changes with a label that no entity of this process declares; unless \
-             they belong to another service, deploy a version that has the label or lists it in \
-             `renamed_from`, and recover them with `{}`",
-            self.replay_call()
-        );
-    }
-
-    /// Returns the code that delivers skipped events again.
-    fn replay_call(&self) -> String {
-        let subscription = self.subscription.as_deref();
-        let selection = subscription.map(|name| format!(".subscription({name:?}).await?"));
-        let selection = selection.unwrap_or_default();
-        format!("relay{selection}.replay().await")
     }
 
     pub(super) fn check(&self, upcasts: &Upcasts) -> Result<(), ConfigError> {

@@ -63,10 +63,9 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
         }
     }
 
-    /// Makes a handler of changes skip other events, and name the subscription in its warnings.
-    pub(crate) fn set_subscription(&mut self, name: &str) {
+    /// Makes a handler of changes skip other events, which other subscriptions can get.
+    pub(crate) fn skip_other_events(&mut self) {
         if let Filter::Changes(changes) = &mut self.filter {
-            changes.subscription = Some(name.to_owned());
             changes.skips_other_events = true;
         }
     }

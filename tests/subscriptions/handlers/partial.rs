@@ -190,13 +190,13 @@ async fn defaults_and_upcasts_apply_but_reveal_no_omitted_field(t: Club) {
 }
 
 #[on_backends(sqlite)]
-async fn a_typed_handler_is_strict_unless_it_skips_unknown_labels(t: Club) {
+async fn a_typed_handler_fails_an_unknown_label_unless_it_lists_it(t: Club) {
     write_update(&t, json!({"model": "other.Member"})).await;
-    let lenient = members("lenient").0.skip_unknown_labels();
+    let lenient = members("lenient").0.skip_labels(["other.Member"]);
     let outcome = flush(&relay(&t, members("strict").0).subscribe(lenient)).await;
     let errors = errors(&t).await;
     assert_eq!((outcome.delivered, errors.len()), (1, 1));
-    assert!(errors[0].contains("`skip_unknown_labels`"), "{errors:?}");
+    assert!(errors[0].contains("`skip_labels`"), "{errors:?}");
 }
 
 #[on_backends(sqlite)]

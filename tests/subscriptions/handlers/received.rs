@@ -173,12 +173,12 @@ async fn a_received_change_stays_apart_from_local_changes(t: Club) {
     let (own, own_calls) = members("own");
     let (lenient, lenient_calls) = members("lenient");
     let relay = relay(&t, own)
-        .subscribe(lenient.topics(["*"]).skip_unknown_labels())
+        .subscribe(lenient.topics(["*"]).skip_labels(["crm.Member"]))
         .subscribe(members("strict").0.topics(["*"]));
     flush(&relay).await;
     assert_eq!((own_calls.take().len(), lenient_calls.take().len()), (1, 1));
     let [error] = <[_; 1]>::try_from(errors(&t).await).unwrap();
-    assert!(error.contains("call `skip_unknown_labels`"), "{error}");
+    assert!(error.contains("`skip_labels`"), "{error}");
 
     let load = || history::of_id::<member::Entity>(1, &t.db);
     assert!(load().await.unwrap().changes.is_empty());

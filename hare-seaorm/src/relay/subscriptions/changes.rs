@@ -9,31 +9,18 @@ use crate::handler::delivery::Filter;
 use crate::outbox::OutboxEvent;
 
 impl<M: OutboxEvent> Subscription<M> {
-    /// Fails each change whose label, such as `shop.Order`, no entity of this process declares.
-    /// This is the default.
+    /// Counts the changes with one of these labels, such as `crm.Contact`, as delivered. List the
+    /// labels of another service that writes to the same topics, or whose changes you enqueue while
+    /// the handler's entity uses `topic_with`. The handler always gets its own entity's changes.
     ///
-    /// Another version of the application may have written the change under an earlier or later
-    /// name of the entity. The event is retried, so that a process that can read it gets it. This
-    /// applies only to events of the subscription's topics, and default topics change with the
-    /// label.
-    ///
-    /// [`skip_unknown_labels`](Self::skip_unknown_labels) is the opposite.
-    pub fn strict(self) -> Self {
-        match self.handler.as_ref().map(|handler| &handler.filter) {
-            // Such a handler skips no event.
-            Some(Filter::All | Filter::Custom(_) | Filter::Received) => self,
-            _ => self.with_changes("strict", |changes| changes.is_strict = true),
-        }
-    }
-
-    /// Counts a change whose label no entity of this process declares as delivered, instead of
-    /// [failing it](Self::strict). Call it if another service writes changes to the same topics,
-    /// or if you enqueue such changes and the handler's entity uses `topic_with`.
-    ///
-    /// The relay logs the warning `hare.unknown_label_skipped` once per label.
-    #[doc(alias = "lenient")]
-    pub fn skip_unknown_labels(self) -> Self {
-        self.with_changes("skip_unknown_labels", |changes| changes.is_strict = false)
+    /// Any other change fails if no entity of this process declares its label, because another
+    /// version of the application may have written it under an earlier or later name of the entity.
+    /// The event is retried, so that a process that can read it gets it.
+    #[doc(alias = "lenient", alias = "skip_unknown_labels")]
+    pub fn skip_labels(self, labels: impl IntoIterator<Item: Into<String>>) -> Self {
+        self.with_changes("skip_labels", |changes| {
+            (changes.skipped_labels).extend(labels.into_iter().map(Into::into));
+        })
     }
 
     /// Sets the value that a handler of changes gets for a field if an event lacks it, as in

@@ -49,9 +49,10 @@ impl<M: OutboxEvent> Subscription<M> {
     /// An event that cannot be decoded counts as a failed attempt, without a call.
     ///
     /// A handler of changes skips custom events and the changes of other entities on its topics,
-    /// and is [`strict`](Self::strict). It has all topics if its entity uses `topic_with`, and
-    /// with a tenant, those that start with the template's text before `{tenant}`. A handler of
-    /// `ReceivedEvent<T>` also decodes the [`topics`](Self::topics) that you list as `T`.
+    /// but fails a change with an [unknown label](Self::skip_labels). It has all topics if its
+    /// entity uses `topic_with`, and with a tenant, those that start with the template's text
+    /// before `{tenant}`. A handler of `ReceivedEvent<T>` also decodes the [`topics`](Self::topics)
+    /// that you list as `T`.
     #[doc(alias = "handler", alias = "worker")]
     pub fn typed<I: HandlerInput<M>>(
         name: impl Into<String>,
@@ -91,7 +92,7 @@ impl<M: OutboxEvent> Subscription<M> {
     fn calling<I: HandlerInput<M>>(name: String, handle: Handle<I>) -> Self {
         let batches = batch_handler::<M, I>(Arc::clone(&handle));
         let delivery = HandlerDelivery::new(move |input: I, _| handle(input));
-        let subscription = Self::with_handler(name, delivery).strict();
+        let subscription = Self::with_handler(name, delivery);
         match batches {
             Some(batches) => subscription.with_batch_handler(batches),
             None => subscription,
@@ -191,7 +192,7 @@ impl<M: OutboxEvent> Subscription<M> {
             let handle = Arc::clone(&handle);
             own_inbox.process(id, Box::new(move |transaction| handle(transaction, input)))
         });
-        let mut subscription = Self::with_handler(name, delivery).strict();
+        let mut subscription = Self::with_handler(name, delivery);
         subscription.inbox = Some(inbox);
         if I::JOIN.is_some() {
             let problem = "a `once` handler cannot take a `Vec`: take one event, or use \

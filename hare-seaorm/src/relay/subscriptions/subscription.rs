@@ -269,7 +269,7 @@ impl<M: OutboxEvent> Subscription<M> {
     }
 
     pub(super) fn with_handler(name: String, mut handler: HandlerDelivery<M>) -> Self {
-        handler.set_subscription(&name);
+        handler.skip_other_events();
         let mut subscription = Self::new(name, handler.clone());
         subscription.handler = Some(handler);
         subscription
