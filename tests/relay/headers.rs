@@ -1,6 +1,6 @@
 //! `Receiver::forward_headers`, which limits the headers that any delivery gets.
 
-use hare_seaorm::delivery::{BatchLimits, deduplication_id};
+use hare_seaorm::delivery::BatchLimits;
 use hare_seaorm::json::JsonText;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::{PREVIOUS_HEADER, REPLAY_HEADER};
@@ -67,7 +67,7 @@ async fn a_replay_is_filtered_and_keeps_the_headers_of_the_relay(t: TestDb) {
     assert_eq!(sent["traceparent"], "00-1");
     assert_eq!(sent[REPLAY_HEADER], true);
     assert_eq!(sent[PREVIOUS_HEADER], json!(delivered[0].id));
-    assert_ne!(deduplication_id(&replayed), replayed.id.to_string());
+    assert!(sent["hare-outbox-replay-id"].is_string());
 }
 
 fn event_with(key: &str, headers: &str) -> Model {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hare_seaorm::delivery::{DeliveryError, deduplication_id};
+use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::PREVIOUS_HEADER;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, history};
@@ -161,7 +161,6 @@ async fn a_replay_resends_published_events_in_order_with_replay_headers(t: TestD
         let expected =
             format!(r#"{{"hare-outbox-replay":true,"hare-outbox-replay-id":"{replay_id}"}}"#);
         assert_eq!(event.headers.as_str(), expected);
-        assert_eq!(deduplication_id(event), format!("{}:{replay_id}", event.id));
     }
 
     // A replay does not change the outbox, and leaves pending events to a relay.
@@ -172,7 +171,6 @@ async fn a_replay_resends_published_events_in_order_with_replay_headers(t: TestD
         (sequences(&events), events[0].headers.as_str()),
         (vec![waiting], "{}")
     );
-    assert_eq!(deduplication_id(&events[0]), events[0].id.to_string());
 }
 
 #[on_every_backend]

@@ -1,11 +1,12 @@
 //! The ids by which a broker deduplicates the messages of subscriptions.
 
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use hare_seaorm::delivery::{DeliveryError, OutboxDelivery, deduplication_id};
 use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::DeadLetterFilter;
-use hare_seaorm::{CallableDelivery, MemoryDelivery, Subscription, TopicRouter};
+use hare_seaorm::{CallableDelivery, MemoryDelivery, OutboxRelay, Subscription, TopicRouter};
 use hare_seaorm_tests::bench::{message, write, write_messages};
 use hare_seaorm_tests::subscriptions::{admin, empty_relay, flush, permanent};
 use hare_seaorm_tests::{TestDb, on_backends, within};
@@ -49,6 +50,42 @@ async fn ids_differ_behind_a_router_and_an_allow_list_whatever_the_name(t: TestD
         let is_valid = |id: &str| id.len() <= 73 && id.chars().all(|c| c.is_ascii_graphic());
         assert!(is_valid(&first) && is_valid(&second), "{first} {second}");
     }
+}
+
+#[on_backends(sqlite)]
+async fn ids_differ_if_a_delivery_computes_them_in_a_spawned_task(t: TestDb) {
+    let ids = Ids::default();
+    let spawning = |name: &str| {
+        let ids = ids.clone();
+        let send = move |event: Model| {
+            let ids = ids.clone();
+            tokio::spawn(async move { ids.0.lock().unwrap().push(deduplication_id(&event)) })
+        };
+        Subscription::new(name, CallableDelivery::new(send))
+    };
+    let relay = empty_relay(&t.db).subscribe(spawning("billing"));
+    write(&t, "a", None).await;
+    flush(&relay.subscribe(spawning("search"))).await;
+    let [first, second] = ids.take().try_into().unwrap();
+    assert_ne!(first, second);
+}
+
+#[on_backends(sqlite)]
+async fn a_direct_relay_uses_the_event_id_and_a_replay_keeps_its_own(t: TestDb) {
+    let ids = Ids::default();
+    write(&t, "a", None).await;
+    let relay = OutboxRelay::new(t.db.clone(), ids.delivery(|| Ok(())));
+    flush(&relay).await;
+    let event_id = t.outbox().await[0].id.to_string();
+    assert_eq!(ids.take(), [event_id.as_str()]);
+
+    let failing = ids.delivery(|| Err(DeliveryError::failed("no")));
+    let relay = OutboxRelay::new(t.db.clone(), failing).retry_base(Duration::ZERO);
+    let relay = relay.max_delivery_attempts(2);
+    relay.replay().to_another_receiver().await.unwrap_err();
+    let [first, retried] = ids.take().try_into().unwrap();
+    assert!(first.starts_with(&format!("{event_id}:")), "{first}");
+    assert_eq!(first, retried);
 }
 
 #[on_backends(sqlite)]

@@ -240,23 +240,20 @@ async fn the_ordering_key_is_in_a_header() {
 }
 
 #[tokio::test]
-async fn a_message_has_the_event_headers_and_is_deduplicated() {
+async fn a_message_has_the_event_headers() {
     let server = NatsServer::start().await;
-    let mut stream = server.stream(with_subjects("shop.>")).await;
+    let stream = server.stream(with_subjects("shop.>")).await;
     let delivery = NatsDelivery::with_context(server.context().await).header_prefix("x-");
     let mut event = event("shop.order", &7);
     event.headers = hare_seaorm::json::JsonText::of(&serde_json::json!({
         "user name": "Zoë\r\nNats-Rollup: all", "Nats-Expected-Stream": "another",
     }))
     .unwrap();
-    for _ in 0..2 {
-        within(delivery.deliver(&event)).await.unwrap();
-    }
-    assert_eq!(stream.info().await.unwrap().state.messages, 1);
+    within(delivery.deliver(&event)).await.unwrap();
     let arrived = next(&mut arriving(&stream).await).await;
     assert_eq!(arrived.body, "7");
     for (name, value) in [
-        ("Nats-Msg-Id", &*event.id.to_string()),
+        ("x-event-id", &*event.id.to_string()),
         ("Content-Type", "application/json"),
         ("x-topic", "shop.order"),
         ("user%20name", r#""Zoë\r\nNats-Rollup: all""#),
@@ -283,7 +280,8 @@ async fn only_the_listed_headers_are_forwarded() {
     let arrived = next(&mut arriving(&stream).await).await;
     assert_filtered(&arrived);
     for name in ["x-event-id", "Nats-Msg-Id"] {
-        assert_eq!(arrived.header(name), Some(&*event.id.to_string()), "{name}");
+        let value = arrived.header(name).unwrap();
+        assert!(value.starts_with(&event.id.to_string()), "{name}");
     }
     assert_eq!(arrived.header("Content-Type"), Some("application/json"));
     assert_rejects_pattern(&delivery.forward_headers(["trace*"]));

@@ -18,7 +18,8 @@ tokio::task_local! {
     static SENDER: Sender;
 }
 
-/// The subscription for which a relay calls a delivery. The default stands for a direct relay.
+/// The subscription for which a relay calls a delivery. The default stands for a direct relay or
+/// a replay.
 ///
 /// It is a task-local value and not a header, so that receivers get only the stored headers.
 #[derive(Debug, Clone, Copy, Default)]
@@ -60,7 +61,8 @@ impl Sender {
 /// `hare-outbox-replay-id`, except in SQS and SNS.
 ///
 /// **Call this function in the task in which the relay calls the delivery**, before you pass the
-/// event to another task. The subscription is not known elsewhere.
+/// event to another task. The sender is not known elsewhere, so each call there returns a new id.
+/// The broker then stores a retry too, instead of dropping another subscription's copy.
 ///
 /// A wrapper must likewise call a broker's delivery in that task. If it sends one event to the same
 /// broker twice, the broker drops the second message, so use two subscriptions instead.
@@ -78,7 +80,8 @@ impl Sender {
 /// ```
 #[doc(alias = "dedupe", alias = "message id")]
 pub fn deduplication_id(event: &impl OutboxEvent) -> String {
-    let sender = SENDER.try_with(|sender| sender.0).unwrap_or(0);
+    let sender = SENDER.try_with(|sender| sender.0);
+    let sender = sender.unwrap_or_else(|_| Uuid::now_v7().as_u128());
     // An event can have both, if an application has copied the headers of a replayed event.
     match sender ^ replay_id(event).unwrap_or_default().as_u128() {
         0 => event.id().to_string(),

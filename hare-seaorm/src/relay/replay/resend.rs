@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::connection::PoolPermit;
 use crate::context::Cause;
 use crate::delivery::{
-    BatchLimits, DeliveryError, MAX_RETRY_AFTER, SendControl, deliver_traced_batch,
+    BatchLimits, DeliveryError, MAX_RETRY_AFTER, SendControl, Sender, deliver_traced_batch,
 };
 use crate::error::Error;
 use crate::outbox::{OutboxEntity, OutboxEvent};
@@ -210,7 +210,8 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             .with_pool_permits(pool_permits)
             .with_requested_failures(self.options.topics.failure_patterns())
             .with_send_control(Arc::clone(&control) as Arc<dyn SendControl>);
-        let results = deliver_traced_batch(delivery, &round, limits).await;
+        let sending = deliver_traced_batch(delivery, &round, limits);
+        let results = Sender::default().scope(sending).await;
         let is_overdue = self.is_overdue();
         if self.options.has_batch_handler
             && self.splitter.must_split(&results, is_overdue, &self.store)
