@@ -6,6 +6,7 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription};
 use hare_seaorm_tests::bench::{MINUTE, at, write};
 use hare_seaorm_tests::cli::{objects, redis_url, run, run_at_a_terminal};
+use hare_seaorm_tests::service::kafka_broker;
 use hare_seaorm_tests::subscriptions::{disable_hook, flush, relay_for, write_scheduled};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name};
 use serde_json::{Value as Json, json};
@@ -371,6 +372,16 @@ async fn a_replay_sends_only_what_the_subscription_has_received(t: TestDb) {
     )
     .await;
     assert_prints(&t, &replay, 2, &["add --subscription"]).await;
+}
+
+#[on_backends(sqlite_with_services)]
+async fn a_replay_to_kafka_needs_its_encoding_confirmed(t: TestDb) {
+    deliver_two_events(&t).await;
+    let kafka = format!("kafka://{}", kafka_broker());
+    let replay = ["replay", "--to", &kafka, "--subscription", "mail"];
+    assert_prints(&t, &replay, 2, &["`encode_with`", "--default-encoding"]).await;
+    let confirmed = [&replay[..], &["--default-encoding"]].concat();
+    assert_eq!(objects(&t.url, &confirmed).await[0]["replayed"], 0);
 }
 
 #[on_backends(sqlite_with_services)]

@@ -521,6 +521,9 @@ pub(crate) struct ReplayOptions {
     /// The hare-outbox-* headers are always sent. Without a value, no other header is sent.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', num_args = 0..=1)]
     pub(crate) forward_headers: Option<Vec<String>>,
+    /// Confirm that the application's Kafka delivery has no `encode_with`; required for kafka://
+    #[arg(long)]
+    pub(crate) default_encoding: bool,
     /// Replay only events with this ordering key
     #[arg(long)]
     pub(crate) key: Option<String>,

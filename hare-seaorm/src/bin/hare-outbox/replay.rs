@@ -18,6 +18,11 @@ pub(crate) async fn replay(
 ) -> Result<ReplayCounts, BoxError> {
     let url = options.to.trim();
     let delivery = receiver(url, options.destination.as_deref())?;
+    if url.starts_with("kafka://") && !options.default_encoding {
+        let refusal = "cannot replay: this command cannot apply a Kafka delivery's `encode_with`\n\
+            hint: if yours has one, replay from the application; otherwise pass --default-encoding";
+        return Err(refusal.into());
+    }
     // Without the flag, the list is empty. Events can be published after the scan below.
     let allowed = options.forward_headers.iter().flatten();
     let delivery: Receiver = Receiver::new("default", delivery).forward_headers(allowed);

@@ -227,7 +227,7 @@ impl KafkaDelivery {
     /// ```
     ///
     /// Two events stay in order only if they have the same ordering key and the same record key.
-    /// `hare-outbox replay` does not know this function, so run replays from your application.
+    /// `hare-outbox replay` cannot apply this function, so run replays from your application.
     ///
     /// The function can run several times for an event, and must not block. An error or a panic
     /// fails only that event. Return a [`permanent`](DeliveryError::permanent) error to make it a
