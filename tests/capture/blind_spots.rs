@@ -105,6 +105,39 @@ async fn an_after_trigger_that_changes_the_row_is_a_problem(t: Market) {
     assert_problem(&t.db, "shop.Volume", &["`before_save`"]).await;
 }
 
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_trigger_that_can_change_the_primary_key_is_a_problem(t: Market) {
+    let assign = |column: &str, value: &str| match t.backend {
+        Backend::Postgres => format!("NEW.{column} := {value}"),
+        _ => format!("SET NEW.{column} = {value}"),
+    };
+    for (name, operation, body) in [
+        ("numbers", "INSERT", assign("id", "NEW.id + 100")),
+        ("keeps", "UPDATE", assign("id", "OLD.id")),
+        ("shelves", "UPDATE", assign("shelf_id", "NEW.id")),
+    ] {
+        create_trigger(&t, name, &format!("BEFORE {operation} ON volume"), &body).await;
+    }
+    assert_problem(&t.db, "shop.Volume", &[]).await;
+
+    let body = assign("id", "NEW.id + 100");
+    create_trigger(&t, "renumbers", "BEFORE UPDATE ON volume", &body).await;
+    let expected = ["[Finding::ChangingKey]", "the trigger `renumbers`"];
+    assert_problem(&t.db, "shop.Volume", &expected).await;
+}
+
+// MariaDB and SQLite allow no generated column in a primary key.
+#[on_backends(postgres, mysql)]
+async fn a_generated_primary_key_is_a_problem_unless_the_key_may_change(t: TestDb) {
+    for (table, source) in [("volume", "shelf_id"), ("buyer", "code")] {
+        let id = format!("id INT GENERATED ALWAYS AS ({source} * 2) STORED PRIMARY KEY");
+        t.execute(&format!("CREATE TABLE {table} ({source} INT, {id})"))
+            .await;
+    }
+    assert_problem(&t.db, "shop.Volume", &["[Finding::ChangingKey]"]).await;
+    assert_problem(&t.db, "shop.Buyer", &[]).await;
+}
+
 #[on_backends(sqlite)]
 async fn an_after_trigger_may_change_only_its_own_row(t: Market) {
     for (rest, expected) in [

@@ -142,6 +142,8 @@ pub(super) struct Definition {
     pub(super) table: TableName,
     /// For a trigger on a server, only its body.
     pub(super) sql: String,
+    /// Whether it is a `BEFORE UPDATE` row trigger on a server, which can assign to `NEW`.
+    pub(super) can_edit_update: bool,
 }
 
 /// Returns the enabled triggers and rules in `schema`, and on SQLite also its tables. MariaDB and
@@ -156,33 +158,36 @@ pub(super) async fn definitions(
     };
     let query = match backend {
         // `tgparentid = 0` skips the copies of a trigger on partitions. A capture trigger is cut to
-        // the targets of its inserts, because parsing it would take most of the check's time.
+        // the targets of its inserts, because parsing it would take most of the check's time. The bits
+        // of `tgtype` are listed at `postgres_diversions`.
         DbBackend::Postgres => in_schema(
-            "SELECT d.kind, d.name::text, c.relname::text, d.body FROM (\
+            "SELECT d.kind, d.name::text, c.relname::text, d.body, d.edits FROM (\
                 SELECT 'trigger', t.tgname, t.tgrelid, \
                     CASE WHEN starts_with(f.proname, 'hare_capture_') THEN (\
                         SELECT string_agg(found[1] || ' DEFAULT VALUES', '; ') \
                         FROM regexp_matches(f.prosrc, '(INSERT INTO [^(]+)', 'g') AS found\
-                    ) ELSE f.prosrc END \
+                    ) ELSE f.prosrc END, t.tgtype & 19 = 19 \
                 FROM pg_catalog.pg_trigger t \
                 JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid \
                 WHERE NOT t.tgisinternal AND t.tgenabled IN ('O', 'A') AND t.tgparentid = 0 \
                 UNION ALL \
-                SELECT 'rule', rulename, ev_class, pg_catalog.pg_get_ruledef(oid) \
+                SELECT 'rule', rulename, ev_class, pg_catalog.pg_get_ruledef(oid), false \
                 FROM pg_catalog.pg_rewrite WHERE ev_enabled IN ('O', 'A') AND ev_type <> '1'\
-             ) d (kind, name, relation, body) \
+             ) d (kind, name, relation, body, edits) \
              JOIN pg_catalog.pg_class c ON c.oid = d.relation \
              JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace \
              WHERE COALESCE(n.nspname = $1, pg_catalog.pg_table_is_visible(c.oid)) ORDER BY 3, 2",
         ),
         DbBackend::MySql => in_schema(
             "SELECT 'trigger', CAST(trigger_name AS CHAR), CAST(event_object_table AS CHAR), \
-                CAST(action_statement AS CHAR) FROM information_schema.triggers \
+                CAST(action_statement AS CHAR), \
+                action_timing = 'BEFORE' AND event_manipulation LIKE '%UPDATE%' \
+             FROM information_schema.triggers \
              WHERE event_object_schema = COALESCE(?, DATABASE()) ORDER BY 3, 2",
         ),
         _ => {
             let sql = format!(
-                "SELECT type, name, tbl_name, sql FROM {}.sqlite_schema \
+                "SELECT type, name, tbl_name, sql, FALSE FROM {}.sqlite_schema \
                  WHERE type IN ('trigger', 'table') ORDER BY 3, 2",
                 quoted(schema.unwrap_or("main"))
             );
@@ -190,13 +195,14 @@ pub(super) async fn definitions(
         }
     };
     let rows = conn.catalog_rows(query, CatalogScope::ManyTables).await?;
-    let definition = |(kind, name, table, sql): (_, _, _, Option<String>)| {
+    let definition = |(kind, name, table, sql, can_edit_update): (_, _, _, Option<String>, _)| {
         let schema = schema.map(str::to_owned);
         Definition {
             kind,
             name,
             table: TableName { schema, table },
             sql: sql.unwrap_or_default(),
+            can_edit_update,
         }
     };
     Ok(rows.into_iter().map(definition).collect())

@@ -19,6 +19,9 @@ pub enum Finding {
     ViewCascade,
     /// An entity's primary key is not unique in its table.
     PartialKey,
+    /// A generated column or a `BEFORE UPDATE` trigger can change an entity's primary key, and the
+    /// entity lacks `ordering_key_may_change`.
+    ChangingKey,
     /// A trigger or rule writes captured rows, or writes other rows instead of a captured one. The
     /// check reads SQL text, so it misses hidden and dynamic SQL.
     TriggerWrite,

@@ -21,6 +21,7 @@ pub(super) struct Table {
     pub(super) columns: Vec<String>,
     /// The name and type of each MariaDB or MySQL column whose collation is `NO PAD`.
     pub(super) no_pad_types: Vec<(String, String)>,
+    pub(super) generated: Vec<String>,
     /// Includes the primary key if the database lists it as an index. A view has none.
     pub(super) indexes: Vec<Index>,
     /// Whether the role may insert rows.
@@ -134,6 +135,9 @@ async fn read_schema(
             if let Some(sql_type) = row.try_get_by_index(3)? {
                 table.no_pad_types.push((name.clone(), sql_type));
             }
+            if read_bool(&row, 8)? {
+                table.generated.push(name.clone());
+            }
             table.columns.push(name);
             table.is_writable |= read_bool(&row, 4)?;
             table.has_row_security = read_bool(&row, 5)?;
@@ -207,7 +211,7 @@ const POSTGRES_TABLES: &str = "WITH t AS MATERIALIZED (\
 
 const POSTGRES: [&str; 2] = [
     "SELECT t.name, false, a.attname::text, NULL::text, t.is_writable, t.relrowsecurity, \
-       t.may_divert, t.is_out_of_reach \
+       t.may_divert, t.is_out_of_reach, a.attgenerated <> '' \
      FROM t JOIN pg_catalog.pg_attribute a ON a.attrelid = t.oid \
      WHERE a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum",
     "SELECT t.name, false, i.indexrelid::text, a.attname::text, i.indisunique, \
@@ -221,7 +225,7 @@ const POSTGRES: [&str; 2] = [
 
 /// Unlike `table_info`, `table_xinfo` includes generated columns.
 const SQLITE: [&str; 2] = [
-    "SELECT t.value, FALSE, c.name, NULL, TRUE, FALSE, TRUE, FALSE \
+    "SELECT t.value, FALSE, c.name, NULL, TRUE, FALSE, TRUE, FALSE, c.hidden IN (2, 3) \
      FROM json_each(?2) t CROSS JOIN pragma_table_xinfo(t.value, ?1) c ORDER BY c.cid",
     "SELECT t.value, FALSE, l.name, i.name, l.\"unique\", l.partial \
      FROM json_each(?2) t CROSS JOIN pragma_index_list(t.value, ?1) l \
@@ -237,7 +241,8 @@ fn mysql_queries(placeholders: &str) -> [String; 2] {
         format!(
             "{select}, CAST(column_name AS CHAR), CAST(CASE WHEN collation_name LIKE '%nopad%' \
                OR collation_name LIKE '%0900%' THEN data_type END AS CHAR), \
-               privileges LIKE '%insert%', FALSE, FALSE, FALSE \
+               privileges LIKE '%insert%', FALSE, FALSE, FALSE, \
+               COALESCE(generation_expression, '') <> '' \
              FROM information_schema.columns WHERE {filter} ORDER BY ordinal_position"
         ),
         format!(

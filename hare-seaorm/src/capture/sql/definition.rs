@@ -122,6 +122,30 @@ pub(crate) fn tables_written_in_body(body: &str, backend: DbBackend) -> Vec<Writ
     tables
 }
 
+/// Returns the columns to which the body of a `BEFORE` trigger assigns anything but their old value.
+pub(crate) fn assigned_new_columns(body: &str, backend: DbBackend) -> Vec<String> {
+    let tokens = Tokenizer::new(body, backend).collect_vec();
+    let starts = |token: &Token<'_>| {
+        matches!(token, Token::Symbol(';' | ','))
+            || token.is_any_keyword(&["begin", "then", "else", "loop", "set", "into"])
+    };
+    let assigned = |index: usize| {
+        let mut cursor = TokenCursor::new(&tokens[index + 1..], backend);
+        let column = take_column_of("new", &mut cursor)?;
+        cursor.eat_symbol(':');
+        let assigns = tokens[index].is_keyword("into") || cursor.eat_symbol('=');
+        let mut value = cursor.take_until(|token| matches!(token, Token::Symbol(';' | ',')));
+        let is_kept = take_column_of("old", &mut value).as_ref() == Some(&column);
+        (assigns && !(is_kept && value.is_at_end())).then_some(column)
+    };
+    (tokens.iter().positions(starts).filter_map(assigned)).collect()
+}
+
+/// Consumes `row.c`, and returns `c`.
+fn take_column_of(row: &str, cursor: &mut TokenCursor<'_, '_>) -> Option<String> {
+    (cursor.eat(row) && cursor.eat_symbol('.')).then(|| cursor.take_identifier())?
+}
+
 /// Returns the tables and views in the outermost `FROM` clauses of a view's definition.
 pub(crate) fn view_sources(definition: &str, backend: DbBackend) -> Vec<TableName> {
     let tokens = Tokenizer::new(definition, backend)
@@ -159,6 +183,15 @@ mod tests {
         let tables = tables_written_in_body(body, MySql);
         let names = tables.iter().map(|table| &table.name).join(" ");
         assert_eq!(names, "one two s.three");
+    }
+
+    #[test]
+    fn a_comparison_or_a_kept_value_is_no_assignment_to_the_new_row() {
+        let body = "BEGIN NEW.a := 1; IF NEW.x = 1 AND NEW.y = f(1, NEW.z) THEN new.\"B\" = 2; \
+            END IF; NEW.kept := OLD.kept; NEW.c := OLD.c + 1; SELECT 1 INTO NEW.d; END";
+        assert_eq!(assigned_new_columns(body, Postgres), ["a", "B", "c", "d"]);
+        let body = "SET NEW.a = 1, NEW.kept = OLD.kept, NEW.`b` = OLD.a";
+        assert_eq!(assigned_new_columns(body, MySql), ["a", "b"]);
     }
 
     #[test]

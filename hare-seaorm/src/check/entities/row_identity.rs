@@ -1,13 +1,15 @@
 //! Reports tables in which capture cannot identify, or cannot see, every row that a write changes.
 //!
-//! Tested in `tests/databases/same_rows/`.
+//! Tested in `tests/databases/same_rows/` and `tests/capture/blind_spots.rs`.
 
+use itertools::Itertools;
 use sea_orm::{DbBackend, DbErr};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::same_name;
+use crate::capture::sql::definition::assigned_new_columns;
 use crate::capture::sql::regclass;
-use crate::check::catalog;
+use crate::check::catalog::{self, Definition};
 use crate::check::causes::Case;
 use crate::check::checker::Checker;
 use crate::check::finding::Finding;
@@ -41,6 +43,40 @@ impl Checker<'_> {
                 Case::of(label).part(table),
                 message,
             );
+        }
+        Ok(())
+    }
+
+    /// Reports a problem if a generated column or one of the triggers in `definitions` can change
+    /// the primary key of `entity`. An update compares only a key that it assigns or routes by.
+    pub(in crate::check) async fn check_key_is_stable(
+        &mut self,
+        entity: &AnyEntity,
+        definitions: &[Definition],
+    ) -> Result<(), DbErr> {
+        let backend = self.conn.backend();
+        let generated = self.table(&entity.table).await?.generated;
+        let mut sources = vec![("its generation expression".to_owned(), generated)];
+        for it in definitions {
+            if it.can_edit_update && it.table == entity.table {
+                let assigned = assigned_new_columns(&it.sql, backend);
+                sources.push((format!("the trigger `{}`", it.name), assigned));
+            }
+        }
+        for (key, (source, columns)) in entity.fixed_key().cartesian_product(&sources) {
+            if columns.iter().any(|it| same_name(it, key.name, backend))
+                && entity.fixed_columns().all(|it| it.index != key.index)
+            {
+                let message = format!(
+                    "during an update of `{}`, {source} can change the primary key column `{}` \
+                     unnoticed, so consumers would keep the row under its old key: compute the \
+                     key only in a `BEFORE INSERT` trigger, or in the application",
+                    entity.label, key.name
+                );
+                let level = Level::Silent(Finding::ChangingKey);
+                let case = Case::of(&entity.label).part(key.name);
+                self.add_case(level, "changing key", case, message);
+            }
         }
         Ok(())
     }

@@ -95,6 +95,7 @@ impl Checker<'_> {
             name,
             table,
             sql,
+            ..
         } = trigger;
         let assigned = assigned_columns(sql, keys.backend);
         let update = ParentChange::update_of(&assigned);
