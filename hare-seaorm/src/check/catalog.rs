@@ -158,8 +158,8 @@ pub(super) async fn definitions(
     };
     let query = match backend {
         // `tgparentid = 0` skips the copies of a trigger on partitions. A capture trigger is cut to
-        // the targets of its inserts, because parsing it would take most of the check's time. The bits
-        // of `tgtype` are listed at `postgres_diversions`.
+        // the targets of its inserts, because parsing it would take most of the check's time. The
+        // bits of `tgtype` are listed at `postgres_diversions`.
         DbBackend::Postgres => in_schema(
             "SELECT d.kind, d.name::text, c.relname::text, d.body, d.edits FROM (\
                 SELECT 'trigger', t.tgname, t.tgrelid, \

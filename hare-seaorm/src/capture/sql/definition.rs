@@ -122,7 +122,7 @@ pub(crate) fn tables_written_in_body(body: &str, backend: DbBackend) -> Vec<Writ
     tables
 }
 
-/// Returns the columns to which the body of a `BEFORE` trigger assigns anything but their old value.
+/// Returns the columns to which a `BEFORE` trigger's body assigns anything but their old value.
 pub(crate) fn assigned_new_columns(body: &str, backend: DbBackend) -> Vec<String> {
     let tokens = Tokenizer::new(body, backend).collect_vec();
     let starts = |token: &Token<'_>| {
