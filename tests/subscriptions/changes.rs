@@ -37,7 +37,8 @@ async fn a_handler_receives_the_models_of_its_entity(t: Notebook) {
     let search = Subscription::typed("search", move |change: EntityChange<note::Entity>| {
         let is_sent = sender.send(change).is_ok();
         async move { Ok::<_, io::Error>(is_sent) }
-    });
+    })
+    .skip_labels(["other.Note"]);
     let relay =
         OutboxRelay::with_subscriptions(t.db.clone()).subscribe(search.start_at(Start::Backfill));
     relay.flush(100).await.unwrap();
