@@ -69,11 +69,10 @@ async fn the_overview_lists_the_most_urgent_topics_and_links_to_the_rest(t: Test
 #[on_backends(sqlite)]
 async fn pauses_are_paginated_and_their_reasons_truncated(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
-    admin
-        .pause("first")
-        .reason("x".repeat(500_000))
-        .await
-        .unwrap();
+    admin.pause("first").await.unwrap();
+    // Earlier releases have stored reasons of any length.
+    t.execute("UPDATE hare_operation SET reason = hex(zeroblob(250000))")
+        .await;
     for n in 0..100 {
         admin.pause(format!("tenant.{n}")).await.unwrap();
     }

@@ -451,3 +451,12 @@ async fn a_write_and_both_events_are_one_statement(t: Documents) {
         "{endings:#?}"
     );
 }
+
+#[on_backends(sqlite)]
+async fn the_headers_of_an_extension_count_towards_the_limit(t: Documents) {
+    let insert = memo::new(1, None).insert(&t.db);
+    let error = capture::with_context(crate::limits::full_context(), insert).await;
+    let text = Error::report(&error.unwrap_err()).to_string();
+    assert!(text.contains("10000"), "{text}");
+    assert_eq!(memo::Entity::find().all(&t.db).await.unwrap(), []);
+}

@@ -160,6 +160,10 @@ async fn a_rows_history_can_be_read_undone_and_erased() -> Result<(), Box<dyn st
     let latest: Vec<Change> = events.iter().filter_map(Change::from_event).collect();
     assert_eq!(latest.len(), 2);
 
+    let manager = &SchemaManager::new(&db);
+    OutboxTable::new("hare_history")
+        .index_header(manager, "request")
+        .await?;
     let changes = history::with_header("request", request, &db).await?;
     history::undo(&changes, &db).await?;
     assert_eq!(

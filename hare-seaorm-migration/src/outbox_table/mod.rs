@@ -1,6 +1,7 @@
 //! [`OutboxTable`], which creates, alters and drops the built-in and custom outbox tables.
 
 mod autovacuum;
+mod header_index;
 mod layout;
 mod parent_index;
 mod schedule;

@@ -11,6 +11,17 @@ use crate::ddl::Goal;
 
 const KINDS: [&str; 2] = ["current", "former"];
 
+/// An index on an expression and the sequence, named `{table}_{suffix}`. On MariaDB and MySQL, the
+/// expression is the virtual column `hare_{suffix}`.
+pub(super) struct ExpressionIndex<'a> {
+    pub(super) suffix: &'a str,
+    pub(super) key: &'a str,
+    /// The size of the virtual column.
+    pub(super) max_bytes: usize,
+    /// Whether the index is partial, where the database allows that.
+    pub(super) omits_null: bool,
+}
+
 impl OutboxTable {
     /// Creates two indexes with which `history::of_family` finds children without a scan.
     ///
@@ -49,32 +60,14 @@ impl OutboxTable {
     ) -> Result<(), DbErr> {
         let backend = manager.get_database_backend();
         self.validate_for_index_parent(backend, field)?;
-        let ddl = self.ddl(manager);
-        let is_concurrent =
-            !manager.get_connection().is_transaction() && ddl.is_postgres_table("true").await?;
-        let concurrently = if is_concurrent { " CONCURRENTLY" } else { "" };
         for (kind, key) in KINDS.into_iter().zip(index_keys(backend, field)) {
-            let name = self.index_name(&format!("{field}_{kind}"));
-            let (table, index) = (ddl.quoted_name(), ddl.quoted(&name));
-            let create =
-                format!("CREATE INDEX{concurrently} {index} ON {table} (({key}), sequence)");
-            let sql = if backend == DbBackend::MySql {
-                // MariaDB cannot index an expression, and MySQL's use of one depends on collations.
-                let column = format!("hare_{field}_{kind}");
-                let quoted = ddl.quoted(&column);
-                let add_column = format!(
-                    "ALTER TABLE {table} ADD COLUMN {quoted} varbinary(255) AS ({key}) VIRTUAL \
-                     /*!80023 INVISIBLE */ /*M! INVISIBLE */"
-                );
-                ddl.ensure(Goal::Column(&column), &add_column).await?;
-                format!("CREATE INDEX {index} ON {table} ({quoted}, sequence)")
-            } else if kind == "former" {
-                format!("{create} WHERE {key} IS NOT NULL")
-            } else {
-                create
+            let index = ExpressionIndex {
+                suffix: &format!("{field}_{kind}"),
+                key: &key,
+                max_bytes: 255,
+                omits_null: kind == "former",
             };
-            ddl.drop_invalid_index(&name).await?;
-            ddl.ensure(Goal::IndexNamed(&name), &sql).await?;
+            self.create_expression_index(manager, index).await?;
         }
         Ok(())
     }
@@ -96,11 +89,60 @@ impl OutboxTable {
         let backend = manager.get_database_backend();
         self.validate_for_index_parent(backend, field)?;
         for kind in KINDS {
-            self.drop_index(manager, &format!("{field}_{kind}")).await?;
-            if backend == DbBackend::MySql {
-                let column = format!("hare_{field}_{kind}");
-                self.ddl(manager).drop_column(&column).await?;
-            }
+            let suffix = format!("{field}_{kind}");
+            self.drop_expression_index(manager, &suffix).await?;
+        }
+        Ok(())
+    }
+
+    /// Creates the index if it is missing, if possible without blocking writers.
+    pub(super) async fn create_expression_index(
+        &self,
+        manager: &SchemaManager<'_>,
+        index: ExpressionIndex<'_>,
+    ) -> Result<(), DbErr> {
+        let ExpressionIndex {
+            suffix,
+            key,
+            max_bytes,
+            omits_null,
+        } = index;
+        let ddl = self.ddl(manager);
+        let is_concurrent =
+            !manager.get_connection().is_transaction() && ddl.is_postgres_table("true").await?;
+        let concurrently = if is_concurrent { " CONCURRENTLY" } else { "" };
+        let name = self.index_name(suffix);
+        let (table, index) = (ddl.quoted_name(), ddl.quoted(&name));
+        let create = format!("CREATE INDEX{concurrently} {index} ON {table} (({key}), sequence)");
+        let sql = if manager.get_database_backend() == DbBackend::MySql {
+            // MariaDB cannot index an expression, and MySQL's use of one depends on collations.
+            let column = format!("hare_{suffix}");
+            let quoted = ddl.quoted(&column);
+            let add_column = format!(
+                "ALTER TABLE {table} ADD COLUMN {quoted} varbinary({max_bytes}) AS ({key}) VIRTUAL \
+                 /*!80023 INVISIBLE */ /*M! INVISIBLE */"
+            );
+            ddl.ensure(Goal::Column(&column), &add_column).await?;
+            format!("CREATE INDEX {index} ON {table} ({quoted}, sequence)")
+        } else if omits_null {
+            format!("{create} WHERE {key} IS NOT NULL")
+        } else {
+            create
+        };
+        ddl.drop_invalid_index(&name).await?;
+        ddl.ensure(Goal::IndexNamed(&name), &sql).await.map(drop)
+    }
+
+    /// Drops an [`ExpressionIndex`] and its column.
+    pub(super) async fn drop_expression_index(
+        &self,
+        manager: &SchemaManager<'_>,
+        suffix: &str,
+    ) -> Result<(), DbErr> {
+        self.drop_index(manager, suffix).await?;
+        if manager.get_database_backend() == DbBackend::MySql {
+            let column = format!("hare_{suffix}");
+            self.ddl(manager).drop_column(&column).await?;
         }
         Ok(())
     }

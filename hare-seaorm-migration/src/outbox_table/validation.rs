@@ -47,6 +47,22 @@ impl OutboxTable {
         self.fail_if_any(problems)
     }
 
+    /// Validates the arguments of [`index_header`](Self::index_header).
+    pub(super) fn validate_for_index_header(
+        &self,
+        backend: DbBackend,
+        name: &str,
+    ) -> Result<(), DbErr> {
+        let mut problems = self.name_problems(backend);
+        if name.is_empty() || name.contains(char::is_control) {
+            problems.push(format!(
+                "the header {name:?} cannot be indexed; pass a non-empty name without control \
+                 characters"
+            ));
+        }
+        self.fail_if_any(problems)
+    }
+
     /// Combines `problems` into one error, or returns `Ok` if there are none.
     fn fail_if_any(&self, problems: Vec<String>) -> Result<(), DbErr> {
         if problems.is_empty() {
