@@ -158,7 +158,8 @@ impl ContextHeaders {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Validation`] if `name` is empty or `value` cannot be serialised as JSON.
+    /// Returns [`Error::Validation`] if `name` does not have 1 to 255 characters, if `value` cannot
+    /// be serialised as JSON, or if there are more than 10,000 headers.
     pub fn header<T: Serialize + ?Sized>(
         mut self,
         name: impl Into<String>,
@@ -186,6 +187,9 @@ impl ContextHeaders {
 ///
 /// In a handler, the headers of [`inherit_headers`](crate::Subscription::inherit_headers) act as an
 /// outer context. The library also adds [the cause](crate::relay::CAUSE_ID_HEADER) there.
+///
+/// An event can have 10,000 headers from all these sources together. With more, its write fails
+/// with [`Error::Validation`].
 ///
 /// A task started with `tokio::spawn` does not inherit the context, so call `with_context` again in
 /// that task.
@@ -365,24 +369,27 @@ pub(crate) fn inherit_context<F: Future>(work: F) -> impl Future<Output = F::Out
 
 /// Returns the headers to add to an event written by the current task: the trace headers of the
 /// current span, overridden by the context headers, and the cause.
-pub(crate) fn headers() -> Headers {
+///
+/// # Errors
+/// Fails if together they are too many.
+pub(crate) fn headers() -> Result<Headers, Error> {
     let mut headers = headers_without_cause();
     add_cause(&mut headers);
-    headers
+    headers.check_count().map(|()| headers)
 }
 
 /// Like [`headers`], for a custom event whose `own` headers override those of the context.
 ///
 /// An event that is due in the future restarts the depth, because a reminder that schedules its
 /// successor is not a loop.
-pub(crate) fn message_headers(own: &Headers, is_due_later: bool) -> Headers {
+pub(crate) fn message_headers(own: &Headers, is_due_later: bool) -> Result<Headers, Error> {
     let mut headers = headers_without_cause();
     headers.extend(own);
     if let Some(cause) = current_cause() {
         let depth = if is_due_later { 0 } else { cause.next_depth() };
         cause.stamp(&mut headers, depth);
     }
-    headers
+    headers.check_count().map(|()| headers)
 }
 
 pub(crate) fn headers_without_cause() -> Headers {

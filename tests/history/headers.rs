@@ -4,7 +4,8 @@ use std::sync::{Arc, Mutex};
 
 use hare_seaorm::capture::{self, ContextHeaders, with_context};
 use hare_seaorm::history::{self, EraseOptions, PageOptions};
-use hare_seaorm::{JsonText, OutboxMessage, outbox};
+use hare_seaorm::json::JsonText;
+use hare_seaorm::{OutboxMessage, outbox};
 use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::{Json, Uuid};

@@ -3,7 +3,8 @@
 use hare_seaorm::capture::{ContextHeaders, Extension, with_context};
 use hare_seaorm::feed::Pulled;
 use hare_seaorm::inbox::{WebhookError, WebhookVerifier};
-use hare_seaorm::{Error, JsonText, LiveFeed, OutboxMessage, history, outbox};
+use hare_seaorm::json::JsonText;
+use hare_seaorm::{Error, LiveFeed, OutboxMessage, history, outbox};
 use hare_seaorm_tests::subscriptions::{admin, assert_error};
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::sea_query::Expr;
@@ -15,7 +16,7 @@ use crate::library::{Library, add_shelf, shelf};
 
 /// Returns as many headers as an event can have.
 pub(crate) fn full_context() -> ContextHeaders {
-    let add = |headers: ContextHeaders, n| headers.header(format!("h{n}"), &n);
+    let add = |headers: ContextHeaders, n: u32| headers.header(format!("h{n}"), &n);
     (0..10_000).try_fold(ContextHeaders::new(), add).unwrap()
 }
 
@@ -99,7 +100,7 @@ async fn a_reason_has_at_most_4_000_characters(t: TestDb) {
 
 /// Returns 10,000 patterns, of which 500 are prefixes.
 fn patterns(start: &str) -> Vec<String> {
-    let pattern = |n| format!("{start}{n}.{}", if n < 500 { "*" } else { "x" });
+    let pattern = |n: u32| format!("{start}{n}.{}", if n < 500 { "*" } else { "x" });
     (0..10_000).map(pattern).collect()
 }
 
@@ -141,7 +142,7 @@ fn a_webhook_is_refused_before_its_oversized_part_is_verified() {
         let headers = [
             ("webhook-id", "1"),
             ("webhook-timestamp", "1"),
-            ("webhook-signature", &signatures),
+            ("webhook-signature", signatures.as_str()),
         ];
         let verifier = WebhookVerifier::standard(["c2VjcmV0"]).unwrap();
         verifier.verify(headers, body).unwrap_err()

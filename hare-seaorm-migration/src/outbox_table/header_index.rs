@@ -34,7 +34,8 @@ impl OutboxTable {
     /// # Errors
     ///
     /// Returns [`DbErr::Migration`] if `name` is empty or has a control character, or if a
-    /// PostgreSQL database's encoding is not UTF-8. Returns the database error if a statement fails.
+    /// PostgreSQL database's encoding is not UTF-8. Returns the database error if a statement
+    /// fails.
     ///
     /// # Cancel safety
     ///
@@ -95,8 +96,13 @@ fn index_key(backend: DbBackend, name: &str) -> String {
     let escaped = name.replace('\\', r"\\");
     if backend == DbBackend::Postgres {
         let name = escaped.replace('\'', "''");
+        let pattern = r"E'(\\\\\\\\|\\\\ud[89ab]..\\\\ud[c-f]..)|\\\\u(?:0000|d[89a-f]..)'";
+        let text = "CAST(headers AS text)";
         return format!(
-            r#"left(CAST(CASE WHEN strpos(CAST(headers AS text), chr(92)) = 0 THEN CAST(headers AS text) ELSE regexp_replace(CAST(headers AS text) COLLATE "C", E'(\\\\\\\\|\\\\ud[89ab]..\\\\ud[c-f]..)|\\\\u(?:0000|d[89a-f]..)', E'\\1', 'gi') END AS json) ->> E'{name}', 128) COLLATE "C""#
+            "left(COALESCE(CAST(CASE WHEN strpos({text}, chr(92)) = 0 THEN {text} \
+             ELSE regexp_replace({text} COLLATE \"C\", {pattern}, E'\\\\1', 'gi') END AS json) \
+             ->> E'{name}', CASE WHEN strpos({text}, 'null') > 0 THEN 'null' END), \
+             128) COLLATE \"C\""
         );
     }
     let member = format!("\"{}\":", escaped.replace('"', "\\\""));

@@ -8,7 +8,7 @@ use super::subscription_changes::{IDLE_TIMEOUT, refusal};
 use crate::check::deploys::Writers;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::{STILL_STARTING, StoredSubscription, definition_problems};
-use crate::event::topics::{TopicPattern, parse_patterns, quote};
+use crate::event::topics::{TopicPattern, coverage, parse_patterns, quote};
 use crate::relay::{Scope, is_inside_delivery, while_held};
 use crate::store::operate::operations::Action;
 use crate::store::subscriptions::{CatchUpRequest, CaughtUp, Scan};
@@ -152,8 +152,9 @@ fn problem(stored: &StoredSubscription, patterns: &[TopicPattern]) -> Option<Str
     if !stored.is_started || !stored.is_claimable() {
         return Some(STILL_STARTING.to_owned());
     }
+    let is_covered = coverage(&stored.topics);
     let is_foreign = |pattern: &&TopicPattern| {
-        !stored.covers(pattern) && !stored.topics.iter().any(|own| pattern.covers(own))
+        !is_covered(pattern) && !stored.topics.iter().any(|own| pattern.covers(own))
     };
     let topic = quote(&patterns.iter().find(is_foreign)?.to_string());
     Some(format!(

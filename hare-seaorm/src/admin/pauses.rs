@@ -16,6 +16,8 @@ use crate::store::operate::operations::{Action, Hold, NewHold};
 use crate::store::row_security::{Command, Table};
 use crate::store::verify::Needs;
 
+const MAX_REASON_CHARS: usize = 4_000;
+
 impl From<Hold> for TopicPause {
     fn from(hold: Hold) -> Self {
         Self {
@@ -56,8 +58,8 @@ impl OutboxAdmin {
     /// ```
     ///
     /// # Errors
-    /// Awaiting the pause returns [`Error::Config`] if the pattern is invalid or the duration is
-    /// zero, and [`Error::Database`] if a statement fails.
+    /// Awaiting the pause returns [`Error::Config`] if the pattern is invalid, the reason is too
+    /// long or the duration is zero, and [`Error::Database`] if a statement fails.
     #[doc(alias = "suspend")]
     pub fn pause(&self, topic: impl Into<String>) -> Pause<'_> {
         Pause {
@@ -150,7 +152,7 @@ pub struct Pause<'a> {
 }
 
 impl Pause<'_> {
-    /// Sets the reason, which is shown to other operators.
+    /// Sets the reason, which is shown to other operators. It can have 4,000 characters.
     pub fn reason(mut self, text: impl Into<String>) -> Self {
         self.reason = Some(text.into());
         self
@@ -165,7 +167,7 @@ impl Pause<'_> {
         self
     }
 
-    /// Validates the topic and the duration, and stores the pause.
+    /// Validates the options, and stores the pause.
     async fn start(self) -> Result<(), Error> {
         // An operator must be able to pause any topic, even one with a comma or whitespace.
         let invalid = TopicPattern::parse_stored(&self.topic).err();
@@ -173,6 +175,11 @@ impl Pause<'_> {
         if self.topic.chars().count() > MAX_TOPIC_CHARS {
             problems.push(format!(
                 "`topic` is too long: a topic has at most {MAX_TOPIC_CHARS} characters"
+            ));
+        }
+        if (self.reason.as_ref()).is_some_and(|text| text.chars().count() > MAX_REASON_CHARS) {
+            problems.push(format!(
+                "`reason` is too long: shorten it to at most {MAX_REASON_CHARS} characters"
             ));
         }
         if self.duration.is_some_and(|duration| duration.is_zero()) {

@@ -11,7 +11,7 @@ use crate::event::subscription::{
     STILL_STARTING, StoredSubscription, SubscriptionSet, about_subscription, definition_problems,
     name_problem,
 };
-use crate::outbox::topics::{quote, quote_list};
+use crate::outbox::topics::{coverage, quote, quote_list};
 use crate::relay::{Scope, is_inside_delivery};
 use crate::store::Store;
 use crate::store::operate::operations::Action;
@@ -279,9 +279,10 @@ fn in_flight() -> InFlight {
 
 /// Fails if direct relays could not continue exactly where the subscriptions stop.
 async fn check_switch_back(store: &Store, set: &SubscriptionSet) -> Result<(), Error> {
-    for (one, other) in set.list.iter().cartesian_product(&set.list) {
+    let others = Vec::from_iter(set.list.iter().map(|it| (it, coverage(&it.topics))));
+    for (one, (other, has)) in set.list.iter().cartesian_product(&others) {
         if one.id != other.id
-            && let Some(shared) = one.topics.iter().find(|pattern| other.covers(pattern))
+            && let Some(shared) = one.topics.iter().find(|pattern| has(pattern))
         {
             let problem = format!(
                 "it shares the topic {} with {}, but direct relays deliver an event to only one \

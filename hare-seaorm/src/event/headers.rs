@@ -1,20 +1,27 @@
 //! Event headers: named JSON values that carry metadata alongside the payload.
 
+use hashlink::LinkedHashMap;
 use serde::Serialize;
 
 use super::transaction::TRANSACTION_ID_HEADER;
 use crate::error::Error;
 use crate::json::{to_text, write_string};
 
+/// The most headers of a new event. Stored events can have more.
+const MAX_HEADERS: usize = 10_000;
+
+const MAX_NAME_CHARS: usize = 255;
+
 /// Pairs of a unique header name and its value as JSON text, in the order they were last set.
 #[derive(Clone, Default)]
-pub(crate) struct Headers(Vec<(String, String)>);
+pub(crate) struct Headers(LinkedHashMap<String, String>);
 
 impl Headers {
     /// Sets a header, replacing any previous value.
     ///
     /// # Errors
-    /// Returns [`Error::Validation`] if the name is empty or the value cannot be written as JSON.
+    /// Returns [`Error::Validation`] if the name is empty or too long, if the value cannot be
+    /// written as JSON, or if there are too many headers.
     pub(crate) fn set<T: Serialize + ?Sized>(
         &mut self,
         name: impl Into<String>,
@@ -27,11 +34,25 @@ impl Headers {
                 "it is empty; give the header a name",
             ));
         }
-        let value = to_text(value).map_err(|error| {
-            error.into_validation(format!("the header `{}`", abbreviate(&name)))
-        })?;
+        let what = || format!("the header `{}`", abbreviate(&name));
+        let length = name.chars().count();
+        if length > MAX_NAME_CHARS {
+            let reason =
+                format!("its name has {length} characters; the maximum is {MAX_NAME_CHARS}");
+            return Err(Error::validation(what(), reason));
+        }
+        let value = to_text(value).map_err(|error| error.into_validation(what()))?;
         self.set_json(name, value);
-        Ok(())
+        self.check_count()
+    }
+
+    /// Fails if there are more headers than a new event may have.
+    pub(crate) fn check_count(&self) -> Result<(), Error> {
+        if self.0.len() <= MAX_HEADERS {
+            return Ok(());
+        }
+        let reason = format!("it has more than {MAX_HEADERS} headers; move data into the payload");
+        Err(Error::validation("the event", reason))
     }
 
     /// Sets a header to a string value, without validating the name.
@@ -49,8 +70,7 @@ impl Headers {
         if name.eq_ignore_ascii_case(TRANSACTION_ID_HEADER) {
             return;
         }
-        self.0.retain(|(existing, _)| *existing != name);
-        self.0.push((name, value));
+        self.0.insert(name, value);
     }
 
     /// Adds all headers of `other`. If a name is already set, the value from `other` wins.
@@ -62,7 +82,7 @@ impl Headers {
 
     /// Keeps only the headers whose names `keep` accepts.
     pub(crate) fn retain(&mut self, keep: impl Fn(&str) -> bool) {
-        self.0.retain(|(name, _)| keep(name));
+        self.0.retain(|name, _| keep(name));
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -88,9 +108,7 @@ impl Headers {
 /// Shows only the names, to keep header values out of logs.
 impl std::fmt::Debug for Headers {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_list()
-            .entries(self.0.iter().map(|(name, _)| name))
-            .finish()
+        f.debug_list().entries(self.0.keys()).finish()
     }
 }
 

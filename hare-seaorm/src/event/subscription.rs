@@ -1,6 +1,6 @@
 //! Subscriptions as plain data: their identity, their topics and where they start.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use sea_orm::prelude::DateTimeUtc;
@@ -183,11 +183,6 @@ impl StoredSubscription {
         self.topics.iter().filter(|it| it.names_failures())
     }
 
-    /// Returns whether it receives every topic of `pattern`.
-    pub(crate) fn covers(&self, pattern: &TopicPattern) -> bool {
-        self.topics.iter().any(|own| own.covers(pattern))
-    }
-
     pub(crate) fn was_named(&self, name: &str) -> bool {
         self.former_names.iter().any(|former| former == name)
     }
@@ -341,8 +336,9 @@ impl SubscriptionSet {
         wanted: &[NewSubscription],
     ) -> Result<Vec<NewSubscription>, ConfigError> {
         let mut missing = Vec::new();
+        let by_name: HashMap<_, _> = self.list.iter().map(|it| (&*it.name, it)).collect();
         for new in wanted {
-            match self.named(&new.name) {
+            match by_name.get(&*new.name) {
                 None => missing.push(new.clone()),
                 Some(stored) if stored.has_patterns(&new.topics) => {}
                 Some(stored) => {
@@ -407,7 +403,7 @@ pub(crate) fn name_problem(name: &str) -> Option<String> {
 }
 
 /// Returns why not every database could store `topics` and use them in a query.
-fn limit_problem(topics: &[String]) -> Option<String> {
+pub(crate) fn limit_problem(topics: &[String]) -> Option<String> {
     let prefixes = topics.iter().filter(|text| text.ends_with('*')).count();
     for (count, noun, max) in [
         (topics.len(), "patterns", MAX_PATTERNS),

@@ -21,6 +21,7 @@ use crate::capture::{AnyEntity, CapturedEntity, Code, TableName};
 use crate::connection::AnyPool;
 use crate::connection::check_driver;
 use crate::error::{ConfigError, Error};
+use crate::event::subscription::limit_problem;
 use crate::outbox::topics::parse_patterns;
 use crate::outbox::{self, OutboxEntity};
 use crate::store::Store;
@@ -339,6 +340,9 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
     /// is case-sensitive. The list must not be empty. Only a pattern that starts with `hare.failed`
     /// selects [failure events](crate::Subscription::failures_of).
     ///
+    /// There can be 10,000 patterns, of which 500 can be prefixes. A topic or prefix has at most
+    /// 255 characters.
+    ///
     /// Each call **adds** to the selection, as [`entity`](Self::entity) does. This differs from
     /// `topics` on a relay or a subscription, where a call replaces the previous patterns.
     #[doc(alias = "filter")]
@@ -402,7 +406,9 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
     /// Returns the listener's filter, and adds any invalid selections to `problems`.
     fn filter(&self, problems: &mut Vec<String>) -> Filter {
         let mut patterns = Vec::new();
-        if let Some(topics) = &self.topics {
+        if let Some(problem) = self.topics.as_deref().and_then(limit_problem) {
+            problems.push(problem);
+        } else if let Some(topics) = &self.topics {
             match parse_patterns("topics", topics) {
                 Ok(parsed) => patterns = parsed,
                 Err(invalid) => problems.extend(invalid),

@@ -121,12 +121,8 @@
 //! PostgreSQL and SQLite, a lookup there scans the whole table, unless a migration has called
 //! `OutboxTable::index_previous`. Loading a history also queries the row itself.
 //!
-//! [`with_header`] scans `hare_history` and the outbox of every captured entity. On PostgreSQL, an
-//! index on the header avoids the scan of one table, so create it on each large one:
-//!
-//! ```sql
-//! CREATE INDEX hare_history_request ON hare_history ((headers ->> 'request'));
-//! ```
+//! [`with_header`] scans `hare_history` and the outbox of every captured entity. To avoid the scan
+//! of a table, call `OutboxTable::index_header` for it in a migration.
 
 mod change;
 mod entity;

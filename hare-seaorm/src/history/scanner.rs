@@ -53,7 +53,7 @@ impl<'c> Scanner<'c> {
         // table. A page may need only the first match, to compare it with those of other tables.
         let list_len = match search.filter {
             EventFilter::Keys(_) | EventFilter::Text { .. } | EventFilter::Field(_) => MIN_LIST_LEN,
-            EventFilter::Header { .. } => 1,
+            EventFilter::Header(_) => 1,
         };
         Self {
             conn,

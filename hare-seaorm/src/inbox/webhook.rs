@@ -9,6 +9,12 @@ use crate::delivery::HeaderNames;
 use crate::delivery::signature::{decode_standard_secret, verify_plain, verify_standard};
 use crate::error::ConfigError;
 
+/// No database stores a larger event, so this fits any `max_payload_size` of a sender.
+const MAX_BODY_BYTES: usize = 1 << 30;
+
+/// This fits the 1,000 signatures that a `Target` can have, of 48 bytes each.
+const MAX_HEADER_BYTES: usize = 64 * 1024;
+
 /// Verifies webhook signatures, in either of the formats that `WebhookDelivery` sends.
 ///
 /// It also works with other senders that use these formats.
@@ -74,6 +80,14 @@ pub enum WebhookError {
     InvalidHeader {
         /// The name of the header.
         name: String,
+    },
+    /// The body exceeds 1 GiB, or the header of the id, the timestamp or the signatures 64 KiB.
+    #[error("{what} exceeds the limit of {max_bytes} bytes")]
+    TooLarge {
+        /// The part of the request that is too large.
+        what: String,
+        /// The limit for that part.
+        max_bytes: usize,
     },
     /// No signature matches the body with any of the verifier's secrets.
     ///
@@ -234,8 +248,9 @@ impl WebhookVerifier {
     ///
     /// # Errors
     ///
-    /// Returns a [`WebhookError`] if a header is missing or malformed, if no signature matches, or
-    /// if the timestamp is outside the tolerance.
+    /// Returns a [`WebhookError`] if a header is missing or malformed, if the request is
+    /// [too large](WebhookError::TooLarge), if no signature matches, or if the timestamp is outside
+    /// the tolerance.
     pub fn verify<N, V>(
         &self,
         headers: impl IntoIterator<Item = (N, V)>,
@@ -258,6 +273,7 @@ impl WebhookVerifier {
         headers: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<[u8]>)>,
         body: &[u8],
     ) -> Result<String, WebhookError> {
+        check_size(format_args!("the body"), body, MAX_BODY_BYTES)?;
         let name = |suffix| self.names.name(suffix);
         let signature_name = self
             .signature_header
@@ -328,6 +344,8 @@ fn required_headers<N: AsRef<str>, V: AsRef<[u8]>, const COUNT: usize>(
     for (name, value) in headers {
         let has_this_name = |known: &String| known.eq_ignore_ascii_case(name.as_ref());
         if let Some(index) = names.iter().position(has_this_name) {
+            let what = format_args!("the header `{}`", names[index]);
+            check_size(what, value.as_ref(), MAX_HEADER_BYTES)?;
             match std::str::from_utf8(value.as_ref()) {
                 Ok(text) if found[index].is_none() => found[index] = Some(text.trim().to_owned()),
                 _ => return Err(invalid_header(&names[index])),
@@ -339,6 +357,14 @@ fn required_headers<N: AsRef<str>, V: AsRef<[u8]>, const COUNT: usize>(
         Some(index) => Err(missing_header(&names[index])),
         None => Ok(found),
     }
+}
+
+fn check_size(what: fmt::Arguments<'_>, part: &[u8], max_bytes: usize) -> Result<(), WebhookError> {
+    if part.len() <= max_bytes {
+        return Ok(());
+    }
+    let what = what.to_string();
+    Err(WebhookError::TooLarge { what, max_bytes })
 }
 
 fn missing_header(name: &str) -> WebhookError {

@@ -254,8 +254,8 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Validation`] if the name is empty or the value cannot be serialised as
-    /// JSON.
+    /// Returns [`Error::Validation`] if the name does not have 1 to 255 characters, if the value
+    /// cannot be serialised as JSON, or if the message has more than 10,000 headers.
     #[doc(alias = "metadata")]
     pub fn header<T: Serialize + ?Sized>(
         mut self,
@@ -347,10 +347,10 @@ impl<E: OutboxEntity> OutboxMessage<E> {
                 (Some(DueTime::After(by_test_clock(delay))), !delay.is_zero())
             }
         };
-        let mut headers = context::message_headers(&draft.headers, is_due_later);
+        let mut headers = context::message_headers(&draft.headers, is_due_later)?;
         let id = draft.id.unwrap_or_else(Uuid::now_v7);
         if looks_erased(&draft.payload) {
-            headers.set(NOT_ERASED_HEADER, &id)?;
+            headers.set_string(NOT_ERASED_HEADER, &id.to_string());
         }
         if let Some(due) = not_before {
             // The header does not decide when the event is due, so the writer's clock will do.

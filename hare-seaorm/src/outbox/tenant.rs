@@ -4,7 +4,7 @@
 //! The message would be dropped as a duplicate, or would replace the other tenant's event. Tested
 //! in `tests/it/outbox/tenants.rs`.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use sea_orm::{ColumnTrait, ColumnType, DbBackend, DbErr, IdenStatic, ModelTrait, Value};
 
@@ -40,7 +40,8 @@ pub(super) async fn check_replaced<E: OutboxEntity>(
     let mut stored = find_by_ids::<E>(conn, &ids, false).await?;
     if conn.backend() == DbBackend::MySql {
         // These were committed after the snapshot. The replacement locks them anyway.
-        ids.retain(|id| stored.iter().all(|event| event.id() != *id));
+        let found: HashSet<_> = stored.iter().map(OutboxEvent::id).collect();
+        ids.retain(|id| !found.contains(id));
         stored.extend(find_by_ids::<E>(conn, &ids, true).await?);
     }
     let mut tenants: HashMap<&str, Value> = (stored.iter())

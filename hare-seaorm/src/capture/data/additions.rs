@@ -1,5 +1,6 @@
 //! The data that an entity's `extend` function adds to an event.
 
+use hashlink::LinkedHashMap;
 use uuid::Uuid;
 
 use crate::outbox::{CustomColumns, Headers};
@@ -9,8 +10,8 @@ use crate::outbox::{CustomColumns, Headers};
 pub(crate) struct Additions {
     /// Replaces the generated event id.
     pub(crate) id: Option<Uuid>,
-    /// Extra envelope keys, as pairs of a name and a JSON text. The names are unique.
-    pub(crate) envelope: Vec<(String, String)>,
+    /// Extra envelope keys, each with its JSON text, in the order they were last set.
+    pub(crate) envelope: LinkedHashMap<String, String>,
     pub(crate) headers: Headers,
     pub(crate) custom_columns: CustomColumns,
 }

@@ -122,10 +122,7 @@ impl<O: OutboxEntity> Extension<O> {
             ));
         }
         let value = to_document(value).map_err(|error| error.into_validation(what()))?;
-        self.additions
-            .envelope
-            .retain(|(existing, _)| *existing != name);
-        self.additions.envelope.push((name, value.into_string()));
+        self.additions.envelope.insert(name, value.into_string());
         Ok(self)
     }
 
@@ -136,7 +133,8 @@ impl<O: OutboxEntity> Extension<O> {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Validation`] if `name` is empty or `value` cannot be serialised as JSON.
+    /// Returns [`Error::Validation`] if `name` does not have 1 to 255 characters, if `value` cannot
+    /// be serialised as JSON, or if there are more than 10,000 headers.
     pub fn header<T: Serialize + ?Sized>(
         mut self,
         name: impl Into<String>,

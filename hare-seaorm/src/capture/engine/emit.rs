@@ -164,7 +164,7 @@ pub(crate) fn build_events(
             .try_for_each(Row::reject_zero_date)?;
     }
     let mut batch = EventBatch::empty(entity);
-    batch.headers = context::headers();
+    batch.headers = context::headers()?;
     let headers = batch.headers.to_json();
     for change in changes {
         reject_key_change(change)?;

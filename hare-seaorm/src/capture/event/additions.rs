@@ -17,8 +17,9 @@ impl Additions {
     /// value that `outbox_columns` has copied from the row.
     ///
     /// # Errors
-    /// Returns [`Error::Validation`] if the id or a custom column is invalid. If `reject_nul` is
-    /// true, a NUL character in a custom column or an envelope entry is also an error.
+    /// Returns [`Error::Validation`] if the id or a custom column is invalid, or there are too many
+    /// headers. If `reject_nul` is true, so is a NUL character in a custom column or an envelope
+    /// entry.
     pub(crate) fn apply(
         self,
         event: &mut NewEvent,
@@ -33,6 +34,7 @@ impl Additions {
         }
         let mut headers = context_headers.clone();
         headers.extend(&self.headers);
+        headers.check_count()?;
         event.headers = headers.to_json();
         let added = self.custom_columns.into_values();
         let values = &mut event.extra_values;

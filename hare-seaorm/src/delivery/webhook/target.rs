@@ -117,7 +117,8 @@ impl Target {
     ///
     /// `secret` should be 24 to 64 random bytes in base64, with or without the prefix `whsec_`. To
     /// rotate secrets, call this method once for each secret. Each request then has one signature
-    /// per secret. Padding is optional, and line breaks and surrounding whitespace are ignored.
+    /// per secret, and there can be 1,000. Padding is optional, and line breaks and surrounding
+    /// whitespace are ignored.
     #[doc(alias = "signature", alias = "secret rotation")]
     #[must_use]
     pub fn standard_secret(mut self, secret: impl AsRef<str>) -> Self {
@@ -175,6 +176,10 @@ impl Target {
             problems.push(
                 "the webhook's `secret` is empty: anyone could forge its signatures".to_owned(),
             );
+        }
+        // `WebhookVerifier` limits the size of the signature header.
+        if self.standard_keys.len() > 1_000 {
+            problems.push("the webhook has more than 1000 secrets: remove the old ones".to_owned());
         }
         if self.standard_keys.contains(&None) {
             problems.push(
@@ -282,6 +287,14 @@ pub(super) fn origin(url: &Url) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_target_has_at_most_1000_secrets() {
+        let add = |target: Target, _| target.standard_secret("c2VjcmV0");
+        let target = (0..1000).fold(Target::new("https://shop.example"), add);
+        assert_eq!(target.problems(), [""; 0]);
+        assert!(add(target, 0).problems()[0].contains("1000"));
+    }
 
     #[test]
     fn validation_reports_every_problem_and_no_secret() {

@@ -103,6 +103,23 @@ impl TopicPattern {
     }
 }
 
+/// Returns a function that tests in logarithmic time whether one of `patterns`
+/// [covers](TopicPattern::covers) a pattern.
+pub(crate) fn coverage(patterns: &[TopicPattern]) -> impl Fn(&TopicPattern) -> bool {
+    // In this order, a pattern is directly followed by those that it covers.
+    fn order(pattern: &TopicPattern) -> (&str, bool) {
+        let (TopicPattern::Name(text) | TopicPattern::Prefix(text)) = pattern;
+        (text, matches!(pattern, TopicPattern::Name(_)))
+    }
+    let mut widest = Vec::from_iter(patterns);
+    widest.sort_unstable_by_key(|&pattern| order(pattern));
+    widest.dedup_by(|later, earlier| earlier.covers(later));
+    move |pattern| {
+        let end = widest.partition_point(|own| order(own) <= order(pattern));
+        widest[..end].last().is_some_and(|own| own.covers(pattern))
+    }
+}
+
 /// Formats the pattern in the syntax that [`TopicPattern::parse`] accepts.
 impl fmt::Display for TopicPattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -144,9 +161,9 @@ impl TopicFilter {
 
     /// Returns true if one of `patterns` has a topic in common with the included patterns.
     pub(crate) fn overlaps(&self, patterns: &[TopicPattern]) -> bool {
-        let overlaps =
-            |own: &TopicPattern| patterns.iter().any(|it| it.covers(own) || own.covers(it));
-        (self.included.as_ref()).is_none_or(|included| included.iter().any(overlaps))
+        (self.included.as_ref()).is_none_or(|included| {
+            included.iter().any(coverage(patterns)) || patterns.iter().any(coverage(included))
+        })
     }
 
     /// Returns this filter with `topics` excluded as well.
@@ -154,7 +171,7 @@ impl TopicFilter {
     /// An included pattern is removed if one of `topics` [covers](TopicPattern::covers) it. That
     /// lets [`matches_nothing`](Self::matches_nothing) detect that no topic remains.
     pub(crate) fn without(mut self, topics: &[TopicPattern]) -> Self {
-        let is_covered = |pattern: &TopicPattern| topics.iter().any(|topic| topic.covers(pattern));
+        let is_covered = coverage(topics);
         match &mut self.included {
             Some(included) => included.retain(|pattern| !is_covered(pattern)),
             None if topics.iter().any(TopicPattern::is_every_topic) => {
@@ -278,6 +295,18 @@ mod tests {
         }
         for plain in ["a", "a_%[b].\\", "a_*", "*"] {
             TopicPattern::parse(plain).unwrap();
+        }
+    }
+
+    #[test]
+    fn coverage_agrees_with_a_comparison_of_all_pairs() {
+        let all = patterns(&["b", "a*", "ab", "*", "a", "ab*", "abc", "aa*", "b*", "ac"]);
+        for some in all.iter().cloned().powerset() {
+            let is_covered = coverage(&some);
+            for pattern in &all {
+                let expected = some.iter().any(|own| own.covers(pattern));
+                assert_eq!(is_covered(pattern), expected, "{pattern} in {some:?}");
+            }
         }
     }
 

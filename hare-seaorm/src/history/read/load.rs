@@ -108,8 +108,7 @@ pub async fn of_id<E: CapturedEntity>(
 /// Use it to find the changes of one user or request, across all captured entities. Headers are set
 /// with [`with_context`](crate::capture::with_context).
 ///
-/// It scans every outbox table in full. On PostgreSQL, an
-/// [index on the header](crate::history#performance) avoids the scan.
+/// It scans every outbox table that has no [index on the header](crate::history#performance).
 ///
 /// The result is unbounded: it holds all matching changes in memory. If there can be many, use
 /// [`with_header_paged`](crate::history::with_header_paged).
@@ -152,7 +151,8 @@ pub(super) async fn search_header(
     let mut changes = Vec::new();
     for &outbox in tables {
         let names = table_names(conn, outbox);
-        let events = store::events_with_header(conn, &names, name, value).await;
+        let filters = store::header_filters(conn, &names, name, value).await;
+        let events = store::events_matching(conn, &names, &filters.map_err(read_error)?).await;
         // Check the header again, because the query only compares text and can return false
         // positives. On PostgreSQL, for example, a search for `7` also finds `"7"`.
         let matching = events

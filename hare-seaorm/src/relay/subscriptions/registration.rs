@@ -14,7 +14,7 @@ use super::declarations::Declarations;
 use crate::error::Error;
 use crate::event::subscription::{NewSubscription, StoredSubscription, SubscriptionSet};
 use crate::outbox::OutboxEvent;
-use crate::outbox::topics::{TopicPattern, quote_list, stored_patterns};
+use crate::outbox::topics::{TopicPattern, coverage, quote_list, stored_patterns};
 use crate::relay::shared::state::Registration;
 use crate::store::Store;
 use crate::store::check::direct_topics::Deleted;
@@ -137,12 +137,8 @@ impl<M: OutboxEvent> Registrar<'_, M> {
                 };
                 let mut topics = stored.patterns();
                 if !stored.has_patterns(&new.topics) {
-                    topics.extend(
-                        new.topics
-                            .iter()
-                            .filter(|text| !covers(stored, text))
-                            .cloned(),
-                    );
+                    let has = covers(stored);
+                    topics.extend(new.topics.iter().filter(|text| !has(text)).cloned());
                 }
                 if topics.len() > stored.topics.len() && stored.pending_copy.is_some() {
                     // A subscription has room for one pending copy.
@@ -207,16 +203,19 @@ fn lost_part(
         .filter(|stored| stored.created_at == before.created_at)
     {
         Some(stored) if stored.topics == before.topics => return None,
-        Some(stored) => declared
-            .topics
-            .retain(|text| covers(before, text) && !covers(stored, text)),
+        Some(stored) => {
+            let (had, has) = (covers(before), covers(stored));
+            declared.topics.retain(|text| had(text) && !has(text));
+        }
         None => declared.id = Some(new_id()),
     }
     (!declared.topics.is_empty()).then_some(declared)
 }
 
-fn covers(stored: &StoredSubscription, pattern: &str) -> bool {
-    TopicPattern::parse_stored(pattern).is_ok_and(|pattern| stored.covers(&pattern))
+/// Returns a function that tests whether `stored` receives every topic of a pattern.
+fn covers(stored: &StoredSubscription) -> impl Fn(&str) -> bool {
+    let is_covered = coverage(&stored.topics);
+    move |text| TopicPattern::parse_stored(text).is_ok_and(|pattern| is_covered(&pattern))
 }
 
 /// Warns if recent events of the `added` topics were published before `stored` had them.

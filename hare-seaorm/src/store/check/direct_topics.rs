@@ -13,7 +13,7 @@ use sea_orm::{FromQueryResult, Statement};
 use super::survey::Survey;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::{NewSubscription, SubscriptionSet};
-use crate::event::topics::{TopicPattern, quote_list};
+use crate::event::topics::{TopicPattern, coverage, quote_list};
 use crate::store::history::horizon;
 use crate::store::run::{Store, all, model};
 use crate::store::sql::conventions::dispatched;
@@ -126,11 +126,9 @@ impl Survey<'_> {
                     .await?
             }
         };
-        for pattern in set.switched_back_topics() {
-            if !covered.iter().any(|other| other.covers(pattern)) {
-                left_out.push(pattern.to_string());
-            }
-        }
+        let is_covered = coverage(&covered);
+        let uncovered = set.switched_back_topics().filter(|it| !is_covered(it));
+        left_out.extend(uncovered.map(ToString::to_string));
         Ok(left_out)
     }
 

@@ -5,6 +5,7 @@
 
 mod catalog;
 mod erasure;
+mod header;
 pub(crate) mod horizon;
 mod key_search;
 mod parent_field;
@@ -17,11 +18,12 @@ pub(crate) use erasure::{
     ERASED_FIELDS, ErasedEvent, MAX_LOCKED_EVENTS, StoredPayload, Unpublished, erase,
     failure_events, lock_payloads, overwrite_columns, read_payloads,
 };
+pub(crate) use header::header_filters;
 pub(crate) use key_search::KeysSearch;
 pub(crate) use parent_field::ParentField;
 pub(crate) use read::{
     Direction, EventFilter, EventKey, EventSearch, EventSize, ReadMode, StoredEvent, event_sizes,
-    events_at, events_between, events_of_keys, events_with_header, existing_ids, oldest_keys,
+    events_at, events_between, events_matching, events_of_keys, existing_ids, oldest_keys,
 };
 pub(super) use read::{STORED_EVENT_COLUMNS, text_condition};
 pub(crate) use retention::{delete, event_ages};

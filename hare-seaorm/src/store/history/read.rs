@@ -4,7 +4,6 @@
 use std::collections::HashSet;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::sea_query::{Expr, PostgresQueryBuilder, Query};
 use sea_orm::{DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
@@ -105,49 +104,34 @@ fn events_of_keys_statement(
     )
 }
 
-/// Returns the events whose header `name` has the JSON `value`, in sequence order. The result can
-/// contain false positives, which the caller must filter out.
-///
-/// This scans the whole table, unless it has a PostgreSQL index on `(headers ->> 'name')`.
-pub(crate) async fn events_with_header(
+/// Returns all events that one of the disjoint `filters` matches, in sequence order.
+pub(crate) async fn events_matching(
     conn: Conn<'_>,
     names: &TableNames,
-    name: &str,
-    value: &JsonText,
+    filters: &[EventFilter],
 ) -> Result<Vec<StoredEvent>, DbErr> {
-    all(&conn, with_header_statement(names, name, value), model).await
+    let mut events = Vec::new();
+    for filter in filters {
+        events.extend(
+            all(
+                &conn,
+                matching_statement(names, filter),
+                model::<StoredEvent>,
+            )
+            .await?,
+        );
+    }
+    events.sort_by_key(|event| event.sequence);
+    Ok(events)
 }
 
-fn with_header_statement(names: &TableNames, name: &str, value: &JsonText) -> Statement {
+pub(super) fn matching_statement(names: &TableNames, filter: &EventFilter) -> Statement {
     statement!(
         names,
-        "SELECT {columns} FROM {table} AS o WHERE {condition} ORDER BY o.sequence",
+        "SELECT {columns} FROM {matching}",
         columns = Fragment::text(STORED_EVENT_COLUMNS),
-        condition = header_condition(names.backend, name, value),
+        matching = filter.sql(names),
     )
-}
-
-/// Returns a condition that is true if the header `name` of the event `o` may have this value.
-fn header_condition(backend: DbBackend, name: &str, value: &JsonText) -> Fragment {
-    match backend {
-        DbBackend::Postgres => {
-            // `->>` returns a JSON string without its quotes.
-            let text = value
-                .parse::<String>()
-                .unwrap_or_else(|_| value.as_str().to_owned());
-            // The name must be a literal: with a bound parameter, the expression index is not used.
-            let name = Fragment::text(postgres_literal(name));
-            sql!("o.headers ->> {name} = {text}", name, text)
-        }
-        _ => {
-            // Search for the substring `"name":value`, exactly as this library serialises it. This
-            // can match too much: `"user":1` also finds `"user":17`.
-            let mut header = String::new();
-            write_string(&mut header, name);
-            header.extend([":", value.as_str()]);
-            sql!("INSTR(o.headers, {header}) > 0", header)
-        }
-    }
 }
 
 /// Returns the condition of [`EventFilter::Text`] for the event `o`.
@@ -209,14 +193,6 @@ pub(super) fn position(backend: DbBackend, text: Fragment, part: &str) -> Fragme
     }
 }
 
-/// Returns `text` as a quoted and escaped PostgreSQL string literal.
-fn postgres_literal(text: &str) -> String {
-    let select = Query::select()
-        .expr(Expr::val(text))
-        .to_string(PostgresQueryBuilder);
-    select.strip_prefix("SELECT ").unwrap_or(&select).to_owned()
-}
-
 /// A search for events, which [`event_sizes`] runs one part at a time.
 #[derive(Debug, Clone)]
 pub(crate) struct EventSearch {
@@ -245,8 +221,8 @@ impl EventSearch {
 pub(crate) enum EventFilter {
     /// The events with one of these ordering keys. The list must not be empty.
     Keys(Vec<String>),
-    /// The events of [`events_with_header`], including its false positives.
-    Header { name: String, value: JsonText },
+    /// A search by a header: the table `o` and a `WHERE` clause.
+    Header(Fragment),
     /// The events whose payload contains one of `labels` as a JSON string, and all of `words` in
     /// any case. The words must be lower-case ASCII. This scans the table.
     Text {
@@ -255,6 +231,25 @@ pub(crate) enum EventFilter {
     },
     /// A search by a field of the payload: the table `o` and a `WHERE` clause.
     Field(Fragment),
+}
+
+impl EventFilter {
+    /// Returns the table `o` and a `WHERE` clause.
+    fn sql(&self, names: &TableNames) -> Fragment {
+        match self {
+            Self::Keys(keys) => table_sql!(
+                names,
+                "{table} AS o{no_primary} WHERE o.ordering_key IN ({keys})",
+                keys = padded(keys),
+            ),
+            Self::Text { labels, words } => table_sql!(
+                names,
+                "{table} AS o WHERE {condition}",
+                condition = text_condition(names.backend, labels, words),
+            ),
+            Self::Header(matching) | Self::Field(matching) => matching.clone(),
+        }
+    }
 }
 
 /// The order of a search, by sequence.
@@ -288,24 +283,6 @@ pub(super) fn event_sizes_statement(
     search: &EventSearch,
     limit: usize,
 ) -> Statement {
-    let matching = match &search.filter {
-        EventFilter::Keys(keys) => table_sql!(
-            names,
-            "{table} AS o{no_primary} WHERE o.ordering_key IN ({keys})",
-            keys = padded(keys),
-        ),
-        EventFilter::Header { name, value } => table_sql!(
-            names,
-            "{table} AS o WHERE {condition}",
-            condition = header_condition(names.backend, name, value),
-        ),
-        EventFilter::Text { labels, words } => table_sql!(
-            names,
-            "{table} AS o WHERE {condition}",
-            condition = text_condition(names.backend, labels, words),
-        ),
-        EventFilter::Field(matching) => matching.clone(),
-    };
     let direction = match search.direction {
         Direction::OldestFirst => "",
         Direction::NewestFirst => " DESC",
@@ -319,7 +296,7 @@ pub(super) fn event_sizes_statement(
          \n  ORDER BY o.sequence{direction} LIMIT {limit}) AS p\
          \nORDER BY p.sequence{direction}",
         size = names.payload_bytes(),
-        matching,
+        matching = search.filter.sql(names),
         after = search.after,
         before = search.before,
         direction = Fragment::text(direction),
@@ -405,14 +382,6 @@ mod tests {
             before: i64::MAX,
             direction: Direction::NewestFirst,
         };
-        let by_header = EventSearch {
-            filter: EventFilter::Header {
-                name: "user".to_owned(),
-                value: JsonText::of(&17).unwrap(),
-            },
-            direction: Direction::OldestFirst,
-            ..by_key.clone()
-        };
         let by_text = EventSearch {
             filter: EventFilter::Text {
                 labels: vec!["library.Loan".to_owned()],
@@ -422,10 +391,7 @@ mod tests {
         };
         vec![
             events_of_keys_statement(names, &keys, 0, ReadMode::LatestCommitted),
-            with_header_statement(names, "user's", &JsonText::of("Zoë").unwrap()),
-            with_header_statement(names, "user", &JsonText::of(&17).unwrap()),
             event_sizes_statement(names, &by_key, 16),
-            event_sizes_statement(names, &by_header, 16),
             event_sizes_statement(names, &by_text, 16),
             events_at_statement(names, &[1, 3]),
             existing_ids_statement(names, &[Uuid::nil(); 2]),

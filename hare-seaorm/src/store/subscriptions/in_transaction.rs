@@ -26,7 +26,7 @@ use crate::event::subscription::{
     NewSubscription, STILL_COPYING, SWITCHING_BACK, Start, StoredSubscription, SubscriptionSet,
     about_subscription,
 };
-use crate::event::topics::stored_patterns;
+use crate::event::topics::{coverage, stored_patterns};
 use crate::store::row_security::{Command, Table, require_rows};
 use crate::store::run::Store;
 use crate::store::run::caller::Caller;
@@ -168,9 +168,8 @@ impl<'a> Registry<'a> {
         let copy = self.copy_of(&gained).including(stored)?;
         // A running copy must start again, because it could add events of a removed topic.
         let copy = (!gained.is_empty() || stored.pending_copy.is_some()).then(|| copy.text());
-        let kept = stored_patterns(topics);
-        let is_kept = |old| kept.iter().any(|new| new.covers(old));
-        let discards = self.author == Author::Application && !stored.topics.iter().all(is_kept);
+        let keeps_all = stored.topics.iter().all(coverage(&stored_patterns(topics)));
+        let discards = self.author == Author::Application && !keeps_all;
         let change = topics_statement(
             self.names,
             stored.id,

@@ -32,7 +32,7 @@ use crate::error::Error;
 use crate::event::subscription::{
     NewSubscription, Start, StoredSubscription, SubscriptionSet, about_subscription,
 };
-use crate::event::topics::{TopicPattern, stored_patterns};
+use crate::event::topics::{TopicPattern, coverage, stored_patterns};
 use crate::store::row_security::Table;
 use crate::store::run::Store;
 use crate::store::sql::table::TableNames;
@@ -124,8 +124,8 @@ pub(super) fn gained_topics(before: &StoredSubscription, topics: &[String]) -> V
     if before.has_patterns(topics) {
         return Vec::new();
     }
-    let topics = stored_patterns(topics);
-    let gained = topics.iter().filter(|pattern| !before.covers(pattern));
+    let (topics, had) = (stored_patterns(topics), coverage(&before.topics));
+    let gained = topics.iter().filter(|pattern| !had(pattern));
     gained.map(ToString::to_string).collect()
 }
 

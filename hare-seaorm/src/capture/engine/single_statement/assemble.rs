@@ -49,14 +49,14 @@ impl AssembledStatement {
 /// becomes part of the statement instead.
 ///
 /// # Errors
-/// Returns an error if a header contains a NUL character or the current time cannot be encoded.
+/// Returns an error if the headers are invalid or the current time cannot be encoded.
 pub(super) fn assemble(
     conn: Conn<'_>,
     entity: &AnyEntity,
     cached: &CachedStatement,
     parameters: &[Value],
 ) -> Result<AssembledStatement, Error> {
-    let headers = context::headers().to_json();
+    let headers = context::headers()?.to_json();
     reject_nul_in("a header", &headers)?;
     let mut body = cached
         .template

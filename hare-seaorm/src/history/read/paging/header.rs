@@ -13,9 +13,9 @@ use crate::error::Error;
 use crate::history::change::Change;
 use crate::history::entity::Entity;
 use crate::history::read::load::{event_tables, has_header};
-use crate::history::source::{check_sources, table_names};
+use crate::history::source::{check_sources, read_error, table_names};
 use crate::json::JsonText;
-use crate::store::history::EventFilter;
+use crate::store::history::header_filters;
 
 /// Loads one page of the changes that have the given header value. This is the bounded form of
 /// [`with_header`](crate::history::with_header). See [`PageOptions`] for an example.
@@ -58,13 +58,12 @@ async fn load(
     let history = TableName::of::<Entity>();
     let has_history = tables.contains(&&history);
     for table in tables {
-        let filter = EventFilter::Header {
-            name: name.to_owned(),
-            value: value.clone(),
-        };
-        // An event's copy in `hare_history` takes precedence.
-        let copies = (has_history && *table != history).then(|| table_names(conn, &history));
-        merge.add(table, filter, copies);
+        let filters = header_filters(conn, &table_names(conn, table), name, value).await;
+        for filter in filters.map_err(read_error)? {
+            // An event's copy in `hare_history` takes precedence.
+            let copies = (has_history && *table != history).then(|| table_names(conn, &history));
+            merge.add(table, filter, copies);
+        }
     }
     // The query only compares text, and can return false positives.
     let includes = |change: &Change| has_header(change, name, value);
