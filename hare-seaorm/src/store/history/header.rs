@@ -53,7 +53,8 @@ fn filters(
         let key = postgres_key(&Fragment::text("CAST(headers AS text)"), name);
         let headers = Fragment::value(format!("{{\"v\":{}}}", value.as_str()));
         let start = postgres_key(&headers, "v");
-        return vec![filter(sql!("{key} = {start}", key, start))];
+        // The subquery is evaluated once, even in a cached plan.
+        return vec![filter(sql!("{key} = (SELECT {start})", key, start))];
     }
     let mut member = String::new();
     write_string(&mut member, name);
