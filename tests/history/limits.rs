@@ -107,12 +107,13 @@ fn patterns(start: &str) -> Vec<String> {
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_listener_and_a_pull_have_the_topic_limits_of_a_subscription(t: TestDb) {
     let feed = LiveFeed::new(t.db.clone());
-    feed.listen().topics(patterns("a")).start().await.unwrap();
+    let _listener = feed.listen().topics(patterns("a")).start().await.unwrap();
     let (Pulled::Reload { position, .. } | Pulled::Events { position, .. }) =
         feed.pull("", patterns("a"), 10).await.unwrap();
     let event = OutboxMessage::new("a9999.x", &1).unwrap();
     outbox::enqueue(&t.db, event).await.unwrap();
-    feed.pull(&position, patterns("a"), 10).await.unwrap();
+    let pulled = feed.pull(&position, patterns("a"), 10).await.unwrap();
+    assert!(matches!(pulled, Pulled::Events { events, .. } if events.len() == 1));
 
     let prefixes = (0..501).map(|n| format!("{n}.*")).collect();
     for (topics, limit) in [
