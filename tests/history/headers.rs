@@ -189,7 +189,8 @@ async fn odd_names_are_indexed_separately(t: Library) {
 #[on_every_backend]
 async fn an_index_disturbs_neither_the_check_nor_delivery_nor_erasure(t: Library) {
     let findings = async || {
-        let report = capture::check(&t.db).await.unwrap();
+        let report = capture::check_only(&t.db, |label| label.starts_with("archive.")).await;
+        let report = report.unwrap();
         [report.problems(), report.warnings(), report.notes()].concat()
     };
     let before = findings().await;

@@ -64,7 +64,8 @@ fn filters(
     let start = text_key(value.as_str());
     if names.backend == DbBackend::Sqlite {
         let key = sqlite_key(&member);
-        let template = "INSTR(o.headers, {text}) > 0 AND {key} IN ({start}, '*')";
+        // `||` hides the `*` from the statistics. If it is frequent, a page would scan the table.
+        let template = "INSTR(o.headers, {text}) > 0 AND {key} IN ({start}, '*' || '')";
         return vec![filter(sql!(template, text, key, start))];
     }
     // Bytes are faster to search than text, and are compared as the key is.
