@@ -15,7 +15,7 @@ use crate::event::topics::TopicFilter;
 use crate::event::{DeadLetter, OutboxEvent};
 use crate::store::queue::backlog::{is_dead, is_pending};
 use crate::store::queue::settle::delete_clause;
-use crate::store::row_security::{Command, Table};
+use crate::store::row_security::Table;
 use crate::store::run::{Store, model};
 use crate::store::sql::conventions::last_error::{postponed_condition, unsuccessful_condition};
 use crate::store::sql::table::{TableNames, read_subscription};
@@ -105,8 +105,7 @@ impl Store {
         let mut found = self
             .all("listing failed events", statement, read_subscription)
             .await?;
-        self.require_rows(&[(Table::Subscription, Command::Select)])
-            .await?;
+        self.require_visible(Table::Subscription).await?;
         found.sort_unstable_by(|one, other| one.name.cmp(&other.name));
         Ok(found)
     }

@@ -15,7 +15,7 @@ use uuid::Uuid;
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::event::serialize;
-use crate::store::row_security::{Command, Table};
+use crate::store::row_security::Table;
 use crate::store::run::Store;
 use crate::store::sql::conventions::attempt::{relay_column, relay_name};
 use crate::store::sql::table::TableNames;
@@ -112,8 +112,7 @@ impl Store {
         };
         let statement = list_statement(self.backend(), event_id);
         let attempts = self.all("reading failed attempts", statement, read).await?;
-        self.require_rows(&[(Table::Attempt, Command::Select)])
-            .await?;
+        self.require_visible(Table::Attempt).await?;
         let subscription_id = self.subscription().map(|subscription| subscription.id);
         let of_this_queue = |mut attempt: FailedAttempt| {
             attempt.relay = relay_name(subscription_id, &attempt.relay)?.to_owned();

@@ -2,20 +2,34 @@
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 
-use super::policies::{Command, Condition, Policies, Policy, ProtectedTable, Table};
+use super::policies::{Condition, Policies, Policy, ProtectedTable};
 use crate::connection::{Conn, Kind};
 use crate::logs::Chain;
 use crate::store::run::{all, model, with_label};
+use crate::store::sql::needs::Command;
+use crate::store::sql::schema::Table;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, inline_number, sql, statement};
 use crate::transaction::{Written, atomic};
 
 pub(super) const DURING: &str = "checking row-level security";
 
+/// The tables whose policies are read.
+const TABLES: [Table; 8] = [
+    Table::Outbox,
+    Table::Subscription,
+    Table::Delivery,
+    Table::Operation,
+    Table::Horizon,
+    Table::Attempt,
+    Table::RateLimit,
+    Table::Inbox,
+];
+
 /// A protected table, with one of its policies if it has any.
 #[derive(FromQueryResult)]
 struct Row {
-    /// An index into [`Table::ALL`].
+    /// An index into [`TABLES`].
     kind: i32,
     name: String,
     role: String,
@@ -40,8 +54,7 @@ pub(super) async fn load(conn: Conn<'_>, names: &TableNames) -> Result<Policies,
     let query = with_label(DURING, policies_statement(names));
     let mut policies = Policies::default();
     for row in all(&conn, query, model::<Row>).await? {
-        let mut kinds = (0..).zip(Table::ALL);
-        let Some((_, kind)) = kinds.find(|(index, _)| *index == row.kind) else {
+        let Some((_, kind)) = (0..).zip(TABLES).find(|(index, _)| *index == row.kind) else {
             continue;
         };
         let tables = if row.is_unused && kind != Table::Outbox {
@@ -149,24 +162,16 @@ fn log_failure(error: &DbErr) {
 /// [policies]: https://www.postgresql.org/docs/current/catalog-pg-policy.html
 fn policies_statement(names: &TableNames) -> Statement {
     let mut tables = Vec::new();
-    for (kind, table) in Table::ALL.into_iter().enumerate() {
-        let mut add = |name: Fragment, is_sibling: bool| {
-            let kind = inline_number(kind);
-            tables.push(sql!(
-                "({kind}, {name}, {is_sibling})",
-                kind,
-                name,
-                is_sibling
-            ));
+    for (kind, table) in TABLES.into_iter().enumerate() {
+        let (kind, name) = (inline_number(kind), table.name(names));
+        let row = |name: &str, is_sibling: bool| {
+            sql!("({kind}, {name}, {is_sibling})", kind, name, is_sibling)
         };
-        let sibling = Fragment::value(names.sibling_name(table.name().unwrap_or(&names.name)));
-        match table {
-            Table::Outbox | Table::Subscription | Table::Delivery => add(sibling, true),
-            Table::Horizon => {
-                add(sibling, true);
-                add(Fragment::value(table.name()), false);
-            }
-            _ => add(Fragment::value(table.name()), false),
+        if table.is_with_outbox() || table == Table::Horizon {
+            tables.push(row(&names.sibling_name(name), true));
+        }
+        if !table.is_with_outbox() {
+            tables.push(row(name, false));
         }
     }
     statement!(

@@ -34,8 +34,10 @@ use futures_util::FutureExt;
 use sea_orm::{DbBackend, DbErr};
 
 use self::catalog::DURING;
-pub(crate) use self::policies::{Command, Finding, Need, Policies, Table};
+pub(crate) use self::policies::{Finding, Need, Policies};
 use super::run::Store;
+pub(crate) use super::sql::needs::Command;
+pub(crate) use super::sql::schema::Table;
 use super::sql::table::{SUBSCRIPTION_TABLE, TableNames};
 use super::sql::{Fragment, sql};
 use crate::connection::Conn;
@@ -87,6 +89,11 @@ impl Store {
     /// an unused table passes the check.
     pub(crate) async fn require_rows(&self, needs: &[Need]) -> Result<(), Error> {
         Ok(self.policies().await?.require(needs)?)
+    }
+
+    /// Like [`require_rows`](Self::require_rows), for an operation that only reads `table`.
+    pub(super) async fn require_visible(&self, table: Table) -> Result<(), Error> {
+        self.require_rows(&[(table, Command::Select)]).await
     }
 
     /// Like [`require_rows`](Self::require_rows), for an operation that reads this store's queue

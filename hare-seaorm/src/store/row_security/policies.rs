@@ -3,48 +3,10 @@
 use std::collections::BTreeSet;
 
 use crate::error::ConfigError;
-use crate::store::sql::table::{DELIVERY_TABLE, SUBSCRIPTION_TABLE};
-
-/// An outbox, or one of the tables that go with it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Table {
-    /// An outbox or `hare_history`.
-    Outbox,
-    Subscription,
-    Delivery,
-    Operation,
-    Horizon,
-    Attempt,
-    RateLimit,
-    Inbox,
-}
+use crate::store::sql::needs::Command;
+use crate::store::sql::schema::Table;
 
 impl Table {
-    pub(super) const ALL: [Self; 8] = [
-        Self::Outbox,
-        Self::Subscription,
-        Self::Delivery,
-        Self::Operation,
-        Self::Horizon,
-        Self::Attempt,
-        Self::RateLimit,
-        Self::Inbox,
-    ];
-
-    /// Returns the table's name, unless the application chooses it.
-    pub(super) fn name(self) -> Option<&'static str> {
-        Some(match self {
-            Self::Outbox => return None,
-            Self::Subscription => SUBSCRIPTION_TABLE,
-            Self::Delivery => DELIVERY_TABLE,
-            Self::Operation => "hare_operation",
-            Self::Horizon => "hare_horizon",
-            Self::Attempt => "hare_attempt",
-            Self::RateLimit => "hare_rate_limit",
-            Self::Inbox => "hare_inbox",
-        })
-    }
-
     fn contents(self) -> &'static str {
         match self {
             Self::Outbox => "events",
@@ -55,29 +17,15 @@ impl Table {
             Self::Attempt => "failed attempts",
             Self::RateLimit => "rate limits",
             Self::Inbox => "processed event ids",
-        }
-    }
-}
-
-/// A command whose policies filter rows without an error.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Command {
-    Select,
-    Update,
-    Delete,
-}
-
-impl Command {
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Select => "SELECT",
-            Self::Update => "UPDATE",
-            Self::Delete => "DELETE",
+            Self::Schedule | Self::Form => "rows",
         }
     }
 }
 
 /// A command that an operation runs on a table. Every command also needs `SELECT`.
+///
+/// A policy rejects an `INSERT` with an error, so that needs no check. Policies are read only for
+/// the tables that `catalog` lists.
 pub(crate) type Need = (Table, Command);
 
 #[derive(Debug)]
@@ -166,7 +114,7 @@ impl ProtectedTable {
             "row-level security on `{name}` {hides} {} from a `{}` by the role `{role}`: if the \
              role needs them, run `CREATE POLICY {new_policy} ON {name} TO {role} USING (true)`",
             self.kind.contents(),
-            command.as_str(),
+            command.keyword(),
         );
         for policy in self.policies_for(command) {
             if !policy.is_permissive && !matches!(policy.condition, Condition::Constant(true)) {

@@ -5,18 +5,19 @@
 
 use std::ops::{BitOr, BitOrAssign};
 
-use self::Privilege::{Delete, Insert, Select, Update};
+use self::Command::{Delete, Insert, Select, Update};
 use super::schema::Table;
 
+/// A command on a table, which needs the privilege of the same name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::store) enum Privilege {
+pub(crate) enum Command {
     Select,
     Insert,
     Update,
     Delete,
 }
 
-impl Privilege {
+impl Command {
     pub(in crate::store) const ALL: [Self; 4] = [Select, Insert, Update, Delete];
 
     pub(in crate::store) fn keyword(self) -> &'static str {
@@ -69,8 +70,8 @@ impl Needs {
     /// Serving or changing subscriptions. The horizon shows the topics of direct relays.
     pub(crate) const SUBSCRIPTIONS: Self = Self(0)
         .and(Table::Outbox, &[Select, Update])
-        .and(Table::Subscription, &Privilege::ALL)
-        .and(Table::Delivery, &Privilege::ALL)
+        .and(Table::Subscription, &Command::ALL)
+        .and(Table::Delivery, &Command::ALL)
         .and(Table::Horizon, &[Select]);
 
     /// Writing failure events, `hare.disabled` events, or the events of a backfill.
@@ -103,10 +104,10 @@ impl Needs {
     /// Cancelling a scheduled event.
     pub(crate) const CANCEL: Self = Self::STATUS
         .and(Table::Outbox, &[Update, Delete])
-        .and(Table::Delivery, &Privilege::ALL)
-        .and(Table::Schedule, &Privilege::ALL);
+        .and(Table::Delivery, &Command::ALL)
+        .and(Table::Schedule, &Command::ALL);
 
-    const fn and(self, table: Table, privileges: &[Privilege]) -> Self {
+    const fn and(self, table: Table, privileges: &[Command]) -> Self {
         match privileges {
             [] => self,
             [first, rest @ ..] => Self(self.0 | bit(table, *first)).and(table, rest),
@@ -118,14 +119,14 @@ impl Needs {
     }
 
     /// Returns the privileges that are needed on `table`.
-    pub(in crate::store) fn on(self, table: Table) -> Vec<Privilege> {
-        let is_needed = |privilege: &Privilege| self.0 & bit(table, *privilege) != 0;
-        Privilege::ALL.into_iter().filter(is_needed).collect()
+    pub(in crate::store) fn on(self, table: Table) -> Vec<Command> {
+        let is_needed = |privilege: &Command| self.0 & bit(table, *privilege) != 0;
+        Command::ALL.into_iter().filter(is_needed).collect()
     }
 }
 
-const fn bit(table: Table, privilege: Privilege) -> u64 {
-    1 << (table as usize * Privilege::ALL.len() + privilege as usize)
+const fn bit(table: Table, privilege: Command) -> u64 {
+    1 << (table as usize * Command::ALL.len() + privilege as usize)
 }
 
 impl BitOr for Needs {

@@ -6,8 +6,10 @@ use super::table::{
     DELIVERY_COLUMNS, DELIVERY_TABLE, SCHEDULE_TABLE, SUBSCRIPTION_TABLE, TableNames,
 };
 
+/// An outbox, or one of the tables that go with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::store) enum Table {
+pub(crate) enum Table {
+    /// An outbox or `hare_history`.
     Outbox,
     Subscription,
     Delivery,
@@ -17,10 +19,12 @@ pub(in crate::store) enum Table {
     Horizon,
     RateLimit,
     Form,
+    Inbox,
 }
 
 impl Table {
-    pub(in crate::store) const ALL: [Self; 9] = [
+    /// The tables on which a task can have [needs](super::needs). An inbox checks its own table.
+    pub(in crate::store) const VERIFIED: [Self; 9] = [
         Self::Outbox,
         Self::Subscription,
         Self::Delivery,
@@ -43,6 +47,7 @@ impl Table {
             Self::Horizon => "hare_horizon",
             Self::RateLimit => "hare_rate_limit",
             Self::Form => "hare_form",
+            Self::Inbox => "hare_inbox",
         }
     }
 
@@ -55,10 +60,10 @@ impl Table {
         )
     }
 
-    /// Returns the table's columns. Those of an outbox depend on its entity, so `check` has them.
+    /// Returns the columns to verify. Those of an outbox depend on its entity, so `check` has them.
     pub(in crate::store) fn columns(self) -> Vec<&'static str> {
         let columns = match self {
-            Self::Outbox => "",
+            Self::Outbox | Self::Inbox => "",
             Self::Subscription => {
                 "id outbox name topics revision created_at served_at start_mode is_started \
                  start_position lease_token lease_until pending_copy disabled_at missed_since \

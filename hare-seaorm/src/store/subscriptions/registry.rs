@@ -21,7 +21,7 @@ use crate::event::subscription::{
     about_subscription,
 };
 use crate::event::topics::{TopicPattern, stored_patterns};
-use crate::store::row_security::{Command, Table, subscriptions_are_protected};
+use crate::store::row_security::{Table, subscriptions_are_protected};
 use crate::store::run::idle::DEFAULT_IDLE_TIMEOUT;
 use crate::store::run::{Store, all, with_label};
 use crate::store::sql::conventions::subscription::{
@@ -52,8 +52,7 @@ impl Store {
     async fn read_set(&self, query: Statement) -> Result<SubscriptionSet, Error> {
         const DURING: &str = "reading subscriptions";
         let rows = self.rows(DURING, query).await?;
-        self.require_rows(&[(Table::Subscription, Command::Select)])
-            .await?;
+        self.require_visible(Table::Subscription).await?;
         decode_set(&rows).map_err(|error| Error::database(DURING, error))
     }
 
@@ -62,8 +61,7 @@ impl Store {
         let statement = any_statement(&self.names);
         let exists = self.exists("looking for subscriptions", statement).await?;
         if !exists {
-            self.require_rows(&[(Table::Subscription, Command::Select)])
-                .await?;
+            self.require_visible(Table::Subscription).await?;
         }
         Ok(exists)
     }

@@ -8,7 +8,7 @@ use crate::connection::Conn;
 use crate::error::{is_denied, is_read_only};
 use crate::store::catalog::is_detached;
 use crate::store::run::{all, model, with_label};
-use crate::store::sql::needs::Privilege;
+use crate::store::sql::needs::Command;
 use crate::store::sql::schema::Table;
 use crate::store::sql::table::{TableNames, quoted, table_ref};
 use crate::store::sql::{Fragment, inline_number, sql};
@@ -20,7 +20,7 @@ pub(super) struct Lookup {
     pub(super) table: Table,
     /// `None` for the table that the connection finds by default.
     pub(super) schema: Option<String>,
-    pub(super) needed: Vec<Privilege>,
+    pub(super) needed: Vec<Command>,
     /// Empty if the table is missing, or on MariaDB and MySQL, if the role has no privilege on it.
     pub(super) columns: Vec<Column>,
 }
@@ -79,7 +79,7 @@ pub(super) async fn load(
     if names.backend == DbBackend::MySql {
         for lookup in lookups {
             if lookup.exists()
-                && lookup.needed.contains(&Privilege::Delete)
+                && lookup.needed.contains(&Command::Delete)
                 && may_delete(db, &lookup.quoted_name(names)).await?
             {
                 lookup.columns[0].privileges += ",DELETE";

@@ -14,10 +14,9 @@ use futures_util::FutureExt;
 use sea_orm::DbBackend;
 
 use self::catalog::{DURING, Lookup};
-use super::row_security::{self, Command};
 use super::run::Store;
+use super::sql::needs::Command;
 pub(crate) use super::sql::needs::Needs;
-use super::sql::needs::Privilege;
 use super::sql::schema::Table;
 use super::sql::table::TableNames;
 use crate::connection::Conn;
@@ -57,8 +56,8 @@ impl Store {
         if problems.is_empty() && is_protected && needs.contains(Needs::RELAY) {
             // A table without rows counts too, or the relay would miss the first pause.
             let hidden = self.policies().await?.including_unused().require(&[
-                (row_security::Table::Operation, Command::Select),
-                (row_security::Table::Attempt, Command::Delete),
+                (Table::Operation, Command::Select),
+                (Table::Attempt, Command::Delete),
             ]);
             problems.extend(hidden.err().into_iter().flat_map(|error| error.problems));
         }
@@ -69,7 +68,7 @@ impl Store {
 /// Returns the tables of `needs`, starting with the outbox.
 fn lookups(names: &TableNames, needs: Needs) -> Vec<Lookup> {
     let mut lookups = Vec::new();
-    for table in Table::ALL {
+    for table in Table::VERIFIED {
         let needed = (needs | Needs::EVENTS).on(table);
         if needed.is_empty() {
             continue;
@@ -109,7 +108,7 @@ fn choose_tables(lookups: &mut Vec<Lookup>) {
         } else if lookups[default].exists()
             && lookups[default].found_in() != lookups[own].found_in()
         {
-            lookups[default].needed = vec![Privilege::Select];
+            lookups[default].needed = vec![Command::Select];
         } else {
             lookups.remove(default);
         }

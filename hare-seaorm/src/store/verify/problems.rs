@@ -5,7 +5,7 @@ use sea_orm::DbBackend;
 
 use super::catalog::Lookup;
 use crate::error::{SEARCH_PATH_HINT, library_tables, migration_hint};
-use crate::store::sql::needs::Privilege;
+use crate::store::sql::needs::Command;
 use crate::store::sql::schema::Table;
 use crate::store::sql::table::{TableNames, quoted, table_ref};
 
@@ -57,7 +57,7 @@ fn faults(names: &TableNames, lookup: &Lookup) -> Vec<String> {
             faults.push(format!("the column `{table}.{column}` is missing"));
         }
     }
-    let is_written = lookup.needed.iter().any(|it| *it != Privilege::Select);
+    let is_written = lookup.needed.iter().any(|it| *it != Command::Select);
     for column in lookup.table.text_columns().iter().filter_map(|it| find(it)) {
         let (name, charset) = (&column.name, column.charset.as_str());
         if is_written && !["", "utf8mb4"].contains(&charset) {
