@@ -140,16 +140,13 @@ fn delete_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     let is_listed = in_sequences(names.backend, &format!("{prefix}sequence"), sequences);
     // If the condition has only key columns, MySQL scans a small table despite the index hint. That
     // waits for locked rows, and `sql_safe_updates` rejects it.
-    let by_key = match names.backend {
-        DbBackend::MySql => " AND o.attempts + 0 IS NOT NULL",
-        _ => "",
-    };
+    let by_key = names.only_on(DbBackend::MySql, " AND o.attempts + 0 IS NOT NULL");
     statement!(
         names,
         "{delete} WHERE {scope}{is_listed}{by_key}",
         delete,
         is_listed,
-        by_key = Fragment::text(by_key),
+        by_key,
     )
 }
 

@@ -211,17 +211,13 @@ pub(in crate::store) fn notice_statement(
         headers.set_string(CAUSE_ID_HEADER, &cause.to_string());
     }
     headers.set_json(CAUSE_DEPTH_HEADER.to_owned(), event.depth.to_string());
-    let cast = match names.backend {
-        DbBackend::Postgres => "::json",
-        _ => "",
-    };
     let values = sql!(
         "{id}, {topic}, {payload}{cast}, {headers}{cast}",
         id,
         topic = event.topic,
         payload = event.payload.to_string(),
         headers = headers.to_json(),
-        cast = Fragment::text(cast),
+        cast = names.only_on(DbBackend::Postgres, "::json"),
     );
     let list = |template| {
         let entry = |name: &String| sql!(template, name = names.column(name));

@@ -14,7 +14,7 @@ use crate::store::history::horizon::event_columns;
 use crate::store::queue::publish::EventRef;
 use crate::store::row_security::{Command, Table, require_rows};
 use crate::store::sql::conventions::dispatched;
-use crate::store::sql::table::TableNames;
+use crate::store::sql::table::{TableNames, json_contains};
 use crate::store::sql::{
     Fragment, MAX_CHUNK_ROWS, and_without_scan, in_sequences, padded, sql, table_sql,
 };
@@ -109,10 +109,8 @@ impl Schedule<'_> {
         }
         for ((_, key), (ends, middle)) in keys.iter().zip(parts) {
             let current = key.current();
-            if ends
-                .iter()
-                .any(|&it| Some(it) != current && events.is_pending(it))
-            {
+            let is_pending_and_late = |&it: &EventRef| Some(it) != current && events.is_pending(it);
+            if ends.iter().any(is_pending_and_late) {
                 for event in middle {
                     events.0.entry(*event).or_default().is_pending = true;
                 }
@@ -273,13 +271,7 @@ pub(super) fn events_query(
         has_failed = has_failed("o"),
         failed = count(sql!(" AND {it} IS TRUE", it = has_failed("d"))),
     );
-    let has_member = |name: &str| {
-        let template = match backend {
-            DbBackend::Postgres => "strpos(CAST(o.payload AS text), '\"{name}\"') > 0",
-            _ => "INSTR(o.payload, '\"{name}\"') > 0",
-        };
-        sql!(template, name = Fragment::text(name))
-    };
+    let has_member = |quoted_name| json_contains(backend, "payload", quoted_name);
     let sequences = Vec::from_iter(events.iter().map(|event| event.sequence));
     table_sql!(
         names,
@@ -291,11 +283,8 @@ pub(super) fn events_query(
         columns = event_columns(backend),
         states,
         // On PostgreSQL, `now()` is the start of the caller's transaction.
-        elapsed = Fragment::text(match backend {
-            DbBackend::Postgres => " + (statement_timestamp() - now())",
-            _ => "",
-        }),
-        has_members = Fragment::joined(" AND ", ["model", "operation"].map(has_member)),
+        elapsed = names.only_on(DbBackend::Postgres, " + (statement_timestamp() - now())"),
+        has_members = Fragment::joined(" AND ", [r#""model""#, r#""operation""#].map(has_member)),
         is_listed = in_sequences(backend, "o.sequence", &sequences),
     )
 }

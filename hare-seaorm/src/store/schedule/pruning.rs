@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::store::row_security::Table;
 use crate::store::run::{Store, all, sequence, with_label};
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{MAX_CHUNK_ROWS, inline_number, statement, table_sql};
+use crate::store::sql::{MAX_CHUNK_ROWS, inline_number, statement};
 
 const DURING: &str = "pruning schedule keys";
 
@@ -131,14 +131,11 @@ fn lock_statement(names: &TableNames, keys: &[String]) -> Statement {
 }
 
 fn delete_statement(names: &TableNames, keys: &[String]) -> Statement {
-    let delete = match names.backend {
-        DbBackend::MySql => "{by_key_is_safe}DELETE k FROM {schedule_table} AS k{by_primary}",
-        _ => "DELETE FROM {schedule_table} AS k",
-    };
     statement!(
         names,
-        "{delete} WHERE {is_listed}\n  AND {topic} IS NULL",
-        delete = table_sql!(names, delete),
+        "{by_key_is_safe}DELETE{target} FROM {schedule_table} AS k{by_primary} WHERE {is_listed}\
+         \n  AND {topic} IS NULL",
+        target = names.only_on(DbBackend::MySql, " k"),
         is_listed = is_listed(names, &borrowed(keys)),
         topic = topic_of_event(names),
     )

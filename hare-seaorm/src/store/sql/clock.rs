@@ -100,6 +100,11 @@ impl Clock {
         let _ = is_idle;
     }
 
+    /// Waits until `duration` has passed on this clock. This method is cancel safe.
+    pub(crate) async fn sleep(&self, duration: Duration) {
+        self.wait_until(self.monotonic() + duration).await;
+    }
+
     /// Waits until [`monotonic`](Self::monotonic) has reached `deadline`.
     ///
     /// # Cancel safety

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use sea_orm::sea_query::{
-    Alias, Asterisk, Expr, IntoTableRef, Query, SchemaName, SelectStatement, TableName, TableRef,
+    Alias, Asterisk, Expr, IntoTableRef, Query, SelectStatement, TableName, TableRef,
 };
 use sea_orm::{ColumnTrait, DbBackend, DbErr, IdenStatic, Iterable, QueryResult};
 
@@ -91,7 +91,7 @@ pub(crate) struct TableNames {
     pub(in crate::store) name: String,
     /// [`select_list`] for the entity. It is a function pointer so that this type need not be
     /// generic.
-    columns: fn(DbBackend, Aliases<'_>, &[&str]) -> String,
+    columns: fn(&Self, Option<&str>, &[&str]) -> Fragment,
 }
 
 /// The names that `store::run::indexes` has found. A statement does not force an unknown index.
@@ -99,15 +99,6 @@ pub(crate) struct TableNames {
 pub(in crate::store) struct IndexNames {
     pub(in crate::store) pending: Option<String>,
     pub(in crate::store) lane: Option<String>,
-}
-
-/// The table aliases that qualify the columns of a select list.
-#[derive(Clone, Copy)]
-struct Aliases<'a> {
-    /// For the [`DELIVERY_COLUMNS`].
-    queue: Option<&'a str>,
-    /// For all other columns.
-    event: Option<&'a str>,
 }
 
 impl TableNames {
@@ -175,6 +166,11 @@ impl TableNames {
         Fragment::text(if self.spans_subscriptions { text } else { "" })
     }
 
+    /// Returns the SQL `text` if the database is `backend`, and otherwise nothing.
+    pub(in crate::store) fn only_on(&self, backend: DbBackend, text: &'static str) -> Fragment {
+        Fragment::text(if self.backend == backend { text } else { "" })
+    }
+
     /// Returns the further columns that identify a row's subscription, if queries span them all.
     pub(in crate::store) fn subscription_columns(&self) -> Fragment {
         self.if_spanning(", s.id AS subscription_id, s.name AS subscription")
@@ -218,10 +214,8 @@ impl TableNames {
 
     /// Returns the quoted name of `table` in the outbox's schema.
     pub(in crate::store) fn sibling_name(&self, table: &str) -> String {
-        quoted(
-            self.backend,
-            table_ref(self.schema.clone(), table.to_owned()),
-        )
+        let table = table_ref(self.schema.clone(), table.to_owned());
+        quoted(self.backend, table)
     }
 
     /// Returns the condition that a row belongs to the subscription, followed by `AND`. It is empty
@@ -246,13 +240,6 @@ impl TableNames {
         sql!(template, of = Fragment::text(prefix), id = subscription.id)
     }
 
-    fn aliases<'a>(&self, alias: Option<&'a str>) -> Aliases<'a> {
-        Aliases {
-            queue: alias,
-            event: self.subscription.as_ref().map_or(alias, |_| Some("x")),
-        }
-    }
-
     /// Returns the payload column of the row `o`.
     pub(in crate::store) fn payload(&self) -> Fragment {
         Fragment::text(match self.subscription {
@@ -274,25 +261,19 @@ impl TableNames {
 
     /// Returns `name` as a quoted identifier.
     pub(crate) fn column(&self, name: &str) -> Fragment {
-        Fragment::text(render_after_select(
-            self.backend,
-            Query::select().column(Alias::new(name)),
-        ))
+        let query = Query::select().column(Alias::new(name)).take();
+        Fragment::text(render_after_select(self.backend, &query))
     }
 
     /// Returns the entity's [select list](select_list), qualified with the table alias if there is
     /// one.
     pub(crate) fn columns(&self, alias: Option<&str>) -> Fragment {
-        Fragment::text((self.columns)(self.backend, self.aliases(alias), &[]))
+        (self.columns)(self, alias, &[])
     }
 
     /// Returns the select list of the row `o` without its payload.
     pub(in crate::store) fn columns_except_payload(&self) -> Fragment {
-        Fragment::text((self.columns)(
-            self.backend,
-            self.aliases(Some("o")),
-            &["payload"],
-        ))
+        (self.columns)(self, Some("o"), &["payload"])
     }
 
     /// Returns an expression for the uncompressed size of the payload of the row `o`, in bytes.
@@ -325,6 +306,28 @@ impl TableNames {
     }
 }
 
+/// Returns the JSON `column` of the event `o` as text.
+pub(in crate::store) fn json_text(backend: DbBackend, column: &str) -> Fragment {
+    Fragment::text(match backend {
+        DbBackend::Postgres => format!("CAST(o.{column} AS text)"),
+        _ => format!("o.{column}"),
+    })
+}
+
+/// Returns the condition that the [text](json_text) of `column` contains `part`, which has no `'`.
+pub(in crate::store) fn json_contains(
+    backend: DbBackend,
+    column: &str,
+    part: &'static str,
+) -> Fragment {
+    let template = match backend {
+        DbBackend::Postgres => "strpos({text}, '{part}') > 0",
+        _ => "INSTR({text}, '{part}') > 0",
+    };
+    let text = json_text(backend, column);
+    sql!(template, text, part = Fragment::text(part))
+}
+
 /// Builds a table reference from an optional schema and a name.
 pub(crate) fn table_ref(schema: Option<String>, name: String) -> TableRef {
     match schema {
@@ -338,9 +341,7 @@ pub(crate) fn table_ref(schema: Option<String>, name: String) -> TableRef {
 fn schema_and_name(table: &TableRef) -> (Option<String>, String) {
     match table {
         TableRef::Table(TableName(schema, name), _) => {
-            let schema = schema
-                .as_ref()
-                .map(|SchemaName(_, schema)| schema.to_string());
+            let schema = schema.as_ref().map(|schema| schema.1.to_string());
             (schema, name.to_string())
         }
         _ => (None, String::new()),
@@ -356,24 +357,22 @@ pub(crate) fn quoted(backend: DbBackend, table: TableRef) -> String {
 /// Returns a select list of the columns of `E` other than `omitted`, each aliased to its name and
 /// cast as SeaORM reads it (enums as text on PostgreSQL).
 fn select_list<E: OutboxEntity>(
-    backend: DbBackend,
-    aliases: Aliases<'_>,
+    names: &TableNames,
+    alias: Option<&str>,
     omitted: &[&str],
-) -> String {
+) -> Fragment {
     let mut select = Query::select();
     for column in E::Column::iter().filter(|column| !omitted.contains(&column.as_str())) {
-        let alias = if DELIVERY_COLUMNS.contains(&column.as_str()) {
-            aliases.queue
-        } else {
-            aliases.event
-        };
-        let expr = match alias {
+        // A subscription's row has only some columns. Its event `x` has the others.
+        let is_of_event =
+            names.subscription.is_some() && !DELIVERY_COLUMNS.contains(&column.as_str());
+        let expr = match is_of_event.then_some("x").or(alias) {
             Some(alias) => Expr::col((Alias::new(alias), column)),
             None => Expr::col(column),
         };
         select.expr_as(column.select_as(expr), Alias::new(column.as_str()));
     }
-    render_after_select(backend, &select)
+    Fragment::text(render_after_select(names.backend, &select))
 }
 
 /// Renders `query` and returns the text after `SELECT`. Callers use it to have sea-query quote

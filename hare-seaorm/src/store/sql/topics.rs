@@ -19,22 +19,14 @@ use crate::event::topics::{TopicFilter, TopicPattern};
 /// Returns ` AND ...` conditions for `filter`, or an empty fragment if it matches every topic. On
 /// MySQL and SQLite the conditions cannot use the topic index.
 pub(crate) fn and_topics(backend: DbBackend, qualifier: &str, filter: &TopicFilter) -> Fragment {
-    conditions(
-        backend,
-        &unindexed_topic(backend, qualifier),
-        qualifier,
-        filter,
-    )
+    let topic = unindexed_topic(backend, qualifier);
+    conditions(backend, &topic, qualifier, filter)
 }
 
 /// Returns the [`and_topics`] conditions of all `filters`, for the table alias `o`.
 pub(crate) fn and_all_filters(backend: DbBackend, filters: &[TopicFilter]) -> Fragment {
-    Fragment::joined(
-        "",
-        filters
-            .iter()
-            .map(|filter| and_topics(backend, "o.", filter)),
-    )
+    let of_filter = |filter| and_topics(backend, "o.", filter);
+    Fragment::joined("", filters.iter().map(of_filter))
 }
 
 /// Like [`and_topics`], but allows the topic index. Use it for queries over a topic's entire
@@ -44,12 +36,8 @@ pub(crate) fn and_topics_indexed(
     qualifier: &str,
     filter: &TopicFilter,
 ) -> Fragment {
-    conditions(
-        backend,
-        &Fragment::text(format!("{qualifier}topic")),
-        qualifier,
-        filter,
-    )
+    let topic = Fragment::text(format!("{qualifier}topic"));
+    conditions(backend, &topic, qualifier, filter)
 }
 
 /// Returns the `topic` column as an expression that cannot use an index. On PostgreSQL it returns
@@ -111,8 +99,7 @@ fn any_of(
     // <https://www.sqlite.org/limits.html#max_expr_depth>.
     const GROUP_SIZE: usize = 32;
     if alternatives.len() > GROUP_SIZE {
-        let group =
-            |group: &[Fragment]| sql!("({any})", any = Fragment::joined(" OR ", group.to_vec()));
+        let group = |group: &[Fragment]| Fragment::joined(" OR ", group.to_vec()).parenthesized();
         alternatives = alternatives.chunks(GROUP_SIZE).map(group).collect();
     }
     Fragment::joined(" OR ", alternatives)

@@ -11,8 +11,8 @@ use crate::store::history::{ReadMode, STORED_EVENT_COLUMNS, StoredEvent, Unpubli
 use crate::store::queue::publish::{EventRef, RowFilter};
 use crate::store::run::{all, model};
 use crate::store::sql::conventions::backfill::BACKFILL_HEADER;
-use crate::store::sql::table::TableNames;
-use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, number, padded, sql, statement, table_sql};
+use crate::store::sql::table::{TableNames, json_contains};
+use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, number, padded, statement, table_sql};
 
 /// The maximum number of events that [`backfill_events`] returns.
 pub(crate) const BACKFILL_PAGE_SIZE: usize = 256;
@@ -179,10 +179,6 @@ pub(crate) async fn backfill_events(
 }
 
 fn backfill_events_statement(names: &TableNames, keys: Option<&[String]>, after: i64) -> Statement {
-    let has_header = match names.backend {
-        DbBackend::Postgres => "strpos(CAST(o.headers AS text), '{header}') > 0",
-        _ => "INSTR(o.headers, '{header}') > 0",
-    };
     let source = match keys {
         Some(keys) => table_sql!(
             names,
@@ -198,7 +194,7 @@ fn backfill_events_statement(names: &TableNames, keys: Option<&[String]>, after:
         columns = Fragment::text(STORED_EVENT_COLUMNS),
         source,
         after,
-        has_header = sql!(has_header, header = Fragment::text(BACKFILL_HEADER)),
+        has_header = json_contains(names.backend, "headers", BACKFILL_HEADER),
         limit = number(BACKFILL_PAGE_SIZE),
     )
 }

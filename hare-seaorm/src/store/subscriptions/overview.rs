@@ -97,7 +97,7 @@ impl Store {
         &self,
         only: Option<i64>,
     ) -> Result<HashMap<i64, SubscriptionBacklog>, Error> {
-        let filter = only.map_or_else(Fragment::default, |id| sql!(" AND s.id = {id}", id));
+        let filter = only.map_or_default(|id| sql!(" AND s.id = {id}", id));
         let statement = serving_statement(&self.names, &filter);
         let mut backlogs = self.all(DURING_LAG, statement, decode_serving).await?;
         let query = BacklogQuery::by_subscription(&self.names, filter);
@@ -179,10 +179,10 @@ fn work_statement(names: &TableNames, horizon: Duration, except: &[i64]) -> Stat
         ids => sql!(" AND s.id NOT IN ({ids})", ids = padded(ids)),
     };
     // The order makes PostgreSQL use the index of pending rows. MySQL would sort the rows for it.
-    let order = match names.backend {
-        DbBackend::Postgres => "ORDER BY o.next_attempt_at, o.sequence ",
-        _ => "",
-    };
+    let order = names.only_on(
+        DbBackend::Postgres,
+        "ORDER BY o.next_attempt_at, o.sequence ",
+    );
     statement!(
         names,
         "SELECT s.id FROM {subscription_table} AS s WHERE s.outbox = {outbox_key}{except} AND (\
@@ -194,7 +194,7 @@ fn work_statement(names: &TableNames, horizon: Duration, except: &[i64]) -> Stat
         except,
         is_pending = is_pending("o."),
         until = names.after(Some(horizon)),
-        order = Fragment::text(order),
+        order,
     )
 }
 

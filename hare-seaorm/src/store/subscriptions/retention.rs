@@ -75,20 +75,18 @@ pub(super) fn is_dispatched_and_due_after(names: &TableNames, time: &Fragment) -
 /// A removed subscription can leave rows behind, which do not count. The scalar subquery costs
 /// one lookup per event, whereas `NOT EXISTS` could become a scan of all of `hare_delivery`.
 pub(in crate::store) fn is_unneeded(names: &TableNames) -> Fragment {
+    let is_needed = table_sql!(
+        names,
+        "d.id = o.id AND d.published_at IS NULL\
+         \n    AND (SELECT s.id FROM {subscription_table} AS s WHERE s.id = d.subscription_id) IS NOT NULL",
+    );
     table_sql!(
         names,
         "{is_due_later} IS NOT TRUE AND (o.next_attempt_at IS NULL OR NOT EXISTS (\
          \n    SELECT 1 FROM {subscription_table} AS s WHERE s.outbox = {outbox_key} AND s.pending_copy IS NOT NULL))\
          \n  AND (SELECT 1 FROM {delivery_table} AS d{by_primary} WHERE d.sequence = o.sequence AND {is_needed} LIMIT 1) IS NULL",
         is_due_later = is_dispatched_and_due_after(names, &table_sql!(names, "{now}")),
-        is_needed = unindexed(
-            names.backend,
-            &table_sql!(
-                names,
-                "d.id = o.id AND d.published_at IS NULL\
-                 \n    AND (SELECT s.id FROM {subscription_table} AS s WHERE s.id = d.subscription_id) IS NOT NULL",
-            )
-        ),
+        is_needed = unindexed(names.backend, &is_needed),
     )
 }
 
@@ -122,18 +120,14 @@ pub(in crate::store) fn orphans_statement(
     ids: &[Uuid],
 ) -> Statement {
     let nil = [Uuid::nil()];
-    let delete = match names.backend {
-        DbBackend::MySql => "{by_key_is_safe}DELETE d FROM {delivery_table} AS d{by_primary}",
-        _ => "DELETE FROM {delivery_table} AS d",
-    };
     statement!(
         names,
-        "{delete} WHERE {is_listed}\
+        "{by_key_is_safe}DELETE{target} FROM {delivery_table} AS d{by_primary} WHERE {is_listed}\
          \n  AND (SELECT x.sequence FROM {outbox_table} AS x WHERE x.sequence = d.sequence AND x.id = d.id) IS NULL\
          \n  AND CASE WHEN d.id IN ({ids}) THEN TRUE\
          \n    ELSE (SELECT s.id FROM {subscription_table} AS s WHERE s.id = d.subscription_id AND s.outbox <> {outbox_key}) IS NULL END",
         ids = padded(if ids.is_empty() { &nil } else { ids }),
-        delete = table_sql!(names, delete),
+        target = names.only_on(DbBackend::MySql, " d"),
         is_listed = in_sequences(names.backend, "d.sequence", sequences),
     )
 }

@@ -12,7 +12,7 @@ use crate::store::queue::waiting::is_scheduled;
 use crate::store::run::{all, model, sequence, with_label};
 use crate::store::sql::conventions::backfill::{BACKFILL_HEADER, backfill_recipient};
 use crate::store::sql::conventions::last_error::postponed_condition;
-use crate::store::sql::table::TableNames;
+use crate::store::sql::table::{TableNames, json_contains, json_text};
 use crate::store::sql::{Fragment, in_sequences, max_list_len, sql, table_sql, unindexed};
 
 /// The maximum number of events in one transaction.
@@ -97,17 +97,11 @@ pub(super) fn batch_size(names: &TableNames) -> usize {
 /// Returns the columns of a [`Candidate`] for the event `o`. The headers are null unless they may
 /// address the event to a subscription.
 pub(super) fn candidate_columns(backend: DbBackend) -> Fragment {
-    let template = match backend {
-        DbBackend::Postgres => {
-            "o.sequence, o.id, o.topic,\
-             \n    CASE WHEN strpos(CAST(o.headers AS text), '{header}') > 0 THEN CAST(o.headers AS text) END AS headers"
-        }
-        _ => {
-            "o.sequence, o.id, o.topic,\
-             \n    CASE WHEN INSTR(o.headers, '{header}') > 0 THEN o.headers END AS headers"
-        }
-    };
-    sql!(template, header = Fragment::text(BACKFILL_HEADER))
+    sql!(
+        "o.sequence, o.id, o.topic,\n    CASE WHEN {has_header} THEN {headers} END AS headers",
+        has_header = json_contains(backend, "headers", BACKFILL_HEADER),
+        headers = json_text(backend, "headers"),
+    )
 }
 
 /// The state of an event after it has been locked.
@@ -149,9 +143,7 @@ pub(super) async fn lock_first_events(
         attempted,
     };
     let locked = lock_events(db, names, locks, Purpose::Retained, idle_timeout).await?;
-    let locked = rest
-        .iter()
-        .take_while(|sequence| locked.contains_key(sequence));
+    let locked = rest.iter().take_while(|it| locked.contains_key(it));
     sequences.truncate(1 + locked.count());
     Ok(())
 }
@@ -195,9 +187,8 @@ fn lock_statements(
 ) -> Vec<Statement> {
     let query = |condition| lock_query(names, &condition, purpose, idle_timeout);
     let awaited = locks.awaited.map(query);
-    let attempted = locks
-        .attempted
-        .map(|condition| sql!("{lock} SKIP LOCKED", lock = query(condition)));
+    let skipping = |condition| sql!("{lock} SKIP LOCKED", lock = query(condition));
+    let attempted = locks.attempted.map(skipping);
     let queries = match (awaited, attempted) {
         (Some(awaited), Some(attempted)) if names.backend == DbBackend::Postgres => vec![sql!(
             "WITH awaited AS MATERIALIZED (\n{awaited}\n), attempted AS MATERIALIZED (\n{attempted}\n)\
@@ -207,11 +198,8 @@ fn lock_statements(
         )],
         (awaited, attempted) => Vec::from_iter(awaited.into_iter().chain(attempted)),
     };
-    Vec::from_iter(
-        queries
-            .into_iter()
-            .map(|query| query.into_statement(names.backend)),
-    )
+    let statement = |query: Fragment| query.into_statement(names.backend);
+    queries.into_iter().map(statement).collect()
 }
 
 /// Builds the query that locks the events that match `condition`, in sequence order.

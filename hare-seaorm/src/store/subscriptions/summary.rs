@@ -77,10 +77,10 @@ fn decode_failures(row: &QueryResult) -> Result<(i64, SubscriptionFailures), DbE
 /// null. Each search stops at its first match.
 fn failures_statement(names: &TableNames) -> Statement {
     // The order makes PostgreSQL use the index of pending rows. MySQL would sort the rows for it.
-    let order = match names.backend {
-        DbBackend::Postgres => "ORDER BY o.next_attempt_at, o.sequence ",
-        _ => "",
-    };
+    let order = names.only_on(
+        DbBackend::Postgres,
+        "ORDER BY o.next_attempt_at, o.sequence ",
+    );
     let hint = match names.backend {
         DbBackend::Postgres => table_sql!(names, "{in_queue_order}"),
         _ => table_sql!(names, "{delivery_by_state}"),
@@ -94,7 +94,7 @@ fn failures_statement(names: &TableNames) -> Statement {
             is_pending = is_pending("o."),
             hint,
             condition,
-            order = Fragment::text(order),
+            order,
         )
     };
     // The index holds `next_attempt_at`, so only the rows that have a due time are read.

@@ -17,6 +17,7 @@ use serde_json::value::RawValue;
 use uuid::Uuid;
 
 use crate::json::JsonText;
+use crate::store::sql::table::json_text;
 use crate::store::sql::{Fragment, inline_number, sql};
 
 /// The envelope keys that remain after erasure, in sorted order.
@@ -51,14 +52,10 @@ pub(crate) fn is_erased(id: Uuid, payload: &JsonText, headers: &JsonText) -> boo
 
 /// Returns a condition on the event `o` that holds for every erased event, and for few others.
 pub(crate) fn may_be_erased(backend: DbBackend) -> Fragment {
-    let payload_text = match backend {
-        DbBackend::Postgres => "CAST(o.payload AS text)",
-        _ => "o.payload",
-    };
     let length = ENVELOPE_START.len();
     sql!(
         "SUBSTR({payload_text}, 1, {length}) IN ({prefixes})",
-        payload_text = Fragment::text(payload_text),
+        payload_text = json_text(backend, "payload"),
         length = inline_number(length),
         prefixes = Fragment::list([ENVELOPE_START, &CLOUD_EVENT_START[..length]]),
     )
