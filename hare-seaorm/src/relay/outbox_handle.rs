@@ -142,13 +142,10 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     }
 
     pub(crate) fn store(&self) -> Store {
-        let store = Store::new::<E>(
-            self.db.plain().clone(),
-            self.table.clone(),
-            self.clock.clone(),
-        )
-        .with_reserve(self.options.reserve())
-        .with_verified(Arc::clone(&self.verified));
+        let db = self.db.plain().clone();
+        let store = Store::new::<E>(db, self.table.clone(), self.clock.clone())
+            .with_reserve(self.options.reserve())
+            .with_verified(Arc::clone(&self.verified));
         match &self.scope {
             Scope::Subscription(subscription) => store.for_subscription(subscription.clone()),
             Scope::AcrossSubscriptions => store.across_subscriptions(),
@@ -192,10 +189,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             SharedWakeup::Custom(wakeup) => Some(Arc::clone(wakeup)),
             SharedWakeup::Disabled => None,
         };
-        [Arc::clone(&self.own_wakeup)]
-            .into_iter()
-            .chain(shared)
-            .collect()
+        std::iter::chain([Arc::clone(&self.own_wakeup)], shared).collect()
     }
 
     /// Returns a message if the database's driver is missing, and one for each unusable wakeup.
@@ -239,7 +233,6 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         {
             return Ok(None);
         }
-        let store = self.store();
         let operation = FinishedOperation {
             action,
             topic,
@@ -247,7 +240,6 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             description,
             events,
         };
-        let outbox = store.name_in_operations().await?;
-        store.record_operation(&outbox, &operation).await.map(Some)
+        self.store().record_operation(&operation).await.map(Some)
     }
 }

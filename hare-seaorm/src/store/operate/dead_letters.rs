@@ -307,14 +307,8 @@ pub(super) fn page_statement(
 /// partial indexes, so that the planner can use those indexes.
 pub(super) fn matches_filter(names: &TableNames, filter: &FailedEventFilter) -> Fragment {
     let in_state = is_in_state(names, "o.", filter.state);
-    Fragment::joined(
-        "",
-        [
-            in_state,
-            and_all_filters(names.backend, &filter.topics),
-            and_ids(filter),
-        ],
-    )
+    let topics = and_all_filters(names.backend, &filter.topics);
+    Fragment::joined("", [in_state, topics, and_ids(filter)])
 }
 
 /// Returns ` AND ...` with the condition on the id of the row `o`, if `filter` has ids.

@@ -185,38 +185,27 @@ impl Store {
     /// last such record of its queue, topic and operator, so that a loop cannot fill the table.
     pub(crate) async fn record_operation(
         &self,
-        outbox: &OutboxName,
         operation: &FinishedOperation,
     ) -> Result<Uuid, Error> {
-        if let Some(id) = self.find_replaceable(outbox, operation).await? {
-            let statement = replace_statement(&self.names, id, operation);
-            if self.execute(RECORDING, statement).await? > 0 {
-                return Ok(id);
+        let (names, outbox) = (&self.names, self.name_in_operations().await?);
+        let name = queue_name(names, &outbox.qualified);
+        let is_audited = operation.operator.is_some() && operation.events > 0;
+        if operation.action == Action::Retry && !is_audited {
+            let statement = replaceable_statement(names, &name);
+            let records = self.all(RECORDING, statement, model::<RetryRecord>).await?;
+            let is_same =
+                |it: &RetryRecord| it.topic == operation.topic && it.operator == operation.operator;
+            if let Some(RetryRecord { id, .. }) = records.into_iter().find(is_same) {
+                let statement = replace_statement(names, id, operation);
+                if self.execute(RECORDING, statement).await? > 0 {
+                    return Ok(id);
+                }
             }
         }
-        self.mark_if_external(outbox).await?;
-        let (id, name) = (Uuid::now_v7(), queue_name(&self.names, &outbox.qualified));
-        let statement = record_operation_statement(&self.names, &name, id, operation);
+        self.mark_if_external(&outbox).await?;
+        let id = Uuid::now_v7();
+        let statement = record_operation_statement(names, &name, id, operation);
         self.execute(RECORDING, statement).await.map(|_| id)
-    }
-
-    /// Returns the id of the record that `operation` [replaces](Self::record_operation).
-    async fn find_replaceable(
-        &self,
-        outbox: &OutboxName,
-        operation: &FinishedOperation,
-    ) -> Result<Option<Uuid>, Error> {
-        let is_audited = operation.operator.is_some() && operation.events > 0;
-        if operation.action != Action::Retry || is_audited {
-            return Ok(None);
-        }
-        let name = queue_name(&self.names, &outbox.qualified);
-        let statement = replaceable_statement(&self.names, &name);
-        let records = self.all(RECORDING, statement, model::<RetryRecord>).await?;
-        Ok(records
-            .into_iter()
-            .find(|record| record.topic == operation.topic && record.operator == operation.operator)
-            .map(|record| record.id))
     }
 
     /// Corrects the number of events of a recorded operation.
@@ -227,7 +216,6 @@ impl Store {
 
     /// Returns the active holds of this outbox and of the store's subscriptions, oldest first.
     pub(crate) async fn active_holds(&self, outbox: &OutboxName) -> Result<Vec<Hold>, Error> {
-        const DURING: &str = "looking for paused topics";
         let statement = active_holds_statement(&self.names, outbox);
         let mut holds = Vec::new();
         let subscription_suffix = queue_name(&self.names, "");
@@ -236,7 +224,7 @@ impl Store {
         } else {
             None
         };
-        for mut hold in self.all(DURING, statement, read_hold).await? {
+        for mut hold in self.all(LOOKING_FOR_PAUSES, statement, read_hold).await? {
             if let Some(name) = self.subscription_name()
                 && let Some(outbox) = hold.outbox.strip_suffix(&subscription_suffix)
             {
@@ -256,17 +244,13 @@ impl Store {
             // `public.hare_outbox`. Keep such a hold if it is this outbox's own, from before a
             // restore. Skip it if `old.hare_outbox` exists as an external outbox. The query
             // excludes only external outboxes that have a marker row, which stored data can lack.
-            let is_external = hold.outbox != outbox.qualified
-                && self.backend() != DbBackend::Sqlite
-                && self
-                    .exists(
-                        DURING,
-                        external_outbox_exists_statement(&self.names, &hold.outbox),
-                    )
-                    .await?;
-            if !is_external {
-                holds.push(hold);
+            if hold.outbox != outbox.qualified && self.backend() != DbBackend::Sqlite {
+                let is_external = external_outbox_exists_statement(&self.names, &hold.outbox);
+                if self.exists(LOOKING_FOR_PAUSES, is_external).await? {
+                    continue;
+                }
             }
+            holds.push(hold);
         }
         Ok(holds)
     }
@@ -275,15 +259,11 @@ impl Store {
     /// add two markers, which is harmless.
     async fn mark_if_external(&self, outbox: &OutboxName) -> Result<(), Error> {
         const DURING: &str = "marking an external outbox";
-        let names = &self.names;
-        let name = &outbox.qualified;
-        if outbox.is_external
-            && !self
-                .exists(DURING, is_marked_statement(names, name))
-                .await?
-        {
-            self.execute(DURING, mark_statement(names, name, Uuid::now_v7()))
-                .await?;
+        let (names, name) = (&self.names, &outbox.qualified);
+        let is_marked = || self.exists(DURING, is_marked_statement(names, name));
+        if outbox.is_external && !is_marked().await? {
+            let mark = mark_statement(names, name, Uuid::now_v7());
+            self.execute(DURING, mark).await?;
         }
         Ok(())
     }
@@ -324,11 +304,7 @@ pub(in crate::store) fn belongs_to_outbox(names: &TableNames, outbox: &OutboxNam
     } else {
         return of_outbox;
     };
-    sql!(
-        "({of_outbox} OR {of_subscription})",
-        of_outbox,
-        of_subscription
-    )
+    Fragment::joined(" OR ", [of_outbox, of_subscription]).parenthesized()
 }
 
 /// Returns the value of the `outbox` column for the queue of `names`, given that of its outbox.

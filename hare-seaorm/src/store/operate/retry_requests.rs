@@ -6,14 +6,14 @@
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DbErr, QueryResult, Statement};
+use sea_orm::{DbErr, FromQueryResult, QueryResult, Statement};
 
 use super::dead_letters::{FailedEventFilter, and_ids, matches_filter};
 use super::operations::Action;
 use crate::error::Error;
 use crate::event::topics::{TopicFilter, TopicPattern};
 use crate::store::queue::backlog::is_pending;
-use crate::store::run::{Store, count};
+use crate::store::run::{Store, count, model};
 use crate::store::sql::conventions::last_error::{outage_condition, unsuccessful_condition};
 use crate::store::sql::conventions::operation::parse_subscription_name;
 use crate::store::sql::statement;
@@ -106,21 +106,21 @@ impl Store {
             return Ok(false);
         }
         let statement = awaiting_statement(&self.names, filter);
-        let read = |row: &QueryResult| {
-            let count = |column| count(row, column);
-            Ok((
-                count("selected")?,
-                count("unavailable")?,
-                count("unsuccessful")?,
-            ))
-        };
-        let (selected, unavailable, unsuccessful) = self.one(DURING_RETRY, statement, read).await?;
-        if selected == 0 || unavailable + unsuccessful > 0 {
-            return Ok(selected > 0);
+        let counts = self.one(DURING_RETRY, statement, model::<Awaiting>).await?;
+        if counts.selected == 0 || counts.unavailable + counts.unsuccessful > 0 {
+            return Ok(counts.selected > 0);
         }
         let all = TopicFilter::default();
         Ok(!self.outages_of_dead_letters(&all).await?.is_empty())
     }
+}
+
+/// The row of [`awaiting_statement`].
+#[derive(FromQueryResult)]
+struct Awaiting {
+    selected: i64,
+    unavailable: i64,
+    unsuccessful: i64,
 }
 
 fn read_request(row: &QueryResult) -> Result<RetryRequest, DbErr> {

@@ -200,11 +200,8 @@ impl BacklogQuery {
     fn for_ages_of<K: Into<Value> + Clone>(mut self, keys: &[K]) -> Self {
         // A longer list would need several statements, each of which might read the whole backlog.
         if keys.len() <= max_list_len(self.names.backend) {
-            let is_listed = sql!(
-                " AND {key} IN ({keys})",
-                key = self.key,
-                keys = padded(keys)
-            );
+            let (key, keys) = (&self.key, padded(keys));
+            let is_listed = sql!(" AND {key} IN ({keys})", key, keys);
             self.filter.append(is_listed);
         }
         self.detail = Detail::Pending;
@@ -218,9 +215,7 @@ impl BacklogQuery {
     /// Builds a union with up to three rows per group: for its pending events, for its dead
     /// letters, and for the events that a failed event of their ordering key holds back.
     fn statement(&self) -> Statement {
-        let Self {
-            names, key, filter, ..
-        } = self;
+        let (names, key, filter) = (&self.names, &self.key, &self.filter);
         // PostgreSQL counts each subscription separately. For a join, it may scan the delivered
         // rows, or sort the pending ones.
         let (outer_join, inner_join) = match names.backend {

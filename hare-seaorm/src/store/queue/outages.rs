@@ -105,7 +105,7 @@ fn outages_statement(
         outage = outage_condition(),
         since = due_since(names, "o"),
         topics = and_topics(names.backend, "o.", topics),
-        limit = max_scanned.map_or_else(Fragment::default, limit),
+        limit = max_scanned.map_or_default(limit),
         max_groups = inline_number(MAX_GROUPS),
     )
 }

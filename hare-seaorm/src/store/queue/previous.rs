@@ -68,13 +68,10 @@ impl Store {
         let mut previous = HashMap::new();
         for chunk in sequences.chunks(max_list_len(self.backend())) {
             let statements = if self.backend() == DbBackend::MySql {
-                let positions = self
-                    .all(DURING, positions_statement(names, chunk), model)
-                    .await?;
-                positions
-                    .chunks(MAX_LOOKUPS)
-                    .map(|events| lookups_statement(names, events))
-                    .collect()
+                let statement = positions_statement(names, chunk);
+                let positions = self.all(DURING, statement, model).await?;
+                let lookups = |events| lookups_statement(names, events);
+                positions.chunks(MAX_LOOKUPS).map(lookups).collect()
             } else {
                 vec![correlated_statement(names, chunk)]
             };

@@ -36,12 +36,8 @@ impl Schedule<'_> {
             return self.store(changed).await;
         }
         let states = Vec::from_iter(deleted.iter().filter_map(|it| events.0.remove_entry(it)));
-        let due = Vec::from_iter(
-            states
-                .iter()
-                .filter(|it| it.1.is_due)
-                .map(|it| it.0.sequence),
-        );
+        let due = states.iter().filter(|(_, state)| state.is_due);
+        let due = Vec::from_iter(due.map(|(event, _)| event.sequence));
         let deliveries = states.iter().map(|(_, state)| state.deliveries).sum();
         let changes = Vec::from_iter(states.into_iter().filter_map(|(_, state)| state.change));
         self.raise_horizon(changes).await?;
@@ -112,11 +108,8 @@ fn delete_by_key<const N: usize>(
     keys: impl Iterator<Item = [i64; N]>,
 ) -> Fragment {
     let cast = |(value, column): (i64, &str)| {
-        sql!(
-            "CAST({value} AS SIGNED) AS {column}",
-            value,
-            column = Fragment::text(column)
-        )
+        let column = Fragment::text(column);
+        sql!("CAST({value} AS SIGNED) AS {column}", value, column)
     };
     let row = |key: [i64; N]| {
         let values = Fragment::joined(", ", key.into_iter().zip(columns).map(cast));
@@ -134,10 +127,8 @@ fn delete_by_key<const N: usize>(
 
 /// Builds the MySQL `DELETE` of these rows of `hare_delivery`.
 fn delete_rows(names: &TableNames, rows: &[(i64, i64)]) -> Fragment {
-    let (table, keys) = (
-        table_sql!(names, "{delivery_table}"),
-        rows.iter().copied().map(Into::into),
-    );
+    let table = table_sql!(names, "{delivery_table}");
+    let keys = rows.iter().copied().map(Into::into);
     delete_by_key(names, table, ["sequence", "subscription_id"], keys)
 }
 
@@ -158,12 +149,8 @@ fn delete_events(names: &TableNames, events: &[EventRef]) -> Fragment {
     let sequences = Vec::from_iter(events.iter().map(|event| event.sequence));
     if names.backend == DbBackend::MySql {
         let keys = sequences.into_iter().map(|sequence| [sequence]);
-        return delete_by_key(
-            names,
-            table_sql!(names, "{outbox_table}"),
-            ["sequence"],
-            keys,
-        );
+        let table = table_sql!(names, "{outbox_table}");
+        return delete_by_key(names, table, ["sequence"], keys);
     }
     table_sql!(
         names,

@@ -64,10 +64,8 @@ async fn discard(
     for (name, event) in failed {
         let is_corrected = |key: &Key| key.is_debounced() && key.late.contains(&event);
         if keys.get(&name).is_some_and(is_corrected) {
-            for row in schedule
-                .rows(events_query(names, &[event], has_deliveries))
-                .await?
-            {
+            let query = events_query(names, &[event], has_deliveries);
+            for row in schedule.rows(query).await? {
                 let (_, mut state) = Event::decode(row)?;
                 schedule.discard_failed(event, &mut state).await?;
             }

@@ -126,10 +126,8 @@ impl Schedule<'_> {
 
     /// Writes at most [`MAX_CHUNK_ROWS`] locked keys.
     pub(super) async fn store(&self, keys: &[(&str, &Key)]) -> Result<(), DbErr> {
-        let longest = keys
-            .iter()
-            .map(|(_, key)| key.late.len())
-            .fold(1, usize::max);
+        let lengths = keys.iter().map(|(_, key)| key.late.len());
+        let longest = lengths.fold(1, usize::max);
         for keys in keys.chunks(MAX_STORED_EVENTS.div_ceil(longest)) {
             let statement = store_statement(self.names, keys);
             match self.names.backend {
@@ -213,20 +211,18 @@ fn returning_keys(names: &TableNames, upsert: Fragment) -> Fragment {
 /// A locking read of a missing row would lock nothing on PostgreSQL, and a
 /// [gap](https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html) on MySQL.
 fn upsert(names: &TableNames, columns: &[&str], rows: Fragment, updated: &[&str]) -> Fragment {
-    let is_mysql = names.backend == DbBackend::MySql;
-    let template = if is_mysql {
-        "INSERT INTO {schedule_table} ({columns}) VALUES {rows}\nON DUPLICATE KEY UPDATE {assignments}"
-    } else {
-        "INSERT INTO {schedule_table} AS k ({columns}) VALUES {rows}\
-         \nON CONFLICT (outbox, schedule_key) DO UPDATE SET {assignments}"
+    let (template, assignment) = match names.backend {
+        DbBackend::MySql => (
+            "INSERT INTO {schedule_table} ({columns}) VALUES {rows}\nON DUPLICATE KEY UPDATE {assignments}",
+            "{column} = VALUES({column})",
+        ),
+        _ => (
+            "INSERT INTO {schedule_table} AS k ({columns}) VALUES {rows}\
+             \nON CONFLICT (outbox, schedule_key) DO UPDATE SET {assignments}",
+            "{column} = excluded.{column}",
+        ),
     };
-    let assign = |column: &&str| {
-        Fragment::text(if is_mysql {
-            format!("{column} = VALUES({column})")
-        } else {
-            format!("{column} = excluded.{column}")
-        })
-    };
+    let assign = |column: &&str| sql!(assignment, column = Fragment::text(*column));
     let updated = if updated.is_empty() {
         &["outbox"]
     } else {

@@ -134,10 +134,8 @@ impl Schedule<'_> {
         if events.is_empty() {
             return Ok(found);
         }
-        for row in self
-            .rows(lock_deliveries(self.names, events, if_locked))
-            .await?
-        {
+        let query = lock_deliveries(self.names, events, if_locked);
+        for row in self.rows(query).await? {
             let is_unclaimed = row.try_get::<i64>("", "is_unclaimed")? == 1;
             let delivery = (row.try_get("", "subscription_id")?, is_unclaimed);
             let sequence = row.try_get("", "sequence")?;

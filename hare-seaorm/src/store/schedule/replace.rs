@@ -186,19 +186,14 @@ impl Schedule<'_> {
         let mut effects = HashMap::new();
         let mut assigned = Vec::new();
         for (name, key) in prepared.keys.by_name {
-            let caller = prepared
-                .callers
-                .get(&name)
-                .copied()
-                .unwrap_or(Caller::Application);
-            match (by_key.remove(name.as_str()), caller) {
+            match by_key.remove(name.as_str()) {
                 // The key belongs only to duplicates, which were not written.
-                (None, _) if key.latest.is_none() => self.remove(&name).await?,
-                (None, _) => {}
-                (Some(inserted), caller) => assigned.push(Assignment {
+                None if key.latest.is_none() => self.remove(&name).await?,
+                None => {}
+                Some(inserted) => assigned.push(Assignment {
+                    caller: *prepared.callers.get(&name).unwrap_or(&Caller::Application),
                     name,
                     key,
-                    caller,
                     inserted,
                 }),
             }

@@ -84,16 +84,14 @@ impl<'a> Schedule<'a> {
     }
 
     pub(super) async fn rows(&self, query: Fragment) -> Result<Vec<QueryResult>, DbErr> {
-        self.caller
-            .rows(query.into_statement(self.names.backend))
-            .await
+        let query = query.into_statement(self.names.backend);
+        self.caller.rows(query).await
     }
 
     /// Runs a statement, and returns the number of rows that it has changed.
     pub(super) async fn execute(&self, change: Fragment) -> Result<u64, DbErr> {
-        self.caller
-            .execute(change.into_statement(self.names.backend))
-            .await
+        let change = change.into_statement(self.names.backend);
+        self.caller.execute(change).await
     }
 
     /// Runs a statement that must change `expected` rows.

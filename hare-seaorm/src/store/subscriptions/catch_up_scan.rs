@@ -12,7 +12,6 @@ use sea_orm::prelude::DateTimeUtc;
 
 use super::catch_up::{PastEvent, PastState};
 use super::due_later::time;
-use super::retained::first_statement;
 use super::retention::offered_at;
 use crate::error::Error;
 use crate::event::former_keys::FormerKeys;
@@ -116,19 +115,11 @@ impl<'a> Scan<'a> {
         let Some(since) = self.stored.missed_since else {
             return Ok(i64::MIN);
         };
-        let (store, names) = (
-            self.store.on_primary().without_deadline(),
-            &self.store.names,
-        );
-        let is_missed = sql!(
-            "{at} >= {since}",
-            at = offered_at(names),
-            since = time(names, since)
-        );
-        let first = store.one(DURING, first_statement(names, &is_missed), |row| {
-            row.try_get::<Option<i64>>("", "sequence")
-        });
-        Ok(first.await?.unwrap_or(i64::MAX))
+        let store = self.store.on_primary().without_deadline();
+        let (at, since) = (offered_at(&store.names), time(&store.names, since));
+        let is_missed = sql!("{at} >= {since}", at, since);
+        let first = store.first_matching(DURING, &is_missed).await?;
+        Ok(first.unwrap_or(i64::MAX))
     }
 
     async fn queue_all(&mut self) -> Result<(), Error> {
@@ -202,18 +193,12 @@ impl<'a> Scan<'a> {
             let mut is_outdated = false;
             if let Some(key) = &event.ordering_key {
                 let current = self.current_key(key);
-                if self
-                    .first_missed
-                    .get(&current)
-                    .is_none_or(|&first| event.sequence < first)
-                {
+                let first_missed = self.first_missed.get(&current);
+                if first_missed.is_none_or(|&first| event.sequence < first) {
                     continue;
                 }
                 let queued = Later::Queued(key.clone());
-                let later = plan
-                    .later
-                    .get(&current)
-                    .or_else(|| self.later.get(&current));
+                let later = plan.later.get(&current).or(self.later.get(&current));
                 is_outdated = later.is_some_and(|later| *later != queued)
                     || Some(event.created_at) <= deleted_until;
                 let follows = event.state == PastState::HoldsKey || is_wanted && !event.is_erased;
@@ -254,11 +239,7 @@ impl<'a> Scan<'a> {
 
     /// Returns the ordering key that the row of `key` has under its entity's current label.
     fn current_key(&self, key: &str) -> String {
-        let renamed = self
-            .request
-            .renames
-            .iter()
-            .find_map(|former| former.rename(key));
+        let renamed = self.request.renames.iter().find_map(|it| it.rename(key));
         renamed.unwrap_or_else(|| key.to_owned())
     }
 }

@@ -107,11 +107,8 @@ impl Store {
         self.take_undelivered(&is_unwanted, in_flight, &guard, total)
             .await?;
         self.unpark_all_heads().await?;
-        Ok(stored.discard_before.is_none()
-            || self
-                .execute(DURING, end_statement(names, id, revision))
-                .await?
-                > 0)
+        let end = end_statement(names, id, revision);
+        Ok(stored.discard_before.is_none() || self.execute(DURING, end).await? > 0)
     }
 
     /// Deletes the undelivered rows `o` that match `condition` in batches, and adds their number to

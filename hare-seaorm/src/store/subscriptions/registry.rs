@@ -246,12 +246,10 @@ pub(super) fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
     let start = Start::parse(&row.try_get::<String>("", "start_mode")?);
     let text = |column| row.try_get::<Option<String>>("", column);
     let reason = serde_json::from_value(serde_json::json!(text("disabled_reason")?));
-    let disabled = match row.try_get("", "disabled_at")? {
-        Some(at) => Some(Disabled {
-            at,
-            reason: reason.map_err(|_| invalid("disabled_reason"))?,
-        }),
-        None => None,
+    let disabled = match (row.try_get("", "disabled_at")?, reason) {
+        (Some(at), Ok(reason)) => Some(Disabled { at, reason }),
+        (Some(_), Err(_)) => return Err(invalid("disabled_reason")),
+        (None, _) => None,
     };
     let recent = serde_json::from_str(text("recent_attempts")?.as_deref().unwrap_or("{}"));
     Ok(StoredSubscription {
@@ -422,10 +420,7 @@ pub(super) fn topics_statement(
         } else {
             Fragment::default()
         },
-        copy = copy.map_or_else(Fragment::default, |copy| sql!(
-            ", pending_copy = {copy}",
-            copy
-        )),
+        copy = copy.map_or_default(|copy| sql!(", pending_copy = {copy}", copy)),
         topics = serde_json::json!(topics).to_string(),
         new_revision = new_revision(),
         id,

@@ -36,16 +36,6 @@ const DURING: &str = Purpose::Retained.during();
 /// The wait before a copy tries a locked subscription again.
 pub(super) const LOCK_DELAY: Duration = Duration::from_millis(50);
 
-/// The events to copy to a subscription.
-struct Selection<'a> {
-    subscription_id: i64,
-    topics: &'a [TopicPattern],
-    /// A further condition on the event `o`.
-    condition: Fragment,
-    /// The sequence after which the copy starts, or `None` for the first event.
-    after: Option<i64>,
-}
-
 /// The rows that one transaction adds.
 pub(super) struct Page {
     pub(super) subscription_id: i64,
@@ -78,18 +68,15 @@ impl Store {
     ) -> Result<String, Error> {
         let position = self.start_position(subscription.id).await?;
         let created_at = Fragment::value(time_value(self.backend(), Some(subscription.created_at)));
-        let selection = Selection {
-            subscription_id: subscription.id,
-            topics: &subscription.topic_filter().included.unwrap_or_default(),
-            condition: sql!(
-                "({is_retained} OR {is_due_later})",
-                is_retained = expired::unpublished_or_unexpired_condition(),
-                is_due_later = is_dispatched_and_due_after(&self.names, &created_at),
-            ),
-            after: position.and_then(|position| position.parse().ok()),
-        };
-        let end = self.copy(selection, Some(token), idle_timeout).await?;
-        Ok(position_text(end))
+        let topics = subscription.topic_filter().included.unwrap_or_default();
+        let condition = sql!(
+            "({is_retained} OR {is_due_later})",
+            is_retained = expired::unpublished_or_unexpired_condition(),
+            is_due_later = is_dispatched_and_due_after(&self.names, &created_at)
+        );
+        let (id, after) = (subscription.id, position.and_then(|it| it.parse().ok()));
+        let end = self.copy(id, &topics, condition, after, Some(token), idle_timeout);
+        Ok(position_text(end.await?))
     }
 
     /// Adds the events of `topics` that were dispatched at or after `since` to a subscription,
@@ -102,35 +89,36 @@ impl Store {
         idle_timeout: Duration,
     ) -> Result<(), Error> {
         let condition = is_dispatched_since(&self.names, since);
-        let primary = self.on_primary();
-        let first = primary.one(DURING, first_statement(&self.names, &condition), |row| {
-            row.try_get::<Option<i64>>("", "sequence")
-        });
-        let Some(first) = first.await? else {
-            return Ok(());
-        };
-        let selection = Selection {
-            subscription_id,
-            topics,
-            condition,
-            after: Some(first - 1),
-        };
-        self.copy(selection, None, idle_timeout).await.map(drop)
+        if let Some(first) = self.on_primary().first_matching(DURING, &condition).await? {
+            let (id, after) = (subscription_id, Some(first - 1));
+            self.copy(id, topics, condition, after, None, idle_timeout)
+                .await?;
+        }
+        Ok(())
     }
 
-    /// Returns the end of the last page, or the start of `selection` if there is no page.
+    /// Returns the lowest sequence of the events `o` that match `condition`.
+    pub(super) async fn first_matching(
+        &self,
+        during: &'static str,
+        condition: &Fragment,
+    ) -> Result<Option<i64>, Error> {
+        let statement = first_statement(&self.names, condition);
+        self.one(during, statement, |row| row.try_get("", "sequence"))
+            .await
+    }
+
+    /// Copies the events `o` that follow the sequence `after` and match `topics` and `condition`.
+    /// Returns the end of the last page, or `after` if there is no page.
     async fn copy(
         &self,
-        selection: Selection<'_>,
+        subscription_id: i64,
+        topics: &[TopicPattern],
+        condition: Fragment,
+        mut after: Option<i64>,
         token: Option<Uuid>,
         idle_timeout: Duration,
     ) -> Result<Option<i64>, Error> {
-        let Selection {
-            subscription_id,
-            topics,
-            condition,
-            mut after,
-        } = selection;
         self.require_queue(&[]).await?;
         let primary = self.on_primary();
         let last = primary.newest_sequence().await?;
@@ -179,7 +167,7 @@ impl Store {
 
 /// Returns a position as it is saved. The text is empty before the first page.
 fn position_text(position: Option<i64>) -> String {
-    position.map(|end| end.to_string()).unwrap_or_default()
+    position.map_or_default(|end| end.to_string())
 }
 
 /// Runs the steps of [`Store::store_page`].
@@ -226,10 +214,7 @@ async fn write(
 /// Decodes an event, and whether it has been erased.
 pub(super) fn decode(row: &QueryResult) -> Result<(Candidate, bool), DbErr> {
     // An undecodable payload is reported when the event is delivered.
-    let json = |column| {
-        row.try_get::<Option<JsonText>>("", column)
-            .unwrap_or_default()
-    };
+    let json = |column| row.try_get::<JsonText>("", column).ok();
     let was_erased = match json("payload").zip(json("all_headers")) {
         Some((payload, headers)) => is_erased(row.try_get("", "id")?, &payload, &headers),
         None => false,
@@ -246,7 +231,7 @@ fn is_dispatched_since(names: &TableNames, since: DateTimeUtc) -> Fragment {
 }
 
 /// Builds the query for the first matching sequence. `+ 0` rules out a scan of the primary key.
-pub(super) fn first_statement(names: &TableNames, condition: &Fragment) -> Statement {
+fn first_statement(names: &TableNames, condition: &Fragment) -> Statement {
     statement!(
         names,
         "SELECT MIN(o.sequence + 0) AS sequence FROM {outbox_table} AS o WHERE {condition}",

@@ -49,7 +49,7 @@ impl Store {
             return Err(conflict(DURING));
         }
         let number = next_change(&set);
-        let mut returned = 0;
+        let (all, mut returned) = (Fragment::default(), 0);
         let mut finish = vec![
             finish_statement(names, revision, set.revision()),
             forget_names_statement(names),
@@ -63,33 +63,21 @@ impl Store {
                 ]
             };
             queue
-                .take_undelivered(
-                    &Fragment::default(),
-                    InFlight::Wait,
-                    &prepare,
-                    &mut returned,
-                )
+                .take_undelivered(&all, InFlight::Wait, &prepare, &mut returned)
                 .await?;
-            finish.push(change_statement(
-                names,
-                stored.id,
-                number,
-                &stored.patterns(),
-            ));
+            let topics = stored.patterns();
+            finish.push(change_statement(names, stored.id, number, &topics));
         }
         let backlogs = self.subscription_backlogs().await?;
-        if backlogs
-            .values()
-            .any(|backlog| backlog.pending + backlog.dead_lettered > 0)
-        {
+        let mut undelivered = backlogs.values().map(|it| it.pending + it.dead_lettered);
+        if undelivered.any(|count| count > 0) {
             let problem = "events are still being dispatched during the switch back: stop the \
                            relays with subscriptions, and switch back again";
             return Err(ConfigError::new(problem).into());
         }
         let is_finished = self.execute_guarded(DURING, finish).await? > 0;
-        is_finished
-            .then_some(returned)
-            .ok_or_else(|| conflict(DURING))
+        is_finished.ok_or_else(|| conflict(DURING))?;
+        Ok(returned)
     }
 }
 
@@ -125,14 +113,12 @@ fn return_statement(names: &TableNames, sequences: &[i64]) -> Statement {
          \n  {of}next_attempt_at = NULLIF(o.next_attempt_at, {parked})",
         of = Fragment::text(of),
     );
+    let is_undelivered = Fragment::text("x.id = o.id AND o.published_at IS NULL");
     let condition = table_sql!(
         names,
         "{o_scope}{is_listed} AND x.sequence = o.sequence AND {is_undelivered}",
         is_listed = in_sequences(names.backend, "o.sequence", sequences),
-        is_undelivered = unindexed(
-            names.backend,
-            &Fragment::text("x.id = o.id AND o.published_at IS NULL")
-        ),
+        is_undelivered = unindexed(names.backend, &is_undelivered),
     );
     statement!(names, template, state, condition)
 }

@@ -30,10 +30,8 @@ pub(crate) fn key_of<O: OutboxEntity>(event: &NewEvent) -> Option<Vec<KeyPart<O:
             let key = event.idempotency_key.as_deref()?;
             (Value::from(key), Expr::val(key))
         } else {
-            let extra = event
-                .extra_values
-                .iter()
-                .find(|extra| extra.column == column.as_str())?;
+            let mut extras = event.extra_values.iter();
+            let extra = extras.find(|extra| extra.column == column.as_str())?;
             (extra.value.clone(), extra.expr.clone())
         };
         (value != value.as_null()).then_some(KeyPart {
@@ -120,12 +118,9 @@ fn find_statement<O: OutboxEntity>(
 /// Returns the condition that a row has the key of one of `events`. Events without a complete key
 /// are ignored.
 fn key_condition<O: OutboxEntity>(backend: DbBackend, events: &[&NewEvent]) -> Condition {
-    let keys: Vec<Vec<KeyPart<O::Column>>> = events
-        .iter()
-        .filter_map(|event| key_of::<O>(event))
-        .collect();
+    let keys = events.iter().filter_map(|event| key_of::<O>(event));
     if let [column] = O::conflict_columns().as_slice() {
-        let keys = keys.into_iter().flatten().map(|part| part.expr);
+        let keys = keys.flatten().map(|part| part.expr);
         let in_keys = Expr::col(*column).is_in(keys);
         return Condition::all().add(match backend {
             // Hint that few rows match, as `sql::selective` does, so that SQLite uses the index.
@@ -165,12 +160,8 @@ pub(crate) async fn has_unique_key<O: OutboxEntity>(conn: Conn<'_>) -> Result<bo
             let is_on_columns = |index: &MysqlIndex| {
                 // Require the whole column. A prefix index such as `idempotency_key(10)` would
                 // treat different keys with the same first 10 characters as duplicates.
-                let covers = |column: &&str| {
-                    index
-                        .parts
-                        .iter()
-                        .any(|part| part.is_on(column) && part.prefix.is_none())
-                };
+                let whole = || index.parts.iter().filter(|part| part.prefix.is_none());
+                let covers = |column: &&str| whole().any(|part| part.is_on(column));
                 index.is_unique && index.parts.len() == columns.len() && columns.iter().all(covers)
             };
             let indexes = conn

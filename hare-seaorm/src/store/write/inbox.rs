@@ -149,13 +149,10 @@ fn next_cursor(rows: &[QueryResult], limit: u64) -> Result<Option<DateTimeUtc>, 
 
 /// Returns `filter` as a condition on the table alias `i`.
 fn condition(backend: DbBackend, filter: CleanupFilter<'_>) -> Fragment {
-    let from = match filter.from {
-        Some(from) => sql!(
-            " AND i.processed_at >= {from}",
-            from = time_value(backend, Some(from))
-        ),
-        None => Fragment::default(),
-    };
+    let from = filter.from.map_or_default(|from| {
+        let from = time_value(backend, Some(from));
+        sql!(" AND i.processed_at >= {from}", from)
+    });
     sql!(
         "i.consumer = {consumer} AND i.processed_at < {before}{from}",
         consumer = filter.consumer,
