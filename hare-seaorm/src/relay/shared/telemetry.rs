@@ -1,19 +1,16 @@
 //! Records a relay's metrics through the `metrics` crate.
 //!
-//! Without the `metrics` feature, every function is a no-op. `docs/telemetry.md` is the reference
+//! Without the `metrics` feature, nothing is recorded. `docs/telemetry.md` is the reference
 //! for users, and the tests below keep it and the alert rules consistent with this file.
 //!
 //! Invariant: every metric goes to both `metrics` 0.24 and 0.25, through `record!` and `describe!`.
 //! Each version has its own global recorder, and an exporter installs itself in only one of them.
 //! Tested in `tests/relay/telemetry.rs`.
 
-#[cfg(feature = "metrics")]
 use std::sync::Arc;
 use std::time::Duration;
 
-#[cfg(feature = "metrics")]
-use super::health::ReceiverState;
-use super::health::RelayHealth;
+use super::health::{ReceiverState, RelayHealth};
 use crate::event::Backlog;
 use crate::relay::observer::Report;
 
@@ -119,12 +116,16 @@ const GAUGES: &[(&str, &str)] = &[
 /// Updates a metric in both versions of `metrics`.
 ///
 /// The handle is not cached, because the application can install its recorder later.
-#[cfg(feature = "metrics")]
 macro_rules! record {
     ($kind:ident($name:literal, $labels:expr).$update:ident($value:expr)) => {{
         let (labels, value) = ($labels, $value);
-        metrics::$kind!($name, labels).$update(value);
-        metrics_0_25::$kind!($name, labels).$update(value);
+        #[cfg(feature = "metrics")]
+        {
+            metrics::$kind!($name, labels).$update(value);
+            metrics_0_25::$kind!($name, labels).$update(value);
+        }
+        #[cfg(not(feature = "metrics"))]
+        let _ = (labels, value);
     }};
 }
 
@@ -161,8 +162,10 @@ pub(in crate::relay) fn describe() {
     }
 }
 
+#[cfg(not(feature = "metrics"))]
+pub(in crate::relay) fn describe() {}
+
 /// Records delivery outcomes and failed polls.
-#[cfg(feature = "metrics")]
 pub(in crate::relay) fn record_reports(reports: &[Report], subscription: Option<&str>) {
     let labels = |outbox: &str, topic: Option<&str>| {
         let labels = [
@@ -175,16 +178,14 @@ pub(in crate::relay) fn record_reports(reports: &[Report], subscription: Option<
             .filter_map(|(name, value)| Some((name, Arc::<str>::from(value?))));
         Vec::from_iter(present)
     };
-    for report in reports {
+    for report in reports.iter().filter(|_| IS_ENABLED) {
         match report {
             Report::Delivered(event) => {
                 let labels = labels(event.outbox, Some(&event.topic));
+                let attempts = f64::from(event.attempts) + 1.0;
                 record!(counter("hare_outbox_delivered_total", &labels).increment(1));
                 record!(histogram("hare_outbox_delay_seconds", &labels).record(event.delay));
-                record!(
-                    histogram("hare_outbox_attempts", &labels)
-                        .record(f64::from(event.attempts) + 1.0)
-                );
+                record!(histogram("hare_outbox_attempts", &labels).record(attempts));
             }
             Report::Failed(event) => {
                 let labels = labels(event.outbox, Some(&event.topic));
@@ -195,32 +196,22 @@ pub(in crate::relay) fn record_reports(reports: &[Report], subscription: Option<
                 record!(counter("hare_outbox_dead_lettered_total", &labels).increment(1));
             }
             Report::Released(events) => {
-                record!(
-                    counter("hare_outbox_released_total", &labels(events.outbox, None))
-                        .increment(events.sequences.len() as u64)
-                );
+                let (labels, count) = (labels(events.outbox, None), events.sequences.len() as u64);
+                record!(counter("hare_outbox_released_total", &labels).increment(count));
             }
             Report::LeasesLost(events) => {
-                record!(
-                    counter(
-                        "hare_outbox_leases_lost_total",
-                        &labels(events.outbox, None)
-                    )
-                    .increment(events.sequences.len() as u64)
-                );
+                let (labels, count) = (labels(events.outbox, None), events.sequences.len() as u64);
+                record!(counter("hare_outbox_leases_lost_total", &labels).increment(count));
             }
             Report::PollFailed(poll) => {
-                record!(
-                    counter("hare_outbox_polls_failed_total", &labels(poll.outbox, None))
-                        .increment(1)
-                );
+                let labels = labels(poll.outbox, None);
+                record!(counter("hare_outbox_polls_failed_total", &labels).increment(1));
             }
         }
     }
 }
 
 /// Records the duration of a claim and the number of events that it returned.
-#[cfg(feature = "metrics")]
 pub(in crate::relay) fn record_claim(outbox: &'static str, events: usize, duration: Duration) {
     record!(histogram("hare_outbox_claim_seconds", &[("outbox", outbox)]).record(duration));
     if events > 0 {
@@ -229,31 +220,28 @@ pub(in crate::relay) fn record_claim(outbox: &'static str, events: usize, durati
 }
 
 /// Records the backlog of all of a relay's topics.
-#[cfg(feature = "metrics")]
 pub(in crate::relay) fn record_backlog(outbox: &'static str, backlog: &Backlog) {
     let lag = backlog.oldest_pending_age.unwrap_or_default();
-    record!(gauge("hare_outbox_pending", &[("outbox", outbox)]).set(backlog.pending as f64));
-    record!(gauge("hare_outbox_oldest_pending_seconds", &[("outbox", outbox)]).set(lag));
-    record!(
-        gauge("hare_outbox_dead_letters", &[("outbox", outbox)]).set(backlog.dead_lettered as f64)
-    );
+    let labels = [("outbox", outbox)];
+    record!(gauge("hare_outbox_pending", &labels).set(backlog.pending as f64));
+    record!(gauge("hare_outbox_oldest_pending_seconds", &labels).set(lag));
+    record!(gauge("hare_outbox_dead_letters", &labels).set(backlog.dead_lettered as f64));
 }
 
 /// Records the health of a relay and the state of its receivers.
-#[cfg(feature = "metrics")]
 pub(in crate::relay) fn record_health(health: &RelayHealth) {
     let outbox = health.outbox;
-    let flag = |is_set: bool| f64::from(u8::from(is_set));
-    record!(gauge("hare_outbox_healthy", &[("outbox", outbox)]).set(flag(health.is_healthy)));
+    let of_relay = [("outbox", outbox)];
+    record!(gauge("hare_outbox_healthy", &of_relay).set(f64::from(health.is_healthy)));
     // Export these counters before their first increment. If a series first appears with a value
     // above 0, Prometheus sees no increase, and the alert misses the first incident.
-    record!(counter("hare_outbox_leases_lost_total", &[("outbox", outbox)]).increment(0));
-    record!(counter("hare_outbox_polls_failed_total", &[("outbox", outbox)]).increment(0));
+    record!(counter("hare_outbox_leases_lost_total", &of_relay).increment(0));
+    record!(counter("hare_outbox_polls_failed_total", &of_relay).increment(0));
 
     for receiver in &health.receivers {
         let labels = labels(outbox, "receiver", &receiver.name);
         let is_available = !matches!(receiver.state, ReceiverState::Unavailable);
-        record!(gauge("hare_outbox_receiver_available", &labels).set(flag(is_available)));
+        record!(gauge("hare_outbox_receiver_available", &labels).set(f64::from(is_available)));
         record!(gauge("hare_outbox_receiver_in_flight", &labels).set(receiver.in_flight as f64));
         // Before the first measurement, 0 would wrongly report an empty backlog.
         if let Some(pending) = receiver.pending {
@@ -268,27 +256,22 @@ pub(in crate::relay) fn record_health(health: &RelayHealth) {
     }
 }
 
-#[cfg(feature = "metrics")]
 fn record_subscription(outbox: &str, name: &str, dead_letters: u64, is_unserved: bool) {
     let labels = labels(outbox, "subscription", name);
     record!(gauge("hare_outbox_subscription_dead_letters", &labels).set(dead_letters as f64));
-    record!(
-        gauge("hare_outbox_subscription_unserved", &labels).set(f64::from(u8::from(is_unserved)))
-    );
+    record!(gauge("hare_outbox_subscription_unserved", &labels).set(f64::from(is_unserved)));
     // As in `record_health`, so that the first incident is an increase.
     record!(counter("hare_outbox_leases_lost_total", &labels).increment(0));
     record!(counter("hare_outbox_polls_failed_total", &labels).increment(0));
 }
 
 /// Counts a failed attempt to start the subscription `name`.
-#[cfg(feature = "metrics")]
 pub(in crate::relay) fn record_failed_start(outbox: &str, name: &str) {
     let labels = labels(outbox, "subscription", name);
     record!(counter("hare_outbox_subscription_starts_failed_total", &labels).increment(1));
 }
 
 /// Resets the gauges of a subscription that this relay no longer reports, which ends its alerts.
-#[cfg(feature = "metrics")]
 pub(in crate::relay) fn clear_subscription(outbox: &str, name: &str) {
     let labels = labels(outbox, "receiver", name);
     record!(gauge("hare_outbox_receiver_available", &labels).set(1.0));
@@ -301,31 +284,9 @@ pub(in crate::relay) fn clear_subscription(outbox: &str, name: &str) {
 /// Returns the `outbox` label and a second label.
 ///
 /// Each update clones its labels twice, even without a recorder. An `Arc` avoids the allocations.
-#[cfg(feature = "metrics")]
 fn labels(outbox: &str, name: &'static str, value: &str) -> [(&'static str, Arc<str>); 2] {
     [("outbox", outbox.into()), (name, value.into())]
 }
-
-#[cfg(not(feature = "metrics"))]
-pub(in crate::relay) fn describe() {}
-
-#[cfg(not(feature = "metrics"))]
-pub(in crate::relay) fn record_reports(_: &[Report], _: Option<&str>) {}
-
-#[cfg(not(feature = "metrics"))]
-pub(in crate::relay) fn clear_subscription(_: &str, _: &str) {}
-
-#[cfg(not(feature = "metrics"))]
-pub(in crate::relay) fn record_failed_start(_: &str, _: &str) {}
-
-#[cfg(not(feature = "metrics"))]
-pub(in crate::relay) fn record_claim(_: &'static str, _: usize, _: Duration) {}
-
-#[cfg(not(feature = "metrics"))]
-pub(in crate::relay) fn record_backlog(_: &'static str, _: &Backlog) {}
-
-#[cfg(not(feature = "metrics"))]
-pub(in crate::relay) fn record_health(_: &RelayHealth) {}
 
 #[cfg(test)]
 mod tests {
