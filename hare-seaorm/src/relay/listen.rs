@@ -39,10 +39,8 @@ pub(crate) async fn listen(
     let mut failures = 0;
     loop {
         let started = Instant::now();
-        let error = match AssertUnwindSafe(wakeup.listen(db, signals))
-            .catch_unwind()
-            .await
-        {
+        let listening = AssertUnwindSafe(wakeup.listen(db, signals));
+        let error = match listening.catch_unwind().await {
             Ok(Err(error)) => error,
             Ok(Ok(())) => WakeupError::new("the listener exited unexpectedly"),
             Err(_) => WakeupError::new("the listener panicked"),
@@ -97,10 +95,7 @@ fn report_failure(failures: u32, outbox: &'static str, error: &WakeupError) -> D
 pub(super) async fn wake(db: &DatabaseConnection, wakeups: &[Arc<dyn OutboxWakeup>]) {
     let backend = db.get_database_backend();
     let mut signals = SignalBatch::default();
-    for wakeup in wakeups
-        .iter()
-        .filter(|wakeup| wakeup.check(backend).is_ok())
-    {
+    for wakeup in wakeups.iter().filter(|it| it.check(backend).is_ok()) {
         signals.add(wakeup, []);
     }
     signals.send().await;

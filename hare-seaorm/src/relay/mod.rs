@@ -170,11 +170,8 @@ impl std::ops::AddAssign for PollOutcome {
 impl OutboxRelay {
     /// Creates a relay for the built-in outbox. The relay does nothing until it is started.
     pub fn new(db: impl Into<AnyPool>, delivery: impl OutboxDelivery<outbox::Model>) -> Self {
-        Self::direct(
-            OutboxHandle::new(db.into(), Scope::Outbox),
-            delivery,
-            loops::BUILT_IN,
-        )
+        let outbox = OutboxHandle::new(db.into(), Scope::Outbox);
+        Self::direct(outbox, delivery, loops::BUILT_IN)
     }
 
     /// Creates a relay for a custom outbox:
@@ -183,11 +180,8 @@ impl OutboxRelay {
         db: impl Into<AnyPool>,
         delivery: impl OutboxDelivery<E::Model>,
     ) -> OutboxRelay<E> {
-        OutboxRelay::direct(
-            OutboxHandle::new(db.into(), Scope::Outbox),
-            delivery,
-            Loops::new(),
-        )
+        let outbox = OutboxHandle::new(db.into(), Scope::Outbox);
+        OutboxRelay::direct(outbox, delivery, Loops::new())
     }
 
     /// Creates a relay with the table, scope and options of `outbox`.
@@ -272,10 +266,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
             context.spawns_calls = true;
             (self.loops.run)(context, self.mode.clone(), wakeups, stop)
         };
-        Ok(self
-            .last_run
-            .lock()
-            .join_or_spawn(&runtime, self.health_source(), run))
+        let health = self.health_source();
+        Ok(self.last_run.lock().join_or_spawn(&runtime, health, run))
     }
 
     /// Returns the relay's health immediately, without a query, like [`RelayHandle::health`].
@@ -347,17 +339,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// If the future is dropped, the leases are not released. Events that were in flight are
     /// delivered again after the leases expire.
     pub async fn poll_once(&self) -> Result<PollOutcome, Error> {
-        self.check_for_delivery(self.run_problem())?;
-        self.verify().await?;
-        telemetry::describe();
+        let context = self.prepare_poll().await?;
         let batch_size = self.outbox.options.batch_size;
-        with_capture((self.loops.poll)(
-            &self.context(),
-            &self.mode,
-            batch_size,
-            0,
-        ))
-        .await
+        with_capture((self.loops.poll)(&context, &self.mode, batch_size, 0)).await
     }
 
     /// Delivers the events that are due, up to `limit`, and then returns.
@@ -382,10 +366,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// The same as for [`poll_once`](Self::poll_once).
     #[doc(alias = "drain", alias = "cron")]
     pub async fn flush(&self, limit: usize) -> Result<PollOutcome, Error> {
-        self.check_for_delivery(self.run_problem())?;
-        self.verify().await?;
-        telemetry::describe();
-        let context = self.context();
+        let context = self.prepare_poll().await?;
         let mut total = PollOutcome::default();
         while total.claimed < limit {
             let batch_size = self.outbox.options.batch_size.min(limit - total.claimed);
@@ -400,8 +381,17 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         Ok(total)
     }
 
-    /// Validates the options and the consumers. The error also lists `other_problems`.
-    fn check_options(
+    /// Validates and verifies the setup, and returns the context for polls.
+    async fn prepare_poll(&self) -> Result<RunContext, Error> {
+        self.check_for_delivery(self.run_problem())?;
+        self.verify().await?;
+        telemetry::describe();
+        Ok(self.context())
+    }
+
+    /// Validates the options, the consumers and the names of the captured entities. The error also
+    /// lists `other_problems`.
+    fn check_for_delivery(
         &self,
         other_problems: impl IntoIterator<Item = String>,
     ) -> Result<(), ConfigError> {
@@ -413,17 +403,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         if self.has_misplaced_subscription {
             problems.push(NOT_FOR_SUBSCRIPTIONS.to_owned());
         }
+        problems.extend(labels::problems_in(&TableName::of::<E>()));
         options.check(problems.into_iter().chain(other_problems))
-    }
-
-    /// Like [`check_options`](Self::check_options), but also checks for captured entities with
-    /// conflicting names. A conflict prevents delivery, but not inspection of the outbox.
-    fn check_for_delivery(
-        &self,
-        other_problems: impl IntoIterator<Item = String>,
-    ) -> Result<(), ConfigError> {
-        let conflicts = labels::problems_in(&TableName::of::<E>());
-        self.check_options(conflicts.into_iter().chain(other_problems))
     }
 
     /// Validates the whole configuration of a run, and returns its wakeups.
@@ -467,8 +448,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
 /// Returns a message for each problem of a direct relay's delivery.
 fn delivery_problems<E: OutboxEntity>(delivery: &dyn OutboxDelivery<E::Model>) -> Vec<String> {
-    let error = delivery.check().err();
-    let mut problems = error.map_or_else(Vec::new, |error| error.problems);
+    let mut problems = delivery.check().err().map_or_default(|it| it.problems);
     let is_custom = |column: &str| has_column::<E>(column) && !has_column::<outbox::Entity>(column);
     if let Some(column) = delivery.report_column().filter(|column| !is_custom(column)) {
         problems.push(format!(

@@ -58,7 +58,7 @@ pub(in crate::relay) async fn maintain_floors(context: &RunContext, signals: &Si
     let clock = store.clock();
     let mut tracker = FloorTracker::new(context);
     loop {
-        clock.wait_until(clock.monotonic() + RAISE_INTERVAL).await;
+        clock.sleep(RAISE_INTERVAL).await;
         // After a reset, the queues are probed again. A lasting cause must not make that
         // continuous.
         let backoff = match tracker.update().await {
@@ -77,9 +77,7 @@ pub(in crate::relay) async fn maintain_floors(context: &RunContext, signals: &Si
         if !std::mem::take(&mut *store.floors()).is_empty() {
             signals.merge(&[]);
         }
-        clock
-            .wait_until(clock.monotonic() + backoff.min(MAX_PROBE_INTERVAL))
-            .await;
+        clock.sleep(backoff.min(MAX_PROBE_INTERVAL)).await;
     }
 }
 
@@ -239,17 +237,13 @@ impl<'r> FloorTracker<'r> {
         // Events that are deleted on delivery show only in the relay's own claims.
         let seen = self.newest.max(store.floors().newest);
         let events = store.newest_events(seen - PROBE_EVENTS, i64::MAX).await?;
-        if let Some(witness) = self.witness.filter(|witness| !events.contains(witness))
-            && store
-                .newest_events(witness.sequence, witness.sequence)
-                .await?
-                != [witness]
-        {
-            return Err(Reset::Outdated);
+        if let Some(witness) = self.witness.filter(|witness| !events.contains(witness)) {
+            let current = store.newest_events(witness.sequence, witness.sequence);
+            if current.await? != [witness] {
+                return Err(Reset::Outdated);
+            }
         }
-        self.newest = events
-            .first()
-            .map_or(seen, |event| event.sequence.max(seen));
+        self.newest = events.first().map_or(seen, |it| it.sequence.max(seen));
         let published = events.into_iter().find(|event| event.is_published);
         self.witness = published.or(self.witness);
         Ok(())

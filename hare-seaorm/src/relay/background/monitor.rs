@@ -23,7 +23,8 @@ const MAX_LAG_INTERVAL: Duration = Duration::from_mins(5);
 
 /// Keeps the receivers' lag and the last round trip current, even while no pipeline claims.
 pub(in crate::relay) async fn measure_lag(context: &RunContext, queue: &QueueState) -> ! {
-    let clock = context.store.clock();
+    let store = &context.store;
+    let clock = store.clock();
     let mut next_measurement_at = clock.monotonic();
     let mut next_check_at = next_measurement_at + HEALTH_INTERVAL;
     loop {
@@ -31,11 +32,7 @@ pub(in crate::relay) async fn measure_lag(context: &RunContext, queue: &QueueSta
         let now = clock.monotonic();
         next_check_at = now + HEALTH_INTERVAL;
         let result = if now < next_measurement_at {
-            context
-                .store
-                .has_work_within(Duration::ZERO)
-                .await
-                .map(drop)
+            store.has_work_within(Duration::ZERO).await.map(drop)
         } else {
             let started_at = std::time::Instant::now();
             let result = update_backlogs(context, queue).await;
@@ -43,7 +40,7 @@ pub(in crate::relay) async fn measure_lag(context: &RunContext, queue: &QueueSta
             result
         };
         if let Err(error) = result {
-            log_failure(context.store.outbox(), &error);
+            log_failure(store.outbox(), &error);
         }
     }
 }
@@ -75,10 +72,8 @@ async fn backlog(
 
 async fn update_backlogs(context: &RunContext, queue: &QueueState) -> Result<(), Error> {
     let pipelines = &queue.pipelines;
-    let receivers: Vec<TopicFilter> = pipelines
-        .iter()
-        .map(|pipeline| pipeline.topics_within(&TopicFilter::default()))
-        .collect();
+    let all = TopicFilter::default();
+    let receivers = Vec::from_iter(pipelines.iter().map(|it| it.topics_within(&all)));
     let store = context.store.for_background();
     let backlogs = match context.require_rows().await {
         Ok(()) => store.receiver_backlogs(&context.topics, &receivers).await,

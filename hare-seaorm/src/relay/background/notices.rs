@@ -65,11 +65,8 @@ fn log_leases(context: &RunContext, held: &[RelayLeases]) {
     }
     let outbox = context.store.outbox();
     let events: u64 = held.iter().map(|held| held.events).sum();
-    let max_remaining = held
-        .iter()
-        .map(|held| held.ends_in)
-        .max()
-        .unwrap_or_default();
+    let remaining = held.iter().map(|held| held.ends_in);
+    let max_remaining = remaining.max().unwrap_or_default();
     let names: Vec<&str> = held.iter().map(|held| held.relay.as_str()).collect();
     let mut relays = names[..names.len().min(MAX_LOGGED_RELAYS)].join(", ");
     if names.len() > MAX_LOGGED_RELAYS {
@@ -87,18 +84,14 @@ fn log_leases(context: &RunContext, held: &[RelayLeases]) {
 /// Checks daily whether published events are accumulating, and warns once if they are. It runs only
 /// in a relay that deletes no published events.
 pub(in crate::relay) async fn warn_of_growth(context: &RunContext) -> ! {
-    let clock = context.store.clock();
+    let store = context.store.for_background();
     // Add jitter, so that relays that start together do not all count at the same time.
-    let mut next = clock.monotonic() + Duration::from_secs(60).mul_f64(rand::random());
+    let mut wait = Duration::from_secs(60).mul_f64(rand::random());
     loop {
-        clock.wait_until(next).await;
-        let has_grown = context
-            .store
-            .for_background()
-            .has_published_at_least(&context.topics, GROWTH_WARNING_THRESHOLD)
-            .await;
-        if context.store.ok_or_log(has_grown) == Some(true) {
-            let outbox = context.store.outbox();
+        store.clock().sleep(wait).await;
+        let has_grown = store.has_published_at_least(&context.topics, GROWTH_WARNING_THRESHOLD);
+        if store.ok_or_log(has_grown.await) == Some(true) {
+            let outbox = store.outbox();
             tracing::warn!(
                 name: "hare.outbox_grows",
                 outbox,
@@ -108,6 +101,6 @@ pub(in crate::relay) async fn warn_of_growth(context: &RunContext) -> ! {
             );
             std::future::pending::<!>().await;
         }
-        next = clock.monotonic() + DAY;
+        wait = DAY;
     }
 }

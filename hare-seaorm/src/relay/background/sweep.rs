@@ -38,11 +38,8 @@ const ATTEMPTS_INTERVAL: Duration = Duration::from_mins(10);
 /// Deletes the old failed attempts, whether or not the relay has a retention. Never returns.
 pub(in crate::relay) async fn prune_attempts(context: &RunContext) -> ! {
     let store = context.store.for_background();
-    let clock = store.clock();
     loop {
-        clock
-            .wait_until(clock.monotonic() + ATTEMPTS_INTERVAL)
-            .await;
+        store.clock().sleep(ATTEMPTS_INTERVAL).await;
         if let Err(error) = store.prune_attempts().await {
             tracing::warn!(
                 name: "hare.retention_failed",
@@ -62,26 +59,19 @@ pub(in crate::relay) async fn apply_retentions<E: OutboxEntity>(
     wakeups: &[Arc<dyn OutboxWakeup>],
 ) -> ! {
     let filters = context.options.retentions.cleanup_filters(&context.topics);
-    let mut sweeps: Vec<_> = filters
-        .into_iter()
-        .map(|filter| (filter, Sweep::default()))
-        .collect();
+    let mut sweeps = Vec::from_iter(filters.into_iter().map(|it| (it, Sweep::default())));
     if sweeps.is_empty() {
         std::future::pending::<!>().await;
     }
-    let clock = context.store.clock();
-    let outbox = context.store.outbox();
+    let store = context.store.for_background();
+    let (clock, outbox) = (store.clock(), store.outbox());
     // Other relays may listen to the outbox's wakeup even if this relay does not.
     let wakeups = Vec::from_iter(wakeups.iter().cloned().chain(E::wakeup()));
     // Add jitter, so that relays that start together do not all sweep at the same time.
-    let mut next = clock.monotonic() + SWEEP_INTERVAL.mul_f64(rand::random());
+    clock.sleep(SWEEP_INTERVAL.mul_f64(rand::random())).await;
     loop {
-        clock.wait_until(next).await;
         for (filter, sweep) in &mut sweeps {
-            match sweep
-                .run_in_all_queues(&context.store.for_background(), filter, &wakeups)
-                .await
-            {
+            match sweep.run_in_all_queues(&store, filter, &wakeups).await {
                 Ok(0) => {}
                 Ok(deleted) => {
                     tracing::debug!(
@@ -99,7 +89,7 @@ pub(in crate::relay) async fn apply_retentions<E: OutboxEntity>(
                 }
             }
         }
-        next = clock.monotonic() + SWEEP_INTERVAL;
+        clock.sleep(SWEEP_INTERVAL).await;
     }
 }
 

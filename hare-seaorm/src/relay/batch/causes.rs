@@ -34,15 +34,11 @@ impl Causes {
         options: &RelayOptions,
         store: &Store,
     ) -> Self {
-        let (inherited, offset) = (&options.inherited_headers, store.clock().offset());
+        let inherited = &options.inherited_headers;
+        let offset = store.clock().offset().unwrap_or_default();
         let mut causes = Self::default();
         for event in events {
-            let cause = Cause::new(
-                event.id(),
-                event.headers(),
-                inherited,
-                offset.unwrap_or_default(),
-            );
+            let cause = Cause::new(event.id(), event.headers(), inherited, offset);
             causes.add(event.sequence(), event.topic(), cause, options);
         }
         causes

@@ -56,18 +56,13 @@ impl FailedAttempt {
         options: &RelayOptions,
         unreadable: UnreadableEvent,
     ) -> Self {
-        let UnreadableEvent {
-            summary: event,
-            error: source,
-            is_missing,
-        } = unreadable;
-        let error = if is_missing {
+        let error = if unreadable.is_missing {
             DeliveryError::failed(MISSING_EVENT).permanent()
         } else {
-            let source = Chain(&source);
+            let source = Chain(&unreadable.error);
             DeliveryError::failed(format!("the row cannot be read as an event: {source}"))
         };
-        Self::new(options, event, &error)
+        Self::new(options, unreadable.summary, &error)
     }
 
     fn new(options: &RelayOptions, mut event: EventSummary, error: &DeliveryError) -> Self {

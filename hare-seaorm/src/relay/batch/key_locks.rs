@@ -80,9 +80,8 @@ impl KeyLocks {
                 }
                 Entry::Occupied(entry) => {
                     let holder = entry.into_mut();
-                    holder
-                        .leases
-                        .record_loss(events.iter().map(M::sequence).collect());
+                    let sequences = events.iter().map(M::sequence).collect();
+                    holder.leases.record_loss(sequences);
                     let unlocked = holder.unlocked.get_or_insert_default().clone();
                     contended.push(ContendedLane { events, unlocked });
                 }

@@ -24,7 +24,9 @@ use crate::store::Store;
 pub(in crate::relay) struct Leases {
     #[derive_where(skip)]
     store: Store,
+    spare: SpareConnection,
     token: Uuid,
+    lease: Duration,
     state: Mutex<LeaseState>,
     /// Held during each renewal.
     renewing: AsyncMutex<()>,
@@ -64,26 +66,21 @@ impl Leases {
         lease: Duration,
     ) -> (Arc<Self>, OwnedTask) {
         let state = Mutex::new(LeaseState {
-            events: sequences
-                .iter()
-                .map(|&sequence| (sequence, Stage::Sending))
-                .collect(),
+            events: sequences.iter().map(|&it| (it, Stage::Sending)).collect(),
             until: since + lease,
             has_lost_any: false,
             unreported: Vec::new(),
         });
         let leases = Arc::new(Self {
             store,
+            spare,
             token,
+            lease,
             state,
             renewing: AsyncMutex::default(),
         });
-        let renewer = Renewer {
-            leases: Arc::clone(&leases),
-            spare,
-            lease,
-        };
-        (leases, OwnedTask::spawn(Box::pin(renewer.run(since))))
+        let renewal = OwnedTask::spawn(Box::pin(Arc::clone(&leases).keep_renewing(since)));
+        (leases, renewal)
     }
 
     pub(in crate::relay) fn token(&self) -> Uuid {
@@ -159,29 +156,21 @@ pub(in crate::relay) struct SpareConnection(Arc<AsyncMutex<()>>);
 /// The maximum time that a renewal waits for the pool before it also tries the spare connection.
 const MAX_POOL_WAIT: Duration = Duration::from_secs(1);
 
-#[derive(Clone)]
-struct Renewer {
-    leases: Arc<Leases>,
-    spare: SpareConnection,
-    lease: Duration,
-}
-
-impl Renewer {
-    async fn run(self, since: Instant) {
-        let leases = &self.leases;
-        let clock = leases.store.clock();
+impl Leases {
+    async fn keep_renewing(self: Arc<Self>, since: Instant) {
+        let clock = self.store.clock();
         let mut next = since + self.lease / 3;
         loop {
             clock.wait_until(next).await;
-            let _renewing = leases.renewing.lock().await;
+            let _renewing = self.renewing.lock().await;
             // Every statement locks rows in sequence order, which prevents deadlocks.
-            let sequences = Vec::from_iter(leases.state.lock().events.keys().copied());
+            let sequences = Vec::from_iter(self.state.lock().events.keys().copied());
             if sequences.is_empty() {
                 return;
             }
             let started = clock.monotonic();
             match self.renew(&sequences).await {
-                Ok(still_held) => leases.record_renewal(&still_held, started + self.lease),
+                Ok(still_held) => self.record_renewal(&still_held, started + self.lease),
                 Err(error) => self.log_failure(&error),
             }
             next = started + self.lease / 3;
@@ -190,41 +179,39 @@ impl Renewer {
 
     /// Renews through the pool. If that is slow, because handlers hold every connection or the
     /// connection is unresponsive, also renews on the spare connection. Renewing twice is harmless.
-    async fn renew(&self, sequences: &[i64]) -> Result<HashSet<i64>, Error> {
+    async fn renew(self: &Arc<Self>, sequences: &[i64]) -> Result<HashSet<i64>, Error> {
         let spare = async {
             tokio::time::sleep(MAX_POOL_WAIT.min(self.lease / 6)).await;
             self.renew_on_spare(sequences).await
         };
         tokio::select! {
             biased;
-            renewed = self.leases.store.renew(self.leases.token, self.lease, sequences) => renewed,
+            renewed = self.store.renew(self.token, self.lease, sequences) => renewed,
             Some(still_held) = spare => Ok(still_held),
         }
     }
 
     /// Opens a connection, renews on it and closes it. A new connection has the pool's current
     /// credentials and reaches the current primary.
-    async fn renew_on_spare(&self, sequences: &[i64]) -> Option<HashSet<i64>> {
+    async fn renew_on_spare(self: &Arc<Self>, sequences: &[i64]) -> Option<HashSet<i64>> {
         let permit = Arc::clone(&self.spare.0).lock_owned().await;
-        let db = spare_pool(self.leases.store.db())?;
-        let renewer = self.clone();
+        let db = spare_pool(self.store.db())?;
+        let leases = Arc::clone(self);
         let sequences = sequences.to_vec();
         // Run in a task, so that the permit is held until the connection is closed.
         let renewed = run_to_completion(async move {
-            let store = renewer.leases.store.on_pool(db.clone());
-            let renewed = store
-                .renew(renewer.leases.token, renewer.lease, &sequences)
-                .await;
+            let store = leases.store.on_pool(db.clone());
+            let renewed = store.renew(leases.token, leases.lease, &sequences).await;
             // Closing waits for a ping, which an unresponsive connection never answers.
             drop(tokio::time::timeout(MAX_POOL_WAIT, db.close()).await);
             drop(permit);
-            Ok(renewed.inspect_err(|error| renewer.log_failure(error)).ok())
+            Ok(renewed.inspect_err(|error| leases.log_failure(error)).ok())
         });
         renewed.await.ok()?
     }
 
     fn log_failure(&self, error: &Error) {
-        let outbox = self.leases.store.outbox();
+        let outbox = self.store.outbox();
         tracing::warn!(
             name: "hare.leases_not_renewed",
             outbox, error = %Chain(error),

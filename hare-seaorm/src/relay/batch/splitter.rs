@@ -121,12 +121,10 @@ impl Splitter {
                 successes: 0,
             });
         }
+        let failed_size = self.split.take().map_or(shared.len(), |it| it.failed_size);
         self.split = Some(Split {
             size: if error.is_timeout() { 1 } else { half },
-            failed_size: self
-                .split
-                .as_ref()
-                .map_or(shared.len(), |it| it.failed_size),
+            failed_size,
             has_succeeded: false,
         });
         true

@@ -69,11 +69,8 @@ pub(super) struct RelayOptions {
 fn default_name() -> String {
     let host = gethostname::gethostname();
     let host: String = host.to_string_lossy().chars().take(200).collect();
-    format!(
-        "{host}:{}:{:08x}",
-        std::process::id(),
-        rand::random::<u32>()
-    )
+    let (process, suffix) = (std::process::id(), rand::random::<u32>());
+    format!("{host}:{process}:{suffix:08x}")
 }
 
 impl RelayOptions {
@@ -120,14 +117,12 @@ impl RelayOptions {
         let (delays, longest) = (self.retry_delays.len(), self.longest_listed_delay());
         let up_to_a_year = Duration::ZERO..=365 * DAY;
         let min_duration = Duration::from_nanos(1);
+        let positive = |name, duration| check(name, duration, min_duration..=DAY);
+        let (attempts, max_lane_length) = (self.max_delivery_attempts, self.batch_size.max(1));
         let checks = [
             check("`batch_size`", self.batch_size, 1..=10_000),
-            check(
-                "`lane_length`",
-                self.lane_length(),
-                1..=self.batch_size.max(1),
-            )
-            .map(|problem| format!("{problem} (`batch_size`)")),
+            check("`lane_length`", self.lane_length(), 1..=max_lane_length)
+                .map(|problem| format!("{problem} (`batch_size`)")),
             check("`batch_wait`", self.batch_wait, Duration::ZERO..=DAY),
             (self.has_batch_handler && !self.inherited_headers.is_empty()).then(|| {
                 "`inherit_headers` does not apply to a handler of a `Vec`, whose events can have \
@@ -137,12 +132,8 @@ impl RelayOptions {
             check("`concurrency`", self.concurrency, 1..=1_000),
             (self.memory_budget == 0)
                 .then(|| "`memory_budget` is 0: it must be at least 1 byte".to_owned()),
-            check("`poll_interval`", self.poll_interval, min_duration..=DAY),
-            check(
-                "`max_delivery_attempts`",
-                self.max_delivery_attempts,
-                1..=10_000,
-            ),
+            positive("`poll_interval`", self.poll_interval),
+            check("`max_delivery_attempts`", attempts, 1..=10_000),
             check(
                 "`retry_base`",
                 self.retry_base,
@@ -155,17 +146,9 @@ impl RelayOptions {
             check("the longest of `retry_delays`", longest, up_to_a_year),
             (self.disable_after)
                 .and_then(|it| check("`disable_after`", it, min_duration..=365 * DAY)),
-            check("`lease`", self.lease, min_duration..=DAY),
-            check(
-                "`delivery_timeout`",
-                self.delivery_timeout,
-                min_duration..=DAY,
-            ),
-            check(
-                "`statement_timeout`",
-                self.statement_timeout,
-                min_duration..=DAY,
-            ),
+            positive("`lease`", self.lease),
+            positive("`delivery_timeout`", self.delivery_timeout),
+            positive("`statement_timeout`", self.statement_timeout),
             (self.max_unavailable == Some(Duration::ZERO)).then(|| {
                 "`max_unavailable` is zero: it must be greater than zero, or `None`".to_owned()
             }),

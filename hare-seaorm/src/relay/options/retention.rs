@@ -170,9 +170,7 @@ impl Retentions {
 
     /// Returns whether any retention deletes published events.
     pub(in crate::relay) fn deletes_published(&self) -> bool {
-        self.0
-            .iter()
-            .any(|(_, retention)| retention.published.is_some())
+        self.0.iter().any(|(_, it)| it.published.is_some())
     }
 
     /// Returns a filter for the expired events of each retention period, restricted to

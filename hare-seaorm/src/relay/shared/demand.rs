@@ -47,11 +47,10 @@ struct Flags {
 impl Demand {
     /// Creates the flags for pipelines with these topics.
     pub(in crate::relay) fn new(topics: Vec<TopicFilter>, activity: Activity) -> Self {
+        let active = (0..topics.len()).map(|index| (index, activity.begin()));
         let flags = Flags {
             woken: BTreeSet::new(),
-            active: (0..topics.len())
-                .map(|index| (index, activity.begin()))
-                .collect(),
+            active: active.collect(),
         };
         let waker = |topics| Waker {
             topics,
@@ -118,10 +117,8 @@ impl Demand {
         if is_idle && !flags.woken.contains(&index) {
             flags.active.remove(&index);
         } else {
-            flags
-                .active
-                .entry(index)
-                .or_insert_with(|| self.activity.begin());
+            let begin = || self.activity.begin();
+            flags.active.entry(index).or_insert_with(begin);
         }
     }
 }

@@ -219,19 +219,17 @@ fn subscription_health(subscriptions: &SubscriptionStates, now: Instant) -> Vec<
     let set = Arc::clone(&subscriptions.set.lock());
     let mut receivers = Vec::new();
     for (&id, entry) in subscriptions.entries.lock().iter() {
-        let Some(stored) = set
-            .get(id)
-            .filter(|_| entry.is_local || entry.is_unserved())
-        else {
+        let is_listed = entry.is_local || entry.is_unserved();
+        let Some(stored) = set.get(id).filter(|_| is_listed) else {
             continue;
         };
-        let pipeline = entry
+        let (state, in_flight) = entry
             .queue
             .as_ref()
-            .map(|queue| receiver_health(&queue.pipelines[0], now));
-        let (state, in_flight) = pipeline.map_or((ReceiverState::Idle, 0), |pipeline| {
-            (pipeline.state, pipeline.in_flight)
-        });
+            .map_or((ReceiverState::Idle, 0), |queue| {
+                let pipeline = receiver_health(&queue.pipelines[0], now);
+                (pipeline.state, pipeline.in_flight)
+            });
         let state = match state {
             _ if stored.disabled.is_some() => ReceiverState::Disabled,
             _ if !entry.is_served_here() => ReceiverState::Unserved,

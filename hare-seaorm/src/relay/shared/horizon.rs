@@ -51,10 +51,8 @@ impl HorizonCache {
         let mut times = TopicTimes::new();
         for &event in events {
             let (topic, created_at) = (event.topic(), event.created_at());
-            if recorded
-                .get(topic)
-                .is_none_or(|horizon| *horizon < created_at.max(now + RENEWAL))
-            {
+            let needed = created_at.max(now + RENEWAL);
+            if recorded.get(topic).is_none_or(|horizon| *horizon < needed) {
                 // Counting from `now` covers a whole backlog with one write.
                 let horizon = created_at.max(now) + LEAD;
                 let latest = times.entry(topic.to_owned()).or_insert(horizon);

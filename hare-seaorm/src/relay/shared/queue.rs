@@ -96,9 +96,7 @@ impl<'r, E: OutboxEntity> Queue<'r, E> {
         options: RelayOptions,
     ) -> Self {
         let pool_limit = consumer.pool_limit(&options);
-        let Consumer {
-            delivery, state, ..
-        } = consumer;
+        let (delivery, state) = (consumer.delivery, consumer.state);
         context.allow_for_timeout(options.delivery_timeout);
         let topics = options.topics.filter();
         let pipelines = state.pipelines.iter();

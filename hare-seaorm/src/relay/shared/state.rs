@@ -186,7 +186,7 @@ impl SubscriptionState {
 }
 
 /// The state of one receiver's pipeline.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(in crate::relay) struct PipelineState {
     pub(in crate::relay) receiver: ReceiverSpec,
     pub(in crate::relay) breaker: Mutex<CircuitBreaker>,
@@ -207,15 +207,7 @@ impl PipelineState {
     fn new(receiver: ReceiverSpec) -> Self {
         Self {
             receiver,
-            breaker: Mutex::default(),
-            planner: Mutex::default(),
-            suspects: Suspects::default(),
-            checkpoints: Mutex::default(),
-            splitter: Mutex::default(),
-            pacer: Mutex::default(),
-            status: Mutex::default(),
-            outage_masking: OutageMasking::default(),
-            last_skipped: AtomicUsize::default(),
+            ..Self::default()
         }
     }
 

@@ -100,12 +100,8 @@ impl<M: OutboxEvent> Declarations<M> {
 
     fn argument_problems(&self, options: &RelayOptions) -> Vec<String> {
         let names = self.fixed.iter().map(|definition| &definition.name);
-        let duplicates = names.duplicates().map(|name| {
-            about_subscription(
-                name,
-                "the name is used twice: give each subscription its own",
-            )
-        });
+        let problem = "the name is used twice: give each subscription its own";
+        let duplicates = names.duplicates().map(|it| about_subscription(it, problem));
         let patterns = self.factories.iter().map(|(pattern, _)| pattern);
         let invalid = patterns.filter(|pattern| TopicPattern::parse(pattern).is_err());
         let patterns = invalid.map(|pattern| {
@@ -115,10 +111,7 @@ impl<M: OutboxEvent> Declarations<M> {
                 quote(pattern)
             )
         });
-        let definitions = self
-            .fixed
-            .iter()
-            .flat_map(|definition| definition.problems(options));
+        let definitions = self.fixed.iter().flat_map(|it| it.problems(options));
         definitions
             .chain(duplicates)
             .chain(patterns)
@@ -132,21 +125,14 @@ impl<M: OutboxEvent> Declarations<M> {
 
     /// Returns the declaration of `stored`, which may have one of its former names.
     pub(super) fn declared(&self, stored: &StoredSubscription) -> Option<&Arc<Definition<M>>> {
-        let under_former_name = || {
-            self.fixed
-                .iter()
-                .find(|definition| stored.was_named(&definition.name))
-        };
+        let under_former_name = || self.fixed.iter().find(|it| stored.was_named(&it.name));
         self.fixed(&stored.name).or_else(under_former_name)
     }
 
     fn factory(&self, name: &str) -> Option<&Factory<M>> {
         let matches =
             |pattern| TopicPattern::parse(pattern).is_ok_and(|pattern| pattern.matches(name));
-        let (_, factory) = self
-            .factories
-            .iter()
-            .find(|(pattern, _)| matches(pattern))?;
+        let (_, factory) = self.factories.iter().find(|(it, _)| matches(it))?;
         Some(factory)
     }
 

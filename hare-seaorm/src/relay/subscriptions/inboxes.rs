@@ -23,9 +23,8 @@ pub(in crate::relay) async fn clean_inboxes<M: OutboxEvent>(
     };
     let (clock, outbox) = (context.store.clock(), context.store.outbox());
     // Add jitter, so that relays that start together do not all clean at the same time.
-    let mut next = clock.monotonic() + MAX_FIRST_DELAY.mul_f64(rand::random());
+    clock.sleep(MAX_FIRST_DELAY.mul_f64(rand::random())).await;
     loop {
-        clock.wait_until(next).await;
         let set = subscriptions.states.set.lock().clone();
         for (stored, inbox) in subscriptions.declarations.inboxes(&set) {
             let subscription = &*stored.name;
@@ -48,6 +47,6 @@ pub(in crate::relay) async fn clean_inboxes<M: OutboxEvent>(
                 }
             }
         }
-        next = clock.monotonic() + CLEANUP_INTERVAL;
+        clock.sleep(CLEANUP_INTERVAL).await;
     }
 }

@@ -23,9 +23,8 @@ pub(in crate::relay) async fn monitor(context: &RunContext, states: &Subscriptio
 }
 
 async fn record_serving(store: &Store, states: &SubscriptionStates) -> ! {
-    let clock = store.clock();
     loop {
-        clock.wait_until(clock.monotonic() + SERVED_INTERVAL).await;
+        store.clock().sleep(SERVED_INTERVAL).await;
         let ids = states.served_ids();
         let result = if ids.is_empty() {
             store.has_work_within(Duration::ZERO).await.map(drop)
@@ -73,11 +72,7 @@ async fn update_backlogs(context: &RunContext, states: &SubscriptionStates) -> R
     for (id, entry) in states.entries.lock().iter_mut() {
         let was_unserved = entry.is_unserved();
         // After a failure the lag is unknown. An old value would look like a current one.
-        entry.backlog = backlogs
-            .as_ref()
-            .ok()
-            .and_then(|backlogs| backlogs.get(id))
-            .copied();
+        entry.backlog = backlogs.as_ref().ok().and_then(|all| all.get(id)).copied();
         let Some(stored) = set.get(*id) else { continue };
         if entry.is_unserved() && !was_unserved {
             tracing::warn!(

@@ -121,9 +121,9 @@ async fn work<E: OutboxEntity>(
     token: Uuid,
 ) -> Result<String, Error> {
     let context = served.context;
-    let timeout = idle_timeout(&context.options);
+    let (store, timeout) = (&context.store, idle_timeout(&context.options));
     // Since `stored` was read, it may have been disabled and enabled, or a backfill requested.
-    let current = context.store.on_primary().subscriptions().await?;
+    let current = store.on_primary().subscriptions().await?;
     let stored = current.get(stored.id).unwrap_or(stored);
     if stored.missed_since.is_some() {
         return queue_missed::<E>(context, stored.id, token).boxed().await;
@@ -131,10 +131,10 @@ async fn work<E: OutboxEntity>(
     match stored.start {
         Start::Now => Ok(String::new()),
         Start::Retained => {
-            let end = context.store.copy_retained(stored, token, timeout).await?;
+            let end = store.copy_retained(stored, token, timeout).await?;
             // A transaction can commit between two pages. Its earlier events were then not copied,
             // and must be in the queue before its later ones are claimed.
-            context.store.dispatch_existing(timeout).await?;
+            store.dispatch_existing(timeout).await?;
             Ok(end)
         }
         Start::Backfill => {
@@ -147,24 +147,14 @@ async fn work<E: OutboxEntity>(
             let name = &stored.name;
             let explain = |problem| {
                 let cancel = format!("`hare-outbox subscriptions backfill {name} --cancel`");
-                about_subscription(
-                    name,
-                    &format!("{problem}; to cancel the backfill, run {cancel}"),
-                )
+                let problem = format!("{problem}; to cancel the backfill, run {cancel}");
+                about_subscription(name, &problem)
             };
             ConfigError::check(problem.map(explain))?;
             // Events are dispatched in order, so a backfill that ran ahead would delay the events
             // of all other subscriptions. The relay's own rounds report a failure to dispatch.
-            let dispatch = || context.store.dispatch_existing(timeout).map(drop).boxed();
-            subscription_backfill::run(
-                &context.store,
-                &outbox,
-                &topics,
-                stored.id,
-                token,
-                &dispatch,
-            )
-            .await
+            let dispatch = || store.dispatch_existing(timeout).map(drop).boxed();
+            subscription_backfill::run(store, &outbox, &topics, stored.id, token, &dispatch).await
         }
     }
 }
@@ -201,10 +191,7 @@ async fn queue_missed<E: OutboxEntity>(
         };
         let Err(error) = queue.await else { break };
         set = store.finish_copies(&is_same, idle_timeout).await?;
-        if set
-            .get(id)
-            .is_some_and(|it| it.revision == scan.stored.revision)
-        {
+        if set.get(id).map(|it| it.revision) == Some(scan.stored.revision) {
             return Err(error);
         }
     }
