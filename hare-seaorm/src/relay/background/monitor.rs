@@ -7,7 +7,7 @@ use crate::event::Backlog;
 use crate::logs::Chain;
 use crate::outbox::topics::TopicFilter;
 use crate::relay::shared::context::RunContext;
-use crate::relay::shared::state::{QueueState, QueueStates, RelayState};
+use crate::relay::shared::state::{QueueState, QueueStates};
 use crate::relay::shared::telemetry;
 use crate::store::Store;
 use crate::store::row_security::READ_SUBSCRIPTIONS;
@@ -52,14 +52,10 @@ pub(in crate::relay) fn measurement_interval(duration: Duration) -> Duration {
 
 /// Counts the undelivered events of a relay. With subscriptions, an event counts once for each
 /// subscription that still needs it, or once if it has not been dispatched.
-async fn backlog(
-    store: &Store,
-    topics: &TopicFilter,
-    state: &RelayState,
-) -> Result<Backlog, Error> {
+async fn backlog(context: &RunContext, store: &Store) -> Result<Backlog, Error> {
     store.require_queue(&[]).await?;
-    let mut total = store.backlog(topics).await?;
-    if let QueueStates::Subscriptions(_) = state.queues {
+    let mut total = store.backlog(&context.topics).await?;
+    if let QueueStates::Subscriptions(_) = context.state.queues {
         store.require_rows(&READ_SUBSCRIPTIONS).await?;
         for backlog in store.subscription_backlogs().await?.into_values() {
             total.pending += backlog.pending;
@@ -102,7 +98,7 @@ pub(in crate::relay) async fn export_backlog(context: &RunContext) -> ! {
     let store = context.store.for_background();
     loop {
         let started_at = std::time::Instant::now();
-        match backlog(&store, &context.topics, &context.state).await {
+        match backlog(context, &store).await {
             Ok(backlog) => telemetry::record_backlog(store.outbox(), &backlog),
             Err(error) => log_failure(store.outbox(), &error),
         }

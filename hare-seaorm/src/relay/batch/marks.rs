@@ -74,9 +74,7 @@ pub(in crate::relay) async fn set_previous_headers<'e, E: OutboxEntity>(
     store: &Store,
     events: impl Iterator<Item = &'e mut E::Model>,
 ) {
-    let events: Vec<&mut E::Model> = events
-        .filter(|event| event.ordering_key().is_some())
-        .collect();
+    let events = Vec::from_iter(events.filter(|event| event.ordering_key().is_some()));
     let sequences: Vec<i64> = events.iter().map(|event| event.sequence()).collect();
     let previous = store.previous(&sequences).await.unwrap_or_else(|error| {
         let outbox = store.outbox();

@@ -239,10 +239,8 @@ impl Store {
         let mut needs = self.queue_needs(&[Command::Update, Command::Delete]);
         needs.push((Table::Attempt, Command::Delete));
         if protection == Protection::Subscriptions {
-            needs.extend([
-                (Table::Subscription, Command::Select),
-                (Table::Delivery, Command::Delete),
-            ]);
+            needs.push((Table::Subscription, Command::Select));
+            needs.push((Table::Delivery, Command::Delete));
         }
         needs
     }
@@ -283,11 +281,15 @@ fn count_statement(
     protection: Protection,
     range: &Fragment,
 ) -> Statement {
+    let mut conditions = vec![matches_filter(names, filter)];
+    if protection == Protection::Subscriptions {
+        conditions.extend([is_unneeded(names), nobody_is_copying(names)]);
+    }
     statement!(
         names,
         "SELECT COUNT(*) AS old FROM {table} AS o\nWHERE {o_scope}{condition}{range}",
         range,
-        condition = matches_filter(names, filter, protection),
+        condition = Fragment::joined("\n  AND ", conditions),
     )
 }
 
@@ -305,7 +307,7 @@ fn nth_published_statement(names: &TableNames, topics: &TopicFilter, n: u64) -> 
 
 /// Returns the condition that the row `o` matches `filter`. It repeats the predicates of the
 /// partial indexes, so that the planner can use those indexes.
-fn matches_filter(names: &TableNames, filter: &CleanupFilter, protection: Protection) -> Fragment {
+fn matches_filter(names: &TableNames, filter: &CleanupFilter) -> Fragment {
     let template = match filter.state {
         FinalState::Published => "o.published_at IS NOT NULL AND o.published_at < {before}{topics}",
         FinalState::DeadLettered => {
@@ -313,14 +315,7 @@ fn matches_filter(names: &TableNames, filter: &CleanupFilter, protection: Protec
         }
     };
     let topics = and_all_filters(names.backend, &filter.topics);
-    let is_old = sql!(template, before = names.before(filter.older_than), topics);
-    match protection {
-        Protection::None => is_old,
-        Protection::Subscriptions => Fragment::joined(
-            "\n  AND ",
-            [is_old, is_unneeded(names), nobody_is_copying(names)],
-        ),
-    }
+    sql!(template, before = names.before(filter.older_than), topics)
 }
 
 /// Builds the query that selects the next batch to delete, or to mark as expired.
@@ -381,7 +376,7 @@ fn select_statement(
          \nWHERE {o_scope}{is_old}{has_work}{range}\
          \nORDER BY o.{since}{tie_break} LIMIT {limit}",
         columns = batch_columns(names, filter, protection),
-        is_old = matches_filter(names, filter, Protection::None),
+        is_old = matches_filter(names, filter),
         has_work = has_work.unwrap_or_default(),
         range,
         since = Fragment::text(filter.state.column()),
@@ -423,7 +418,7 @@ fn recheck_statement(
     latest_time: Option<DateTimeUtc>,
 ) -> Statement {
     let backend = names.backend;
-    let mut is_old = matches_filter(names, filter, Protection::None);
+    let mut is_old = matches_filter(names, filter);
     // Omit the `latest_time` bound on SQLite, which has no failover. SQLite also compares times as
     // text, so the bound could wrongly keep a row whose time is stored in another format.
     if latest_time.is_some() && backend != DbBackend::Sqlite {

@@ -17,7 +17,7 @@ use crate::store::queue::publish::EventRef;
 use crate::store::run::idle::DEFAULT_IDLE_TIMEOUT;
 use crate::store::run::{Store, all, with_label};
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{Fragment, statement, table_sql};
+use crate::store::sql::{statement, table_sql};
 
 const DURING: &str = "recording a subscription's attempts";
 
@@ -139,7 +139,7 @@ fn update_statement(
         names,
         "UPDATE {subscription_table} SET recent_attempts = {recent}{disable}\nWHERE id = {id}",
         recent = serde_json::json!(recent).to_string(),
-        disable = reason.map_or_else(Fragment::default, disable),
+        disable = reason.map_or_default(disable),
         id,
     )
 }

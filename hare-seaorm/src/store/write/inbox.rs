@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr, Statement};
 
 use crate::connection::reservation::Reserve;
 use crate::connection::{Conn, attribution};
@@ -133,18 +133,14 @@ pub(crate) async fn delete(
         let statement = mysql_delete_statement(filter, &ids?);
         deleted = conn.execute_raw(statement).await?.rows_affected();
     }
-    let next = next_cursor(&rows, limit)?;
-    Ok(DeletedBatch { deleted, next })
-}
-
-/// Returns the latest `processed_at` in a batch, or `None` if the batch was not full and is
-/// therefore the last.
-fn next_cursor(rows: &[QueryResult], limit: u64) -> Result<Option<DateTimeUtc>, DbErr> {
-    if (rows.len() as u64) < limit {
-        return Ok(None);
+    let mut next = None;
+    // A batch that is not full is the last.
+    if rows.len() as u64 >= limit {
+        for row in &rows {
+            next = next.max(Some(row.try_get("", "processed_at")?));
+        }
     }
-    let times = rows.iter().map(|row| row.try_get("", "processed_at"));
-    Ok(times.collect::<Result<Vec<_>, DbErr>>()?.into_iter().max())
+    Ok(DeletedBatch { deleted, next })
 }
 
 /// Returns `filter` as a condition on the table alias `i`.

@@ -184,7 +184,9 @@ pub(crate) async fn insert_new<O: OutboxEntity>(
         let (table, saving) = (O::default().table_ref(), conn.saving_last_id());
         let mut insert = insert_statement(table, conn.backend(), batch, id, saving)?;
         if is_keyed && !is_mysql {
-            insert = skipping_conflicts::<O>(insert);
+            // Conflicts on other unique keys still fail.
+            let mut conflict = OnConflict::columns(O::conflict_columns());
+            insert.on_conflict(conflict.do_nothing().to_owned());
         }
         match execute_returning::<O>(conn, insert, batch).await {
             Ok(rows) => {
@@ -267,10 +269,8 @@ pub(crate) async fn max_allowed_packet(
     if conn.backend() != DbBackend::MySql || conn.is_mock() || bytes < PACKET_CHECK_THRESHOLD {
         return Ok(None);
     }
-    let setting = Query::select()
-        .expr(Expr::cust("CAST(@@max_allowed_packet AS SIGNED)"))
-        .take();
-    let Some(row) = conn.query_one(&setting).await? else {
+    let setting = Expr::cust("CAST(@@max_allowed_packet AS SIGNED)");
+    let Some(row) = conn.query_one(Query::select().expr(setting)).await? else {
         return Ok(None);
     };
     let max_packet = row.try_get_by_index::<i64>(0)?;
@@ -347,9 +347,7 @@ async fn execute_returning<O: OutboxEntity>(
         // older than the unique index. A query on the same connection makes it reload the schema.
         Err(error) if is_unmatched_sqlite_conflict_target(&error) => {
             let mut retry = conn.backend().build(&insert);
-            retry
-                .sql
-                .insert_str(0, "SELECT 1 FROM sqlite_master LIMIT 0; ");
+            retry.sql = format!("SELECT 1 FROM sqlite_master LIMIT 0; {}", retry.sql);
             conn.query_all_raw(retry).await
         }
         result => result,
@@ -520,16 +518,6 @@ fn due_time(backend: DbBackend, due: Option<DueTime>) -> SimpleExpr {
             Expr::cust_with_values(time.sql, time.values.into_iter().flatten())
         }
     }
-}
-
-/// Adds an `ON CONFLICT DO NOTHING` clause for the idempotency key. Conflicts on other unique keys
-/// still fail.
-fn skipping_conflicts<O: OutboxEntity>(mut insert: InsertStatement) -> InsertStatement {
-    let conflict = OnConflict::columns(O::conflict_columns())
-        .do_nothing()
-        .to_owned();
-    insert.on_conflict(conflict);
-    insert
 }
 
 /// Binds JSON text, with a cast on PostgreSQL, which does not accept text for a `json` column.
