@@ -15,7 +15,7 @@ use crate::event::topics::TopicFilter;
 use crate::event::{DeadLetter, OutboxEvent};
 use crate::store::queue::backlog::{is_dead, is_pending};
 use crate::store::queue::settle::delete_clause;
-use crate::store::row_security::{Command, Table};
+use crate::store::row_security::Table;
 use crate::store::run::{Store, model};
 use crate::store::sql::conventions::last_error::{postponed_condition, unsuccessful_condition};
 use crate::store::sql::table::{TableNames, read_subscription};
@@ -105,8 +105,7 @@ impl Store {
         let mut found = self
             .all("listing failed events", statement, read_subscription)
             .await?;
-        self.require_rows(&[(Table::Subscription, Command::Select)])
-            .await?;
+        self.require_visible(Table::Subscription).await?;
         found.sort_unstable_by(|one, other| one.name.cmp(&other.name));
         Ok(found)
     }
@@ -308,14 +307,8 @@ pub(super) fn page_statement(
 /// partial indexes, so that the planner can use those indexes.
 pub(super) fn matches_filter(names: &TableNames, filter: &FailedEventFilter) -> Fragment {
     let in_state = is_in_state(names, "o.", filter.state);
-    Fragment::joined(
-        "",
-        [
-            in_state,
-            and_all_filters(names.backend, &filter.topics),
-            and_ids(filter),
-        ],
-    )
+    let topics = and_all_filters(names.backend, &filter.topics);
+    Fragment::joined("", [in_state, topics, and_ids(filter)])
 }
 
 /// Returns ` AND ...` with the condition on the id of the row `o`, if `filter` has ids.

@@ -21,7 +21,7 @@ use crate::event::subscription::{
     about_subscription,
 };
 use crate::event::topics::{TopicPattern, stored_patterns};
-use crate::store::row_security::{Command, Table, subscriptions_are_protected};
+use crate::store::row_security::{Table, subscriptions_are_protected};
 use crate::store::run::idle::DEFAULT_IDLE_TIMEOUT;
 use crate::store::run::{Store, all, with_label};
 use crate::store::sql::conventions::subscription::{
@@ -52,8 +52,7 @@ impl Store {
     async fn read_set(&self, query: Statement) -> Result<SubscriptionSet, Error> {
         const DURING: &str = "reading subscriptions";
         let rows = self.rows(DURING, query).await?;
-        self.require_rows(&[(Table::Subscription, Command::Select)])
-            .await?;
+        self.require_visible(Table::Subscription).await?;
         decode_set(&rows).map_err(|error| Error::database(DURING, error))
     }
 
@@ -62,8 +61,7 @@ impl Store {
         let statement = any_statement(&self.names);
         let exists = self.exists("looking for subscriptions", statement).await?;
         if !exists {
-            self.require_rows(&[(Table::Subscription, Command::Select)])
-                .await?;
+            self.require_visible(Table::Subscription).await?;
         }
         Ok(exists)
     }
@@ -248,12 +246,10 @@ pub(super) fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
     let start = Start::parse(&row.try_get::<String>("", "start_mode")?);
     let text = |column| row.try_get::<Option<String>>("", column);
     let reason = serde_json::from_value(serde_json::json!(text("disabled_reason")?));
-    let disabled = match row.try_get("", "disabled_at")? {
-        Some(at) => Some(Disabled {
-            at,
-            reason: reason.map_err(|_| invalid("disabled_reason"))?,
-        }),
-        None => None,
+    let disabled = match (row.try_get("", "disabled_at")?, reason) {
+        (Some(at), Ok(reason)) => Some(Disabled { at, reason }),
+        (Some(_), Err(_)) => return Err(invalid("disabled_reason")),
+        (None, _) => None,
     };
     let recent = serde_json::from_str(text("recent_attempts")?.as_deref().unwrap_or("{}"));
     Ok(StoredSubscription {
@@ -424,10 +420,7 @@ pub(super) fn topics_statement(
         } else {
             Fragment::default()
         },
-        copy = copy.map_or_else(Fragment::default, |copy| sql!(
-            ", pending_copy = {copy}",
-            copy
-        )),
+        copy = copy.map_or_default(|copy| sql!(", pending_copy = {copy}", copy)),
         topics = serde_json::json!(topics).to_string(),
         new_revision = new_revision(),
         id,
